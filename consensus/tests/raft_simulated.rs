@@ -340,6 +340,23 @@ fn a_leader_whose_disk_hangs_is_replaced_and_catches_up() {
     });
 }
 
+/// Its last batch still fitted, so no write tells it.
+#[test]
+fn an_idle_leader_whose_ledger_has_no_room_says_so_and_makes_way() {
+    simulate(15, || async {
+        let federation = Federation::start(3).await;
+        let leader = federation.leader(&ALL).await;
+        federation.commit(leader, 0, b"before").await;
+        federation.disks[leader].ledger.set_full(true);
+        let other = federation.leader(&[(leader + 1) % 3, (leader + 2) % 3]).await;
+        assert!(federation.node(leader).waits_for_room().is_some());
+        federation.commit(other, 1, b"meanwhile").await;
+        federation.disks[leader].ledger.set_full(false);
+        federation.all_reach(&ALL, 2).await;
+        federation.until("it to find room", |this| this.node(leader).waits_for_room().is_none().then_some(())).await;
+    });
+}
+
 #[test]
 fn without_a_majority_nothing_commits_and_later_everything_once() {
     simulate(3, || async {

@@ -222,6 +222,10 @@ impl Engine for Mounted {
         if self.lies == Lies::Always { *lock(&self.newest) } else { self.memory.durable() }
     }
 
+    fn check_room(&self) -> Result<(), EngineError> {
+        self.memory.check_room()
+    }
+
     fn snapshot(&self) -> Box<dyn View> {
         self.memory.snapshot()
     }

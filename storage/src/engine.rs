@@ -239,6 +239,12 @@ pub trait Engine: View + 'static {
     /// A consistent view of the state as it is now. Holding it for long keeps old data on the disk.
     fn snapshot(&self) -> Box<dyn View>;
 
+    /// [`EngineError::DiskFull`] where even a small batch that puts something would be refused now: for who must know that
+    /// before there is anything to write.
+    fn check_room(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     /// Gives the room of what was deleted in these tables back to the file system now, and not when that comes about by itself.
     /// Takes long: never on an async executor.
     fn tidy(&self, _tables: &[Table]) -> Result<(), EngineError> {

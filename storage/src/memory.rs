@@ -196,13 +196,17 @@ impl Disk {
         }
     }
 
+    fn check_room(&self) -> Result<(), EngineError> {
+        if self.full { Err(EngineError::DiskFull { detail: "simulated".to_owned() }) } else { Ok(()) }
+    }
+
     fn submit(&mut self, batch: Batch) -> Result<Ticket, EngineError> {
         self.check_alive()?;
         batch.check_size()?;
         self.state.check(&batch)?;
         let puts = batch.operations().iter().any(|operation| matches!(operation, Operation::Put { .. }));
-        if self.full && puts {
-            return Err(EngineError::DiskFull { detail: "simulated".to_owned() });
+        if puts {
+            self.check_room()?;
         }
         let replaced = self.state.apply(batch);
         self.unsynced.push_back(replaced);
@@ -269,6 +273,10 @@ impl Engine for MemoryEngine {
 
     fn durable(&self) -> Ticket {
         self.lock().durable
+    }
+
+    fn check_room(&self) -> Result<(), EngineError> {
+        self.lock().check_room()
     }
 
     fn snapshot(&self) -> Box<dyn View> {

@@ -52,6 +52,8 @@ const LAST_BYTES: u64 = 16 * 1024 * 1024;
 /// What may still be put where the disk was below the reserve at the opening, bytes: a program that starts notes so, and
 /// takes in what its last life left. Without it a full disk would keep it from showing what is there.
 const START_BYTES: u64 = 4 * 1024 * 1024;
+/// With less than this left of them there is no room to speak of.
+const SMALL_BATCH_BYTES: u64 = 64 * 1024;
 /// Compaction and flush threads: a small machine serves DICOM at the same time.
 const BACKGROUND_JOBS: i32 = 2;
 
@@ -243,8 +245,13 @@ impl Store {
             let take = |left: u64| left.checked_sub(put as u64);
             self.start_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
         };
+        self.check_reserve(|| frees || starts())
+    }
+
+    /// By the free space as it was last seen. Below the reserve only what `may_use_it` is taken.
+    fn check_reserve(&self, may_use_it: impl FnOnce() -> bool) -> Result<(), EngineError> {
         let has_room = !self.low_space.load(Ordering::Relaxed);
-        if !has_room && (self.no_space.load(Ordering::Relaxed) || !frees && !starts()) {
+        if !has_room && (self.no_space.load(Ordering::Relaxed) || !may_use_it()) {
             let detail = format!("less than {} bytes free in {}", self.reserve_bytes, self.directory.display());
             return Err(EngineError::DiskFull { detail });
         }
@@ -363,6 +370,11 @@ impl Engine for RocksEngine {
 
     fn durable(&self) -> Ticket {
         self.flusher.durable()
+    }
+
+    fn check_room(&self) -> Result<(), EngineError> {
+        self.store.look_at_free_space()?;
+        self.store.check_reserve(|| self.store.start_bytes.load(Ordering::Relaxed) >= SMALL_BATCH_BYTES)
     }
 
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {

@@ -193,6 +193,11 @@ fn below_the_reserve_puts_are_refused_and_deletes_pass() {
     engine.submit(large.clone()).expect("a start may write a little");
     assert!(matches!(engine.submit(large), Err(EngineError::DiskFull { .. })));
     engine.submit(put(b"k")).expect("a little is left");
+    assert_eq!(engine.check_room(), Ok(()));
+    let mut rest = Batch::new();
+    rest.put("first", *b"rest", vec![0; 1000 << 10]);
+    engine.submit(rest).expect("nearly all that is left");
+    assert!(matches!(engine.check_room(), Err(EngineError::DiskFull { .. })));
     let mut deletes = Batch::new();
     deletes.delete("first", *b"k");
     let ticket = engine.submit(deletes).unwrap();

@@ -80,6 +80,10 @@ impl Engine for TwinEngine {
         self.engine.durable()
     }
 
+    fn check_room(&self) -> Result<(), EngineError> {
+        self.engine.check_room()
+    }
+
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
         let is_swapped = *self.is_swapped();
         let names: Vec<Table> = tables.iter().map(|table| name(self.pairs, is_swapped, table)).collect();

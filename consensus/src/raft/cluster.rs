@@ -18,7 +18,7 @@ use openraft::raft::VoteRequest;
 use openraft::type_config::TypeConfigExt;
 use openraft::{AsyncRuntime, Config, Raft, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::Engine;
+use tessera_storage::engine::{Engine, EngineError};
 
 use super::admission::CLOCK_SKEW_MS_MAX;
 use super::inbound::{Inbound, InboundError, Judge};
@@ -271,6 +271,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
             seat,
             raft: core.raft.clone(),
             log: core.log.clone(),
+            ledger: core.replica.engine().clone(),
             book: core.book.clone(),
             clock: core.clock.clone(),
         };
@@ -442,6 +443,7 @@ struct LeaderWatch<Rt: AsyncRuntime> {
     seat: RaftId,
     raft: Raft<TypeConfig<Rt>, StateMachine>,
     log: LogStore,
+    ledger: Arc<dyn Engine>,
     book: PeerBook,
     clock: WallClock,
 }
@@ -471,7 +473,7 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
             if is_stuck {
                 continue;
             }
-            if self.log.waits(Waits::StateMachine) {
+            if self.ledger_lacks_room() {
                 abstains = true;
                 self.raft.runtime_config().elect(false);
                 if self.raft.as_leader().is_ok() {
@@ -504,6 +506,13 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
                 moved = (committed, (self.clock)());
             }
         }
+    }
+
+    /// The disk is asked too: the last batch may have fitted, and the next may be long in coming.
+    fn ledger_lacks_room(&self) -> bool {
+        let full = self.ledger.check_room().err().filter(|error| matches!(error, EngineError::DiskFull { .. }));
+        self.log.note_waiting(Waits::Ledger, full.as_ref().map(ToString::to_string));
+        full.is_some() || self.log.waits(Waits::StateMachine)
     }
 
     fn blocks_majority(&self, refusing: usize) -> bool {

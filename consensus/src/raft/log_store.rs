@@ -117,12 +117,14 @@ struct State {
     waits: BTreeMap<Waits, String>,
 }
 
-/// What may wait for room. While the log does, so does all of Raft here; while the state machine does, this node may still
+/// What may wait for room. While the log does, so does all of Raft here; while the ledger does, this node may still
 /// follow, and must not lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Waits {
     Log,
     StateMachine,
+    /// Nothing is to be applied, and the ledger would have no room for it; nor has it for certificates.
+    Ledger,
 }
 
 /// What was appended and is not durable yet.
