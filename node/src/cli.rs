@@ -743,6 +743,9 @@ pub enum Bench {
         /// How often everything is repeated
         #[arg(long, default_value_t = 3)]
         rounds: u32,
+        /// These passes alone, for a profile say
+        #[arg(long, value_delimiter = ',')]
+        only: Vec<crate::bench::Pass>,
     },
     /// How long nothing can be written when the core hospital that leads is killed, again and again
     Failover {

@@ -9,12 +9,13 @@
 //! Not the same work: every one of our records is signed, checked by each core node, hashed into the Merkle log and applied to a
 //! state with a digest. Over mutual TLS, as ours always is, etcd runs beside the one that is as installed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
+use clap::ValueEnum;
 use futures::future::try_join_all;
 use tessera_consensus::grpc::Call;
 use tessera_consensus::grpc::client::GrpcTransport;
@@ -35,8 +36,8 @@ use tessera_federation::wire::v1::{self as domain, STUDY, StudyPublic, Tag, TagA
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::etcd::{Etcd, Lines};
-use super::scratch;
 use super::spread::Spread;
+use super::{machine, scratch};
 use crate::control::client;
 use crate::demo::federation::Federation;
 use crate::home::Home;
@@ -53,7 +54,7 @@ pub const CLIENTS_A_LINE: usize = 32;
 const WARM_UP: Duration = Duration::from_millis(500);
 /// Records that are made before the measurement begins, for each second of it and all clients together. In a federation
 /// hospitals sign them, on machines of their own.
-const MADE_A_SECOND: f64 = 8_000.0;
+const MADE_A_SECOND: f64 = 16_000.0;
 
 /// One client of either.
 #[tonic::async_trait]
@@ -64,16 +65,42 @@ pub trait Writer: Send {
 
 type Writers = Vec<Box<dyn Writer>>;
 
+/// Who writes where, and what is waited for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Pass {
+    Etcd,
+    EtcdTls,
+    Committed,
+    Hospitals,
+    Certified,
+    Batches,
+}
+
+impl Pass {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Etcd => "etcd, bare",
+            Self::EtcdTls => "etcd, mutual TLS",
+            Self::Committed => "tessera, committed",
+            Self::Hospitals => "tessera, through hospitals",
+            Self::Certified => "tessera, certified",
+            Self::Batches => "tessera, 16 at a time",
+        }
+    }
+}
+
 /// Records a second, and the answer times in milliseconds that half and 99 of 100 do not exceed.
 struct Measured {
     rate: f64,
     half_ms: f64,
     most_ms: f64,
+    /// What the whole machine worked for one record.
+    processor_us: f64,
 }
 
-async fn measure(writers: &mut Writers, time: Duration) -> anyhow::Result<Measured> {
+async fn measure(writers: Writers, time: Duration) -> anyhow::Result<Measured> {
     let begun = Instant::now() + WARM_UP;
-    let work = std::mem::take(writers).into_iter().map(|mut writer| {
+    let work = writers.into_iter().map(|mut writer| {
         tokio::spawn(async move {
             let (mut count, mut times) = (0, Vec::new());
             while begun.elapsed() < time {
@@ -84,20 +111,28 @@ async fn measure(writers: &mut Writers, time: Duration) -> anyhow::Result<Measur
                     times.push(asked.elapsed().as_secs_f64() * 1e3);
                 }
             }
-            anyhow::Ok((writer, count, times))
+            anyhow::Ok((count, times))
         })
     });
-    let done = try_join_all(work).await?.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
-    let took = begun.elapsed().as_secs_f64();
+    let work = try_join_all(work);
+    tokio::time::sleep_until(begun.into()).await;
+    let worked = machine::worked();
+    let done = work.await?.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
+    let (took, worked) = (begun.elapsed().as_secs_f64(), machine::worked().saturating_sub(worked));
     let (mut count, mut all) = (0, Vec::new());
-    for (writer, written, times) in done {
-        writers.push(writer);
+    for (written, times) in done {
         count += written;
         all.extend(times);
     }
     ensure!(!all.is_empty(), "nothing was answered in {time:?}");
     all.sort_by(f64::total_cmp);
-    Ok(Measured { rate: count as f64 / took, half_ms: all[all.len() / 2], most_ms: all[all.len() * 99 / 100] })
+    let (half_ms, most_ms) = (all[all.len() / 2], all[all.len() * 99 / 100]);
+    Ok(Measured {
+        rate: count as f64 / took,
+        half_ms,
+        most_ms,
+        processor_us: worked.as_secs_f64() * 1e6 / count as f64,
+    })
 }
 
 /// A member that exists for its signature only.
@@ -344,7 +379,8 @@ fn made(root: &Path, name: &str) -> anyhow::Result<PathBuf> {
     Ok(path)
 }
 
-pub async fn run(clients: &[usize], seconds: u32, rounds: u32) -> anyhow::Result<()> {
+/// `only`: all passes, where it names none.
+pub async fn run(clients: &[usize], seconds: u32, rounds: u32, only: &[Pass]) -> anyhow::Result<()> {
     ensure!(rounds > 0 && seconds > 0, "ask for one round of one second or more");
     let Some(most) = clients.iter().max().filter(|most| (1..=1_000).contains(*most)) else {
         bail!("ask for 1 to 1000 clients");
@@ -356,45 +392,41 @@ pub async fn run(clients: &[usize], seconds: u32, rounds: u32) -> anyhow::Result
     let (mut federation, mut ours) = Ours::start(root.path(), *most).await?;
     println!("records of about 400 bytes; median of {rounds} rounds of {seconds} s (lowest to highest)\n");
     for count in clients {
-        let mut rates: [Vec<f64>; 6] = Default::default();
-        let mut last = Vec::new();
-        for _ in 0..rounds {
-            let passes = [
-                bare.writers(*count),
-                protected.writers(*count),
-                ours.writers(*count, 1, false, time),
-                ours.people(*count, time),
-                ours.writers(*count, 1, true, time),
-                ours.writers(*count, TOGETHER, false, time),
-            ];
-            last.clear();
-            for (mut writers, rates) in passes.into_iter().zip(&mut rates) {
-                let measured = measure(&mut writers, time).await?;
-                rates.push(measured.rate);
-                last.push(measured);
-            }
+        let mut measured = BTreeMap::<Pass, Vec<Measured>>::new();
+        let passes = Pass::value_variants().iter().filter(|pass| only.is_empty() || only.contains(pass));
+        for pass in (0..rounds).flat_map(|_| passes.clone()) {
+            let writers = match pass {
+                Pass::Etcd => bare.writers(*count),
+                Pass::EtcdTls => protected.writers(*count),
+                Pass::Committed => ours.writers(*count, 1, false, time),
+                Pass::Hospitals => ours.people(*count, time),
+                Pass::Certified => ours.writers(*count, 1, true, time),
+                Pass::Batches => ours.writers(*count, TOGETHER, false, time),
+            };
+            measured.entry(*pass).or_default().push(measure(writers, time).await?);
         }
         println!("{count} clients");
-        let names = [
-            "etcd, bare",
-            "etcd, mutual TLS",
-            "tessera, committed",
-            "tessera, through hospitals",
-            "tessera, certified",
-            "tessera, 16 at a time",
-        ];
-        for ((name, of), Measured { half_ms, most_ms, .. }) in names.iter().zip(&rates).zip(&last) {
-            let times =
-                |theirs: &[f64]| -> Vec<f64> { of.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect() };
-            println!(
-                "  {name:<26} {:>8.0} /s   {:>5.2} times bare etcd   {:>5.2} times etcd over TLS   half within {half_ms:.1} ms, 99 of \
-                 100 within {most_ms:.1} ms in the last round",
-                Spread::of(of),
-                Spread::of(&times(&rates[0])),
-                Spread::of(&times(&rates[1]))
-            );
-        }
+        print(&measured);
     }
     federation.stop().await;
     Ok(())
+}
+
+/// Ratios are taken within each round.
+fn print(measured: &BTreeMap<Pass, Vec<Measured>>) {
+    for (pass, rounds) in measured {
+        let of = |figure: fn(&Measured) -> f64| Spread::of(&rounds.iter().map(figure).collect::<Vec<_>>());
+        print!("  {:<26} {:>8.0} /s", pass.name(), of(|round| round.rate));
+        for (peer, name) in [(Pass::Etcd, "bare etcd"), (Pass::EtcdTls, "etcd over TLS")] {
+            let Some(theirs) = measured.get(&peer) else { continue };
+            let times: Vec<f64> = rounds.iter().zip(theirs).map(|(ours, theirs)| ours.rate / theirs.rate).collect();
+            print!("   {:>5.2} times {name}", Spread::of(&times));
+        }
+        println!(
+            "   half within {:.2} ms, 99 of 100 within {:.1} ms   {:.0} µs of a processor each",
+            of(|round| round.half_ms).median,
+            of(|round| round.most_ms).median,
+            of(|round| round.processor_us).median
+        );
+    }
 }

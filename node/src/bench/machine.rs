@@ -44,6 +44,15 @@ pub fn load() -> String {
     }
 }
 
+/// For how long all processors together have worked since the machine's start (proc_stat(5)); zero where that is not known.
+pub fn worked() -> Duration {
+    /// User, nice, system, interrupts, soft interrupts; in hundredths of a second.
+    const BUSY: [usize; 5] = [1, 2, 3, 6, 7];
+    let text = fs::read_to_string("/proc/stat").unwrap_or_default();
+    let field = |at: &usize| text.split_whitespace().nth(*at)?.parse::<u64>().ok();
+    Duration::from_millis(10 * BUSY.iter().filter_map(field).sum::<u64>())
+}
+
 fn median_sync() -> anyhow::Result<Duration> {
     let directory = scratch()?;
     let mut file = File::create(directory.path().join("sync"))?;

@@ -19,6 +19,8 @@ mod query;
 mod spread;
 mod study;
 
+pub use ledger::Pass;
+
 use crate::cli::Bench;
 use crate::ending::Ending;
 
@@ -45,7 +47,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Failover { kills } => failover::run(kills).await,
         Bench::Followers { followers, entries, every_ms } => followers::run(&followers, entries, every_ms).await,
         Bench::LightFollowers { .. } => Ok(()),
-        Bench::Ledger { clients, seconds, rounds } => ledger::run(&clients, seconds, rounds).await,
+        Bench::Ledger { clients, seconds, rounds, only } => ledger::run(&clients, seconds, rounds, &only).await,
     }
 }
 
