@@ -114,11 +114,11 @@ impl BucketSum {
     }
 
     pub fn add(&mut self, key: &[u8], value: &[u8]) {
-        self.combine(&pair_seed(key, value), add_lanes);
+        self.combine(&pair_seed(key, value), u16::wrapping_add);
     }
 
     pub fn remove(&mut self, key: &[u8], value: &[u8]) {
-        self.combine(&pair_seed(key, value), subtract_lanes);
+        self.combine(&pair_seed(key, value), u16::wrapping_sub);
     }
 
     /// The leaf of the digest's tree.
@@ -127,12 +127,13 @@ impl BucketSum {
     }
 
     #[inline]
-    fn combine(&mut self, pair: &Seed, operation: impl Fn(u64, u64) -> u64) {
-        let lanes = lanes(pair);
-        let (sums, _) = self.0.as_chunks_mut::<8>();
-        let (lanes, _) = lanes.as_chunks::<8>();
+    fn combine(&mut self, pair: &Seed, operation: impl Fn(u16, u16) -> u16) {
+        let mut lanes = EMPTY_BUCKET;
+        ChaCha20::new(pair.into(), &Default::default()).apply_keystream(&mut lanes);
+        let (sums, _) = self.0.as_chunks_mut::<2>();
+        let (lanes, _) = lanes.as_chunks::<2>();
         for (sum, lanes) in sums.iter_mut().zip(lanes) {
-            *sum = operation(u64::from_le_bytes(*sum), u64::from_le_bytes(*lanes)).to_le_bytes();
+            *sum = operation(u16::from_le_bytes(*sum), u16::from_le_bytes(*lanes)).to_le_bytes();
         }
     }
 }
@@ -141,21 +142,6 @@ impl std::fmt::Debug for BucketSum {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "bucket {:?}", self.hash())
     }
-}
-
-/// The top bit of each of four lanes in a word.
-const TOP_BITS: u64 = 0x8000_8000_8000_8000;
-
-/// Four sums modulo 2^16 at once: the lower bits are added without reaching the next lane, the top bits by XOR.
-#[inline]
-fn add_lanes(a: u64, b: u64) -> u64 {
-    ((a & !TOP_BITS) + (b & !TOP_BITS)) ^ ((a ^ b) & TOP_BITS)
-}
-
-/// Four differences modulo 2^16 at once: a top bit set beforehand pays each lane's borrow.
-#[inline]
-fn subtract_lanes(a: u64, b: u64) -> u64 {
-    ((a | TOP_BITS) - (b & !TOP_BITS)) ^ ((a ^ !b) & TOP_BITS)
 }
 
 /// What a pair's lanes follow from.
@@ -169,12 +155,6 @@ fn pair_seed(key: &[u8], value: &[u8]) -> Seed {
         hasher.update(part);
     }
     *hasher.finalize().as_bytes()
-}
-
-fn lanes(pair: &Seed) -> [u8; BUCKET_BYTES] {
-    let mut lanes = EMPTY_BUCKET;
-    ChaCha20::new(pair.into(), &Default::default()).apply_keystream(&mut lanes);
-    lanes
 }
 
 /// One change of a digest: the pair that went, and the one that came.
@@ -269,10 +249,10 @@ impl StateDigest {
     pub fn apply(&mut self, delta: &Delta) -> Option<()> {
         let sum = self.buckets.get_mut(usize::from(delta.bucket))?;
         if let Some(pair) = &delta.old {
-            sum.combine(pair, subtract_lanes);
+            sum.combine(pair, u16::wrapping_sub);
         }
         if let Some(pair) = &delta.new {
-            sum.combine(pair, add_lanes);
+            sum.combine(pair, u16::wrapping_add);
         }
         self.stale.insert(BucketNumber(delta.bucket));
         self.changed.insert(BucketNumber(delta.bucket));
@@ -323,17 +303,18 @@ impl StateDigest {
     }
 
     fn refresh(&mut self) {
-        let mut places = BTreeSet::new();
+        let mut places = Vec::with_capacity(self.stale.len());
         for bucket in std::mem::take(&mut self.stale) {
             let place = BUCKETS + usize::from(bucket.0);
             self.tree[place] = self.buckets[usize::from(bucket.0)].hash();
-            places.insert(place / 2);
+            places.push(place);
         }
-        // Children have larger places than parents, so taking the largest first sees each node once, children done.
-        while let Some(place) = places.pop_last() {
-            self.tree[place] = node_hash(&self.tree[2 * place], &self.tree[2 * place + 1]);
-            if place > 1 {
-                places.insert(place / 2);
+        // Level by level; they stay in order, so those with one parent are neighbours.
+        for _ in 0..BUCKETS.ilog2() {
+            places.iter_mut().for_each(|place| *place /= 2);
+            places.dedup();
+            for &place in &places {
+                self.tree[place] = node_hash(&self.tree[2 * place], &self.tree[2 * place + 1]);
             }
         }
     }

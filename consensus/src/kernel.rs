@@ -20,8 +20,9 @@
 
 use std::sync::Arc;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{EngineError, KeyBytes};
 
 use crate::ids::{Epoch, FederationId, Hash, Incarnation, Lane, LedgerIndex, NodeId, Sequence, Stream, UnixMillis};
 use crate::keys::{self, KeyError, PublicKey};
@@ -207,11 +208,8 @@ pub trait Domain: Send + Sync + 'static {
     }
 }
 
-/// Room for most keys.
-const KEY_BYTES: usize = 48;
-
-fn key(parts: &[&[u8]]) -> Vec<u8> {
-    let mut key = Vec::with_capacity(KEY_BYTES);
+fn key(parts: &[&[u8]]) -> KeyBytes {
+    let mut key = KeyBytes::new();
     key.push(KERNEL);
     parts.iter().for_each(|part| key.extend_from_slice(part));
     key
@@ -224,11 +222,11 @@ fn node_bytes(node: &NodeId) -> [u8; 33] {
     bytes
 }
 
-fn node_key(node: &NodeId) -> Vec<u8> {
+fn node_key(node: &NodeId) -> KeyBytes {
     key(&[b"n", &node_bytes(node)])
 }
 
-fn stream_key(stream: &Stream) -> Vec<u8> {
+fn stream_key(stream: &Stream) -> KeyBytes {
     let incarnation = stream.incarnation.0.to_be_bytes();
     key(&[b"s", &node_bytes(&stream.node), &incarnation, &[stream.lane.into()]])
 }
@@ -237,6 +235,10 @@ fn stream_key(stream: &Stream) -> Vec<u8> {
 pub trait StateRead {
     fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError>;
     fn read_prefix(&self, prefix: &[u8], limit: usize) -> Result<tessera_storage::engine::Pairs, EngineError>;
+    /// A value as this machine wrote it ([`own`]).
+    fn value<T: DeserializeOwned>(&self, key: &[u8]) -> Result<Option<T>, EngineError> {
+        Ok(self.read(key)?.map(|bytes| own(&bytes)))
+    }
     /// As [`node`], where the same one is asked for with each of its commands.
     fn origin(&self, id: &NodeId) -> Result<Option<Arc<NodeRecord>>, EngineError> {
         Ok(node(self, id)?.map(Arc::new))
@@ -249,6 +251,9 @@ impl StateRead for Transaction<'_> {
     }
     fn read_prefix(&self, prefix: &[u8], limit: usize) -> Result<tessera_storage::engine::Pairs, EngineError> {
         self.scan_prefix(prefix, limit)
+    }
+    fn value<T: DeserializeOwned>(&self, key: &[u8]) -> Result<Option<T>, EngineError> {
+        self.look(key, own)
     }
     fn origin(&self, id: &NodeId) -> Result<Option<Arc<NodeRecord>>, EngineError> {
         self.decoded(&node_key(id), own)
@@ -266,7 +271,7 @@ impl StateRead for dyn tessera_storage::engine::View + '_ {
 
 /// The record of a node, active or not.
 pub fn node(state: &(impl StateRead + ?Sized), id: &NodeId) -> Result<Option<NodeRecord>, EngineError> {
-    Ok(state.read(&node_key(id))?.map(|bytes| own(&bytes)))
+    state.value(&node_key(id))
 }
 
 /// Nodes that a federation can have; a bound for listing them.
@@ -300,8 +305,8 @@ pub struct StreamRecord {
 }
 
 pub fn stream_record(state: &(impl StateRead + ?Sized), stream: &Stream) -> Result<StreamRecord, EngineError> {
-    if let Some(bytes) = state.read(&stream_key(stream))? {
-        return Ok(own(&bytes));
+    if let Some(record) = state.value(&stream_key(stream))? {
+        return Ok(record);
     }
     let Some(newest) = incarnation(state, &stream.node)? else { return Ok(StreamRecord::default()) };
     let before = state.read(&stream_key(&Stream { incarnation: newest, ..*stream }))?;
@@ -311,17 +316,17 @@ pub fn stream_record(state: &(impl StateRead + ?Sized), stream: &Stream) -> Resu
 
 /// The number that the stream's next command must carry.
 pub fn next_sequence(state: &(impl StateRead + ?Sized), stream: &Stream) -> Result<Sequence, EngineError> {
-    Ok(state.read(&stream_key(stream))?.map_or(Sequence(0), |bytes| own::<StreamRecord>(&bytes).next))
+    Ok(state.value(&stream_key(stream))?.map_or(Sequence(0), |record: StreamRecord| record.next))
 }
 
 /// The newest incarnation that the ledger has seen of a node.
 pub fn incarnation(state: &(impl StateRead + ?Sized), id: &NodeId) -> Result<Option<Incarnation>, EngineError> {
-    Ok(state.read(&key(&[b"i", &node_bytes(id)]))?.map(|bytes| own(&bytes)))
+    state.value(&key(&[b"i", &node_bytes(id)]))
 }
 
 /// The time of the newest entry; that of the founding before the first.
 pub fn time(state: &(impl StateRead + ?Sized)) -> Result<UnixMillis, EngineError> {
-    Ok(state.read(&key(&[b"t"]))?.map_or(UnixMillis(0), |bytes| own(&bytes)))
+    Ok(state.value(&key(&[b"t"]))?.unwrap_or(UnixMillis(0)))
 }
 
 /// Writes the founding state of `genesis`, which must have been verified.
@@ -352,7 +357,7 @@ pub trait Verified {
 }
 
 fn fingerprint(command: &Command, signer: &PublicKey) -> Hash {
-    Hash::blake3(&[&encode(command), &encode(signer)])
+    Hash::sha256(&[&[signer.algorithm().into()], signer.as_bytes(), &encode(command)])
 }
 
 /// Verifies the signatures of these commands together, which takes half the time, so that [`admit`] finds them verified. Where one
@@ -386,16 +391,34 @@ pub fn verify_ahead<'c>(
     Ok(())
 }
 
-/// Whether a command is one that the state lets in. The same check stands before the proposal, before the Raft log for what its
-/// leader proposed, and in [`apply`]; only the last one decides.
+/// Whether a command is one that the state lets in. The same check stands before the proposal and in [`apply`]; only the
+/// last one decides.
 pub fn admit(
     federation: FederationId,
     body: &Command,
     state: &(impl StateRead + ?Sized),
     verified: &dyn Verified,
 ) -> Result<Result<Arc<NodeRecord>, Refusal>, EngineError> {
-    let stream = &body.body.stream;
-    let Some(record) = state.origin(&stream.node)? else {
+    let (stream, signed) = (&body.body.stream, signer(federation, body, state, verified)?);
+    let Ok(record) = signed else { return Ok(signed) };
+    if !record.is_active() {
+        return Ok(Err(Refusal::NotActive));
+    }
+    if incarnation(state, &stream.node)?.is_some_and(|newest| stream.incarnation < newest) {
+        return Ok(Err(Refusal::StaleIncarnation));
+    }
+    Ok(Ok(record))
+}
+
+/// The first part of [`admit`]: the node that signed a command, if it is one that ever may write. Nothing else keeps a command out
+/// of the Raft log, for what was sound when the leader took it may not hold that up.
+pub fn signer(
+    federation: FederationId,
+    body: &Command,
+    state: &(impl StateRead + ?Sized),
+    verified: &dyn Verified,
+) -> Result<Result<Arc<NodeRecord>, Refusal>, EngineError> {
+    let Some(record) = state.origin(&body.body.stream.node)? else {
         return Ok(Err(Refusal::UnknownOrigin));
     };
     if record.role == Role::Observer {
@@ -416,13 +439,6 @@ pub fn admit(
             }
         }
     }
-    // After the signature: what was sound when the leader took it may not hold up the log.
-    if !record.is_active() {
-        return Ok(Err(Refusal::NotActive));
-    }
-    if incarnation(state, &stream.node)?.is_some_and(|newest| stream.incarnation < newest) {
-        return Ok(Err(Refusal::StaleIncarnation));
-    }
     Ok(Ok(record))
 }
 
@@ -440,13 +456,13 @@ pub fn place(
     })
 }
 
-fn outcome_key(index: LedgerIndex) -> Vec<u8> {
+fn outcome_key(index: LedgerIndex) -> KeyBytes {
     key(&[b"x", &index.0.to_le_bytes()])
 }
 
 /// What became of an entry that this state has behind it.
 pub fn outcome(state: &(impl StateRead + ?Sized), index: LedgerIndex) -> Result<Outcome, EngineError> {
-    Ok(state.read(&outcome_key(index))?.map_or(Outcome::Applied, |bytes| own(&bytes)))
+    Ok(state.value(&outcome_key(index))?.unwrap_or(Outcome::Applied))
 }
 
 /// Applies one leaf, by this version of the protocol.

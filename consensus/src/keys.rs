@@ -121,8 +121,8 @@ impl fmt::Debug for PublicKey {
 }
 
 /// A signature, 64 bytes.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(try_from = "SignatureWire", into = "SignatureWire")]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[serde(try_from = "SignatureWire")]
 pub struct Signature {
     algorithm: KeyAlgorithm,
     bytes: [u8; 64],
@@ -146,15 +146,14 @@ impl fmt::Debug for Signature {
 
 /// serde has no arrays of 64; on the wire a signature is its algorithm and a counted byte string.
 #[derive(Serialize, Deserialize)]
-struct SignatureWire {
+struct SignatureWire<Bytes = serde_bytes::ByteBuf> {
     algorithm: KeyAlgorithm,
-    #[serde(with = "serde_bytes")]
-    bytes: Vec<u8>,
+    bytes: Bytes,
 }
 
-impl From<Signature> for SignatureWire {
-    fn from(signature: Signature) -> Self {
-        Self { algorithm: signature.algorithm, bytes: signature.bytes.to_vec() }
+impl Serialize for Signature {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        SignatureWire { algorithm: self.algorithm, bytes: serde_bytes::Bytes::new(&self.bytes) }.serialize(serializer)
     }
 }
 
@@ -162,7 +161,7 @@ impl TryFrom<SignatureWire> for Signature {
     type Error = KeyError;
     fn try_from(wire: SignatureWire) -> Result<Self, KeyError> {
         let length = wire.bytes.len();
-        let bytes = wire.bytes.try_into().map_err(|_| KeyError::SignatureLength(length))?;
+        let bytes = wire.bytes[..].try_into().map_err(|_| KeyError::SignatureLength(length))?;
         Ok(Self { algorithm: wire.algorithm, bytes })
     }
 }
@@ -194,7 +193,8 @@ impl Context {
             Context::Approval(id) => (b"tessera/v1/approval\0", Some(id)),
             Context::NextKeys(id) => (b"tessera/v1/next-keys\0", Some(id)),
         };
-        let mut bytes = name.to_vec();
+        let mut bytes = Vec::with_capacity(name.len() + size_of::<FederationId>() + message.len());
+        bytes.extend_from_slice(name);
         if let Some(id) = federation {
             bytes.push(id.hash().algorithm().into());
             bytes.extend_from_slice(id.hash().as_bytes());

@@ -139,7 +139,7 @@ impl Frontier {
         let (leaves, place) = (1 << height, self.size >> height);
         assert!(self.size <= TREE_LEAVES_MAX - leaves, "the Merkle tree is full");
         assert!(place << height == self.size, "a subtree begins at a multiple of its leaves");
-        debug_assert_eq!(root.algorithm(), HashAlgorithm::Sha256);
+        assert_eq!(root.algorithm(), HashAlgorithm::Sha256);
         let mut completed = vec![(height, place, root)];
         let (mut hash, peaks) = (root, Arc::make_mut(&mut self.peaks));
         // Each trailing one bit of the old size is a peak that now has a right sibling of the same height.

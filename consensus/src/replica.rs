@@ -9,7 +9,7 @@
 //!
 //! Not here: who may be believed ([`crate::follow`], [`crate::certify`]), and what commands mean (the domain).
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ use crate::checkpoint::{Certificate, CertificateError, Checkpoint, NoteError, Si
 use crate::ids::{Epoch, FederationId, Hash, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis};
 use crate::kernel::erasure::Term;
 use crate::kernel::gates::{self, PROTOCOL_VERSION};
-use crate::kernel::{self, Domain, KIND_MEMBERSHIP, Outcome, Verified};
+use crate::kernel::{self, Domain, KIND_MEMBERSHIP, Outcome};
 use crate::merkle::{self, Frontier};
 use crate::recovery::RecoveryError;
 use crate::state::{Change, Meanings, STATE, Transaction};
@@ -39,6 +39,7 @@ pub mod snapshots;
 pub mod spans;
 pub mod standing;
 pub mod tiles;
+mod verified;
 
 use arriving::{DIGEST_NEXT, EXCHANGED, STATE_NEXT, TWINS};
 use bodies::{LACKING, Pending, erased_by, forget_body, write_leaf};
@@ -51,6 +52,7 @@ pub(crate) use reading::{MerkleTable, unprovable};
 use recovering::{UNDO, drop_undo, keep_undo};
 use signers::{Signers, changes_core, handover_key};
 use snapshots::Snapshots;
+use verified::VerifiedSignatures;
 
 /// Leaf bytes by ledger index.
 pub const LEDGER: Table = "ledger";
@@ -78,8 +80,6 @@ const META_DIVERGED: &[u8] = b"diverged";
 /// A certificate of what was certified before is written again when it is so much younger than the written one: an idle
 /// ledger would keep every node's disk busy. After a crash a node takes its knowledge for so much older at most.
 const CERTIFICATE_YOUNGER_MS: u64 = 30_000;
-/// Signatures remembered as good, so that each is verified once.
-const VERIFIED_MAX: usize = 16 * 1024;
 /// Entries that one answer to a follower holds.
 pub const ENTRIES_MAX: usize = 1024;
 
@@ -233,26 +233,6 @@ pub struct Replica {
     knows: u32,
     /// How long sealed bodies are kept.
     term: Option<Term>,
-}
-
-#[derive(Default)]
-struct VerifiedSignatures(Mutex<(BTreeSet<Hash>, VecDeque<Hash>)>);
-
-impl Verified for VerifiedSignatures {
-    fn contains(&self, fingerprint: &Hash) -> bool {
-        lock(&self.0).0.contains(fingerprint)
-    }
-    fn insert(&self, fingerprint: Hash) {
-        let mut guard = lock(&self.0);
-        if guard.0.insert(fingerprint) {
-            guard.1.push_back(fingerprint);
-        }
-        if guard.1.len() > VERIFIED_MAX
-            && let Some(oldest) = guard.1.pop_front()
-        {
-            guard.0.remove(&oldest);
-        }
-    }
 }
 
 /// A poisoned lock means that a writer panicked half-way; the engine still holds a whole prefix, and the panic

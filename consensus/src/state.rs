@@ -1,7 +1,7 @@
 //! The replicated machine's state as one transaction sees it: reads fall through to the engine, changes gather.
 //!
-//! Two layers of changes lie over the engine: those of the batch, and those of the command at hand. A rejected
-//! command's changes are thrown away whole; the batch's are handed out in key order, with the old value of each
+//! Each row that a batch touches is read from the engine once. A rejected command's changes are taken back
+//! whole; the batch's are handed out in key order, with the old value of each
 //! key, so that the state digest can be kept incrementally. Keys are ordered and nothing iterates over hashes, so
 //! every replica makes the same changes in the same order.
 
@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tessera_storage::engine::{EngineError, Pairs, Table, View, prefix_end};
+use tessera_storage::engine::{EngineError, KeyBytes, Pairs, Table, View, key_head, prefix_end};
 
 /// The engine's table of the machine's state; what the digest covers is exactly this table.
 pub const STATE: Table = "state";
@@ -26,26 +26,65 @@ pub struct Change {
 /// Reads and changes of a batch in the making.
 pub struct Transaction<'a> {
     base: &'a dyn View,
-    /// What the engine has, as far as it was asked: a record's rows are read several times, and once more for their old values.
-    read: RefCell<Rows>,
+    rows: RefCell<BTreeMap<Key, Row>>,
     decoded: Arc<Meanings>,
-    batch: Rows,
-    command: Rows,
+    /// What the command at hand has replaced of [`Row::written`], in its order.
+    replaced: Vec<(Key, Option<Value>)>,
+}
+
+/// In the order of its bytes. Most are told apart by their heads.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    head: u128,
+    bytes: KeyBytes,
+}
+
+impl Key {
+    fn new(bytes: &[u8]) -> Self {
+        Self { head: key_head(bytes), bytes: KeyBytes::from_slice(bytes) }
+    }
 }
 
 /// `None`: there is no such key.
-type Rows = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+type Value = Option<Vec<u8>>;
+
+#[derive(Default)]
+struct Row {
+    /// What the engine has, once it was asked.
+    stored: Option<Value>,
+    /// What the batch makes of it, if anything.
+    written: Option<Value>,
+}
 
 /// What values mean that are asked for again and again, by their keys, and the bytes that say it. One transaction may leave them
 /// to the next: they are looked at only where the bytes are the same.
 #[derive(Default)]
-pub struct Meanings(Mutex<BTreeMap<Vec<u8>, Meaning>>);
+pub struct Meanings(Mutex<BTreeMap<Key, Meaning>>);
 
 /// A value, and what it means.
 type Meaning = (Vec<u8>, Arc<dyn Any + Send + Sync>);
 
 /// When there are more, all go.
 const MEANINGS_MAX: usize = 4096;
+
+impl Meanings {
+    fn of<T: Any + Send + Sync>(&self, key: Key, bytes: &[u8], decode: impl FnOnce(&[u8]) -> T) -> Arc<T> {
+        // Nothing is left half done under the lock.
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((same, meaning)) = known.get(&key)
+            && *same == bytes
+            && let Ok(meaning) = meaning.clone().downcast()
+        {
+            return meaning;
+        }
+        let meaning = Arc::new(decode(bytes));
+        if known.len() == MEANINGS_MAX {
+            known.clear();
+        }
+        known.insert(key, (bytes.to_vec(), meaning.clone()));
+        meaning
+    }
+}
 
 impl<'a> Transaction<'a> {
     pub fn new(base: &'a dyn View) -> Self {
@@ -54,19 +93,21 @@ impl<'a> Transaction<'a> {
 
     /// With what earlier transactions found values to mean.
     pub fn remembering(base: &'a dyn View, decoded: Arc<Meanings>) -> Self {
-        Self { base, read: RefCell::default(), decoded, batch: Rows::new(), command: Rows::new() }
+        Self { base, rows: RefCell::default(), decoded, replaced: Vec::new() }
     }
 
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
-        if let Some(value) = self.command.get(key).or_else(|| self.batch.get(key)) {
-            return Ok(value.clone());
-        }
-        if let Some(value) = self.read.borrow().get(key) {
-            return Ok(value.clone());
-        }
-        let value = self.base.get(STATE, key)?;
-        self.read.borrow_mut().insert(key.to_vec(), value.clone());
-        Ok(value)
+        self.look(key, <[u8]>::to_vec)
+    }
+
+    /// What `read` makes of a key's value, which is not copied for that. It must not use this transaction.
+    pub(crate) fn look<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> T) -> Result<Option<T>, EngineError> {
+        let mut rows = self.rows.borrow_mut();
+        let value = match rows.entry(Key::new(key)).or_default() {
+            Row { written: Some(value), .. } | Row { stored: Some(value), .. } => value,
+            Row { stored, .. } => stored.insert(self.base.get(STATE, key)?),
+        };
+        Ok(value.as_deref().map(read))
     }
 
     /// What the value of a key means; it is decoded anew only where it has changed.
@@ -75,76 +116,64 @@ impl<'a> Transaction<'a> {
         key: &[u8],
         decode: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<Arc<T>>, EngineError> {
-        let Some(bytes) = self.get(key)? else { return Ok(None) };
-        // Nothing is left half done under the lock.
-        let mut decoded = self.decoded.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((same, meaning)) = decoded.get(key)
-            && *same == bytes
-            && let Ok(meaning) = meaning.clone().downcast()
-        {
-            return Ok(Some(meaning));
-        }
-        let meaning = Arc::new(decode(&bytes));
-        if decoded.len() == MEANINGS_MAX {
-            decoded.clear();
-        }
-        decoded.insert(key.to_vec(), (bytes, meaning.clone()));
-        Ok(Some(meaning))
+        self.look(key, |bytes| self.decoded.of(Key::new(key), bytes, decode))
     }
 
     pub fn contains(&self, key: &[u8]) -> Result<bool, EngineError> {
-        Ok(self.get(key)?.is_some())
+        Ok(self.look(key, |_| ())?.is_some())
     }
 
     /// At most `limit` pairs under `prefix`, ascending, changes included.
     pub fn scan_prefix(&self, prefix: &[u8], limit: usize) -> Result<Pairs, EngineError> {
-        let end = prefix_end(prefix);
-        let inside = |key: &Vec<u8>| end.as_ref().is_none_or(|end| key < end);
-        let changed: BTreeMap<&Vec<u8>, &Option<Vec<u8>>> = self
-            .batch
-            .range(prefix.to_vec()..)
-            .chain(self.command.range(prefix.to_vec()..))
-            .filter(|(key, _)| inside(key))
-            .collect();
+        let (end, rows) = (prefix_end(prefix), self.rows.borrow());
+        let inside = rows.range(Key::new(prefix)..).take_while(|(key, _)| key.bytes.starts_with(prefix));
+        let changed: Vec<_> = inside.filter_map(|(key, row)| Some((&key.bytes[..], row.written.as_ref()?))).collect();
         // Each changed key can hide at most one key of the engine.
         let below = self.base.scan(STATE, prefix, end.as_deref(), limit.saturating_add(changed.len()))?;
         let mut merged: BTreeMap<Vec<u8>, Vec<u8>> = below.into_iter().collect();
         for (key, value) in changed {
             match value {
-                Some(value) => merged.insert(key.clone(), value.clone()),
+                Some(value) => merged.insert(key.to_vec(), value.clone()),
                 None => merged.remove(key),
             };
         }
         Ok(merged.into_iter().take(limit).collect())
     }
 
-    pub fn put(&mut self, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) {
-        self.command.insert(key.into(), Some(value.into()));
+    pub fn put(&mut self, key: impl AsRef<[u8]>, value: impl Into<Vec<u8>>) {
+        self.write(key.as_ref(), Some(value.into()));
     }
 
-    pub fn delete(&mut self, key: impl Into<Vec<u8>>) {
-        self.command.insert(key.into(), None);
+    pub fn delete(&mut self, key: impl AsRef<[u8]>) {
+        self.write(key.as_ref(), None);
     }
 
-    /// The command took effect: its changes join the batch's. One by one, since `BTreeMap::append` would build the
-    /// batch's whole map anew for every command.
+    fn write(&mut self, key: &[u8], value: Value) {
+        let before = self.rows.get_mut().entry(Key::new(key)).or_default().written.replace(value);
+        self.replaced.push((Key::new(key), before));
+    }
+
+    /// The command took effect: its changes are the batch's.
     pub fn keep_command(&mut self) {
-        self.batch.extend(std::mem::take(&mut self.command));
+        self.replaced.clear();
     }
 
     /// The command was rejected: its changes never were.
     pub fn drop_command(&mut self) {
-        self.command.clear();
+        for (key, before) in self.replaced.drain(..).rev() {
+            self.rows.get_mut().entry(key).or_default().written = before;
+        }
     }
 
     /// All changes of the batch in key order; keys that ended as they began are left out.
-    pub fn finish(mut self) -> Result<Vec<Change>, EngineError> {
-        self.keep_command();
-        let (mut changes, mut read) = (Vec::with_capacity(self.batch.len()), self.read.into_inner());
-        for (key, new) in self.batch {
-            let old = read.remove(&key).map_or_else(|| self.base.get(STATE, &key), Ok)?;
+    pub fn finish(self) -> Result<Vec<Change>, EngineError> {
+        let rows = self.rows.into_inner();
+        let mut changes = Vec::with_capacity(rows.len());
+        for (Key { bytes: key, .. }, Row { stored, written }) in rows {
+            let Some(new) = written else { continue };
+            let old = stored.map_or_else(|| self.base.get(STATE, &key), Ok)?;
             if old != new {
-                changes.push(Change { key, old, new });
+                changes.push(Change { key: key.to_vec(), old, new });
             }
         }
         Ok(changes)
@@ -196,6 +225,8 @@ mod tests {
         state.put("a3", "kept");
         state.keep_command();
         state.put("a1", "dropped");
+        state.put("a1", "dropped too");
+        state.put("a4", "dropped");
         state.delete("a3");
         state.drop_command();
         let keys: Vec<String> = state

@@ -14,6 +14,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::base::BoxFuture;
 use openraft_rt_sim::{SimInstant, SimRuntime};
 use tessera_consensus::kernel::Outcome;
+use tessera_consensus::raft::aside::Aside;
 use tessera_consensus::raft::cluster::{Core, CoreSetup, StartError, Timing};
 use tessera_consensus::raft::intake::{CommandReceipt, SubmitError, SubmitResult};
 use tessera_consensus::raft::log_store::{self, LogError};
@@ -139,6 +140,7 @@ impl Federation {
             listener: Arc::new(|_| {}),
             timing: Timing::default(),
             keeping: Keeping { keep_ms: 1_000, entries: 8, look_every: Duration::from_millis(200) },
+            aside: Aside::IN_PLACE,
         })
         .await?;
         self.net.lock().expect("lock").nodes.insert(seat, core);
@@ -354,6 +356,23 @@ fn an_idle_leader_whose_ledger_has_no_room_says_so_and_makes_way() {
         federation.disks[leader].ledger.set_full(false);
         federation.all_reach(&ALL, 2).await;
         federation.until("it to find room", |this| this.node(leader).waits_for_room().is_none().then_some(())).await;
+    });
+}
+
+#[test]
+fn the_core_goes_on_where_the_longest_log_is_with_a_ledger_that_has_no_room() {
+    simulate(16, || async {
+        let mut federation = Federation::start(3).await;
+        let leader = federation.leader(&ALL).await;
+        federation.commit(leader, 0, b"before").await;
+        let (full, behind) = ((leader + 1) % 3, (leader + 2) % 3);
+        federation.disks[full].ledger.set_full(true);
+        federation.cut(behind, true);
+        federation.commit(leader, 1, b"to two of three").await;
+        SimRuntime::sleep(Duration::from_secs(2)).await;
+        federation.kill(leader).await;
+        federation.cut(behind, false);
+        assert_eq!(federation.commit(behind, 2, b"after").await.index, LedgerIndex(2));
     });
 }
 

@@ -94,7 +94,7 @@ fn read<T: serde::de::DeserializeOwned>(
     state: &(impl StateRead + ?Sized),
     key: Vec<u8>,
 ) -> Result<Option<T>, EngineError> {
-    Ok(state.read(&key)?.map(|bytes| own(&bytes)))
+    state.value(&key)
 }
 
 fn tag_key(family: u8, tag: &Tag) -> Vec<u8> {
@@ -247,6 +247,15 @@ const fn sealed_body(kind: Kind) -> SealedBody {
     }
 }
 
+fn count_key(kind: Kind) -> Vec<u8> {
+    key(b'n', &kind.0.to_be_bytes())
+}
+
+/// Applied entries of one kind.
+pub fn count(state: &(impl StateRead + ?Sized), kind: Kind) -> Result<u64, EngineError> {
+    Ok(read(state, count_key(kind))?.unwrap_or(0))
+}
+
 /// Applied entries of each kind that occurs, by number.
 pub fn counts(state: &(impl StateRead + ?Sized)) -> Result<Vec<(Kind, u64)>, EngineError> {
     let pairs = state.read_prefix(&key(b'n', &[]), 1024)?;
@@ -352,9 +361,8 @@ impl Step<'_, '_, '_> {
     }
 
     fn count(&mut self) -> Result<(), EngineError> {
-        let counter = key(b'n', &self.entry.body.kind.0.to_be_bytes());
-        let count: u64 = read(self.state, counter.clone())?.unwrap_or(0);
-        self.state.put(counter, encode(&(count + 1)));
+        let kind = self.entry.body.kind;
+        self.state.put(count_key(kind), encode(&(count(self.state, kind)? + 1)));
         Ok(())
     }
 

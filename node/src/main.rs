@@ -19,20 +19,22 @@ mod http;
 mod member;
 mod node;
 mod recovery;
+mod runtimes;
 mod say;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;
-use std::time::Duration;
 
+use anyhow::Context;
 use clap::Parser;
+
+/// The system's took a tenth of a busy core node's time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// openraft warns at every call to a node that is away, several times a second for as long as it is; the core's network
 /// says once that it is lost, and once that it is back.
 const LOG_FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error";
-
-/// How long what still blocks for the disk may hold up the end. A crash in the midst of it would lose nothing either.
-const END_MAX: Duration = Duration::from_secs(5);
 
 fn main() -> ExitCode {
     let cli = cli::Cli::parse();
@@ -43,15 +45,7 @@ fn main() -> ExitCode {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .init();
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            eprintln!("tessera: the runtime could not start: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
-    let ended = runtime.block_on(commands::run(cli));
-    runtime.shutdown_timeout(END_MAX);
+    let ended = runtimes::run(commands::run(cli)).context("the runtime could not start").and_then(|ended| ended);
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

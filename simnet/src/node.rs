@@ -17,6 +17,7 @@ use tessera_consensus::checkpoint::SigningGuard;
 use tessera_consensus::clock::BootId;
 use tessera_consensus::follow::{FAR_ENTRIES, Follower, Mode};
 use tessera_consensus::kernel::{DOMAIN, Domain, Entry, Verdict, erasure::Term};
+use tessera_consensus::raft::aside::Aside;
 use tessera_consensus::raft::cluster::{Core, CoreSetup, StartError, Timing, seats};
 use tessera_consensus::raft::log_store;
 use tessera_consensus::raft::shortening::Keeping;
@@ -756,6 +757,7 @@ async fn take_seat(
         listener: Arc::new(move |done: &Applied| tell(done.checkpoint)),
         timing,
         keeping: KEEPING,
+        aside: Aside::IN_PLACE,
     };
     Ok(Seated { core: Core::start(setup).await?, certifier, guard })
 }

@@ -6,7 +6,7 @@
 //! An engine joins by implementing [`Disk`] for its test set-up and calling [`run`]. Available to other crates with
 //! the feature `conformance`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc;
 
 use proptest::collection::vec;
@@ -133,7 +133,12 @@ impl History {
 
     fn read(&self, engine: &dyn Engine, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) {
         let rows = &self.newest()[table];
-        assert_eq!(engine.get(table, from).expect("get"), rows.get(from).cloned(), "get {from:?}");
+        // Every key that there ever was, and before a scan may have moved it.
+        let keys: BTreeSet<&[u8]> =
+            self.states.iter().flat_map(|state| state[table].keys()).map(|key| &key[..]).collect();
+        for key in keys.into_iter().chain([from]) {
+            assert_eq!(engine.get(table, key).expect("get"), rows.get(key).cloned(), "get {key:?}");
+        }
         let in_range = |key: &[u8]| key >= from && to.is_none_or(|to| key < to);
         let expected: Vec<_> =
             rows.iter().filter(|(key, _)| in_range(key)).map(|(key, value)| (key.clone(), value.clone())).collect();

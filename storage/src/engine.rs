@@ -13,10 +13,14 @@
 
 use std::sync::mpsc;
 
+use smallvec::SmallVec;
 use thiserror::Error;
 
 /// Name of a table (a RocksDB column family). The list of tables is given when the engine is opened.
 pub type Table = &'static str;
+
+/// A key that is kept in memory: most need no place of their own there.
+pub type KeyBytes = SmallVec<[u8; 48]>;
 
 /// Key-value pairs as a scan returns them.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
@@ -270,6 +274,13 @@ pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     Some(end)
 }
 
+/// A key's first 16 bytes as a number. Keys whose heads differ are in the order of those, which is much quicker to find.
+#[inline]
+pub fn key_head(key: &[u8]) -> u128 {
+    let short = || key.iter().zip((0..16).rev()).fold(0, |head, (byte, place)| head | u128::from(*byte) << (8 * place));
+    key.first_chunk().map_or_else(short, |head| u128::from_be_bytes(*head))
+}
+
 /// Checks the list of tables once for every engine.
 pub(crate) fn check_tables(tables: &[Table]) -> Result<(), EngineError> {
     let mut sorted = tables.to_vec();
@@ -290,6 +301,14 @@ mod tests {
             &[(b"", None), (b"a", Some(b"b")), (b"a\xFF", Some(b"b")), (b"\xFF\xFF", None), (b"a\x00", Some(b"a\x01"))];
         for (prefix, expected) in table {
             assert_eq!(prefix_end(prefix).as_deref(), *expected, "{prefix:?}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn heads_keep_the_order_of_keys(both in "[\0a]{0,18}", one in "[\0aÿ]{0,3}", other in "[\0aÿ]{0,3}") {
+            let (one, other) = ((both.clone() + &one).into_bytes(), (both + &other).into_bytes());
+            assert_eq!((key_head(&one), &one).cmp(&(key_head(&other), &other)), one.cmp(&other));
         }
     }
 

@@ -1,7 +1,7 @@
 //! The one thread that makes submitted batches durable and then tells those who wait, in ticket order.
 //!
 //! One sync carries every batch submitted before it began, so hundreds of waiting callers cost one fsync. The
-//! thread syncs as soon as somebody waits, and otherwise when the oldest unsynced batch is [`LAG_MAX`] old.
+//! thread syncs as soon as somebody waits, and otherwise when the oldest unsynced batch is old enough.
 //!
 //! A failed sync kills the engine for good. After fsync has failed once, the kernel may have dropped the dirty
 //! pages and marked them clean: a second fsync would report success for data that never reached the disk. Only a
@@ -19,9 +19,6 @@ use std::time::{Duration, Instant};
 
 use crate::engine::{DurableCallback, EngineError, Ticket};
 
-/// Longest time for which a submitted batch stays unsynced when nobody waits for it.
-pub(crate) const LAG_MAX: Duration = Duration::from_millis(200);
-
 /// Makes durable whatever was written before it was called.
 pub(crate) type Sync = Box<dyn FnMut() -> Result<(), EngineError> + Send>;
 
@@ -35,6 +32,7 @@ struct Shared {
     alive: AtomicBool,
     state: Mutex<State>,
     wake: Condvar,
+    lag_max: Duration,
 }
 
 #[derive(Default)]
@@ -48,7 +46,7 @@ struct State {
     registrations: u64,
     dead: Option<String>,
     closing: bool,
-    /// The thread looks again within [`LAG_MAX`] by itself.
+    /// The thread looks again within [`Shared::lag_max`] by itself.
     looks_again: bool,
 }
 
@@ -62,8 +60,9 @@ enum Task {
 }
 
 impl Flusher {
-    pub(crate) fn start(sync: Sync) -> Result<Self, EngineError> {
-        let shared = Arc::new(Shared { alive: AtomicBool::new(true), state: Mutex::default(), wake: Condvar::new() });
+    pub(crate) fn start(lag_max: Duration, sync: Sync) -> Result<Self, EngineError> {
+        let shared =
+            Arc::new(Shared { alive: AtomicBool::new(true), state: Mutex::default(), wake: Condvar::new(), lag_max });
         let for_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
             .name("storage-flusher".to_owned())
@@ -73,10 +72,10 @@ impl Flusher {
     }
 
     /// Runs `write` and gives it the next ticket. Writes are serialised here, so tickets follow their order.
-    pub(crate) fn submit(&self, write: impl FnOnce() -> Result<(), EngineError>) -> Result<Ticket, EngineError> {
+    pub(crate) fn submit(&self, write: impl FnOnce()) -> Result<Ticket, EngineError> {
         let mut state = self.shared.lock();
         state.check_alive()?;
-        write()?;
+        write();
         state.submitted = state.submitted.next();
         if state.unsynced_since.is_none() {
             state.unsynced_since = Some(Instant::now());
@@ -100,6 +99,8 @@ impl Flusher {
                 state.registrations += 1;
                 let key = (ticket, state.registrations);
                 state.waiters.insert(key, done);
+                // Else the thread would wake only to wait for the lock.
+                drop(state);
                 self.shared.wake.notify_one();
                 return;
             };
@@ -173,14 +174,14 @@ impl Shared {
             match (waiting, age) {
                 (Some(ticket), _) if ticket <= state.durable => return Task::Complete,
                 (Some(_), _) => return state.begin_sync(),
-                (None, Some(age)) if age >= LAG_MAX || state.closing => return state.begin_sync(),
+                (None, Some(age)) if age >= self.lag_max || state.closing => return state.begin_sync(),
                 (None, None) if state.closing => return Task::Stop,
                 (None, None) if !state.looks_again => {
                     state = self.wake.wait(state).unwrap_or_else(PoisonError::into_inner);
                     state.looks_again = true;
                 }
                 (None, age) => {
-                    let waited = self.wake.wait_timeout(state, LAG_MAX - age.unwrap_or_default());
+                    let waited = self.wake.wait_timeout(state, self.lag_max - age.unwrap_or_default());
                     let (after, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
                     state = after;
                     state.looks_again = !timeout.timed_out() || state.unsynced_since.is_some();
@@ -191,7 +192,7 @@ impl Shared {
 
     fn synced(&self, target: Ticket) {
         let mut state = self.lock();
-        debug_assert!(state.durable <= target, "tickets complete in order");
+        assert!(state.durable <= target, "tickets complete in order");
         state.durable = target;
     }
 
@@ -247,6 +248,8 @@ mod tests {
 
     use super::*;
 
+    const LAG_MAX: Duration = Duration::from_millis(50);
+
     fn counting() -> (Flusher, Arc<AtomicU64>) {
         let syncs = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&syncs);
@@ -254,15 +257,15 @@ mod tests {
             counter.fetch_add(1, Ordering::SeqCst);
             Ok(())
         };
-        (Flusher::start(Box::new(sync)).unwrap(), syncs)
+        (Flusher::start(LAG_MAX, Box::new(sync)).unwrap(), syncs)
     }
 
     #[test]
     fn callbacks_run_in_ticket_order_whatever_the_order_of_registration() {
         let (gate_open, gate) = mpsc::channel::<()>();
         let sync = move || gate.recv().map_err(|_| EngineError::Io { detail: "gate".to_owned() });
-        let flusher = Flusher::start(Box::new(sync)).unwrap();
-        let tickets: Vec<_> = (0..50).map(|_| flusher.submit(|| Ok(())).unwrap()).collect();
+        let flusher = Flusher::start(LAG_MAX, Box::new(sync)).unwrap();
+        let tickets: Vec<_> = (0..50).map(|_| flusher.submit(|| ()).unwrap()).collect();
         let (sender, receiver) = mpsc::channel();
         for ticket in tickets.iter().rev() {
             let (sender, ticket) = (sender.clone(), *ticket);
@@ -282,9 +285,9 @@ mod tests {
             synced.send(()).unwrap();
             Ok(())
         };
-        let flusher = Flusher::start(Box::new(sync)).unwrap();
+        let flusher = Flusher::start(LAG_MAX, Box::new(sync)).unwrap();
         let submit = || {
-            flusher.submit(|| Ok(())).unwrap();
+            flusher.submit(|| ()).unwrap();
             assert_eq!(receiver.recv_timeout(Duration::from_secs(30)), Ok(()));
         };
         submit();
@@ -297,7 +300,7 @@ mod tests {
     #[test]
     fn one_sync_carries_many_batches() {
         let (flusher, syncs) = counting();
-        let last = (0..1000).fold(Ticket::ZERO, |_, _| flusher.submit(|| Ok(())).unwrap());
+        let last = (0..1000).fold(Ticket::ZERO, |_, _| flusher.submit(|| ()).unwrap());
         let (sender, receiver) = mpsc::channel();
         flusher.on_durable(last, Box::new(move |result| sender.send(result).unwrap()));
         assert_eq!(receiver.recv().unwrap(), Ok(()));
@@ -309,8 +312,8 @@ mod tests {
     fn a_failed_sync_reaches_the_waiters_and_kills_everything_after() {
         let broken = EngineError::Io { detail: "simulated".to_owned() };
         let error = broken.clone();
-        let flusher = Flusher::start(Box::new(move || Err(error.clone()))).unwrap();
-        let ticket = flusher.submit(|| Ok(())).unwrap();
+        let flusher = Flusher::start(LAG_MAX, Box::new(move || Err(error.clone()))).unwrap();
+        let ticket = flusher.submit(|| ()).unwrap();
         let (sender, receiver) = mpsc::channel();
         for _ in 0..2 {
             let sender = sender.clone();
@@ -321,14 +324,14 @@ mod tests {
         assert_eq!(first, broken);
         // The second registration may have come before or after the death.
         assert!(second == broken || matches!(second, EngineError::Dead { .. }));
-        assert!(matches!(flusher.submit(|| Ok(())), Err(EngineError::Dead { .. })));
+        assert!(matches!(flusher.submit(|| ()), Err(EngineError::Dead { .. })));
         assert_eq!(flusher.durable(), Ticket::ZERO);
     }
 
     #[test]
     fn dropping_syncs_what_is_left() {
         let (flusher, syncs) = counting();
-        flusher.submit(|| Ok(())).unwrap();
+        flusher.submit(|| ()).unwrap();
         drop(flusher);
         assert!(syncs.load(Ordering::SeqCst) >= 1);
     }

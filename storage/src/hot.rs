@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::engine::{Operation, Table};
+use crate::engine::{KeyBytes, Table};
+use crate::unwritten::Tables;
 
 /// Rows of one table. When there are more, all go: those that are read often are soon back.
 const ROWS_MAX: usize = 4096;
@@ -19,7 +20,7 @@ pub(crate) struct HotRows(Mutex<Rows>);
 
 #[derive(Default)]
 struct Rows {
-    tables: BTreeMap<Table, HashMap<Vec<u8>, Vec<u8>>>,
+    tables: BTreeMap<Table, HashMap<KeyBytes, Vec<u8>>>,
     /// Batches that were written.
     writes: u64,
 }
@@ -50,21 +51,24 @@ impl HotRows {
         if table.len() == ROWS_MAX {
             table.clear();
         }
-        table.insert(key.to_vec(), value.to_vec());
+        table.insert(KeyBytes::from_slice(key), value.to_vec());
     }
 
-    /// Follows a batch that the database has taken, before whoever wrote it goes on.
-    pub fn follow(&self, operations: Vec<Operation>) {
+    /// Follows a write that the database has taken, before whoever wrote it goes on.
+    pub fn follow(&self, written: &Tables) {
         let mut rows = self.lock();
         rows.writes += 1;
-        for operation in operations {
-            let Some(table) = rows.tables.get_mut(operation.table()) else { continue };
-            match operation {
-                Operation::Put { key, value, .. } if value.len() <= VALUE_BYTES_MAX => {
-                    table.entry(key).and_modify(|old| *old = value);
+        for (table, changes) in written {
+            let Some(table) = rows.tables.get_mut(table) else { continue };
+            if !changes.deleted.is_empty() {
+                table.retain(|key, _| !changes.deletes(key));
+            }
+            for (key, value) in changes.rows() {
+                let Some(old) = table.get_mut(key) else { continue };
+                match value {
+                    Some(value) if value.len() <= VALUE_BYTES_MAX => value.clone_into(old),
+                    _ => drop(table.remove(key)),
                 }
-                Operation::Put { key, .. } | Operation::Delete { key, .. } => drop(table.remove(&key)),
-                Operation::DeleteRange { from, to, .. } => table.retain(|key, _| *key < from || *key >= to),
             }
         }
     }
@@ -73,15 +77,14 @@ impl HotRows {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::Batch;
 
     #[test]
     fn what_was_read_before_a_write_is_not_kept_after_it() {
         let rows = HotRows::default();
         let Err(missing) = rows.get("t", b"k") else { panic!("nothing was kept") };
-        let mut batch = Batch::new();
-        batch.put("t", *b"k", *b"new");
-        rows.follow(batch.into_operations());
+        let mut written = Tables::new();
+        written.entry("t").or_default().set(b"k", Some(b"new"));
+        rows.follow(&written);
         rows.keep(missing, "t", b"k", b"old");
         let Err(missing) = rows.get("t", b"k") else { panic!("an old value is kept") };
         rows.keep(missing, "t", b"k", b"new");

@@ -24,6 +24,8 @@ pub mod rocks;
 #[cfg(feature = "rocksdb")]
 mod synced;
 pub mod twin;
+#[cfg(feature = "rocksdb")]
+mod unwritten;
 
 pub use engine::{
     Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, prefix_end, wait_durable,

@@ -1,6 +1,6 @@
 //! The real engine: RocksDB, one write-ahead log for all tables, one flusher.
 //!
-//! Writes go unsynced into the log's buffer; the `flusher` thread writes the buffer out and syncs it
+//! Batches gather in memory ([`crate::unwritten`]); the `flusher` thread gives them to RocksDB and syncs its log
 //! (`flush_wal(true)`), so that one fsync carries everything submitted before it. RocksDB's own group commit does
 //! not help a single writer that must not block.
 //!
@@ -21,18 +21,22 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType, DBRawIterator,
-    DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch, WriteOptions,
+    DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch,
 };
 use self_cell::self_cell;
 
-use crate::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables};
+use crate::engine::{
+    Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables, key_head,
+};
 use crate::flusher::Flusher;
 use crate::hot::HotRows;
 use crate::memory::DeadView;
 use crate::synced::{self, Synced};
+use crate::unwritten::{Tables, Unwritten};
 
 /// Open files of one database: a province of records fits into it.
 const OPEN_FILES_MAX: i32 = 512;
@@ -72,11 +76,18 @@ pub struct EngineOptions {
     /// Free space below which batches that put something are refused, bytes, but for 4 MiB where it was so at the opening;
     /// those that only delete, below 16 MiB.
     pub reserve_bytes: u64,
+    /// Longest time for which a submitted batch stays unsynced when nobody waits for it.
+    pub lag_max: Duration,
 }
 
 impl Default for EngineOptions {
     fn default() -> Self {
-        Self { sync: true, block_cache_bytes: 128 * 1024 * 1024, reserve_bytes: 256 * 1024 * 1024 }
+        Self {
+            sync: true,
+            block_cache_bytes: 128 * 1024 * 1024,
+            reserve_bytes: 256 * 1024 * 1024,
+            lag_max: Duration::from_millis(50),
+        }
     }
 }
 
@@ -85,10 +96,14 @@ pub struct RocksEngine {
     // First, so that its thread has ended before the database closes.
     flusher: Flusher,
     store: Arc<Store>,
-    hot: HotRows,
+    /// For reading single rows as they are now.
+    newest: ReadOptions,
 }
 
+/// A row is looked for in what is unwritten, among the hot ones, and in the database, in this order.
 struct Store {
+    unwritten: Unwritten,
+    hot: HotRows,
     db: DB,
     tables: Vec<Table>,
     directory: PathBuf,
@@ -115,6 +130,8 @@ impl RocksEngine {
         let db = DB::open_cf_descriptors(&database, directory, descriptors)
             .map_err(|error| open_error(directory, &error))?;
         let store = Arc::new(Store {
+            unwritten: Unwritten::default(),
+            hot: HotRows::default(),
             db,
             tables: tables.to_vec(),
             directory: directory.to_owned(),
@@ -129,8 +146,25 @@ impl RocksEngine {
         }
         let synced = store.check_synced()?;
         let for_sync = Arc::clone(&store);
-        let flusher = Flusher::start(Box::new(move || for_sync.sync(options.sync.then_some(&synced))))?;
-        Ok(Self { flusher, store, hot: HotRows::default() })
+        let flusher =
+            Flusher::start(options.lag_max, Box::new(move || for_sync.sync(options.sync.then_some(&synced))))?;
+        Ok(Self { flusher, store, newest: ReadOptions::default() })
+    }
+
+    /// The database gets all that was submitted.
+    fn hand_on(&self) -> Result<(), EngineError> {
+        self.flusher.check_alive()?;
+        // A log write that failed may have left half a record behind: nothing after it would be read back.
+        self.store.hand_on().inspect_err(|error| self.flusher.kill(error))
+    }
+
+    /// The store, once its database has all of this table.
+    fn with_all_of(&self, table: Table) -> Result<&Store, EngineError> {
+        self.flusher.check_alive()?;
+        if self.store.unwritten.concerns(table) {
+            self.hand_on()?;
+        }
+        Ok(&self.store)
     }
 }
 
@@ -211,6 +245,7 @@ impl Store {
 
     /// Without `synced` what was written only survives the process.
     fn sync(&self, synced: Option<&Synced>) -> Result<(), EngineError> {
+        self.hand_on()?;
         let written = self.db.latest_sequence_number();
         self.db.flush_wal(synced.is_some()).map_err(|error| engine_error(&error))?;
         if let Some(synced) = synced {
@@ -264,15 +299,26 @@ impl Store {
         listed.ok_or_else(|| EngineError::UnknownTable { table: table.to_owned() })
     }
 
-    fn compose(&self, batch: &Batch) -> Result<WriteBatch, EngineError> {
-        let mut composed = WriteBatch::default();
-        for operation in batch.operations() {
-            let handle = self.handle(operation.table())?;
-            match operation {
-                Operation::Put { key, value, .. } => composed.put_cf(handle, key, value),
-                Operation::Delete { key, .. } => composed.delete_cf(handle, key),
-                Operation::DeleteRange { from, to, .. } if from < to => composed.delete_range_cf(handle, from, to),
-                Operation::DeleteRange { .. } => {}
+    fn hand_on(&self) -> Result<(), EngineError> {
+        self.unwritten.hand_on(|tables, bytes| {
+            self.db.write(self.compose(tables, bytes)?).map_err(|error| engine_error(&error))?;
+            self.hot.follow(tables);
+            Ok(())
+        })
+    }
+
+    fn compose(&self, tables: &Tables, bytes: usize) -> Result<WriteBatch, EngineError> {
+        let mut composed = WriteBatch::with_capacity_bytes(bytes);
+        for (table, changes) in tables {
+            let handle = self.handle(table)?;
+            changes.deleted.iter().for_each(|range| composed.delete_range_cf(handle, &range.start, &range.end));
+            let mut rows: Vec<_> = changes.rows().map(|(key, value)| (key_head(key), key, value)).collect();
+            rows.sort_unstable();
+            for (_, key, value) in rows {
+                match value {
+                    Some(value) => composed.put_cf(handle, key, value),
+                    None => composed.delete_cf(handle, key),
+                }
             }
         }
         Ok(composed)
@@ -343,25 +389,14 @@ fn collect<'a>(
 impl Engine for RocksEngine {
     fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
         batch.check_size()?;
-        let composed = self.store.compose(&batch)?;
-        self.store.check_space(&batch)?;
-        let mut failure = None;
-        let result = self.flusher.submit(|| {
-            let mut options = WriteOptions::default();
-            options.set_sync(false);
-            let written = self.store.db.write_opt(composed, &options).map_err(|error| {
-                let error = engine_error(&error);
-                failure = Some(error.clone());
-                error
-            });
-            // Here, where one follows the other.
-            written.map(|()| self.hot.follow(batch.into_operations()))
-        });
-        // A log write that failed may have left half a record behind: nothing after it would be read back.
-        if let Some(error) = failure {
-            self.flusher.kill(&error);
+        if let Some(table) = batch.operations().iter().map(Operation::table).find(|t| !self.store.tables.contains(t)) {
+            return Err(EngineError::UnknownTable { table: table.to_owned() });
         }
-        result
+        self.store.check_space(&batch)?;
+        if self.store.unwritten.is_full() {
+            self.hand_on()?;
+        }
+        self.flusher.submit(|| self.store.unwritten.add(batch))
     }
 
     fn on_durable(&self, ticket: Ticket, done: DurableCallback) {
@@ -378,7 +413,7 @@ impl Engine for RocksEngine {
     }
 
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
-        self.flusher.check_alive()?;
+        self.hand_on()?;
         for table in tables {
             self.store.db.compact_range_cf(self.store.handle(table)?, None::<&[u8]>, None::<&[u8]>);
         }
@@ -386,7 +421,7 @@ impl Engine for RocksEngine {
     }
 
     fn snapshot(&self) -> Box<dyn View> {
-        match self.flusher.check_alive() {
+        match self.hand_on() {
             Ok(()) => Box::new(RocksSnapshot::new(Arc::clone(&self.store), |store| Held(store.db.snapshot()))),
             Err(dead) => Box::new(DeadView(dead)),
         }
@@ -396,25 +431,26 @@ impl Engine for RocksEngine {
 impl View for RocksEngine {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         self.flusher.check_alive()?;
-        let missing = match self.hot.get(table, key) {
+        if let Some(row) = self.store.unwritten.get(table, key) {
+            return Ok(row);
+        }
+        let missing = match self.store.hot.get(table, key) {
             Ok(value) => return Ok(Some(value)),
             Err(missing) => missing,
         };
-        let value = self.store.get(table, key, &ReadOptions::default())?;
+        let value = self.store.get(table, key, &self.newest)?;
         if let Some(value) = &value {
-            self.hot.keep(missing, table, key, value);
+            self.store.hot.keep(missing, table, key, value);
         }
         Ok(value)
     }
 
     fn scan(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
-        self.flusher.check_alive()?;
-        self.store.scan(&Range { table, from, to, limit }, ReadOptions::default())
+        self.with_all_of(table)?.scan(&Range { table, from, to, limit }, ReadOptions::default())
     }
 
     fn scan_back(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
-        self.flusher.check_alive()?;
-        self.store.scan_back(&Range { table, from, to, limit }, ReadOptions::default())
+        self.with_all_of(table)?.scan_back(&Range { table, from, to, limit }, ReadOptions::default())
     }
 }
 

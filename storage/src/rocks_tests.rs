@@ -9,7 +9,8 @@ use super::*;
 use crate::conformance::{self, Disk};
 use crate::engine::wait_durable;
 
-const OPTIONS: EngineOptions = EngineOptions { sync: true, block_cache_bytes: 8 << 20, reserve_bytes: 0 };
+const OPTIONS: EngineOptions =
+    EngineOptions { sync: true, block_cache_bytes: 8 << 20, reserve_bytes: 0, lag_max: Duration::from_millis(50) };
 
 struct RocksDisk {
     engine: RocksEngine,
@@ -219,6 +220,41 @@ fn many_threads_write_and_wait_at_once() {
         }
     });
     assert_eq!(disk.engine.scan("first", b"", None, usize::MAX).unwrap().len(), 400);
+}
+
+/// Rows move from memory to the database under the readers: by syncs, by scans, and because too much has gathered.
+#[test]
+fn readers_never_see_less_than_was_submitted_nor_a_part_of_a_batch() {
+    const LAST: u64 = 3_000;
+    let (disk, submitted) = (RocksDisk::format(), AtomicU64::new(0));
+    let engine = &disk.engine;
+    let number = |value: Option<Vec<u8>>| value.map_or(0, |value| u64::from_be_bytes(value.try_into().unwrap()));
+    let both = |view: &dyn View| ["first", "second"].map(|table| number(view.get(table, b"n").unwrap()));
+    let scanned = |table| number(engine.scan_prefix(table, b"n", 1).unwrap().pop().map(|(_, value)| value));
+    let read = |look: &dyn Fn() -> [u64; 2]| {
+        let mut known = 0;
+        while known < LAST {
+            known = known.max(submitted.load(Ordering::SeqCst));
+            let [first, second] = look();
+            assert!(known <= first && first <= second, "{first} and {second} after {known}");
+            known = second;
+        }
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| read(&|| both(engine)));
+        scope.spawn(|| read(&|| both(&*engine.snapshot())));
+        scope.spawn(|| read(&|| ["first", "second"].map(scanned)));
+        for next in 1..=LAST {
+            let mut batch = Batch::new();
+            batch.put("first", "n", next.to_be_bytes()).put("second", "n", next.to_be_bytes());
+            batch.put("first", "ballast", vec![0; if next % 500 == 7 { 5 << 20 } else { 0 }]);
+            let ticket = engine.submit(batch).unwrap();
+            submitted.store(next, Ordering::SeqCst);
+            if next % 10 == 0 {
+                wait_durable(engine, ticket).unwrap();
+            }
+        }
+    });
 }
 
 #[test]

@@ -110,8 +110,7 @@ fn a_hospital_of_its_own_whose_disk_is_full_to_the_last_byte_goes_on_when_there_
     assert_eq!(node.instances(&then.study).len(), then.files.len(), "nor what came meanwhile");
 
     SMALL_DISKS.iter().for_each(|disk| node.empty_small_disk(disk));
-    let status = node.await_status("it to go on", is_registered(2));
-    assert!(!waits(&status), "{status:#}");
+    node.await_status("it to go on, and to warn no more", |status| is_registered(2)(status) && !waits(status));
     node.kill();
 }
 

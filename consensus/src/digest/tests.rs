@@ -24,7 +24,7 @@ fn keyed(key: &[u8; 32], bytes: &[u8]) -> Hash {
     Hash::from_parts(HashAlgorithm::Blake3, *blake3::Hasher::new_keyed(key).update(bytes).finalize().as_bytes())
 }
 
-/// The digest as the module's header defines it, without lanes in words, increments or kept paths.
+/// The digest as the module's header defines it, without increments or kept paths.
 fn naive_root(map: &Map) -> Hash {
     let mut sums = vec![vec![0u16; 1024]; 1024];
     for (key, value) in map {
@@ -69,22 +69,6 @@ fn golden_roots_hold_the_format_still() {
         "blake3:a29e741050675bcfc777ef9ca7dd5aaf3bbe2dc951113ab9d3c51f591b082007",
     ];
     assert_eq!(roots.map(|root| root.to_string()), golden);
-}
-
-#[test]
-fn lanes_wrap_alone() {
-    let lanes = [0u16, 1, 2, 0x7fff, 0x8000, 0x8001, 0xfffe, 0xffff];
-    let word = |[a, b, c, d]: [u16; 4]| u64::from(a) | u64::from(b) << 16 | u64::from(c) << 32 | u64::from(d) << 48;
-    for a in lanes {
-        for b in lanes {
-            for c in lanes {
-                let (x, y) = (word([a, b, c, a]), word([b, c, a, a]));
-                let sum = [a.wrapping_add(b), b.wrapping_add(c), c.wrapping_add(a), a.wrapping_add(a)];
-                assert_eq!(add_lanes(x, y), word(sum));
-                assert_eq!(subtract_lanes(x, y), word([a.wrapping_sub(b), b.wrapping_sub(c), c.wrapping_sub(a), 0]));
-            }
-        }
-    }
 }
 
 #[test]

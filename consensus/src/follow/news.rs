@@ -22,6 +22,8 @@ use crate::wire::{DecodeError, decode, encode};
 const VERSION: u8 = 1;
 /// Leaves and sealed bodies of one block. Several neighbours send the same, and a slow line carries all of them.
 const BLOCK_BYTES_MAX: usize = 16 * 1024;
+/// More never fit, and are not read to find that out: a signature and an origin alone take 96 bytes.
+const BLOCK_ENTRIES_MAX: u64 = BLOCK_BYTES_MAX as u64 / 96;
 /// A whole message: a frontier and the lengths come on top.
 pub const NEWS_BYTES_MAX: usize = BLOCK_BYTES_MAX + NOTE_BYTES_MAX / 2;
 
@@ -64,7 +66,7 @@ impl News {
     /// The news of a certificate whose size the replica has reached, for those that have the ledger up to `since`.
     pub fn of(replica: &Replica, certificate: Certificate, since: LedgerSize) -> Result<Self, ReplicaError> {
         let size = certificate.checkpoint().size;
-        if since >= size {
+        if since >= size || size.0 - since.0 > BLOCK_ENTRIES_MAX {
             return Ok(certificate.into());
         }
         let entries = replica.entries(since, size, BLOCK_BYTES_MAX)?;

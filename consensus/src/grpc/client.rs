@@ -16,6 +16,7 @@ use hyper_util::rt::TokioIo;
 use openraft::base::BoxFuture;
 use rustls::pki_types::{IpAddr, Ipv4Addr, ServerName};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
@@ -54,6 +55,7 @@ pub struct GrpcTransport {
 }
 
 struct Shared {
+    runtime: Handle,
     identity: Identity,
     allowed: Allowed,
     /// By address, too: a node that moves is another to dial.
@@ -85,9 +87,16 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl GrpcTransport {
-    /// `allowed` says which key each node has; it is asked at every handshake.
+    /// `allowed` says which key each node has; it is asked at every handshake. Connections are kept on the caller's runtime.
     pub fn new(identity: Identity, allowed: Allowed) -> Self {
-        Self { shared: Arc::new(Shared { identity, allowed, lines: Mutex::default(), reach: Reach::default() }) }
+        Self::on(Handle::current(), identity, allowed)
+    }
+
+    /// The same with its connections on this runtime, whoever calls first.
+    pub fn on(runtime: Handle, identity: Identity, allowed: Allowed) -> Self {
+        Self {
+            shared: Arc::new(Shared { runtime, identity, allowed, lines: Mutex::default(), reach: Reach::default() }),
+        }
     }
 
     /// One call and its answer.
@@ -130,6 +139,7 @@ impl GrpcTransport {
     }
 
     fn conversation(&self, peer: &CoreNode, purpose: Purpose) -> Result<Conversation, String> {
+        let _there = self.shared.runtime.enter();
         let mut lines = lock(&self.shared.lines);
         let key = (peer.node, peer.address.clone(), purpose);
         if let Some(line) = lines.get_mut(&key) {

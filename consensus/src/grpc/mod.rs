@@ -18,6 +18,7 @@ pub mod proto {
     tonic::include_proto!("tessera.core.v1");
 }
 
+use openraft::base::BoxFuture;
 use openraft_rt_tokio::TokioRuntime;
 
 use self::client::GrpcTransport;
@@ -27,9 +28,10 @@ use crate::raft::network::Method;
 /// A core node as it runs in the program.
 pub type GrpcCore = Core<TokioRuntime, GrpcTransport>;
 
-/// Starts one. Not generic, so that Raft is compiled with this crate, and as well optimised.
-pub async fn start(setup: CoreSetup<GrpcTransport>) -> Result<GrpcCore, StartError> {
-    Core::start(setup).await
+/// Starts one. Boxed, so that Raft is compiled with this crate, and as well optimised: an `async fn` is compiled where it is awaited.
+#[inline(never)]
+pub fn start(setup: CoreSetup<GrpcTransport>) -> BoxFuture<'static, Result<GrpcCore, StartError>> {
+    Box::pin(Core::start(setup))
 }
 
 /// Version of the encoding that calls carry.

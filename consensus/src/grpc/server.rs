@@ -15,7 +15,7 @@ use futures::stream::BoxStream;
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use openraft::AsyncRuntime;
+use openraft::base::BoxFuture;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -27,13 +27,13 @@ use tonic::{Request, Response, Status, Streaming};
 use super::proto::answer::Outcome;
 use super::proto::core_server::{Core as CoreRpc, CoreServer};
 use super::tls::{Allowed, Identity, Peer, TlsError, certificate_key, server_config};
-use super::{Call, ENCODING_VERSION, MESSAGE_BYTES_MAX, proto};
+use super::{Call, ENCODING_VERSION, GrpcCore, MESSAGE_BYTES_MAX, proto};
 use crate::keys::PublicKey;
 use crate::places::{Place, Places};
 use crate::raft::cluster::{Core, submissions_from_bytes};
 use crate::raft::inbound::InboundError;
 use crate::raft::intake::SubmitResult;
-use crate::raft::network::{Method, Transport};
+use crate::raft::network::Method;
 use crate::raft::types::RaftId;
 use crate::raft::wire;
 use crate::wire::v1::Submission;
@@ -97,10 +97,8 @@ pub trait RaftService: Send + Sync + 'static {
 }
 
 #[tonic::async_trait]
-impl<Rt: AsyncRuntime, T: Transport> RaftService for Core<Rt, T>
-where
-    Core<Rt, T>: Send + Sync,
-{
+impl RaftService for GrpcCore {
+    #[inline(never)]
     async fn serve(&self, sender: RaftId, method: Method, body: Vec<u8>) -> Result<Vec<u8>, InboundError> {
         Core::serve(self, sender, method, &body).await
     }
@@ -125,7 +123,17 @@ pub struct Services {
 }
 
 /// Serves on `listener`. It ends when it is dropped, and with it all connections and what is done for their callers.
-pub async fn serve(listener: TcpListener, identity: &Identity, services: Services) -> Result<Infallible, TlsError> {
+/// Boxed for the reason that [`super::start`] is.
+#[inline(never)]
+pub fn serve(
+    listener: TcpListener,
+    identity: &Identity,
+    services: Services,
+) -> BoxFuture<'_, Result<Infallible, TlsError>> {
+    Box::pin(accept(listener, identity, services))
+}
+
+async fn accept(listener: TcpListener, identity: &Identity, services: Services) -> Result<Infallible, TlsError> {
     let acceptor = TlsAcceptor::from(server_config(identity, services.allowed.clone())?);
     let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
     let open = Arc::new(Semaphore::new(CONNECTIONS_MAX));

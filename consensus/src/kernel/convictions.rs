@@ -5,7 +5,7 @@
 //! copied machine as well as a lie.
 
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::{Entry, Rejection, StateRead, Verdict, encode, epochs, key, node, node_bytes, own};
 use crate::evidence::{Breach, Evidence};
@@ -23,7 +23,7 @@ pub struct Conviction {
     pub index: LedgerIndex,
 }
 
-fn conviction_key(node: &NodeId, breach: Breach) -> Vec<u8> {
+fn conviction_key(node: &NodeId, breach: Breach) -> KeyBytes {
     key(&[b"b", &node_bytes(node), &encode(&breach)])
 }
 
@@ -33,7 +33,7 @@ pub fn conviction(
     node: &NodeId,
     breach: Breach,
 ) -> Result<Option<Conviction>, EngineError> {
-    Ok(state.read(&conviction_key(node, breach))?.map(|bytes| own(&bytes)))
+    state.value(&conviction_key(node, breach))
 }
 
 /// The entry that convicted whom this evidence accuses, of the same.

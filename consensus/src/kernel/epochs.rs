@@ -8,10 +8,10 @@
 //! state says of each epoch that is over with which entry it ended, and keeps its core's seats.
 
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::membership::NextCore;
-use super::{CoreRecord, CoreSeat, Outcome, Refusal, StateRead, core, encode, key, node, node_key, own, time};
+use super::{CoreRecord, CoreSeat, Outcome, Refusal, StateRead, core, encode, key, node, node_key, time};
 use crate::checkpoint::{Core, CoreMember, SignerName};
 use crate::ids::{Epoch, FederationId, LedgerIndex, LedgerSize, NodeId};
 use crate::keys::PublicKey;
@@ -39,13 +39,13 @@ impl End {
     }
 }
 
-fn end_key(epoch: Epoch) -> Vec<u8> {
+fn end_key(epoch: Epoch) -> KeyBytes {
     key(&[b"e", &epoch.0.to_be_bytes()])
 }
 
 /// How `epoch` ended, if it has.
 pub fn end(state: &(impl StateRead + ?Sized), epoch: Epoch) -> Result<Option<End>, EngineError> {
-    Ok(state.read(&end_key(epoch))?.map(|bytes| own(&bytes)))
+    state.value(&end_key(epoch))
 }
 
 /// How the epoch before this one ended, if its core handed over to that of this one.

@@ -7,9 +7,9 @@
 //!
 //! Not here: who removes them from the disk, and when ([`crate::replica::bodies`]).
 
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{EngineError, KeyBytes};
 
-use super::{KERNEL, Outcome, StateRead, key, outcome, own};
+use super::{KERNEL, Outcome, StateRead, key, outcome};
 use crate::ids::{LedgerIndex, UnixMillis};
 use crate::state::Transaction;
 use crate::wire::encode;
@@ -32,7 +32,7 @@ impl Term {
     }
 }
 
-fn erased_key(index: LedgerIndex) -> Vec<u8> {
+fn erased_key(index: LedgerIndex) -> KeyBytes {
     key(&[b"z", &index.0.to_le_bytes()])
 }
 
@@ -42,7 +42,7 @@ pub(super) fn erase(index: LedgerIndex, by: LedgerIndex, state: &mut Transaction
 
 /// The entry that erased this one's sealed body.
 pub fn erased_by(state: &(impl StateRead + ?Sized), index: LedgerIndex) -> Result<Option<LedgerIndex>, EngineError> {
-    Ok(state.read(&erased_key(index))?.map(|bytes| own(&bytes)))
+    state.value(&erased_key(index))
 }
 
 /// Whether an entry's sealed body is of no use any more, whatever its age.

@@ -8,7 +8,7 @@
 //! Observers write nothing, so nobody knows of them; they stop in the same way.
 
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::{Entry, Rejection, StateRead, Verdict, core, encode, key, node_bytes, nodes, own};
 use crate::ids::NodeId;
@@ -57,7 +57,7 @@ pub fn protocol(state: &(impl StateRead + ?Sized)) -> Result<u32, EngineError> {
 }
 
 /// The same of a state that lies elsewhere: the key that says it, and what is there.
-pub(crate) fn protocol_key() -> Vec<u8> {
+pub(crate) fn protocol_key() -> KeyBytes {
     key(&[b"v"])
 }
 
@@ -69,13 +69,13 @@ pub(super) fn raise(protocol: u32, state: &mut Transaction<'_>) {
     state.put(protocol_key(), encode(&protocol));
 }
 
-fn knows_key(node: &NodeId) -> Vec<u8> {
+fn knows_key(node: &NodeId) -> KeyBytes {
     key(&[b"w", &node_bytes(node)])
 }
 
 /// The newest version that a node's software knows, as far as it has said.
 pub fn known_by(state: &(impl StateRead + ?Sized), node: &NodeId) -> Result<u32, EngineError> {
-    Ok(state.read(&knows_key(node))?.map_or(PROTOCOL_VERSION_AT_FOUNDING, |bytes| own(&bytes)))
+    Ok(state.value(&knows_key(node))?.unwrap_or(PROTOCOL_VERSION_AT_FOUNDING))
 }
 
 /// Nodes whose software has to know `protocol` before it may begin; none when it may.

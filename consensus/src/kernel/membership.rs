@@ -17,7 +17,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::{
     Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, epochs, gates, key, node, node_key, nodes, own,
@@ -249,7 +249,7 @@ pub struct Proposal {
 pub type Approvals = Vec<(NodeId, LedgerIndex)>;
 
 impl Proposal {
-    fn place(&self) -> Vec<u8> {
+    fn place(&self) -> KeyBytes {
         key(&[b"a", &self.proposed.id])
     }
 
@@ -299,7 +299,7 @@ pub fn proposals(state: &(impl StateRead + ?Sized)) -> Result<Vec<Proposal>, Eng
 }
 
 /// The approvals of a proposal that has taken effect.
-fn settled_key(proposed: &Proposed) -> Vec<u8> {
+fn settled_key(proposed: &Proposed) -> KeyBytes {
     key(&[b"d", &proposed.id])
 }
 
@@ -319,7 +319,7 @@ pub fn approved_at(
 
 /// The entry that changed the membership, or a node's keys, last; `None` since the founding.
 pub fn changed_at(state: &(impl StateRead + ?Sized)) -> Result<Option<LedgerIndex>, EngineError> {
-    Ok(state.read(&key(&[b"m"]))?.map(|bytes| own(&bytes)))
+    state.value(&key(&[b"m"]))
 }
 
 /// Applies an entry that proposes or approves a change.

@@ -1,49 +1,116 @@
 //! Many signatures verified at once, which takes half the time that each alone takes, and less where one key made many.
 //!
-//! Not here: which one is bad. Whoever needs to know verifies each ([`PublicKey::verify`]), and gets the same answer.
+//! The equation is ZIP 215's for batches, `[8](Σ z·R + Σ z·k·A − (Σ z·S)·B) = 0`, with a factor z of 128 bits for each
+//! signature; the arithmetic is curve25519-dalek's. It is written out here because a federation has few keys, which sign again
+//! and again: libraries find each key's point anew for each batch, a sixth of the work.
+//!
+//! Not here: which one is bad. Whoever needs to know verifies each ([`PublicKey::verify`], by a library), and gets the same answer.
 
-use std::convert::Infallible;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use curve25519_dalek::constants::EIGHT_TORSION;
-use ed25519_zebra::{VerificationKeyBytes, batch};
-use rand_core::{TryCryptoRng, TryRng};
+use curve25519_dalek::constants::{ED25519_BASEPOINT_POINT, EIGHT_TORSION};
+use curve25519_dalek::edwards::CompressedEdwardsY;
+use curve25519_dalek::traits::VartimeMultiscalarMul;
+use curve25519_dalek::{EdwardsPoint, Scalar};
+use sha2::{Digest, Sha512};
 
 use super::remembered::{self, Fingerprint};
 use super::{Context, KeyAlgorithm, PublicKey, Signature};
+
+/// Keys whose points a thread keeps, 200 bytes each. When there are more, all go.
+const POINTS_MAX: usize = 2048;
 
 /// What a key is said to have signed: hashed, so that a large message is not kept for it.
 #[derive(Clone, Debug)]
 pub struct Signed {
     /// `None` where it can't be good.
-    item: Option<batch::Item>,
+    terms: Option<Terms>,
     fingerprint: Fingerprint,
+}
+
+/// A, R, S and k of RFC 8032, 5.1.7.
+#[derive(Clone, Debug)]
+struct Terms {
+    key: [u8; 32],
+    nonce: CompressedEdwardsY,
+    sum: Scalar,
+    challenge: Scalar,
 }
 
 impl Signed {
     pub fn new(key: &PublicKey, context: &Context, message: &[u8], signature: &Signature) -> Self {
         let bytes = context.prefix(message);
-        let is_ed25519 = (key.algorithm, signature.algorithm) == (KeyAlgorithm::Ed25519, KeyAlgorithm::Ed25519);
-        let item = || (VerificationKeyBytes::from(key.bytes), signature.bytes.into(), &bytes).into();
-        let item = (is_ed25519 && !is_weak(&key.bytes)).then(item);
-        Self { item, fingerprint: remembered::fingerprint(key, &bytes, signature) }
+        Self { terms: Terms::of(key, &bytes, signature), fingerprint: remembered::fingerprint(key, &bytes, signature) }
+    }
+}
+
+impl Terms {
+    fn of(key: &PublicKey, bytes: &[u8], signature: &Signature) -> Option<Self> {
+        if [key.algorithm, signature.algorithm] != [KeyAlgorithm::Ed25519; 2] || is_weak(&key.bytes) {
+            return None;
+        }
+        let nonce = CompressedEdwardsY(*signature.bytes.first_chunk()?);
+        let sum = Option::from(Scalar::from_canonical_bytes(*signature.bytes.last_chunk()?))?;
+        let hashed = Sha512::new().chain_update(nonce.0).chain_update(key.bytes).chain_update(bytes).finalize();
+        Some(Self { key: key.bytes, nonce, sum, challenge: Scalar::from_bytes_mod_order_wide(&hashed.into()) })
     }
 }
 
 /// Whether every one of these signatures is good.
 pub fn all_good(signed: &[Signed]) -> bool {
-    let (mut batch, mut all) = (batch::Verifier::new(), blake3::Hasher::new());
-    let unknown = || signed.iter().filter(|signed| !remembered::is_known(&signed.fingerprint));
-    for Signed { item, fingerprint } in unknown() {
-        let Some(item) = item else { return false };
-        batch.queue(item.clone());
-        all.update(fingerprint);
-    }
-    let is_good = batch.verify(Coefficients(all.finalize_xof())).is_ok();
+    let unknown: Vec<&Signed> = signed.iter().filter(|signed| !remembered::is_known(&signed.fingerprint)).collect();
+    let is_good = unknown.is_empty() || added_up(&unknown).is_some_and(|rest| rest.is_small_order());
     if is_good {
-        unknown().for_each(|signed| remembered::keep(signed.fingerprint));
+        unknown.iter().for_each(|signed| remembered::keep(signed.fingerprint));
     }
     is_good
+}
+
+/// What stands in the equation's brackets; `None` where something is not a point or a scalar.
+fn added_up(signed: &[&Signed]) -> Option<EdwardsPoint> {
+    let (mut of_base, mut of_keys) = (Scalar::ZERO, BTreeMap::<&[u8; 32], Scalar>::new());
+    let mut products = Vec::with_capacity(2 * signed.len() + 1);
+    for (one, factor) in signed.iter().zip(factors(signed)) {
+        let Terms { key, nonce, sum, challenge } = one.terms.as_ref()?;
+        products.push((factor, nonce.decompress()?));
+        *of_keys.entry(key).or_default() += factor * challenge;
+        of_base -= factor * sum;
+    }
+    for (key, factor) in of_keys {
+        products.push((factor, point_of(key)?));
+    }
+    products.push((of_base, ED25519_BASEPOINT_POINT));
+    let (scalars, points) = (products.iter().map(|(scalar, _)| scalar), products.iter().map(|(_, point)| point));
+    Some(EdwardsPoint::vartime_multiscalar_mul(scalars, points))
+}
+
+/// The factors by which the signatures are added up. They follow from all of them, so nobody can choose signatures that cancel each
+/// other out but by trying, some 2^128 times, and no source of randomness is needed.
+fn factors(signed: &[&Signed]) -> impl Iterator<Item = Scalar> {
+    let mut all = blake3::Hasher::new();
+    for one in signed {
+        all.update(&one.fingerprint);
+    }
+    let mut stream = all.finalize_xof();
+    std::iter::repeat_with(move || {
+        let mut bytes = [0; 16];
+        stream.fill(&mut bytes);
+        Scalar::from(u128::from_le_bytes(bytes))
+    })
+}
+
+fn point_of(key: &[u8; 32]) -> Option<EdwardsPoint> {
+    thread_local! {
+        static POINTS: RefCell<BTreeMap<[u8; 32], Option<EdwardsPoint>>> = const { RefCell::new(BTreeMap::new()) };
+    }
+    POINTS.with_borrow_mut(|points| {
+        if points.len() > POINTS_MAX {
+            points.clear();
+        }
+        *points.entry(*key).or_insert_with(|| CompressedEdwardsY(*key).decompress())
+    })
 }
 
 /// Whether a key is a point of small order, under which anybody can sign anything, or written as no key is (RFC 8032, 5.1.3).
@@ -53,35 +120,8 @@ pub(super) fn is_weak(key: &[u8; 32]) -> bool {
     is_beyond_the_field || WEAK.iter().any(|weak| weak[..31] == key[..31] && (weak[31] ^ key[31]) & 0x7f == 0)
 }
 
-/// The factors by which the signatures are added up. They follow from all of them, so nobody can choose signatures that cancel each
-/// other out but by trying, some 2^128 times, and no source of randomness is needed.
-struct Coefficients(blake3::OutputReader);
-
-impl TryRng for Coefficients {
-    type Error = Infallible;
-    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
-        let mut bytes = [0; 4];
-        self.0.fill(&mut bytes);
-        Ok(u32::from_le_bytes(bytes))
-    }
-    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        let mut bytes = [0; 8];
-        self.0.fill(&mut bytes);
-        Ok(u64::from_le_bytes(bytes))
-    }
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
-        self.0.fill(bytes);
-        Ok(())
-    }
-}
-
-impl TryCryptoRng for Coefficients {}
-
 #[cfg(test)]
 mod tests {
-    use curve25519_dalek::Scalar;
-    use sha2::{Digest, Sha512};
-
     use super::super::SigningKey;
     use super::*;
 
@@ -132,6 +172,31 @@ mod tests {
             assert!(!spoilt(&|made| made.message[0] ^= 1), "other bytes at {place}");
             assert!(!spoilt(&|made| made.key = all[(place + 1) % 40].key), "another key at {place}");
             assert!(!spoilt(&|made| made.signature.algorithm = KeyAlgorithm::X25519), "another algorithm at {place}");
+        }
+    }
+
+    /// Half of these keys and nonces are no points at all.
+    #[test]
+    fn every_bit_of_a_key_and_of_a_signature_counts() {
+        let honest = Made::by(1, [1; 4]);
+        assert!(are_good(&[honest, honest]));
+        for bit in 0..96 * 8 {
+            let mut spoilt = honest;
+            *spoilt.key.bytes.iter_mut().chain(&mut spoilt.signature.bytes).nth(bit / 8).unwrap() ^= 1 << (bit % 8);
+            assert!(!spoilt.is_good_alone() && !are_good(&[honest, spoilt]), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn a_key_with_a_part_of_small_order_gets_the_same_answer_together_and_alone() {
+        let (honest, secret, once) = (Made::by(1, [1; 4]), Scalar::from(77_u8), Scalar::from(99_u8));
+        for torsion in EIGHT_TORSION {
+            let (mut mixed, nonce) = (honest, EdwardsPoint::mul_base(&once).compress().0);
+            mixed.key.bytes = (EdwardsPoint::mul_base(&secret) + torsion).compress().0;
+            mixed.signature.bytes[..32].copy_from_slice(&nonce);
+            let terms = Terms::of(&mixed.key, &CONTEXT.prefix(&mixed.message), &mixed.signature).unwrap();
+            let mixed = mixed.with_sum(|_| once + terms.challenge * secret);
+            assert!(mixed.is_good_alone() && are_good(&[honest, mixed]) && are_good(&[mixed, mixed]));
         }
     }
 

@@ -17,13 +17,13 @@ use openraft::entry::RaftEntry;
 
 use super::log_store::{LogError, Tip, TipAt};
 use super::state_machine::Standing;
-use super::types::{LogEntry, LogId, Membership, RaftId, SharedBatch, Vote};
+use super::types::{LogEntry, LogId, Membership, RaftId, SharedBatch, Vote, submissions};
 use super::wire::{Append, RefusalNotice, SnapshotCall};
 use crate::ids::{Hash, NodeId, UnixMillis};
 use crate::kernel::Refusal;
 use crate::replica::CheckError;
 use crate::wire::DecodeError;
-use crate::wire::v1::Submission;
+use crate::wire::v1::{BATCH_COMMANDS_MAX, Submission};
 
 /// A batch's time may differ from the receiver's clock by this much.
 pub const CLOCK_SKEW_MS_MAX: u64 = 5_000;
@@ -89,11 +89,11 @@ pub trait Circumstances {
     fn tip_at(&self, id: Option<LogId>) -> Result<TipAt, LogError>;
     /// Whose seats the core has, by the ledger, in this epoch.
     fn seats(&self) -> &BTreeMap<RaftId, NodeId>;
-    /// Told of a batch's commands, whose signatures can be verified together.
-    fn expect(&self, _submissions: &[Submission]) {}
+    /// Told of commands that are soon checked or applied, whose signatures can be verified together.
+    fn expect(&self, _submissions: &mut dyn Iterator<Item = &Submission>) {}
     /// Whether a command claims to begin an epoch, which only a recovery does.
     fn begins_epoch(&self, submission: &Submission) -> bool;
-    /// Form, membership and signature of commands that a leader has taken, against the present state: one after the other, as
+    /// Origin and signature of commands that a leader has taken, against the present state: one after the other, as
     /// they are asked for.
     fn check<'s>(&'s self, submissions: &'s [Submission]) -> Checked<'s>;
 }
@@ -145,6 +145,9 @@ fn judge_entries(append: &Append, sender: RaftId, around: &dyn Circumstances) ->
         TipAt::Missing => return Ok(Verdict::Probe),
         TipAt::Unknown => return Err(AdmissionError::TipUnknown { index: first.index() }),
     };
+    if new.len() > 1 {
+        around.expect(&mut new.iter().flat_map(submissions).take(BATCH_COMMANDS_MAX));
+    }
     for (position, entry) in new.iter().enumerate() {
         match check_entry(entry, append, tip, around) {
             Ok(next) => tip = next,
@@ -231,8 +234,8 @@ fn check_batch(
         return Err(AdmissionError::ForgedProposer { index, proposer: batch.proposer, leader });
     }
     check_time(index, batch.time, tip.time, is_the_leaders_own && !is_committed, around.now())?;
-    around.expect(&batch.submissions);
     if !is_the_leaders_own {
+        around.expect(&mut batch.submissions.iter());
         let forged = batch.submissions.iter().position(|submission| around.begins_epoch(submission));
         let refusal = Refusal::NoRecovery;
         return forged.map_or(Ok(()), |position| Err(AdmissionError::Command { index, position, refusal }));

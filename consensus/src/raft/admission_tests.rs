@@ -66,7 +66,7 @@ impl Circumstances for Around {
         epochs::begins_one(self.replica.federation(), &submission.command)
     }
     fn check<'s>(&'s self, submissions: &'s [Submission]) -> Checked<'s> {
-        Box::new(submissions.iter().map(|submission| self.replica.judging().check(submission).map(drop)))
+        Box::new(submissions.iter().map(|submission| self.replica.judging().check_taken(submission)))
     }
 }
 

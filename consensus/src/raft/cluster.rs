@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Engine, EngineError};
 
 use super::admission::CLOCK_SKEW_MS_MAX;
+use super::aside::Aside;
 use super::inbound::{Inbound, InboundError, Judge};
 use super::intake::{SubmitError, SubmitResult};
 use super::log_store::{LogError, LogStore, Waits};
@@ -48,6 +49,9 @@ const LEADER_WATCH: Duration = Duration::from_secs(1);
 const MAJORITY_SILENT_MAX: Duration = Duration::from_secs(3);
 /// After so long in which its disk makes nothing durable a node is no leader for anybody.
 const DISK_SILENT_MAX: Duration = Duration::from_secs(10);
+/// A node whose ledger has no room may be a candidate at one of so many looks. That comes about only where the others found no
+/// leader: its log may be the longest, and they need it to elect one of themselves.
+const STANDS_EVERY: u64 = 5;
 /// How long a node whose clock was refused leaves the leadership to others.
 const ABSTENTION: Duration = Duration::from_secs(10);
 
@@ -83,6 +87,7 @@ pub struct CoreSetup<T> {
     pub listener: AppliedListener,
     pub timing: Timing,
     pub keeping: Keeping,
+    pub aside: Aside,
 }
 
 /// Why a core node did not start.
@@ -230,6 +235,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
             listener,
             timing,
             keeping,
+            aside,
         } = setup;
         let members = seats(&replica)?;
         if members.get(&seat).is_none_or(|own| own.node != node) {
@@ -240,7 +246,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
             return Err(StartError::NoPart(replica.core()?.epoch()));
         }
         let log = LogStore::open(raft_engine, watermark, origin(&replica)?)?;
-        let machine = StateMachine::open(replica.clone(), log.clone(), listener)?;
+        let machine = StateMachine::open(replica.clone(), log.clone(), listener, aside)?;
         check_log_reaches(&log, &machine)?;
         log.is_applied(machine.last_applied());
         let others = members.keys().copied().filter(|other| *other != seat).collect();
@@ -254,8 +260,8 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
         }
         let members = Arc::new(members);
         let judge = Judge::new(log.clone(), replica.clone(), &members, clock.clone());
-        let inbound = Inbound::new(raft.clone(), judge, book.clone());
-        let (proposer, submitter) = Proposer::new(node, raft.clone(), log.clone(), replica.clone(), dates);
+        let inbound = Inbound::new(raft.clone(), judge, book.clone(), aside);
+        let (proposer, submitter) = Proposer::new(node, raft.clone(), log.clone(), replica.clone(), dates, aside);
         drop(TypeConfig::<Rt>::spawn(proposer.run()));
         let core = Self { seat, members, raft, log, replica, inbound, submitter, transport, book, clock };
         let shortening = Shortening {
@@ -353,6 +359,8 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
     }
 
     pub fn status(&self) -> CoreStatus {
+        // First: it may wait for a batch, and Raft waits for whoever looks at its metrics.
+        let size = self.replica.size();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         CoreStatus {
@@ -361,7 +369,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
             term: metrics.current_term,
             last_index: metrics.last_log_index,
             applied: metrics.last_applied.map(Into::into),
-            size: self.replica.size(),
+            size,
             heard: self.book.last_heard(),
             clock_refusals: self.book.clock_refusals(),
             stopped: metrics.running_state.as_ref().err().map(ToString::to_string),
@@ -433,7 +441,7 @@ async fn found<Rt: AsyncRuntime>(
 }
 
 /// Steps down when a majority does not answer this leader, which openraft leaves to the others, and those that hear it elect
-/// nobody. Steps down when its ledger has no room, and until it has is no candidate: it would lead and apply nothing. Where its
+/// nobody. Steps down when its ledger has no room, and until it has is seldom one to stand: it would lead and apply nothing. Where its
 /// disk does not answer at all it can't even do that: it falls silent ([`PeerBook::is_stuck`]), and the others elect one of them.
 ///
 /// Steps down too when a majority cannot be had because of this leader's clock, or because its newest batches became
@@ -452,7 +460,8 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
     async fn run(self) {
         // Where the commitment stood when it last moved, was complete, or was held up by no clock; and when that was.
         let mut moved: (Option<LogId>, UnixMillis) = (None, (self.clock)());
-        let mut abstains = false;
+        // Looks that found no room, since this node last led.
+        let mut without_room = 0_u64;
         // When a majority last answered this leader; at first, when it began to lead.
         let mut heard = TypeConfig::<Rt>::now();
         let mut synced = (self.log.synced(), TypeConfig::<Rt>::now());
@@ -474,14 +483,15 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
                 continue;
             }
             if self.ledger_lacks_room() {
-                abstains = true;
-                self.raft.runtime_config().elect(false);
-                if self.raft.as_leader().is_ok() {
+                let leads = self.raft.as_leader().is_ok();
+                without_room = if leads { 1 } else { without_room + 1 };
+                self.raft.runtime_config().elect(without_room.is_multiple_of(STANDS_EVERY));
+                if leads {
                     self.give_way("its ledger has no room", self.raft.voter_ids()).await;
                 }
                 continue;
             }
-            if std::mem::take(&mut abstains) {
+            if std::mem::take(&mut without_room) > 0 {
                 self.raft.runtime_config().elect(true);
             }
             heard = match self.raft.as_leader() {

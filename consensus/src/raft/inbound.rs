@@ -15,10 +15,11 @@ use openraft::{AsyncRuntime, Raft, SnapshotMeta};
 
 use super::WallClock;
 use super::admission::{self, Checked, Circumstances, SnapshotRefusal, Verdict, term_jump};
+use super::aside::{Aside, let_others_run};
 use super::log_store::{LogError, LogStore, TipAt, Waits};
 use super::network::{Method, PeerBook};
 use super::state_machine::{Standing, StateMachine};
-use super::types::{CoreNode, LogId, RaftId, TypeConfig, Vote};
+use super::types::{CoreNode, LogId, RaftId, TypeConfig, Vote, submissions};
 use super::wire::{Append, AppendReply, SnapshotCall, Transfer, VoteCall, VoteReply};
 use crate::ids::{NodeId, UnixMillis};
 use crate::kernel::epochs;
@@ -85,12 +86,13 @@ pub struct Inbound<Rt: AsyncRuntime> {
     judge: Arc<Judge>,
     line: Arc<Line>,
     book: PeerBook,
+    aside: Aside,
 }
 
 impl<Rt: AsyncRuntime> Clone for Inbound<Rt> {
     fn clone(&self) -> Self {
         let (raft, judge) = (self.raft.clone(), self.judge.clone());
-        Self { raft, judge, line: self.line.clone(), book: self.book.clone() }
+        Self { raft, judge, line: self.line.clone(), book: self.book.clone(), aside: self.aside }
     }
 }
 
@@ -141,9 +143,9 @@ impl Circumstances for Judge {
         &self.seats
     }
 
-    fn expect(&self, submissions: &[Submission]) {
+    fn expect(&self, submissions: &mut dyn Iterator<Item = &Submission>) {
         // What the ledger can't be read for is found again where each is judged.
-        drop(self.replica.judging().verify_ahead(submissions.iter().map(|submission| &submission.command)));
+        drop(self.replica.judging().verify_ahead(submissions.map(|submission| &submission.command)));
     }
 
     fn begins_epoch(&self, submission: &Submission) -> bool {
@@ -152,13 +154,14 @@ impl Circumstances for Judge {
 
     fn check<'s>(&'s self, submissions: &'s [Submission]) -> Checked<'s> {
         let judging = self.replica.judging();
+        drop(judging.verify_ahead(submissions.iter().map(|submission| &submission.command)));
         Box::new(submissions.iter().map(move |submission| judging.check_taken(submission)))
     }
 }
 
 impl<Rt: AsyncRuntime> Inbound<Rt> {
-    pub(super) fn new(raft: Raft<TypeConfig<Rt>, StateMachine>, judge: Judge, book: PeerBook) -> Self {
-        Self { raft, judge: Arc::new(judge), line: Arc::default(), book }
+    pub(super) fn new(raft: Raft<TypeConfig<Rt>, StateMachine>, judge: Judge, book: PeerBook, aside: Aside) -> Self {
+        Self { raft, judge: Arc::new(judge), line: Arc::default(), book, aside }
     }
 
     /// Answers `sender`, whom the connection proved to hold that seat. What is refused is said in the log, with its
@@ -202,7 +205,10 @@ impl<Rt: AsyncRuntime> Inbound<Rt> {
     }
 
     async fn judge_and_append(&self, sender: RaftId, mut append: Append) -> Result<AppendReply, InboundError> {
-        let probe = match admission::judge(&append, sender, &*self.judge) {
+        let aside = self.aside.for_these(append.entries.iter().flat_map(submissions));
+        let verdict = aside.run(|| admission::judge(&append, sender, &*self.judge));
+        let_others_run().await;
+        let probe = match verdict {
             Verdict::Refuse(why) => {
                 tracing::warn!(leader = %sender, %why, "refused a leader's entries");
                 return Ok(AppendReply::Refused(why.notice()));

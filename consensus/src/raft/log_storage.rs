@@ -17,6 +17,7 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{AsyncRuntime, OptionalSend, RaftLogReader};
 use tessera_storage::engine::EngineError;
 
+use super::aside::let_others_run;
 use super::log_store::{LogError, LogStore, Waits};
 use super::types::{LogEntry, LogId, TypeConfig, Vote};
 use super::wire::APPEND_BYTES_MAX;
@@ -90,6 +91,7 @@ impl LogStore {
                     return written;
                 }
             }
+            let_others_run().await;
             Rt::sleep(ROOM_PAUSE).await;
         }
     }

@@ -285,6 +285,9 @@ impl LogStore {
         if state.last.is_none_or(|last| last.index < index) {
             return Ok(None);
         }
+        if let Some(kept) = state.recent.get(index) {
+            return Ok(Some(kept.entry.log_id));
+        }
         let key = log_key(index);
         let value = self.shared.engine.get(RAFT_LOG, &key)?;
         Ok(value.map(|value| entry_from(&key, &value)).transpose()?.map(|entry| entry.log_id))

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::{FutureExt, TryStreamExt};
 use openraft::StorageError;
+use openraft::storage::RaftStateMachine;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{AsyncRuntime, EntryPayload, RaftLogReader};
 use openraft_rt_sim::SimRuntime;
@@ -13,6 +14,7 @@ use tessera_storage::engine::{Batch as EngineBatch, Engine};
 use tessera_storage::memory::MemoryEngine;
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
+use super::aside::Aside;
 use super::log_store::{LogError, LogStore, RAFT_LOG, RAFT_META, TABLES, Tip, TipAt};
 use super::state_machine::{StateMachine, origin};
 use super::types::{LeaderId, LogEntry, LogId, RaftId, SharedBatch, TypeConfig, Vote};
@@ -76,7 +78,8 @@ impl StoreBuilder<TypeConfig<SimRuntime>, LogStore, StateMachine> for MemoryBuil
         let engine = Arc::new(memory().auto_flush(true));
         let log =
             LogStore::open(engine, Arc::<MemoryWatermark>::default(), origin(&replica).expect("a tip")).expect("log");
-        let machine = StateMachine::open(replica, log.clone(), Arc::new(|_| {})).expect("state machine");
+        let machine =
+            StateMachine::open(replica, log.clone(), Arc::new(|_| {}), Aside::IN_PLACE).expect("state machine");
         Ok(((), log, machine))
     }
 }
@@ -84,6 +87,17 @@ impl StoreBuilder<TypeConfig<SimRuntime>, LogStore, StateMachine> for MemoryBuil
 #[test]
 fn openrafts_suite_passes_in_memory() {
     SimRuntime::with_seed(1).block_on(Suite::test_all(MemoryBuilder)).expect("suite");
+}
+
+/// All of it is durable and at hand, so nothing else would make it give the thread up.
+#[test]
+fn a_backlog_is_applied_entry_by_entry_between_other_tasks() {
+    let ((), log, mut machine) = MemoryBuilder.build().now_or_never().expect("at once").expect("a machine");
+    let backlog = || (0..5).map(|index| blank(1, index));
+    append(&log, backlog(), &Arc::default());
+    let entries = futures::stream::iter(backlog().map(|entry| Ok((entry, None))));
+    assert!(RaftStateMachine::<TypeConfig<SimRuntime>>::apply(&mut machine, entries).now_or_never().is_none());
+    assert_eq!(machine.last_applied(), Some(id(1, 0)));
 }
 
 struct RocksBuilder;
@@ -99,7 +113,8 @@ impl StoreBuilder<TypeConfig<TokioRuntime>, LogStore, StateMachine, tempfile::Te
         let engine = RocksEngine::open(&directory.path().join("raft"), &TABLES, options).expect("engine");
         let log = LogStore::open(Arc::new(engine), Arc::<MemoryWatermark>::default(), origin(&replica).expect("a tip"))
             .expect("log");
-        let machine = StateMachine::open(replica, log.clone(), Arc::new(|_| {})).expect("state machine");
+        let machine =
+            StateMachine::open(replica, log.clone(), Arc::new(|_| {}), Aside::IN_PLACE).expect("state machine");
         Ok((directory, log, machine))
     }
 }

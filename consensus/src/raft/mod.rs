@@ -8,6 +8,7 @@
 //! stopped early. Bytes of peers are parsed in [`wire`] before openraft sees them.
 
 pub mod admission;
+pub mod aside;
 pub mod cluster;
 pub mod inbound;
 pub mod intake;

@@ -25,6 +25,7 @@ use openraft::raft::ClientWriteResult;
 use openraft::{AsyncRuntime, Raft, RaftMetrics};
 
 use super::Dates;
+use super::aside::{Aside, let_others_run};
 use super::intake::{Intake, Proposed, SubmitError, SubmitResult, answer};
 use super::log_store::{LogStore, Tip};
 use super::state_machine::StateMachine;
@@ -120,6 +121,7 @@ pub struct Proposer<Rt: AsyncRuntime> {
     log: LogStore,
     replica: Arc<Replica>,
     dates: Dates,
+    aside: Aside,
     offers: Offers,
     intake: Intake,
     /// The leadership that all of `on_their_way` belongs to.
@@ -166,13 +168,15 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
         log: LogStore,
         replica: Arc<Replica>,
         dates: Dates,
+        aside: Aside,
     ) -> (Self, Submitter) {
         let ((urgent, urgent_offers), (bulk, bulk_offers)) = (mpsc::channel(CHANNEL_MAX), mpsc::channel(CHANNEL_MAX));
         let urgent_first: fn(&mut ()) -> PollNext = |_| PollNext::Left;
         let offers = select_with_strategy(urgent_offers, bulk_offers, urgent_first);
         let (intake, on_their_way) = (Intake::default(), VecDeque::new());
         let (leadership, tip, given_back) = (None, None, None);
-        let this = Self { me, raft, log, replica, dates, offers, intake, leadership, tip, on_their_way, given_back };
+        let this =
+            Self { me, raft, log, replica, dates, aside, offers, intake, leadership, tip, on_their_way, given_back };
         (this, Submitter { urgent, bulk })
     }
 
@@ -232,6 +236,7 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
                     }
                 };
                 self.gather(offer, &standing);
+                let_others_run().await;
             }
             Event::Answer(answer) => self.applied(answer.ok_or_else(stopped)?)?,
             Event::Standing(true) => {}
@@ -248,6 +253,10 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
         {
             offers.push(offer);
         }
+        self.aside.for_these(offers.iter().map(|(submission, _)| submission)).run(|| self.take_all(offers, standing));
+    }
+
+    fn take_all(&mut self, offers: Vec<Offer>, standing: &Standing) {
         let replica = self.replica.clone();
         let judging = replica.judging();
         if !matches!(standing, Standing::Follows(_)) {

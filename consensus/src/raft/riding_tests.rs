@@ -5,12 +5,17 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::channel::mpsc;
+use openraft::async_runtime::Instant;
 use openraft::raft::AppendEntriesRequest;
 use openraft::{AsyncRuntime, EntryPayload};
-use openraft_rt_sim::SimRuntime;
+use openraft_rt_sim::{SimInstant, SimRuntime};
 
 use super::riding::with_entries;
-use super::types::{LeaderId, LogEntry, LogId, RaftId, TypeConfig, Vote};
+use super::types::{LeaderId, LogEntry, LogId, RaftId, SharedBatch, TypeConfig, Vote};
+use super::world::World;
+use crate::ids::{Hash, UnixMillis};
+use crate::kernel::KIND_KEYS;
+use crate::wire::v1::{Batch, VERSION};
 
 /// Since a follower was told what is committed.
 const LONG: Duration = Duration::from_millis(20);
@@ -66,5 +71,34 @@ fn a_commit_index_travels_with_the_next_entries_and_does_not_wait_long_for_them(
         send((2, false, 8));
         drop(requests);
         assert_eq!((sent.next().await, sent.next().await), (Some((2, false, 8)), None));
+    });
+}
+
+#[test]
+fn only_a_follower_that_is_up_to_date_and_was_not_needed_waits_for_the_next_entries() {
+    for (who, commit, waits) in [("needed", 4, false), ("not needed", 5, true), ("far behind", 90, false)] {
+        SimRuntime::with_seed(1).block_on(async move {
+            let says = [(4, true, commit), (5, true, commit)];
+            let (begun, sent) =
+                (SimInstant::now(), with_entries::<SimRuntime, _>(futures::stream::iter(says.map(request))));
+            assert_eq!(sent.map(|request| said(&request)).collect::<Vec<_>>().await, says, "{who}");
+            assert_eq!(SimInstant::now() > begun, waits, "{who}");
+        });
+    }
+}
+
+/// What follows may be signed with the new keys.
+#[test]
+fn that_a_change_of_keys_is_committed_is_told_at_once() {
+    SimRuntime::with_seed(1).block_on(async {
+        let (world, time) = (World::new(&["core:1".into()], UnixMillis(1)), UnixMillis(2));
+        let mut submissions = vec![world.command(0, 0, b"")];
+        submissions[0].command.body.kind = KIND_KEYS;
+        let batch =
+            Batch { version: VERSION, previous: Hash::blake3(&[]), time, proposer: world.nodes[0].id(), submissions };
+        let mut requests = [(4, true, 4), (5, true, 5), (6, true, 6)].map(request);
+        requests[0].entries[0].payload = EntryPayload::Normal(SharedBatch::new(batch));
+        let sent = with_entries::<SimRuntime, _>(futures::stream::iter(requests));
+        assert_eq!(sent.map(|request| said(&request).2).collect::<Vec<_>>().await, [4, 5, 5]);
     });
 }

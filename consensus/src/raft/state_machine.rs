@@ -21,9 +21,10 @@ use openraft::{AsyncRuntime, EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, EngineError, Table};
 
+use super::aside::{Aside, let_others_run};
 use super::log_store::{LogStore, Tip, Waits};
 use super::types::{
-    BatchReceipt, CoreNode, LeaderId, LogEntry, LogId, RaftId, SnapshotMeta, StoredMembership, TypeConfig,
+    BatchReceipt, CoreNode, LeaderId, LogEntry, LogId, RaftId, SnapshotMeta, StoredMembership, TypeConfig, submissions,
 };
 use super::wire::{self, SnapshotReference, WireLogId, WireStoredMembership};
 use crate::checkpoint::Checkpoint;
@@ -125,18 +126,24 @@ pub struct StateMachine {
     /// Whether the core has handed over to the next one.
     is_over: bool,
     listener: AppliedListener,
+    aside: Aside,
 }
 
 impl StateMachine {
     /// Reads the position that lies beside the ledger.
-    pub fn open(replica: Arc<Replica>, log: LogStore, listener: AppliedListener) -> Result<Self, StateMachineError> {
+    pub fn open(
+        replica: Arc<Replica>,
+        log: LogStore,
+        listener: AppliedListener,
+        aside: Aside,
+    ) -> Result<Self, StateMachineError> {
         let epoch = replica.core()?.epoch();
         let position = Position::read(&replica, epoch)?;
         if let Some(last) = position.last {
             log.expect_snapshot(last, position.tip);
         }
         let (size, is_over) = (replica.size(), kernel::core(replica.view())?.epoch != epoch);
-        Ok(Self { replica, log, epoch, position, size, is_over, listener })
+        Ok(Self { replica, log, epoch, position, size, is_over, listener, aside })
     }
 
     /// The newest applied entry.
@@ -361,11 +368,12 @@ impl<Rt: AsyncRuntime> RaftStateMachine<TypeConfig<Rt>> for StateMachine {
             // The ledger's disk may be faster than the log's: after a power cut the ledger would be ahead of the log.
             self.log.durable(entry.log_id.index).await?;
             let log = self.log.clone();
-            let apply = || self.apply_entry(&entry);
+            let apply = || self.aside.for_these(submissions(&entry)).run(|| self.apply_entry(&entry));
             let receipt = log.with_room::<Rt, _, _>(Waits::StateMachine, StateMachineError::engine, apply).await?;
             if let Some(responder) = responder {
                 responder.send(receipt);
             }
+            let_others_run().await;
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Hash, LedgerIndex, NodeId};
 use crate::kernel::Outcome;
-use crate::wire::v1::Batch;
+use crate::wire::v1::{Batch, Submission};
 
 /// A core node's seat in Raft. The ledger assigns it and never reuses it: a node that comes back without its log
 /// gets a new one.
@@ -128,6 +128,14 @@ pub type LogEntry = openraft::Entry<LeaderId, Payload>;
 pub type Membership = openraft::Membership<RaftId, CoreNode>;
 pub type StoredMembership = openraft::StoredMembership<LeaderId, RaftId, CoreNode>;
 pub type SnapshotMeta = openraft::SnapshotMeta<LeaderId, RaftId, CoreNode>;
+
+/// The commands that an entry carries.
+pub(super) fn submissions(entry: &LogEntry) -> &[Submission] {
+    match &entry.payload {
+        EntryPayload::Normal(batch) => &batch.batch().submissions,
+        EntryPayload::Blank | EntryPayload::Membership(_) => &[],
+    }
+}
 
 /// openraft's type parameters over the runtime `Rt`.
 pub struct TypeConfig<Rt>(PhantomData<fn() -> Rt>);

@@ -38,9 +38,7 @@ const INDEX_MAX: u64 = 1 << 62;
 
 /// The bytes of `value`, version first.
 pub fn to_bytes<T: Serialize>(value: &T) -> Vec<u8> {
-    let mut bytes = vec![VERSION];
-    bytes.append(&mut encode(value));
-    bytes
+    encode(&(VERSION, value))
 }
 
 /// Reads a value from exactly `bytes`.

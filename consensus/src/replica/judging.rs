@@ -66,15 +66,15 @@ impl Judging<'_> {
         Ok(origin)
     }
 
-    /// The same of what a leader has taken. Its origin's keys may have changed since: on that the machine decides, alike
-    /// everywhere, and no core node keeps it out of its log.
-    pub fn check_taken(&self, submission: &Submission) -> Result<(), CheckError> {
-        let checked = self.check(submission).map(drop);
-        if !matches!(checked, Err(CheckError::Refused(Refusal::BadSignature))) {
-            return checked;
+    /// Whether its origin signed what a leader has taken. Its keys may have changed since: on that, and on all else, the machine
+    /// decides, alike everywhere, and no core node keeps it out of its log.
+    pub fn check_taken(&self, Submission { command, .. }: &Submission) -> Result<(), CheckError> {
+        let Replica { federation, verified, .. } = self.replica;
+        let Err(refusal) = kernel::signer(*federation, command, &self.state, verified)? else { return Ok(()) };
+        let origin = kernel::node(&self.state, &command.body.stream.node)?;
+        match refusal {
+            Refusal::BadSignature if origin.is_some_and(|origin| origin.has_signed(*federation, command)) => Ok(()),
+            refusal => Err(CheckError::Refused(refusal)),
         }
-        let origin = kernel::node(&self.state, &submission.command.body.stream.node)?;
-        let has_signed = origin.is_some_and(|origin| origin.has_signed(self.replica.federation, &submission.command));
-        if has_signed { Ok(()) } else { checked }
     }
 }

@@ -6,6 +6,7 @@
 //! nobody may use, so a crash in between leaves work to be done again and nothing else.
 
 use serde::{Deserialize, Serialize};
+use serde_bytes::Bytes;
 use tessera_storage::engine::{Batch, EngineError, Table, View};
 
 use super::arriving::META_HISTORY;
@@ -77,7 +78,8 @@ impl From<DecodeError> for BeginError {
 
 /// What a batch that starts at `size` needs to be taken back.
 pub(super) fn keep_undo(size: LedgerSize, changes: &[Change], batch: &mut Batch) {
-    let was = changes.iter().map(|change| Was { key: change.key.clone(), value: change.old.clone() });
+    // Written as a [`Was`] is, without copies.
+    let was = changes.iter().map(|change| (Bytes::new(&change.key), change.old.as_deref().map(Bytes::new)));
     batch.put(UNDO, size.0.to_be_bytes(), encode(&was.collect::<Vec<_>>()));
 }
 
@@ -206,7 +208,7 @@ impl Replica {
         extra.put(META, META_CERTIFICATE, decided.base.note());
         let first = LedgerEntry { leaf: leaf.to_bytes(), sealed: None };
         let applied = self.append_entries(inner, &[first], extra)?;
-        debug_assert!(matches!(applied.outcomes[..], [(_, Outcome::Applied)]), "it was verified as the machine does");
+        assert!(matches!(applied.outcomes[..], [(_, Outcome::Applied)]), "it was verified as the machine does");
         (inner.has_undo, inner.certificate) = (true, Some(decided.base.clone()));
         Ok(applied.checkpoint)
     }

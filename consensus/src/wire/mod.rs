@@ -36,7 +36,31 @@ pub enum DecodeError {
 /// # Panics
 /// Never for the types of this crate: postcard fails only on types whose length is unknown beforehand.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_extend(value, Vec::with_capacity(ROOM_BYTES)).expect("types of the wire formats have known lengths")
+    let bytes = Vec::with_capacity(ROOM_BYTES);
+    postcard::serialize_with_flavor(value, Written(bytes)).expect("types of the wire formats have known lengths")
+}
+
+/// postcard's own way into a vector that is there already copies each byte of a hash as a slice of its own.
+struct Written(Vec<u8>);
+
+impl Flavor for Written {
+    type Output = Vec<u8>;
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<Vec<u8>> {
+        Ok(self.0)
+    }
 }
 
 /// Compares what a value is written as with these bytes, and keeps nothing.
@@ -46,10 +70,12 @@ impl Flavor for Compared<'_> {
     /// Whether nothing is left of them.
     type Output = bool;
 
+    #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
         self.try_extend(&[byte])
     }
 
+    #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         self.0 = self.0.strip_prefix(bytes).ok_or(postcard::Error::SerializeBufferFull)?;
         Ok(())

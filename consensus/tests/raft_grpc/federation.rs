@@ -12,6 +12,7 @@ use tessera_consensus::grpc::client::GrpcTransport;
 use tessera_consensus::grpc::server::{CoreService, ServiceError, Services, serve};
 use tessera_consensus::grpc::tls::{Allowed, Identity, Peer, TlsError};
 use tessera_consensus::grpc::watermark::FileWatermark;
+use tessera_consensus::raft::aside::Aside;
 use tessera_consensus::raft::cluster::{CoreSetup, Timing};
 use tessera_consensus::raft::intake::{CommandReceipt, SubmitResult};
 use tessera_consensus::raft::log_store;
@@ -116,6 +117,7 @@ impl Federation {
             listener: Arc::new(|_| {}),
             timing: Timing::default(),
             keeping: Keeping::default(),
+            aside: Aside::IN_PLACE,
         });
         let core = core.await.expect("core");
         let services =

@@ -19,6 +19,7 @@ use tessera_consensus::grpc::server::{Services, serve};
 use tessera_consensus::grpc::tls::{Allowed, Identity, Peer, certificate_key, self_signed};
 use tessera_consensus::kernel::Outcome;
 use tessera_consensus::keys::SigningKey;
+use tessera_consensus::raft::aside::Aside;
 use tessera_consensus::raft::cluster::{CoreSetup, Timing, receipts_from_bytes};
 use tessera_consensus::raft::intake::CommandReceipt;
 use tessera_consensus::raft::log_store;
@@ -120,6 +121,7 @@ async fn a_removed_key_is_worth_nothing_on_an_open_connection() {
         listener: Arc::new(|_| {}),
         timing: Timing::default(),
         keeping: Keeping::default(),
+        aside: Aside::IN_PLACE,
     })
     .await
     .expect("core");

@@ -50,6 +50,8 @@ const TOGETHER: usize = 16;
 const CALL_MAX: Duration = Duration::from_secs(30);
 /// That share a connection, which carries 64 calls at a time.
 pub const CLIENTS_A_LINE: usize = 32;
+/// Before each pass, for what the one before has left to be done in the background.
+const REST: Duration = Duration::from_secs(2);
 /// Before each measurement the same goes on for so long.
 const WARM_UP: Duration = Duration::from_millis(500);
 /// Records that are made before the measurement begins, for each second of it and all clients together. In a federation
@@ -99,6 +101,7 @@ struct Measured {
 }
 
 async fn measure(writers: Writers, time: Duration) -> anyhow::Result<Measured> {
+    tokio::time::sleep(REST).await;
     let begun = Instant::now() + WARM_UP;
     let work = writers.into_iter().map(|mut writer| {
         tokio::spawn(async move {

@@ -32,7 +32,7 @@ use tessera_consensus::raft::cluster::{CoreSetup, Timing, seats};
 use tessera_consensus::raft::intake::SubmitResult;
 use tessera_consensus::raft::log_store;
 use tessera_consensus::raft::shortening::Keeping;
-use tessera_consensus::raft::state_machine::{begins_here, has_left, leave};
+use tessera_consensus::raft::state_machine::{AppliedListener, begins_here, has_left, leave};
 use tessera_consensus::raft::types::CoreNode;
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Submission;
@@ -43,9 +43,11 @@ use tessera_federation::wire::v1::BlindRequest;
 use tessera_storage::engine::EngineError;
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::net::TcpListener;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::batch_ends::BatchEnds;
 use super::clock::clocks;
@@ -55,6 +57,7 @@ use crate::archive::ingest::now_ms;
 use crate::connections::Places;
 use crate::home::{replace, sync_entry_of};
 use crate::recovery::{directory, forget_logs};
+use crate::runtimes;
 
 /// Inputs that wait for the certifier.
 const INPUTS_MAX: usize = 1024;
@@ -123,11 +126,22 @@ struct Service {
     inputs: mpsc::Sender<Asked>,
     /// For requests to cosign: no node fills the certifier's queue.
     cosigning: Arc<Places<NodeId>>,
+    general: Handle,
 }
 
 impl Service {
     fn new(member: Arc<Member>, raft: GrpcCore, inputs: mpsc::Sender<Asked>) -> Self {
-        Self { member, raft, inputs, cosigning: Places::new(INPUTS_MAX / 2, COSIGNING_OF_NODE_MAX) }
+        let cosigning = Places::new(INPUTS_MAX / 2, COSIGNING_OF_NODE_MAX);
+        Self { member, raft, inputs, cosigning, general: Handle::current() }
+    }
+
+    /// For what computes, or may wait for the replica: calls arrive on Raft's thread, where heartbeats would wait behind it.
+    async fn elsewhere<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T, ServiceError> {
+        let done = AbortOnDropHandle::new(self.general.spawn(work)).await;
+        done.map_err(|ended| ServiceError::Unavailable(ended.to_string()))
     }
 }
 
@@ -151,19 +165,23 @@ impl CoreService for Service {
     }
 
     async fn announce_checkpoint(&self, _: Peer, news: Vec<u8>) -> Result<(), ServiceError> {
-        let news = self.member.read_news(&news).map_err(|error| ServiceError::Invalid(error.to_string()))?;
+        let member = self.member.clone();
+        let news = self.elsewhere(async move { member.read_news(&news) }).await?;
+        let news = news.map_err(|error| ServiceError::Invalid(error.to_string()))?;
         // Whether it contradicts what is here shows in the task that follows, which ends the node.
         self.member.hear_of(news);
         Ok(())
     }
 
     async fn status(&self, _: Peer) -> Result<Vec<u8>, ServiceError> {
-        Ok(encode(&self.raft.status()))
+        let raft = self.raft.clone();
+        self.elsewhere(async move { encode(&raft.status()) }).await
     }
 
     async fn blind_evaluate(&self, peer: Peer, request: Vec<u8>) -> Result<Vec<u8>, ServiceError> {
         let request = BlindRequest::from_bytes(&request).map_err(|error| ServiceError::Invalid(error.to_string()))?;
-        let answer = self.member.evaluate_for(peer.node, &request).await;
+        let member = self.member.clone();
+        let answer = self.elsewhere(async move { member.evaluate_for(peer.node, &request).await }).await?;
         Ok(answer.map_err(|error| ServiceError::Unavailable(error.to_string()))?.to_bytes())
     }
 }
@@ -286,20 +304,12 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         return Ok(None);
     }
     let (identity, allowed) = (tls::Identity::new(&member.secrets.transport)?, allowed(member)?);
-    let transport = GrpcTransport::new(identity, allowed.clone());
+    let transport = GrpcTransport::on(runtimes::of_raft(), identity, allowed.clone());
     let mut tasks = JoinSet::new();
     let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
     // First where the ledger stands: what Raft applies again or anew comes behind it, in order.
     let ends = Arc::new(BatchEnds::default());
     ends.push(batch_end(&member.replica.checkpoint()?));
-    let listener = {
-        let (member, ends) = (Arc::downgrade(member), ends.clone());
-        Arc::new(move |applied: &tessera_consensus::replica::Applied| {
-            let Some(member) = member.upgrade() else { return };
-            ends.push(batch_end(&applied.checkpoint));
-            member.committed(&applied.kinds);
-        })
-    };
     let raft_directory = directory.join("raft");
     let raft_engine = match RocksEngine::open(&raft_directory, &log_store::TABLES, EngineOptions::default()) {
         Ok(engine) => Arc::new(engine),
@@ -310,7 +320,7 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         }
         Err(error) => return Err(error).with_context(|| raft_directory.display().to_string()),
     };
-    let started = grpc::start(CoreSetup {
+    let starting = grpc::start(CoreSetup {
         seat,
         node: member.node,
         raft_engine,
@@ -319,12 +329,12 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         clock: Arc::new(|| UnixMillis(now_ms())),
         dates: dating(member),
         transport: transport.clone(),
-        listener,
+        listener: listening(member, ends.clone()),
         timing: Timing::default(),
         keeping: Keeping::default(),
-    })
-    .await;
-    let raft = match started {
+        aside: runtimes::ASIDE,
+    });
+    let raft = match runtimes::of_raft().spawn(starting).await? {
         Ok(raft) => raft,
         Err(error) if error.is_loss_of_memory() => return lost(member, &error, error.spares_the_guard()),
         Err(error) => return Err(error.into()),
@@ -335,9 +345,10 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         let listener = bind(listen).await.with_context(|| format!("[core] listen {listen}"))?;
         let identity = tls::Identity::new(&member.secrets.transport)?;
         let services = Services { allowed: allowed.clone(), raft: Arc::new(raft.clone()), core: Arc::new(service) };
-        tasks.spawn(async move {
+        let serving = async move {
             serve(listener, &identity, services).await.map(|never| match never {}).context("the core's network")
-        });
+        };
+        tasks.spawn_on(serving, &runtimes::of_raft());
     }
     *locked(&member.core) = Some(CoreHandle { raft: raft.clone(), inputs: inputs.clone() });
     let driver = Driver::new(member.clone(), raft.clone(), transport, inputs, ends, directory.join(GUARD))?;
@@ -345,6 +356,15 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
     let stopping = raft.clone();
     tasks.spawn(async move { anyhow::bail!("Raft has stopped: {}; start the node again", stopping.stopped().await) });
     Ok(Some(Part { tasks, raft, allowed }))
+}
+
+fn listening(member: &Arc<Member>, ends: Arc<BatchEnds>) -> AppliedListener {
+    let member = Arc::downgrade(member);
+    Arc::new(move |applied| {
+        let Some(member) = member.upgrade() else { return };
+        ends.push(batch_end(&applied.checkpoint));
+        member.committed(&applied.kinds);
+    })
 }
 
 fn dating(member: &Arc<Member>) -> Dates {

@@ -116,6 +116,8 @@ use vault::{Shelf, Vault};
 
 /// How long somebody waits for something newer to be certified.
 const CERTIFIED_WAIT: Duration = Duration::from_secs(10);
+/// What a crash takes of the ledger comes again from Raft's log or from the others, so it is synced more seldom than the rest.
+const LEDGER_LAG_MAX: Duration = Duration::from_millis(200);
 
 /// How far this node's ledger is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -228,8 +230,9 @@ pub fn open_ledger(home: &Home, genesis: Genesis) -> anyhow::Result<Replica> {
     tables.push(tessera_consensus::raft::state_machine::RAFT_APPLIED);
     let ledger = home.ledger(federation);
     std::fs::create_dir_all(&ledger)?;
-    let engine = RocksEngine::open(&ledger, &tables, EngineOptions::default())
-        .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))?;
+    let engine =
+        RocksEngine::open(&ledger, &tables, EngineOptions { lag_max: LEDGER_LAG_MAX, ..EngineOptions::default() })
+            .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))?;
     Replica::open(Arc::new(engine), genesis, Arc::new(Machine))
         .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))
 }
@@ -364,11 +367,10 @@ impl Member {
 
     /// Tells running retrievals what moved; rules, consents and records make them decide again.
     pub fn announce_changes(&self) {
-        let concerns = |kind| matches!(kind, CONSENT | REVOCATION | AMENDMENT | ERASURE);
+        let count = |kind| machine::count(self.replica.view(), kind).unwrap_or_default();
         self.changes.send_modify(|changes| {
             // Read in here: whoever counted before another would else take its word back.
-            let counts = machine::counts(self.replica.view()).unwrap_or_default();
-            let in_ledger: u64 = counts.iter().filter(|(kind, _)| concerns(*kind)).map(|(_, count)| count).sum();
+            let in_ledger: u64 = [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum();
             changes.certified += 1;
             changes.rules = in_ledger + self.refusals.load(Ordering::Relaxed);
         });

@@ -13,7 +13,7 @@ use tessera_consensus::kernel::rotation::NextKeys;
 use tessera_consensus::kernel::{self, KIND_KEYS};
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::outbox::Draft;
-use tessera_storage::engine::Batch;
+use tessera_storage::engine::{Batch, wait_durable};
 
 use super::Member;
 use super::registrar::matter_of_nothing;
@@ -78,6 +78,9 @@ impl Member {
 pub async fn take_next_keys(member: Arc<Member>) -> anyhow::Result<()> {
     member.until_next_keys_count().await?;
     tokio::time::sleep(FAREWELL).await;
+    // The next life must find the ledger that knows these keys.
+    let ledger = member.replica.engine().clone();
+    tokio::task::spawn_blocking(move || wait_durable(&*ledger, ledger.submit(Batch::new())?)).await??;
     member.home.finish_rotation()?;
     Err(BeginAnew.into())
 }

@@ -77,10 +77,15 @@ impl View for TestedEngine {
 
 impl Engine for TestedEngine {
     fn submit(&self, batch: EngineBatch) -> Result<Ticket, EngineError> {
+        self.check_room()?;
+        self.engine.submit(batch)
+    }
+
+    fn check_room(&self) -> Result<(), EngineError> {
         if self.disk.is_full.load(Ordering::Relaxed) {
             return Err(EngineError::DiskFull { detail: "a test filled it".into() });
         }
-        self.engine.submit(batch)
+        Ok(())
     }
 
     fn on_durable(&self, ticket: Ticket, done: DurableCallback) {
