@@ -154,7 +154,7 @@ impl StatePass {
         let mut differing = Vec::new();
         let kept = KeptDigest::load(&*self.view, 0)?;
         for (bucket, sum) in BucketNumber::all().zip(&self.sums) {
-            if kept.bucket(bucket) != sum.as_bytes() {
+            if kept.summed().bucket(bucket) != sum.as_bytes() {
                 differing.push(bucket);
             }
         }

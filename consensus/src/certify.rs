@@ -35,6 +35,7 @@ use crate::checkpoint::{
     Certificate, Checkpoint, Core, Cosignature, CosignatureError, GuardRefusal, SignerName, SigningGuard,
 };
 use crate::clock::{Anchor, Clocks};
+use crate::digest::deferred::DeferredRoot;
 use crate::evidence::Evidence;
 use crate::ids::{Epoch, FederationId, Hash, LedgerSize, NodeId, UnixMillis};
 use crate::keys::SigningKey;
@@ -69,7 +70,7 @@ pub const RETRY_MS: u64 = 500;
 pub const REQUEST_WAIT_MS: u64 = 1_000;
 /// Largest difference between clocks that is put up with.
 pub const CLOCK_SKEW_MS: u64 = 5_000;
-/// Recent batch ends that a signer can answer for; the oldest is dropped.
+/// Recent batch ends that a signer can answer for, as far as their digests can still be had; the oldest is dropped.
 pub const BATCH_ENDS_MAX: usize = 1_024;
 
 /// How far apart a proposer's rounds start while so many entries wait: 1 ms for each node that gets the certificate, within
@@ -81,13 +82,28 @@ fn proposal_interval_ms(sites: usize, entries: u64) -> u64 {
 }
 
 /// The ledger after a batch, as this node applied it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct BatchEnd {
     pub size: LedgerSize,
     pub root: Hash,
-    pub digest: Hash,
+    /// Asked for only of those that are to be signed.
+    pub digest: DeferredRoot,
     /// The epoch in which the batch was committed. A batch that changes the core still belongs to the old epoch.
     pub epoch: Epoch,
+}
+
+impl BatchEnd {
+    /// `None` where the ledger has gone on too far since ([`DeferredRoot::get`]).
+    pub fn checkpoint(&self, federation: FederationId) -> Option<Checkpoint> {
+        let Self { size, root, epoch, .. } = *self;
+        Some(Checkpoint { federation, size, root, digest: self.digest.get()?, epoch })
+    }
+}
+
+impl From<Checkpoint> for BatchEnd {
+    fn from(Checkpoint { size, root, digest, epoch, .. }: Checkpoint) -> Self {
+        Self { size, root, digest: digest.into(), epoch }
+    }
 }
 
 /// What the certifier may see of the node's state.

@@ -24,9 +24,11 @@ use std::collections::BTreeSet;
 use chacha20::ChaCha20;
 use chacha20::cipher::{KeyIvInit, StreamCipher};
 use serde::{Deserialize, Serialize};
+use tessera_storage::engine::key_head;
 
 use crate::ids::{Hash, HashAlgorithm};
 
+pub mod deferred;
 #[cfg(test)]
 mod tests;
 
@@ -160,9 +162,21 @@ fn pair_seed(key: &[u8], value: &[u8]) -> Seed {
 /// One change of a digest: the pair that went, and the one that came.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delta {
-    bucket: u16,
+    pub bucket: BucketNumber,
     old: Option<Seed>,
     new: Option<Seed>,
+}
+
+impl Delta {
+    /// `key` had the value `old` and now has `new`.
+    pub fn new(key: &[u8], old: Option<&[u8]>, new: Option<&[u8]>) -> Self {
+        let seed = |value: Option<&[u8]>| value.map(|value| pair_seed(key, value));
+        Self { bucket: BucketNumber::of_key(key), old: seed(old), new: seed(new) }
+    }
+
+    const fn inverse(&self) -> Self {
+        Self { bucket: self.bucket, old: self.new, new: self.old }
+    }
 }
 
 fn node_hash(left: &Hash, right: &Hash) -> Hash {
@@ -194,8 +208,6 @@ pub struct StateDigest {
     tree: Vec<Hash>,
     /// Buckets whose path in the tree is older than their bytes.
     stale: BTreeSet<BucketNumber>,
-    /// Buckets changed since [`StateDigest::forget_changed`].
-    changed: BTreeSet<BucketNumber>,
 }
 
 impl Default for StateDigest {
@@ -208,12 +220,7 @@ impl StateDigest {
     /// The digest of the empty state.
     pub fn new() -> Self {
         let hashes = vec![BucketSum::default().hash(); BUCKETS];
-        Self {
-            buckets: vec![BucketSum::default(); BUCKETS],
-            tree: tree_over(&hashes),
-            stale: BTreeSet::new(),
-            changed: BTreeSet::new(),
-        }
+        Self { buckets: vec![BucketSum::default(); BUCKETS], tree: tree_over(&hashes), stale: BTreeSet::new() }
     }
 
     /// The digest whose buckets were kept by the caller; a bucket that is not given is empty.
@@ -233,30 +240,28 @@ impl StateDigest {
         Ok(digest)
     }
 
-    /// Follows one change of the map: `key` had the value `old` and now has `new`. What [`Self::apply`] needs to do the same
-    /// to another digest; `None` when nothing changed.
-    pub fn update(&mut self, key: &[u8], old: Option<&[u8]>, new: Option<&[u8]>) -> Option<Delta> {
-        if old == new {
-            return None;
-        }
-        let seed = |value: Option<&[u8]>| value.map(|value| pair_seed(key, value));
-        let delta = Delta { bucket: BucketNumber::of_key(key).0, old: seed(old), new: seed(new) };
-        self.apply(&delta)?;
-        Some(delta)
+    /// Follows one change of the map: `key` had the value `old` and now has `new`.
+    pub fn update(&mut self, key: &[u8], old: Option<&[u8]>, new: Option<&[u8]>) {
+        self.apply(&[Delta::new(key, old, new)]);
     }
 
-    /// Follows a change that another digest followed; `None` when there is no such bucket.
-    pub fn apply(&mut self, delta: &Delta) -> Option<()> {
-        let sum = self.buckets.get_mut(usize::from(delta.bucket))?;
-        if let Some(pair) = &delta.old {
-            sum.combine(pair, u16::wrapping_sub);
+    /// Follows changes, in any order. A pair that comes and goes among them costs nearly nothing.
+    pub fn apply(&mut self, deltas: &[Delta]) {
+        let mut pairs = Vec::with_capacity(2 * deltas.len());
+        for Delta { bucket, old, new } in deltas {
+            pairs.extend(old.iter().map(|pair| (*bucket, key_head(pair), pair, -1)));
+            pairs.extend(new.iter().map(|pair| (*bucket, key_head(pair), pair, 1)));
         }
-        if let Some(pair) = &delta.new {
-            sum.combine(pair, u16::wrapping_add);
+        pairs.sort_unstable_by_key(|(bucket, head, ..)| (*bucket, *head));
+        for same in pairs.chunk_by(|one, other| (one.0, one.2) == (other.0, other.2)) {
+            let (bucket, _, pair, _) = same[0];
+            let times = same.iter().fold(0_u16, |times, (.., more)| times.wrapping_add_signed(*more));
+            if times != 0 {
+                self.buckets[usize::from(bucket.0)]
+                    .combine(pair, |sum, lane| sum.wrapping_add(lane.wrapping_mul(times)));
+                self.stale.insert(bucket);
+            }
         }
-        self.stale.insert(BucketNumber(delta.bucket));
-        self.changed.insert(BucketNumber(delta.bucket));
-        Some(())
     }
 
     /// The digest's root. Recomputes only the paths of buckets that changed since it was last asked.
@@ -274,15 +279,6 @@ impl StateDigest {
     pub fn bucket_hashes(&mut self) -> Vec<Hash> {
         self.refresh();
         self.tree[BUCKETS..].to_vec()
-    }
-
-    /// The buckets changed since [`Self::forget_changed`], for the caller to keep.
-    pub fn changed(&self) -> impl Iterator<Item = BucketNumber> + '_ {
-        self.changed.iter().copied()
-    }
-
-    pub fn forget_changed(&mut self) {
-        self.changed.clear();
     }
 
     /// The buckets in which two states differ; descends only where the trees do.

@@ -18,6 +18,7 @@
 //! that a node knows, `t` time of the newest entry, `x` what became of an entry that did not take effect, `b` who broke its
 //! word, `z` an entry whose sealed body is erased. The domain's keys lie under [`DOMAIN`].
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
@@ -28,7 +29,7 @@ use crate::ids::{Epoch, FederationId, Hash, Incarnation, Lane, LedgerIndex, Node
 use crate::keys::{self, KeyError, PublicKey};
 use crate::state::Transaction;
 use crate::wire::v1::{Command, CommandBody, Genesis, Kind, Leaf, NodeKeys, Role, SignedJoin};
-use crate::wire::{DecodeError, encode, own};
+use crate::wire::{DecodeError, encode, own, with_encoded};
 
 pub mod convictions;
 pub mod epochs;
@@ -47,7 +48,7 @@ pub const KERNEL: u8 = b'k';
 /// First byte of the domain's keys.
 pub const DOMAIN: u8 = b'd';
 /// Signatures that are verified at once: more would save little, and one that is bad costs the others this advantage.
-pub const VERIFIED_TOGETHER: usize = 64;
+pub const VERIFIED_TOGETHER: usize = 512;
 
 /// Does nothing; consumes its number. Fills a place or proves that a stream is alive.
 pub const KIND_NOTHING: Kind = Kind(1);
@@ -357,7 +358,7 @@ pub trait Verified {
 }
 
 fn fingerprint(command: &Command, signer: &PublicKey) -> Hash {
-    Hash::sha256(&[&[signer.algorithm().into()], signer.as_bytes(), &encode(command)])
+    with_encoded(&(signer, command), |bytes| Hash::sha256(&[bytes]))
 }
 
 /// Verifies the signatures of these commands together, which takes half the time, so that [`admit`] finds them verified. Where one
@@ -442,20 +443,6 @@ pub fn signer(
     Ok(Ok(record))
 }
 
-/// Where a number stands in its stream.
-pub fn place(
-    state: &(impl StateRead + ?Sized),
-    stream: &Stream,
-    sequence: Sequence,
-) -> Result<Result<(), Refusal>, EngineError> {
-    let expected = next_sequence(state, stream)?;
-    Ok(match sequence.cmp(&expected) {
-        std::cmp::Ordering::Less => Err(Refusal::Repeated),
-        std::cmp::Ordering::Equal => Ok(()),
-        std::cmp::Ordering::Greater => Err(Refusal::Gap { expected }),
-    })
-}
-
 fn outcome_key(index: LedgerIndex) -> KeyBytes {
     key(&[b"x", &index.0.to_le_bytes()])
 }
@@ -498,11 +485,14 @@ fn take_effect(
         Ok(origin) => origin,
         Err(refusal) => return Ok(Outcome::Refused(refusal)),
     };
-    if let Err(refusal) = place(state, &body.stream, body.sequence)? {
-        return Ok(Outcome::Refused(refusal));
+    let stream = stream_record(state, &body.stream)?;
+    match body.sequence.cmp(&stream.next) {
+        Ordering::Less => return Ok(Outcome::Refused(Refusal::Repeated)),
+        Ordering::Greater => return Ok(Outcome::Refused(Refusal::Gap { expected: stream.next })),
+        Ordering::Equal => {}
     }
     let time = time(state)?.max(leaf.time);
-    let Some(used) = stream_record(state, &body.stream)?.used.with(body, time, origin.quota) else {
+    let Some(used) = stream.used.with(body, time, origin.quota) else {
         return Ok(Outcome::Refused(Refusal::OverQuota));
     };
     state.put(key(&[b"t"]), encode(&time));

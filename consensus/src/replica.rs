@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, Engine, EngineError, Table, Ticket, View};
 use tessera_storage::twin::TwinEngine;
 
+use crate::certify::BatchEnd;
 use crate::checkpoint::{Certificate, CertificateError, Checkpoint, NoteError, SignedCheckpoint};
 use crate::ids::{Epoch, FederationId, Hash, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis};
 use crate::kernel::erasure::Term;
@@ -25,7 +26,7 @@ use crate::merkle::{self, Frontier};
 use crate::recovery::RecoveryError;
 use crate::state::{Change, Meanings, STATE, Transaction};
 use crate::wire::v1::{self, CommandBody, Genesis, Kind, Leaf};
-use crate::wire::{DecodeError, decode, encode};
+use crate::wire::{DecodeError, decode, encode, with_encoded};
 
 pub mod arriving;
 pub mod bodies;
@@ -80,6 +81,9 @@ const META_DIVERGED: &[u8] = b"diverged";
 /// A certificate of what was certified before is written again when it is so much younger than the written one: an idle
 /// ledger would keep every node's disk busy. After a crash a node takes its knowledge for so much older at most.
 const CERTIFICATE_YOUNGER_MS: u64 = 30_000;
+/// What a usual entry adds to a write, and a little more.
+const ENTRY_ROWS: usize = 10;
+const ENTRY_BYTES: usize = 1536;
 /// Entries that one answer to a follower holds.
 pub const ENTRIES_MAX: usize = 1024;
 
@@ -146,7 +150,7 @@ impl ReplicaError {
 pub struct Applied {
     /// Durable once this completes.
     pub ticket: Ticket,
-    pub checkpoint: Checkpoint,
+    pub end: BatchEnd,
     /// One for each command, in order, with its place in the ledger.
     pub outcomes: Vec<(LedgerIndex, Outcome)>,
     /// What kinds of commands they are.
@@ -228,7 +232,8 @@ pub struct Replica {
     federation: FederationId,
     inner: Mutex<Inner>,
     verified: VerifiedSignatures,
-    meanings: Arc<Meanings>,
+    /// Of the nodes' records, until one of them changes ([`Self::forget_nodes`]).
+    meanings: Mutex<Arc<Meanings>>,
     /// The newest version of the protocol that it knows.
     knows: u32,
     /// How long sealed bodies are kept.
@@ -249,12 +254,14 @@ pub(crate) fn merkle_key(level: u8, index: u64) -> [u8; 9] {
 }
 
 fn places(stream: &Stream, sequence: Sequence) -> Vec<u8> {
-    [encode(stream).as_slice(), &sequence.0.to_be_bytes()].concat()
+    encode(&(stream, sequence.0.to_be_bytes()))
 }
 
 /// The row of an entry in [`STREAMS`].
 fn place(body: &CommandBody, index: LedgerIndex) -> Vec<u8> {
-    [places(&body.stream, body.sequence).as_slice(), &index.0.to_be_bytes()].concat()
+    let mut row = places(&body.stream, body.sequence);
+    row.extend(index.0.to_be_bytes());
+    row
 }
 
 impl Replica {
@@ -326,12 +333,10 @@ impl Replica {
         let mut batch = Batch::new();
         let mut state = Transaction::new(engine);
         kernel::found(genesis, domain, &mut state)?;
-        inner.write_changes(&state.finish()?, &mut batch)?;
         batch.put(META, META_GENESIS, encode(&federation));
         batch.put(META, META_FORMAT, encode(&FORMAT));
         batch.put(META, META_POSITION, encode(&inner.frontier));
-        engine.submit(batch)?;
-        inner.kept_digest()?.is_written();
+        inner.submit(engine, &state.finish()?, batch)?;
         Ok(inner)
     }
 
@@ -370,7 +375,17 @@ impl Replica {
 
     /// The newest state, for commands that are judged together.
     pub fn judging(&self) -> Judging<'_> {
-        Judging { replica: self, state: Transaction::remembering(self.view(), self.meanings.clone()) }
+        Judging { replica: self, state: self.transaction() }
+    }
+
+    fn transaction(&self) -> Transaction<'_> {
+        Transaction::remembering(self.view(), lock(&self.meanings).clone())
+    }
+
+    /// The engine has other records of nodes, or of the core. Who has read one before leaves it where nobody looks any more.
+    fn forget_nodes(&self, inner: &mut Inner) {
+        inner.signers = None;
+        *lock(&self.meanings) = Arc::default();
     }
 
     /// Applies a committed batch; `extra` joins the same atomic write. A change of the core ends the epoch, and with it the
@@ -420,8 +435,8 @@ impl Replica {
         certainty: Certainty,
     ) -> Result<Applied, ReplicaError> {
         let mut frontier = inner.frontier.clone();
-        let mut batch = Batch::new();
-        let mut state = Transaction::remembering(&*self.engine, self.meanings.clone());
+        let mut batch = Batch::with_capacity(leaves.size_hint().0 * ENTRY_ROWS, leaves.size_hint().0 * ENTRY_BYTES);
+        let mut state = self.transaction();
         let (mut outcomes, mut kinds, mut ends_epoch) = (Vec::new(), BTreeSet::new(), false);
         let mut protocol = gates::protocol(&state)?;
         for (bytes, leaf, sealed) in leaves {
@@ -449,7 +464,6 @@ impl Replica {
         }
         batch.put(META, META_POSITION, encode(&frontier));
         let changes = state.finish()?;
-        inner.write_changes(&changes, &mut batch)?;
         let may_be_void = certainty == Certainty::Committed && !outcomes.is_empty();
         if may_be_void {
             keep_undo(inner.frontier.size(), &changes, &mut batch);
@@ -458,22 +472,15 @@ impl Replica {
             erased_by(&changes).for_each(|index| forget_body(&mut batch, index));
         }
         batch.extend(extra);
-        let ticket = match self.engine.submit(batch) {
-            Ok(ticket) => ticket,
-            Err(error) => {
-                // A disk may have room again: then the same entries come once more.
-                inner.kept_digest()?.without(&changes);
-                return Err(error.into());
-            }
-        };
-        inner.kept_digest()?.is_written();
+        let ticket = inner.submit(&*self.engine, &changes, batch)?;
         inner.frontier = frontier;
         inner.has_undo |= may_be_void;
         if changes.iter().any(|change| kernel::concerns_core(&change.key)) {
-            inner.signers = None;
+            self.forget_nodes(inner);
         }
         let epoch = self.signing(inner)?.epoch();
-        Ok(Applied { ticket, checkpoint: inner.checkpoint(self.federation, epoch), outcomes, kinds, ends_epoch })
+        let (size, root, digest) = (inner.frontier.size(), inner.frontier.root(), inner.kept_digest()?.root());
+        Ok(Applied { ticket, end: BatchEnd { size, root, digest, epoch }, outcomes, kinds, ends_epoch })
     }
 
     /// The Merkle frontier, from which a follower computes the root that verified entries must lead to.
@@ -506,7 +513,7 @@ impl Replica {
     }
 
     /// Whether this replica, which has reached the checkpoint's size, had its root there, and its digest as far as known.
-    fn agrees(&self, inner: &mut Inner, theirs: &Checkpoint) -> Result<bool, ReplicaError> {
+    fn agrees(&self, inner: &Inner, theirs: &Checkpoint) -> Result<bool, ReplicaError> {
         if theirs.size != inner.frontier.size() {
             return Ok(self.root_at(theirs.size)? == theirs.root);
         }
@@ -519,7 +526,7 @@ impl Replica {
     ///
     /// A replica whose own root or digest at that size differs stops for good ([`ReplicaError::Diverged`]). The digest is
     /// known for the newest size only: a follower is shown each certificate when it stands exactly there, a core node's
-    /// certifier remembers the digests of its batch ends.
+    /// certifier compares those of recent batch ends. A state that differs does so at the next certificate too.
     pub fn certified(&self, certificate: Certificate) -> Result<bool, ReplicaError> {
         let mut inner = lock(&self.inner);
         let theirs = *certificate.checkpoint();
@@ -532,7 +539,7 @@ impl Replica {
         // An idle ledger's is the same again, of a later time; what an earlier life found is looked at once more.
         let is_known =
             inner.written.is_some() && inner.certificate.as_ref().is_some_and(|old| *old.checkpoint() == theirs);
-        if !is_known && !self.agrees(&mut inner, &theirs)? {
+        if !is_known && !self.agrees(&inner, &theirs)? {
             drop(inner);
             self.diverge()?;
             return Err(ReplicaError::Diverged { size: theirs.size.0 });
@@ -605,22 +612,27 @@ impl Inner {
         }
     }
 
-    fn write_changes(&mut self, changes: &[Change], batch: &mut Batch) -> Result<(), ReplicaError> {
-        self.kept_digest()?.follow(changes, batch);
+    /// Writes changes of the state, with `batch`. What the engine does not take leaves no trace: a disk may have room again, and
+    /// then the same entries come once more.
+    fn submit(&mut self, engine: &dyn Engine, changes: &[Change], mut batch: Batch) -> Result<Ticket, ReplicaError> {
+        let digest = self.kept_digest()?;
+        let prepared = digest.prepare(changes, &mut batch);
         for Change { key, new, .. } in changes {
             match new {
-                Some(value) => batch.put(STATE, key.clone(), value.clone()),
-                None => batch.delete(STATE, key.clone()),
+                Some(value) => batch.put(STATE, key, value),
+                None => batch.delete(STATE, key),
             };
         }
-        Ok(())
+        let ticket = engine.submit(batch)?;
+        digest.follow(prepared);
+        Ok(ticket)
     }
 
-    fn checkpoint(&mut self, federation: FederationId, epoch: Epoch) -> Checkpoint {
-        match &mut self.digest {
+    fn checkpoint(&self, federation: FederationId, epoch: Epoch) -> Checkpoint {
+        match &self.digest {
             Digest::Kept(digest) => {
                 let (size, root) = (self.frontier.size(), self.frontier.root());
-                Checkpoint { federation, size, root, digest: digest.root(), epoch }
+                Checkpoint { federation, size, root, digest: digest.summed().root(), epoch }
             }
             Digest::Told(checkpoint) => Checkpoint { epoch, ..*checkpoint },
         }
@@ -630,6 +642,6 @@ impl Inner {
 /// The nodes of the Merkle tree that a leaf completes.
 fn write_nodes(frontier: &mut Frontier, leaf: &[u8], batch: &mut Batch) {
     for (level, number, hash) in frontier.push(merkle::leaf_hash(leaf)) {
-        batch.put(MERKLE, merkle_key(level, number), encode(&hash));
+        with_encoded(&hash, |hash| batch.put(MERKLE, merkle_key(level, number), hash));
     }
 }

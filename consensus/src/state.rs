@@ -56,33 +56,26 @@ struct Row {
     written: Option<Value>,
 }
 
-/// What values mean that are asked for again and again, by their keys, and the bytes that say it. One transaction may leave them
-/// to the next: they are looked at only where the bytes are the same.
+/// What the engine's values mean that are asked for again and again, by their keys. One transaction may leave them to the next, for
+/// as long as the engine has the same under those keys.
 #[derive(Default)]
-pub struct Meanings(Mutex<BTreeMap<Key, Meaning>>);
-
-/// A value, and what it means.
-type Meaning = (Vec<u8>, Arc<dyn Any + Send + Sync>);
+pub struct Meanings(Mutex<BTreeMap<Key, Arc<dyn Any + Send + Sync>>>);
 
 /// When there are more, all go.
 const MEANINGS_MAX: usize = 4096;
 
+// Nothing is left half done under the lock.
 impl Meanings {
-    fn of<T: Any + Send + Sync>(&self, key: Key, bytes: &[u8], decode: impl FnOnce(&[u8]) -> T) -> Arc<T> {
-        // Nothing is left half done under the lock.
+    fn of<T: Any + Send + Sync>(&self, key: &Key) -> Option<Arc<T>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key)?.clone().downcast().ok()
+    }
+
+    fn keep<T: Any + Send + Sync>(&self, key: Key, meaning: &Arc<T>) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((same, meaning)) = known.get(&key)
-            && *same == bytes
-            && let Ok(meaning) = meaning.clone().downcast()
-        {
-            return meaning;
-        }
-        let meaning = Arc::new(decode(bytes));
         if known.len() == MEANINGS_MAX {
             known.clear();
         }
-        known.insert(key, (bytes.to_vec(), meaning.clone()));
-        meaning
+        known.insert(key, meaning.clone());
     }
 }
 
@@ -110,13 +103,21 @@ impl<'a> Transaction<'a> {
         Ok(value.as_deref().map(read))
     }
 
-    /// What the value of a key means; it is decoded anew only where it has changed.
-    pub fn decoded<T: Any + Send + Sync>(
+    /// What the value of a key means; it is read and decoded anew only where this transaction has changed it. For the records of
+    /// nodes alone: a replica gives up its [`Meanings`] when those change.
+    pub(crate) fn decoded<T: Any + Send + Sync>(
         &self,
         key: &[u8],
         decode: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<Arc<T>>, EngineError> {
-        self.look(key, |bytes| self.decoded.of(Key::new(key), bytes, decode))
+        let (place, read) = (Key::new(key), || self.look(key, |bytes| Arc::new(decode(bytes))));
+        if self.rows.borrow().get(&place).is_some_and(|row| row.written.is_some()) {
+            return read();
+        }
+        match self.decoded.of(&place) {
+            Some(known) => Ok(Some(known)),
+            None => Ok(read()?.inspect(|meaning| self.decoded.keep(place, meaning))),
+        }
     }
 
     pub fn contains(&self, key: &[u8]) -> Result<bool, EngineError> {

@@ -11,6 +11,7 @@ use tessera_consensus::follow::{
     self, Bundle, Coming, FollowReply, FollowRequest, Follower, Input, Mode, Output, SnapshotOffer, StatePair,
     StateReply,
 };
+use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::kernel::{self, DOMAIN, Domain, Entry, Outcome, Refusal, Rejection, Verdict};
 use tessera_consensus::merkle::{Frontier, TREE_LEAVES_MAX};
 use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole, Thin};
@@ -19,7 +20,7 @@ use tessera_consensus::replica::{self, CheckError, Replica, ReplicaError};
 use tessera_consensus::state::{STATE, Transaction};
 use tessera_consensus::wire::v1::{Batch, Genesis, Submission, VERSION};
 use tessera_consensus::wire::{DecodeError, decode, encode};
-use tessera_consensus::{Hash, LedgerIndex, LedgerSize, NodeId, UnixMillis};
+use tessera_consensus::{Hash, Lane, LedgerIndex, LedgerSize, NodeId, UnixMillis};
 use tessera_storage::engine::{Engine, EngineError};
 use tessera_storage::memory::MemoryEngine;
 
@@ -409,4 +410,26 @@ fn a_snapshot_that_nobody_has_any_more_gives_way_to_a_newer_one() {
     assert!(walk.applied <= 3, "{} applied", walk.applied);
     assert!(scene.is_arrived(&member));
     assert_eq!(member.certificate().map(|newest| newest.time()), Some(UnixMillis::from_seconds(3_003)));
+}
+
+#[test]
+fn what_was_known_of_nodes_goes_with_the_state_that_is_replaced() {
+    let mut scene = Scene { world: World::new(&Scene::addresses(), at(1_000)), peers: Vec::new(), thin: None };
+    scene.peers = vec![Arc::new(scene.open(ledger_engine()))];
+    let (world, late) = (&scene.world, scene.open(ledger_engine()));
+    let note = |number| world.command(world.member(), number, b"note");
+    late.judging().check(&note(2_000)).expect("it is active");
+    for first in (0..2_000).step_by(500) {
+        scene.commit((first..first + 500).map(note).collect(), 2_000);
+    }
+    let suspend = Proposed::new([0; 16], Change::Suspend(scene.node(world.member()))).to_bytes();
+    let approval = |by: usize| {
+        let mut body = world.command(by, 0, &suspend).command.body;
+        (body.kind, body.stream.lane) = (kernel::KIND_MEMBERSHIP, Lane::Urgent);
+        Submission { command: body.sign(late.federation(), &world.nodes[by].command), sealed: None }
+    };
+    scene.commit((0..3).map(approval).collect(), 2_000);
+    scene.certify(3_000);
+    assert_eq!(scene.follow(&late, STEPS, |_, _| {}).applied, 0);
+    assert!(matches!(late.judging().check(&note(2_000)), Err(CheckError::Refused(Refusal::NotActive))));
 }

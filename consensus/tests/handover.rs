@@ -102,9 +102,9 @@ fn the_entry_that_changes_the_core_is_the_last_that_the_core_before_signs() {
     assert_eq!(proposals(scene.replica.view()).expect("state").len(), 1, "nobody comes in without a word of its own");
     let applied = scene.apply(vec![scene.approval(MEMBER, &change), scene.note(0)]);
     assert_eq!((applied.outcomes.len(), applied.ends_epoch), (1, true), "what stands behind it was never committed");
-    assert_eq!((scene.epoch(), applied.checkpoint.epoch), (0, Epoch(0)), "the core that goes has to certify it");
+    assert_eq!((scene.epoch(), applied.end.epoch), (0, Epoch(0)), "the core that goes has to certify it");
     // Who has not heard of that entry yet must not sign for the next epoch.
-    let size = applied.checkpoint.size.0;
+    let size = applied.end.size.0;
     for (size, epochs) in [(size - 1, vec![0]), (size, vec![0, 1])] {
         let cores = scene.replica.cores(LedgerSize(size)).expect("cores");
         assert_eq!(cores.iter().map(|core| core.epoch().0).collect::<Vec<_>>(), epochs);
@@ -304,4 +304,17 @@ fn a_core_that_certified_nothing_is_given_up_by_the_one_before() {
         assert_eq!(follow(&scene.replica, &replica, next[1]), []);
         assert_eq!(replica.checkpoint().expect("checkpoint"), scene.replica.checkpoint().expect("checkpoint"));
     }
+}
+
+#[test]
+fn a_suspension_that_is_taken_back_is_forgotten() {
+    let scene = Scene::new();
+    scene.apply(vec![scene.note(0)]);
+    scene.replica.certified(certify(&scene.world, &scene.replica, &[0, 1, 2], 3_000)).expect("certified");
+    let suspend = Change::Suspend(scene.ids(&[MEMBER])[0]);
+    (0..3).for_each(|by| assert_eq!(scene.approve(by, &suspend), Outcome::Applied));
+    let writes = || scene.apply(vec![scene.note(1)]).outcomes[0].1;
+    assert_eq!(writes(), Outcome::Refused(kernel::Refusal::NotActive));
+    assert!(scene.replica.take_back_uncertified().expect("taken back"));
+    assert_eq!(writes(), Outcome::Applied);
 }

@@ -199,7 +199,8 @@ fn replicas_agree_whatever_the_batching_and_after_any_crash() {
         if have < commands.len() {
             again.apply_batch(&world.batch(commands[have..].to_vec(), 2000), Default::default()).expect("apply");
         }
-        assert_eq!(again.checkpoint().expect("checkpoint"), all.checkpoint, "after a crash with {keep} writes kept");
+        let expected = all.end.checkpoint(again.federation()).expect("a recent one");
+        assert_eq!(again.checkpoint().expect("checkpoint"), expected, "after a crash with {keep} writes kept");
     }
 }
 
@@ -211,7 +212,7 @@ fn what_a_full_disk_did_not_take_left_no_trace_and_is_taken_when_there_is_room()
     for number in 0..6 {
         // The same key again and again, so that there is an old value to come back to.
         let batch = world.batch(vec![world.command(3, 0, number, NOTE, b"note")], 2000 + number);
-        let expected = sound.apply_batch(&batch, Default::default()).expect("apply").checkpoint;
+        sound.apply_batch(&batch, Default::default()).expect("apply");
         let before = replica.checkpoint().expect("checkpoint");
         disk.set_full(true);
         for _ in 0..=number % 2 {
@@ -220,7 +221,8 @@ fn what_a_full_disk_did_not_take_left_no_trace_and_is_taken_when_there_is_room()
             assert_eq!(replica.checkpoint().expect("checkpoint"), before);
         }
         disk.set_full(false);
-        assert_eq!(replica.apply_batch(&batch, Default::default()).expect("apply").checkpoint, expected);
+        let end = replica.apply_batch(&batch, Default::default()).expect("apply").end;
+        assert_eq!(end.checkpoint(replica.federation()), Some(sound.checkpoint().expect("checkpoint")));
     }
     drop(replica);
     let again = world.replica(disk);

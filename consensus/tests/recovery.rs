@@ -259,7 +259,7 @@ fn a_recovery_counts_only_where_it_goes_on() {
     let batch = Batch { version: VERSION, previous, time: at(4_500), proposer, submissions: vec![submission] };
     let applied = replicas[0].apply_batch(&batch, Default::default()).expect("apply");
     assert_eq!(applied.outcomes[0].1, Outcome::Refused(Refusal::NoRecovery));
-    assert_eq!(applied.checkpoint.epoch, Epoch(0));
+    assert_eq!(applied.end.epoch, Epoch(0));
 }
 
 #[test]

@@ -30,8 +30,9 @@ use tessera_consensus::replica::{self, LedgerEntry, Replica, ReplicaError};
 use tessera_consensus::state::STATE;
 use tessera_consensus::wire::v1::Genesis;
 use tessera_consensus::{FederationId, LedgerIndex, LedgerSize};
-use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View};
-use tessera_storage::memory::Key;
+use tessera_storage::engine::{
+    Batch, DurableCallback, Engine, EngineError, KeyBytes, Operation, Pairs, Table, Ticket, View,
+};
 
 use crate::next::{NEXT, NextMachine};
 use crate::node::DiskHealth;
@@ -49,8 +50,8 @@ type Version = (u64, Option<Arc<[u8]>>);
 #[derive(Default)]
 struct Rows {
     /// Most rows have one version only.
-    versions: HashMap<Key, SmallVec<[Version; 1]>>,
-    order: BTreeSet<Key>,
+    versions: HashMap<KeyBytes, SmallVec<[Version; 1]>>,
+    order: BTreeSet<KeyBytes>,
 }
 
 impl Rows {
@@ -80,8 +81,8 @@ impl Versions {
         let versions = match rows.versions.get_mut(key) {
             Some(versions) => versions,
             None => {
-                rows.order.insert(Key::from_slice(key));
-                rows.versions.entry(Key::from_slice(key)).or_default()
+                rows.order.insert(KeyBytes::from_slice(key));
+                rows.versions.entry(KeyBytes::from_slice(key)).or_default()
             }
         };
         // Only the scribe reads these, at its newest size.
@@ -96,7 +97,7 @@ impl Versions {
     fn forget(&mut self, table: Table, from: &[u8], to: &[u8]) -> Result<(), EngineError> {
         assert_eq!(table, DIGEST_LOG, "a ledger only grows");
         let rows = &mut self.tables[slot(table)?];
-        let forgotten: Vec<Key> =
+        let forgotten: Vec<KeyBytes> =
             rows.order.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to.max(from)))).cloned().collect();
         for key in forgotten {
             rows.order.remove(&key);

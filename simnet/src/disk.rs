@@ -191,10 +191,10 @@ fn without_erasures(batch: &Batch) -> Batch {
     let mut kept = Batch::new();
     for operation in batch.operations() {
         match operation {
-            Operation::Put { table, key, value } => kept.put(table, key.clone(), value.clone()),
-            Operation::Delete { table, .. } if *table == SEALED => &mut kept,
-            Operation::Delete { table, key } => kept.delete(table, key.clone()),
-            Operation::DeleteRange { table, from, to } => kept.delete_range(table, from.clone(), to.clone()),
+            Operation::Put { table, key, value } => kept.put(table, key, value),
+            Operation::Delete { table, .. } if table == SEALED => &mut kept,
+            Operation::Delete { table, key } => kept.delete(table, key),
+            Operation::DeleteRange { table, from, to } => kept.delete_range(table, from, to),
         };
     }
     kept

@@ -14,7 +14,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use tessera_consensus::certify::{self, BatchEnd, Certifier};
-use tessera_consensus::checkpoint::{Certificate, Checkpoint, SigningGuard};
+use tessera_consensus::checkpoint::{Certificate, SigningGuard};
 use tessera_consensus::follow::{self, ENTRIES_AWAITED_MS, FollowReply, FollowRequest, Follower, News};
 use tessera_consensus::kernel::membership::changed_at;
 use tessera_consensus::kernel::{self, Outcome, epochs};
@@ -63,7 +63,7 @@ const ROOM_PAUSE: Duration = Duration::from_secs(1);
 pub enum Event {
     Packet(Packet),
     /// Raft applied a batch.
-    Applied(Checkpoint),
+    Applied(BatchEnd),
     GuardDurable(SigningGuard),
     /// There may be room for entries that were refused.
     TryAgain,
@@ -315,7 +315,7 @@ impl Driver {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Packet(packet) => self.packet(packet),
-            Event::Applied(checkpoint) => self.applied(checkpoint),
+            Event::Applied(end) => self.applied(end),
             Event::TryAgain => self.tell_follower_of_state(),
             Event::Sooner => {}
             Event::GuardDurable(guard) => self.work(Task::Certify(certify::Input::GuardDurable { guard })),
@@ -376,11 +376,13 @@ impl Driver {
         self.breach(Promise::HolderDecides, why);
     }
 
-    fn applied(&mut self, checkpoint: Checkpoint) {
+    fn applied(&mut self, end: BatchEnd) {
         self.certified_at = self.clock.steady();
-        self.oracle.applied(self.host, checkpoint);
-        let Checkpoint { size, root, digest, epoch, .. } = checkpoint;
-        self.work(Task::Certify(certify::Input::Applied(BatchEnd { size, root, digest, epoch })));
+        // Of a copy, so that the certifier has to go back for its own.
+        if let Some(checkpoint) = end.clone().checkpoint(self.replica.federation()) {
+            self.oracle.applied(self.host, checkpoint);
+        }
+        self.work(Task::Certify(certify::Input::Applied(end)));
         self.tell_follower_of_state();
     }
 

@@ -741,9 +741,9 @@ async fn take_seat(
     let certifier = certifier(identity, &*guard.0, replica, clock)?.agreeing(lock(trusted).agreed());
     let (events, clock, dating, trusted) = (events.clone(), clock.clone(), clock.clone(), trusted.clone());
     // The driver is gone only when this life is over.
-    let tell = move |checkpoint| drop(events.unbounded_send(Event::Applied(checkpoint)));
+    let tell = move |end| drop(events.unbounded_send(Event::Applied(end)));
     if replica.size() > LedgerSize(0) {
-        tell(replica.checkpoint()?);
+        tell(replica.checkpoint()?.into());
     }
     let setup = CoreSetup {
         seat,
@@ -754,7 +754,7 @@ async fn take_seat(
         clock: Arc::new(move || clock.wall()),
         dates: Arc::new(move || lock(&trusted).dating(dating.read())),
         transport,
-        listener: Arc::new(move |done: &Applied| tell(done.checkpoint)),
+        listener: Arc::new(move |done: &Applied| tell(done.end.clone())),
         timing,
         keeping: KEEPING,
         aside: Aside::IN_PLACE,

@@ -72,56 +72,47 @@ impl EngineError {
 }
 
 /// One change of a batch.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Operation {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation<'b> {
     Put {
         table: Table,
-        key: Vec<u8>,
-        value: Vec<u8>,
+        key: &'b [u8],
+        value: &'b [u8],
     },
     Delete {
         table: Table,
-        key: Vec<u8>,
+        key: &'b [u8],
     },
     /// Deletes every key with `from <= key < to`; nothing when `from >= to`.
     DeleteRange {
         table: Table,
-        from: Vec<u8>,
-        to: Vec<u8>,
+        from: &'b [u8],
+        to: &'b [u8],
     },
 }
 
-impl Operation {
-    pub fn table(&self) -> Table {
+impl Operation<'_> {
+    pub const fn table(self) -> Table {
         match self {
-            Operation::Put { table, .. } | Operation::Delete { table, .. } | Operation::DeleteRange { table, .. } => {
-                table
-            }
+            Self::Put { table, .. } | Self::Delete { table, .. } | Self::DeleteRange { table, .. } => table,
         }
     }
+}
 
-    fn table_mut(&mut self) -> &mut Table {
-        match self {
-            Operation::Put { table, .. } | Operation::Delete { table, .. } | Operation::DeleteRange { table, .. } => {
-                table
-            }
-        }
-    }
-
-    fn bytes_len(&self) -> usize {
-        match self {
-            Operation::Put { key, value, .. } => key.len() + value.len(),
-            Operation::Delete { key, .. } => key.len(),
-            Operation::DeleteRange { from, to, .. } => from.len() + to.len(),
-        }
-    }
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Does {
+    Put,
+    Delete,
+    DeleteRange,
 }
 
 /// Changes that are applied together and in this order: a later one on the same key wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
-    operations: Vec<Operation>,
-    bytes: usize,
+    /// Each with the lengths of its two parts.
+    operations: Vec<(Does, Table, [usize; 2])>,
+    /// Those parts, one behind the other.
+    bytes: Vec<u8>,
 }
 
 impl Batch {
@@ -129,30 +120,35 @@ impl Batch {
         Self::default()
     }
 
-    pub fn put(&mut self, table: Table, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) -> &mut Self {
-        self.push(Operation::Put { table, key: key.into(), value: value.into() })
+    /// With room for so many changes, and bytes of keys and values.
+    pub fn with_capacity(changes: usize, bytes: usize) -> Self {
+        Self { operations: Vec::with_capacity(changes), bytes: Vec::with_capacity(bytes) }
     }
 
-    pub fn delete(&mut self, table: Table, key: impl Into<Vec<u8>>) -> &mut Self {
-        self.push(Operation::Delete { table, key: key.into() })
+    pub fn put(&mut self, table: Table, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> &mut Self {
+        self.push(Does::Put, table, [key.as_ref(), value.as_ref()])
+    }
+
+    pub fn delete(&mut self, table: Table, key: impl AsRef<[u8]>) -> &mut Self {
+        self.push(Does::Delete, table, [key.as_ref(), &[]])
     }
 
     /// Deletes `from <= key < to`. Cheap to write and costly to read over until compaction: for ranges that are
     /// gone for good, not for queues.
-    pub fn delete_range(&mut self, table: Table, from: impl Into<Vec<u8>>, to: impl Into<Vec<u8>>) -> &mut Self {
-        self.push(Operation::DeleteRange { table, from: from.into(), to: to.into() })
+    pub fn delete_range(&mut self, table: Table, from: impl AsRef<[u8]>, to: impl AsRef<[u8]>) -> &mut Self {
+        self.push(Does::DeleteRange, table, [from.as_ref(), to.as_ref()])
     }
 
     /// Appends the changes of `other` behind those that are here.
     pub fn extend(&mut self, other: Batch) -> &mut Self {
-        self.bytes += other.bytes;
+        self.bytes.extend(other.bytes);
         self.operations.extend(other.operations);
         self
     }
 
     /// The same changes to tables of other names.
     pub(crate) fn renamed(mut self, name: impl Fn(Table) -> Table) -> Self {
-        self.operations.iter_mut().map(Operation::table_mut).for_each(|table| *table = name(table));
+        self.operations.iter_mut().for_each(|(_, table, _)| *table = name(table));
         self
     }
 
@@ -167,26 +163,31 @@ impl Batch {
 
     /// Bytes of keys and values.
     pub fn bytes_len(&self) -> usize {
-        self.bytes
+        self.bytes.len()
     }
 
-    pub fn operations(&self) -> &[Operation] {
-        &self.operations
+    pub fn operations(&self) -> impl Iterator<Item = Operation<'_>> {
+        let mut begins = 0;
+        self.operations.iter().map(move |&(does, table, [first, second])| {
+            let (key, value) = self.bytes[begins..][..first + second].split_at(first);
+            begins += first + second;
+            match does {
+                Does::Put => Operation::Put { table, key, value },
+                Does::Delete => Operation::Delete { table, key },
+                Does::DeleteRange => Operation::DeleteRange { table, from: key, to: value },
+            }
+        })
     }
 
-    pub(crate) fn into_operations(self) -> Vec<Operation> {
-        self.operations
-    }
-
-    fn push(&mut self, operation: Operation) -> &mut Self {
-        self.bytes += operation.bytes_len();
-        self.operations.push(operation);
+    fn push(&mut self, does: Does, table: Table, parts: [&[u8]; 2]) -> &mut Self {
+        parts.iter().for_each(|part| self.bytes.extend_from_slice(part));
+        self.operations.push((does, table, parts.map(<[u8]>::len)));
         self
     }
 
     pub(crate) fn check_size(&self) -> Result<(), EngineError> {
-        if self.bytes > BATCH_BYTES_MAX {
-            return Err(EngineError::BatchTooLarge { bytes: self.bytes, bytes_max: BATCH_BYTES_MAX });
+        if self.bytes_len() > BATCH_BYTES_MAX {
+            return Err(EngineError::BatchTooLarge { bytes: self.bytes_len(), bytes_max: BATCH_BYTES_MAX });
         }
         Ok(())
     }

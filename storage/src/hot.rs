@@ -63,7 +63,7 @@ impl HotRows {
             if !changes.deleted.is_empty() {
                 table.retain(|key, _| !changes.deletes(key));
             }
-            for (key, value) in changes.rows() {
+            for (key, value) in changes.versions() {
                 let Some(old) = table.get_mut(key) else { continue };
                 match value {
                     Some(value) if value.len() <= VALUE_BYTES_MAX => value.clone_into(old),

@@ -16,21 +16,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use smallvec::SmallVec;
-
-use crate::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables};
+use crate::engine::{
+    Batch, DurableCallback, Engine, EngineError, KeyBytes, Operation, Pairs, Table, Ticket, View, check_tables,
+};
 
 type Value = Arc<[u8]>;
 
-/// A row's key, which lies in the tree itself where it is no longer than most are: who looks a row up among millions waits for
-/// memory, and would wait for each key that it is compared with.
-pub type Key = SmallVec<[u8; 48]>;
-
 /// Rows of one table. Shared with snapshots and copied when changed while one is held.
-type Rows = Arc<BTreeMap<Key, Value>>;
+type Rows = Arc<BTreeMap<KeyBytes, Value>>;
 
 /// Rows as they were before a batch, in the order of its changes; `None` where there was none.
-type Replaced = Vec<(Table, Key, Option<Value>)>;
+type Replaced = Vec<(Table, KeyBytes, Option<Value>)>;
 
 /// All tables at one moment, as they were named. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -204,7 +200,7 @@ impl Disk {
         self.check_alive()?;
         batch.check_size()?;
         self.state.check(&batch)?;
-        let puts = batch.operations().iter().any(|operation| matches!(operation, Operation::Put { .. }));
+        let puts = batch.operations().any(|operation| matches!(operation, Operation::Put { .. }));
         if puts {
             self.check_room()?;
         }
@@ -315,10 +311,10 @@ impl Tables {
     }
 
     fn check(&self, batch: &Batch) -> Result<(), EngineError> {
-        batch.operations().iter().try_for_each(|operation| self.rows(operation.table()).map(|_| ()))
+        batch.operations().try_for_each(|operation| self.rows(operation.table()).map(|_| ()))
     }
 
-    fn rows_mut(&mut self, table: Table) -> &mut BTreeMap<Key, Value> {
+    fn rows_mut(&mut self, table: Table) -> &mut BTreeMap<KeyBytes, Value> {
         let known = self.0.iter_mut().find(|(name, _)| *name == table);
         Arc::make_mut(&mut known.expect("the batch was checked").1)
     }
@@ -326,21 +322,21 @@ impl Tables {
     /// Applies a batch that `check` has passed, and says what it replaced.
     fn apply(&mut self, batch: Batch) -> Replaced {
         let mut replaced = Vec::with_capacity(batch.len());
-        for operation in batch.into_operations() {
+        for operation in batch.operations() {
             let table = operation.table();
             let rows = self.rows_mut(table);
             match operation {
                 Operation::Put { key, value, .. } => {
-                    let key = Key::from_slice(&key);
+                    let key = KeyBytes::from_slice(key);
                     let before = rows.insert(key.clone(), value.into());
                     replaced.push((table, key, before));
                 }
                 Operation::Delete { key, .. } => {
-                    let before = rows.remove(key.as_slice());
-                    replaced.push((table, Key::from_slice(&key), before));
+                    let before = rows.remove(key);
+                    replaced.push((table, KeyBytes::from_slice(key), before));
                 }
                 Operation::DeleteRange { from, to, .. } => {
-                    let doomed: Vec<_> = range(rows, &from, Some(&to)).map(|(key, _)| key.clone()).collect();
+                    let doomed: Vec<_> = range(rows, from, Some(to)).map(|(key, _)| key.clone()).collect();
                     for key in doomed {
                         let before = rows.remove(&key);
                         replaced.push((table, key, before));
@@ -364,10 +360,10 @@ impl Tables {
 
 /// The rows with `from <= key < to`; none when the range is inverted, where `BTreeMap::range` would panic.
 fn range<'a>(
-    rows: &'a BTreeMap<Key, Value>,
+    rows: &'a BTreeMap<KeyBytes, Value>,
     from: &'a [u8],
     to: Option<&'a [u8]>,
-) -> impl DoubleEndedIterator<Item = (&'a Key, &'a Value)> {
+) -> impl DoubleEndedIterator<Item = (&'a KeyBytes, &'a Value)> {
     let upper = match to {
         Some(to) => Bound::Excluded(to.max(from)),
         None => Bound::Unbounded,
@@ -375,7 +371,7 @@ fn range<'a>(
     rows.range::<[u8], _>((Bound::Included(from), upper))
 }
 
-fn owned((key, value): (&Key, &Value)) -> (Vec<u8>, Vec<u8>) {
+fn owned((key, value): (&KeyBytes, &Value)) -> (Vec<u8>, Vec<u8>) {
     (key.to_vec(), value.to_vec())
 }
 

@@ -29,9 +29,7 @@ use rocksdb::{
 };
 use self_cell::self_cell;
 
-use crate::engine::{
-    Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables, key_head,
-};
+use crate::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables};
 use crate::flusher::Flusher;
 use crate::hot::HotRows;
 use crate::memory::DeadView;
@@ -269,11 +267,11 @@ impl Store {
             return Ok(());
         }
         self.look_at_free_space()?;
-        let put = |operation: &Operation| match operation {
+        let put = |operation: Operation<'_>| match operation {
             Operation::Put { key, value, .. } => key.len() + value.len(),
             _ => 0,
         };
-        let put: usize = batch.operations().iter().map(put).sum();
+        let put: usize = batch.operations().map(put).sum();
         // What frees room may say so in a few bytes.
         let frees = batch.bytes_len() >= 2 * put;
         let starts = || {
@@ -312,9 +310,7 @@ impl Store {
         for (table, changes) in tables {
             let handle = self.handle(table)?;
             changes.deleted.iter().for_each(|range| composed.delete_range_cf(handle, &range.start, &range.end));
-            let mut rows: Vec<_> = changes.rows().map(|(key, value)| (key_head(key), key, value)).collect();
-            rows.sort_unstable();
-            for (_, key, value) in rows {
+            for (key, value) in changes.rows() {
                 match value {
                     Some(value) => composed.put_cf(handle, key, value),
                     None => composed.delete_cf(handle, key),
@@ -389,7 +385,7 @@ fn collect<'a>(
 impl Engine for RocksEngine {
     fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
         batch.check_size()?;
-        if let Some(table) = batch.operations().iter().map(Operation::table).find(|t| !self.store.tables.contains(t)) {
+        if let Some(table) = batch.operations().map(Operation::table).find(|t| !self.store.tables.contains(t)) {
             return Err(EngineError::UnknownTable { table: table.to_owned() });
         }
         self.store.check_space(&batch)?;

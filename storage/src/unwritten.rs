@@ -12,14 +12,15 @@
 //!
 //! Not here: scans and snapshots. Before those, what is here is handed on.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::engine::{Batch, EngineError, KeyBytes, Operation, Table};
+use crate::engine::{Batch, EngineError, KeyBytes, Operation, Table, key_head};
 
 /// With so much gathered, who submits the next batch hands it on first, bytes.
-const BYTES_MAX: usize = 4 * 1024 * 1024;
+const BYTES_MAX: usize = 8 * 1024 * 1024;
 /// What a row takes beside its key and value.
 const ROW_BYTES: usize = 64;
 /// A deleted range counts for so much, since every read looks at each.
@@ -29,13 +30,31 @@ const RANGE_BYTES: usize = BYTES_MAX / 64;
 #[derive(Default)]
 pub(crate) struct Changes {
     pub deleted: Vec<Range<Vec<u8>>>,
-    /// Where each one's value is; `None`: it is deleted.
-    rows: HashMap<KeyBytes, Option<Range<usize>>>,
-    /// One behind the other, so that a batch's own small pieces of memory are free for the next one at once.
-    values: Vec<u8>,
+    /// Every version, the newest last.
+    rows: Vec<Row>,
+    /// Their keys and values.
+    bytes: Vec<u8>,
+    /// Made when somebody looks for a row: of most tables nobody does, so soon.
+    index: Mutex<Index>,
+}
+
+/// Places in [`Changes::bytes`]; without a value it is deleted.
+struct Row {
+    key: Range<usize>,
+    value: Option<Range<usize>>,
+}
+
+/// Which is the newest of each key among the first `rows`.
+#[derive(Default)]
+struct Index {
+    newest: HashMap<KeyBytes, usize>,
+    rows: usize,
 }
 
 pub(crate) type Tables = BTreeMap<Table, Changes>;
+
+/// A key with its value.
+type Version<'c> = (&'c [u8], Option<&'c [u8]>);
 
 impl Changes {
     pub fn deletes(&self, key: &[u8]) -> bool {
@@ -43,23 +62,64 @@ impl Changes {
     }
 
     fn get(&self, key: &[u8]) -> Option<Option<Vec<u8>>> {
-        let row = self.rows.get(key).map(|place| self.value(place).map(<[u8]>::to_vec));
+        let mut index = lock(&self.index);
+        for number in std::mem::replace(&mut index.rows, self.rows.len())..self.rows.len() {
+            index.newest.insert(KeyBytes::from_slice(self.version(number).0), number);
+        }
+        let row = index.newest.get(key).map(|number| self.version(*number).1.map(<[u8]>::to_vec));
         row.or_else(|| self.deletes(key).then_some(None))
     }
 
-    /// Keys with their values, in no order.
-    pub fn rows(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
-        self.rows.iter().map(|(key, place)| (&key[..], self.value(place)))
+    fn version(&self, number: usize) -> Version<'_> {
+        let Row { key, value } = &self.rows[number];
+        (&self.bytes[key.clone()], value.clone().map(|value| &self.bytes[value]))
     }
 
-    fn value(&self, place: &Option<Range<usize>>) -> Option<&[u8]> {
-        Some(&self.values[place.clone()?])
+    /// The numbers of each row's newest version, and of some older ones before it.
+    fn latest(&self) -> Vec<usize> {
+        let index = lock(&self.index);
+        index.newest.values().copied().chain(index.rows..self.rows.len()).collect()
+    }
+
+    /// Who takes these one after the other has the newest of each row.
+    pub fn versions(&self) -> impl Iterator<Item = Version<'_>> {
+        self.latest().into_iter().map(|number| self.version(number))
+    }
+
+    /// The newest version of each row, in the order of the keys.
+    pub fn rows(&self) -> Vec<Version<'_>> {
+        let ranked = |number| (key_head(self.version(number).0), self.version(number).0, Reverse(number));
+        let mut rows: Vec<_> = self.latest().into_iter().map(ranked).collect();
+        rows.sort_unstable();
+        rows.dedup_by_key(|(head, key, _)| (*head, *key));
+        rows.into_iter().map(|(.., Reverse(number))| self.version(number)).collect()
     }
 
     pub fn set(&mut self, key: &[u8], value: Option<&[u8]>) {
-        let begins = self.values.len();
-        self.values.extend_from_slice(value.unwrap_or_default());
-        self.rows.insert(KeyBytes::from_slice(key), value.map(|_| begins..self.values.len()));
+        let mut keep = |part: &[u8]| {
+            self.bytes.extend_from_slice(part);
+            self.bytes.len() - part.len()..self.bytes.len()
+        };
+        self.rows.push(Row { key: keep(key), value: value.map(keep) });
+    }
+
+    /// Keeps room for a few times as much as it had, no more.
+    fn clear(&mut self) {
+        let index = self.index.get_mut().unwrap_or_else(PoisonError::into_inner);
+        index.newest.shrink_to(4 * self.rows.len());
+        self.rows.shrink_to(4 * self.rows.len());
+        self.bytes.shrink_to(4 * self.bytes.len());
+        index.newest.clear();
+        index.rows = 0;
+        self.rows.clear();
+        self.bytes.clear();
+        self.deleted.clear();
+    }
+
+    fn delete(&mut self, range: Range<&[u8]>) {
+        self.rows.retain(|row| !range.contains(&&self.bytes[row.key.clone()]));
+        self.index = Mutex::default();
+        self.deleted.push(range.start.to_vec()..range.end.to_vec());
     }
 }
 
@@ -77,6 +137,8 @@ struct Waiting {
     bytes: usize,
     /// Older than what is gathered.
     on_its_way: Arc<Tables>,
+    /// Empty, with the memory of what was handed on last: fresh memory costs more than filling it.
+    spare: Tables,
 }
 
 /// Nothing under these locks stops half-way, so a poisoned one holds what is sound.
@@ -87,16 +149,16 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Unwritten {
     /// Readers see all of it from now on, and saw none before.
     pub fn add(&self, batch: Batch) {
-        let Waiting { gathered, bytes, .. } = &mut *lock(&self.waiting);
+        let Waiting { gathered, bytes, spare, .. } = &mut *lock(&self.waiting);
         *bytes += batch.bytes_len() + ROW_BYTES * batch.len();
-        for operation in batch.into_operations() {
-            let changes = gathered.entry(operation.table()).or_default();
+        for operation in batch.operations() {
+            let changes =
+                gathered.entry(operation.table()).or_insert_with_key(|table| spare.remove(table).unwrap_or_default());
             match operation {
-                Operation::Put { key, value, .. } => changes.set(&key, Some(&value)),
-                Operation::Delete { key, .. } => changes.set(&key, None),
+                Operation::Put { key, value, .. } => changes.set(key, Some(value)),
+                Operation::Delete { key, .. } => changes.set(key, None),
                 Operation::DeleteRange { from, to, .. } if from < to => {
-                    changes.rows.retain(|key, _| key[..] < from[..] || to[..] <= key[..]);
-                    changes.deleted.push(from..to);
+                    changes.delete(from..to);
                     *bytes += RANGE_BYTES;
                 }
                 Operation::DeleteRange { .. } => {}
@@ -135,6 +197,9 @@ impl Unwritten {
         drop(waiting);
         write(&tables, bytes).inspect_err(|error| *failure = Some(error.clone()))?;
         lock(&self.waiting).on_its_way = Arc::default();
+        let mut spare = Arc::into_inner(tables).filter(|_| bytes < BYTES_MAX).unwrap_or_default();
+        spare.values_mut().for_each(Changes::clear);
+        lock(&self.waiting).spare = spare;
         Ok(())
     }
 }
@@ -170,6 +235,24 @@ mod tests {
         assert_eq!(seen(&unwritten), "?-2?");
         assert_eq!(unwritten.hand_on(|_, _| Ok(())), Ok(()));
         assert!(!unwritten.concerns("t"));
+    }
+
+    #[test]
+    fn the_database_gets_the_newest_version_whether_or_not_somebody_looked_for_it() {
+        let unwritten = Unwritten::default();
+        // The second time in the memory of the first.
+        for looks in [true, false] {
+            add(&unwritten, |batch| batch.put("t", "c", "1").put("t", "a", "1").put("t", "c", "2").put("t", "b", "1"));
+            assert!(!looks || seen(&unwritten) == "112?");
+            add(&unwritten, |batch| batch.put("t", "a", "2").delete("t", "b").put("t", "a", "3"));
+            let write = |tables: &Tables, _| {
+                let newest: [Version<'_>; 3] = [(b"a", Some(b"3")), (b"b", None), (b"c", Some(b"2"))];
+                assert_eq!(tables["t"].rows(), newest);
+                assert_eq!(tables["t"].versions().collect::<BTreeMap<_, _>>(), newest.into());
+                Ok(())
+            };
+            assert_eq!(unwritten.hand_on(write), Ok(()));
+        }
     }
 
     /// Else a sync would call durable what a reader had failed to write.

@@ -32,16 +32,18 @@ impl History {
 
     pub fn applied(&mut self, end: BatchEnd, now: UnixMillis, view: View<'_>) {
         if let Some((known, _)) = self.batch_ends.get(&end.size) {
-            assert_eq!(known, &end, "this node applied two contents of one size");
+            assert_eq!((known.root, known.epoch), (end.root, end.epoch), "this node applied two contents of one size");
             return;
         }
         assert!(end.size >= self.applied_size(), "batches are applied in order");
+        if end.epoch < view.current().epoch() && !self.covers(&end) {
+            // Known from now on, however far the ledger goes on.
+            end.digest.get();
+            self.handovers.insert(end.epoch, end.clone());
+        }
         self.batch_ends.insert(end.size, (end, now));
         if self.batch_ends.len() > BATCH_ENDS_MAX {
             self.batch_ends.pop_first();
-        }
-        if end.epoch < view.current().epoch() && !self.covers(&end) {
-            self.handovers.insert(end.epoch, end);
         }
         self.handovers.retain(|epoch, _| view.core(*epoch).is_some());
     }
@@ -76,8 +78,9 @@ impl History {
         self.certified.as_ref()
     }
 
-    pub fn is_certified(&self, checkpoint: &Checkpoint) -> bool {
-        self.certified.as_ref().is_some_and(|certificate| certificate.checkpoint() == checkpoint)
+    pub fn is_certified(&self, size: LedgerSize, epoch: Epoch) -> bool {
+        let certified = self.certified.as_ref().map(Certificate::checkpoint);
+        certified.is_some_and(|theirs| theirs.size == size && self.checkpoint_of(size, epoch) == Some(*theirs))
     }
 
     /// Since the newest certificate came.
@@ -114,7 +117,7 @@ impl History {
     pub fn checkpoint_of(&self, size: LedgerSize, epoch: Epoch) -> Option<Checkpoint> {
         let handover = || self.handovers.values().find(|end| end.size == size);
         let end = self.batch_ends.get(&size).map(|(end, _)| end).or_else(handover)?;
-        Some(Checkpoint { federation: self.federation, size, root: end.root, digest: end.digest, epoch })
+        Some(Checkpoint { epoch, ..end.checkpoint(self.federation)? })
     }
 
     /// The epoch that may be signed for: the oldest whose last batch is not certified, else the current one.
@@ -128,12 +131,12 @@ impl History {
     }
 
     /// What is to be certified next: an uncertified handover first, else the newest batch end.
-    pub fn target(&self, view: View<'_>) -> Option<Checkpoint> {
+    pub fn target(&self, view: View<'_>) -> Option<(LedgerSize, Epoch)> {
         let size = match self.handovers.values().next() {
             Some(handover) => handover.size,
             None => *self.batch_ends.last_key_value()?.0,
         };
-        self.checkpoint_of(size, self.signing_epoch(view))
+        Some((size, self.signing_epoch(view)))
     }
 
     fn covers(&self, end: &BatchEnd) -> bool {

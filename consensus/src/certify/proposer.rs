@@ -51,12 +51,12 @@ impl Proposer {
         view: View<'a>,
     ) -> Option<(Checkpoint, &'a Core)> {
         self.give_up(now, history);
-        let checkpoint = history.target(view)?;
-        let core = view.core(checkpoint.epoch)?;
+        let (size, epoch) = history.target(view)?;
+        let core = view.core(epoch)?;
         let my_turn = || history.silent_ms(now) >= SILENCE_MS && in_turn(core, now).node == node;
         let certified = history.certified().map_or(0, |newest| newest.checkpoint().size.0);
-        let interval_ms = proposal_interval_ms(view.sites, checkpoint.size.0.saturating_sub(certified));
-        let due = || match history.is_certified(&checkpoint) {
+        let interval_ms = proposal_interval_ms(view.sites, size.0.saturating_sub(certified));
+        let due = || match history.is_certified(size, epoch) {
             true => history.idle_ms(now) >= HEARTBEAT_MS,
             false => now.since(self.began) >= interval_ms,
         };
@@ -64,6 +64,7 @@ impl Proposer {
         if self.round.is_some() || now < self.not_before || !proposes || !due() {
             return None;
         }
+        let checkpoint = history.checkpoint_of(size, epoch)?;
         (self.began, self.not_before) = (now, now.plus_ms(PROPOSAL_INTERVAL_MS));
         self.round = Some(Round { checkpoint, started: now, cosignatures: BTreeMap::new(), refused: BTreeSet::new() });
         Some((checkpoint, core))

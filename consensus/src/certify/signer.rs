@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::history::History;
 use super::{CLOCK_SKEW_MS, CosignRefusal, CosignResult, Identity, REQUEST_WAIT_MS, View};
-use crate::checkpoint::{Checkpoint, Core, SigningGuard, cosign};
+use crate::checkpoint::{Checkpoint, Core, GuardRefusal, SigningGuard, cosign};
 use crate::clock::{Anchor, Clocks};
 use crate::ids::{NodeId, UnixMillis};
 
@@ -151,6 +151,10 @@ impl Signer {
         let signing = history.signing_epoch(view);
         if checkpoint.epoch != signing {
             return refuse(CosignRefusal::Epoch { signing });
+        }
+        // First, since the way back to an old digest is long.
+        if let Err(shrinks @ GuardRefusal::Shrinks { .. }) = self.guard.may_sign(checkpoint, now.seconds()) {
+            return refuse(CosignRefusal::Guard(shrinks));
         }
         match history.checkpoint_of(checkpoint.size, checkpoint.epoch) {
             None => return Verdict::Answer(CosignResult::Unknown),

@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::checkpoint::{CoreMember, SignedCheckpoint, cosign};
+use crate::digest::deferred::{DeferredDigest, RECENT_MAX};
+use crate::digest::{Delta, StateDigest};
 
 mod model;
 
@@ -38,11 +40,16 @@ fn certifier(member: usize, guard: SigningGuard) -> Certifier {
 
 fn end(size: u64) -> BatchEnd {
     let bytes = size.to_be_bytes();
-    BatchEnd { size: LedgerSize(size), root: Hash::sha256(&[&bytes]), digest: Hash::blake3(&[&bytes]), epoch: Epoch(1) }
+    BatchEnd {
+        size: LedgerSize(size),
+        root: Hash::sha256(&[&bytes]),
+        digest: Hash::blake3(&[&bytes]).into(),
+        epoch: Epoch(1),
+    }
 }
 
 fn checkpoint(end: BatchEnd) -> Checkpoint {
-    Checkpoint { federation: federation(), size: end.size, root: end.root, digest: end.digest, epoch: end.epoch }
+    end.checkpoint(federation()).unwrap()
 }
 
 fn at(ms: u64) -> UnixMillis {
@@ -361,10 +368,10 @@ fn after_a_crash_the_record_still_binds() {
     );
 
     let mut diverged = restarted().follow(0);
-    let other = BatchEnd { root: Hash::sha256(&[b"another history"]), ..end(1) };
-    diverged.run(0, Input::Applied(other));
+    let other = Checkpoint { root: Hash::sha256(&[b"another history"]), ..checkpoint(end(1)) };
+    diverged.run(0, Input::Applied(other.into()));
     let refusal = CosignRefusal::Guard(GuardRefusal::OtherHistory(LedgerSize(1)));
-    assert_eq!(diverged.ask(0, 0, checkpoint(other)), refused(0, checkpoint(other), refusal));
+    assert_eq!(diverged.ask(0, 0, other), refused(0, other, refusal));
 }
 
 #[test]
@@ -519,4 +526,20 @@ fn a_proposer_that_just_started_signs_itself_once_the_others_dates_agree_with_it
     };
     assert_eq!(guards(&bench.step(10, by(1))), 0, "one more would not make a quorum");
     assert_eq!(certified(&bench.run(20, by(3))), [2]);
+}
+
+#[test]
+fn an_end_whose_digest_is_gone_is_not_signed_and_the_next_one_is() {
+    let (mut bench, mut digest) = (Bench::of_four(1).follow(0), DeferredDigest::new(StateDigest::new()));
+    let old = BatchEnd { digest: digest.root(), ..end(5) };
+    let five = checkpoint(old.clone());
+    bench.run(0, Input::Applied(old));
+    (0..2).for_each(|_| digest.add(vec![Delta::new(b"dtn", None, None); RECENT_MAX]));
+    let new = BatchEnd { digest: digest.root(), ..end(7) };
+    bench.run(0, Input::Applied(new.clone()));
+    assert!(matches!(&bench.ask(0, 0, five)[..], [Output::SendReply { result: CosignResult::Unknown, .. }]));
+    let answer = bench.ask(0, 0, checkpoint(new));
+    assert!(matches!(&answer[..], [Output::SendReply { result: CosignResult::Signed(_), .. }]));
+    let shrinks = GuardRefusal::Shrinks { signed: LedgerSize(7), asked: LedgerSize(5) };
+    assert_eq!(bench.ask(0, 0, five), refused(0, five, CosignRefusal::Guard(shrinks)), "its digest is not looked for");
 }

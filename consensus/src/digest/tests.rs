@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
+use super::deferred::{DeferredDigest, RECENT_MAX};
 use super::*;
 
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -90,14 +91,11 @@ fn framing_tells_key_from_value() {
 #[test]
 fn kept_buckets_bring_the_digest_back() {
     let mut digest = digest_of([(&b"dta"[..], &b"1"[..]), (b"dtb", b"2"), (b"dtc", b"3")]);
-    let changed: Vec<_> = digest.changed().collect();
+    let changed = digest.compare(&mut StateDigest::new());
     assert_eq!(changed.len(), 3);
-    digest.forget_changed();
-    assert_eq!(digest.changed().count(), 0);
     let kept: Vec<_> = changed.iter().map(|bucket| (*bucket, digest.bucket(*bucket).to_vec())).collect();
     let mut again = StateDigest::from_buckets(kept.clone()).unwrap();
     assert_eq!(again.root(), digest.root());
-    assert_eq!(again.changed().count(), 0);
     let first = kept[0].0;
     assert_eq!(
         StateDigest::from_buckets([(first, vec![0; 2047])]).unwrap_err(),
@@ -220,4 +218,68 @@ proptest! {
         prop_assert_eq!(digest.compare(&mut other), [BucketNumber::of_key(&key)]);
         prop_assert_ne!(digest.root(), other.root());
     }
+}
+
+proptest! {
+    /// Few keys and values, so that the same pairs come and go.
+    #[test]
+    fn a_deferred_root_is_that_of_its_moment_whenever_it_is_asked_for(
+        steps in prop::collection::vec(
+            (prop::collection::vec((0_u8..6, 0_u8..3), 0..5), any::<Option<prop::sample::Index>>()),
+            1..30,
+        ),
+    ) {
+        let (mut digest, mut map, mut moments) = (DeferredDigest::new(StateDigest::new()), Map::new(), Vec::new());
+        for (changes, asked) in steps {
+            let deltas = changes.into_iter().map(|(key, value)| {
+                let (key, new) = (vec![b'd', b't', key / 2, key], (value > 0).then(|| vec![value]));
+                let old = map.remove(&key);
+                map.extend(new.clone().map(|new| (key.clone(), new)));
+                Delta::new(&key, old.as_deref(), new.as_deref())
+            });
+            digest.add(deltas.collect());
+            moments.push((digest.root(), map.clone()));
+            if let Some((root, then)) = asked.map(|asked| asked.get(&moments)) {
+                prop_assert_eq!(root.clone().get(), Some(digest_of_map(then).root()));
+            }
+        }
+        prop_assert_eq!(digest.summed().root(), digest_of_map(&map).root());
+    }
+}
+
+/// The changes of a counter that goes through these numbers.
+fn counting(numbers: std::ops::Range<usize>) -> Vec<Delta> {
+    numbers.map(|at| Delta::new(b"dtn", Some(&at.to_be_bytes()), Some(&(at + 1).to_be_bytes()))).collect()
+}
+
+fn counted(to: usize) -> StateDigest {
+    digest_of([(&b"dtn"[..], &to.to_be_bytes()[..])])
+}
+
+#[test]
+fn a_root_that_nobody_asked_for_in_time_is_not_known_and_no_change_is_lost() {
+    let mut digest = DeferredDigest::new(counted(0));
+    let (asked, late) = (digest.root(), digest.root());
+    digest.add(counting(0..RECENT_MAX));
+    assert_eq!(asked.get(), Some(counted(0).root()));
+    digest.add(counting(RECENT_MAX..RECENT_MAX + 1));
+    assert_eq!((asked.get(), late.get()), (Some(counted(0).root()), None));
+    digest.add(counting(RECENT_MAX + 1..3 * RECENT_MAX));
+    assert_eq!(digest.root().get(), Some(counted(3 * RECENT_MAX).root()), "one batch of more than are kept");
+}
+
+#[test]
+fn roots_are_worked_out_while_another_thread_adds_changes() {
+    const STEP: usize = RECENT_MAX / 16;
+    let (roots, asked) = std::sync::mpsc::sync_channel(8);
+    let adding = std::thread::spawn(move || {
+        let mut digest = DeferredDigest::new(counted(0));
+        for from in (0..64).map(|step| step * STEP) {
+            digest.add(counting(from..from + STEP));
+            drop((from % 7 == 0).then(|| digest.summed()));
+            roots.send((from + STEP, digest.root())).unwrap();
+        }
+    });
+    asked.iter().for_each(|(to, root)| assert_eq!(root.get(), Some(counted(to).root()), "{to}"));
+    adding.join().unwrap();
 }

@@ -259,12 +259,12 @@ impl Services {
         let number = call.number;
         let says_itself = matches!(Call::of(call.method()), Some(Call::Raft(method)) if method != Method::Submit);
         let patience = Duration::from_millis(call.patience_ms.into()).min(CALL_TIMEOUT) + GRACE;
-        // On a task of its own: neither another call that takes long nor a caller that reads no answers holds it up.
-        let allowed = self.allowed.clone();
-        let served = AbortOnDropHandle::new(tokio::spawn(async move {
-            tokio::time::timeout(patience, self.serve(&key, call)).await
-        }));
-        let served = match served.await {
+        let (allowed, only_waits) = (self.allowed.clone(), Call::of(call.method()) == Some(Call::Raft(Method::Submit)));
+        let served = async move { tokio::time::timeout(patience, self.serve(&key, call)).await };
+        // On a task of its own neither another call that takes long nor a caller that reads no answers holds it up. Commands are
+        // worked on by the proposer's, and their answers leave together; of who reads none, [`CALLS_MAX`] lie here.
+        let served = if only_waits { Ok(served.await) } else { AbortOnDropHandle::new(tokio::spawn(served)).await };
+        let served = match served {
             Ok(Ok(served)) => served,
             Ok(Err(_)) => Err(ServiceError::Unavailable("it took too long".into())),
             Err(_) => Err(ServiceError::Unavailable("it failed".into())),

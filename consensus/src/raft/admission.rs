@@ -145,10 +145,14 @@ fn judge_entries(append: &Append, sender: RaftId, around: &dyn Circumstances) ->
         TipAt::Missing => return Ok(Verdict::Probe),
         TipAt::Unknown => return Err(AdmissionError::TipUnknown { index: first.index() }),
     };
-    if new.len() > 1 {
-        around.expect(&mut new.iter().flat_map(submissions).take(BATCH_COMMANDS_MAX));
-    }
+    // Never much more is verified ahead than is found good.
+    let (mut commands, mut ahead) = (new.iter().flat_map(submissions), 0);
     for (position, entry) in new.iter().enumerate() {
+        if ahead < submissions(entry).len() {
+            around.expect(&mut commands.by_ref().take(BATCH_COMMANDS_MAX));
+            ahead += BATCH_COMMANDS_MAX;
+        }
+        ahead = ahead.saturating_sub(submissions(entry).len());
         match check_entry(entry, append, tip, around) {
             Ok(next) => tip = next,
             Err(why) if held + position == 0 => return Err(why),
@@ -235,7 +239,6 @@ fn check_batch(
     }
     check_time(index, batch.time, tip.time, is_the_leaders_own && !is_committed, around.now())?;
     if !is_the_leaders_own {
-        around.expect(&mut batch.submissions.iter());
         let forged = batch.submissions.iter().position(|submission| around.begins_epoch(submission));
         let refusal = Refusal::NoRecovery;
         return forged.map_or(Ok(()), |position| Err(AdmissionError::Command { index, position, refusal }));

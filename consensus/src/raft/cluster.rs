@@ -332,7 +332,8 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
     /// Answers another core node, whom the connection proved to hold the seat `sender`.
     pub async fn serve(&self, sender: RaftId, method: Method, body: &[u8]) -> Result<Vec<u8>, InboundError> {
         if method != Method::Submit {
-            return self.inbound.serve(sender, method, body).await;
+            // Boxed, or each command would take the room of that.
+            return Box::pin(self.inbound.serve(sender, method, body)).await;
         }
         // Forwarded once and no further: the sender believed that this node leads.
         let submissions = submissions_from_bytes(body)?;

@@ -154,7 +154,6 @@ impl Circumstances for Judge {
 
     fn check<'s>(&'s self, submissions: &'s [Submission]) -> Checked<'s> {
         let judging = self.replica.judging();
-        drop(judging.verify_ahead(submissions.iter().map(|submission| &submission.command)));
         Box::new(submissions.iter().map(move |submission| judging.check_taken(submission)))
     }
 }

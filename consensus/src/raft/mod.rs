@@ -10,6 +10,7 @@
 pub mod admission;
 pub mod aside;
 pub mod cluster;
+mod gathering;
 pub mod inbound;
 pub mod intake;
 pub mod log_storage;
@@ -36,6 +37,8 @@ pub type Dates = Arc<dyn Fn() -> Option<UnixMillis> + Send + Sync>;
 
 #[cfg(test)]
 mod admission_tests;
+#[cfg(test)]
+mod gathering_tests;
 #[cfg(test)]
 mod intake_tests;
 #[cfg(test)]

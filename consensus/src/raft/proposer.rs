@@ -12,12 +12,9 @@
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::channel::{mpsc, oneshot};
 use futures::future::Either;
-use futures::stream::{PollNext, SelectWithStrategy, select_with_strategy};
-use futures::{FutureExt, StreamExt};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::impls::OneshotResponder;
 use openraft::metrics::RaftServerMetrics;
@@ -26,6 +23,7 @@ use openraft::{AsyncRuntime, Raft, RaftMetrics};
 
 use super::Dates;
 use super::aside::{Aside, let_others_run};
+use super::gathering::{Gathering, Offer};
 use super::intake::{Intake, Proposed, SubmitError, SubmitResult, answer};
 use super::log_store::{LogStore, Tip};
 use super::state_machine::StateMachine;
@@ -38,19 +36,8 @@ use crate::wire::v1::Submission;
 
 /// Batches on their way at once. Two keep the disk busy; more would only make batches smaller.
 pub const PIPELINE_MAX: usize = 2;
-/// With so many commands on their way others follow soon, and are gathered for a moment: many cost less than each alone.
-const MANY: usize = 8;
-const GATHERS: Duration = Duration::from_millis(1);
 /// Commands of each lane between the submitters and the proposing task.
 const CHANNEL_MAX: usize = 4096;
-/// Commands that are checked in one go before a batch is made.
-const GATHER_MAX: usize = 4096;
-
-/// A command on its way to the proposer, with who waits for it.
-type Offer = (Submission, oneshot::Sender<SubmitResult>);
-
-/// Both lanes' ends at the proposing task; what is urgent comes out first.
-type Offers = SelectWithStrategy<mpsc::Receiver<Offer>, mpsc::Receiver<Offer>, fn(&mut ()) -> PollNext, ()>;
 
 /// Hands commands to the proposing task. Clones hand to the same.
 #[derive(Clone)]
@@ -122,7 +109,7 @@ pub struct Proposer<Rt: AsyncRuntime> {
     replica: Arc<Replica>,
     dates: Dates,
     aside: Aside,
-    offers: Offers,
+    offers: Gathering<Rt>,
     intake: Intake,
     /// The leadership that all of `on_their_way` belongs to.
     leadership: Option<LeaderId>,
@@ -135,7 +122,7 @@ pub struct Proposer<Rt: AsyncRuntime> {
 /// What the task wakes up for.
 enum Event<Rt: AsyncRuntime> {
     /// `None` when nobody can submit any more.
-    Offer(Option<Offer>),
+    Offers(Option<Vec<Offer>>),
     /// `None` when Raft has stopped.
     Answer(Option<ClientWriteResult<TypeConfig<Rt>>>),
     /// `false` when Raft has stopped.
@@ -171,8 +158,7 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
         aside: Aside,
     ) -> (Self, Submitter) {
         let ((urgent, urgent_offers), (bulk, bulk_offers)) = (mpsc::channel(CHANNEL_MAX), mpsc::channel(CHANNEL_MAX));
-        let urgent_first: fn(&mut ()) -> PollNext = |_| PollNext::Left;
-        let offers = select_with_strategy(urgent_offers, bulk_offers, urgent_first);
+        let offers = Gathering::new(urgent_offers, bulk_offers);
         let (intake, on_their_way) = (Intake::default(), VecDeque::new());
         let (leadership, tip, given_back) = (None, None, None);
         let this =
@@ -205,28 +191,21 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
         // Then this node was elected, and may not propose yet. Otherwise the answers to what is on its way tell enough.
         let is_awaited = !self.intake.is_empty() && self.on_their_way.len() < PIPELINE_MAX;
         let on_their_way = self.on_their_way.iter().map(|(proposed, _)| proposed.batch.batch().submissions.len());
-        let more_follow = on_their_way.sum::<usize>() >= MANY;
         let event = {
             let standing = pin!(watches.changed(is_awaited));
-            let offers = &mut self.offers;
-            let offered = pin!(async move {
-                if more_follow {
-                    Rt::sleep(GATHERS).await;
-                }
-                offers.next().await
-            });
+            let offered = pin!(self.offers.next(on_their_way.sum()));
             let answered = pin!(next_answer(&mut self.on_their_way));
-            let either = futures::future::select(offered, answered);
+            let either = futures::future::select(answered, offered);
             match futures::future::select(either, standing).await {
-                Either::Left((Either::Left((offer, _)), _)) => Event::Offer(offer),
-                Either::Left((Either::Right((answer, _)), _)) => Event::Answer(answer),
+                Either::Left((Either::Right((offers, _)), _)) => Event::Offers(offers),
+                Either::Left((Either::Left((answer, _)), _)) => Event::Answer(answer),
                 Either::Right((changed, _)) => Event::Standing(changed),
             }
         };
         let stopped = || SubmitError::Stopped("Raft has stopped".into());
         match event {
-            Event::Offer(None) => return Ok(false),
-            Event::Offer(Some(offer)) => {
+            Event::Offers(None) => return Ok(false),
+            Event::Offers(Some(offers)) => {
                 let standing = loop {
                     match self.standing() {
                         // By a state that lacks what earlier leaders left, no command can be judged.
@@ -235,7 +214,8 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
                         standing => break standing,
                     }
                 };
-                self.gather(offer, &standing);
+                let aside = self.aside.for_these(offers.iter().map(|(submission, _)| submission));
+                aside.run(|| self.take_all(offers, &standing));
                 let_others_run().await;
             }
             Event::Answer(answer) => self.applied(answer.ok_or_else(stopped)?)?,
@@ -243,17 +223,6 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
             Event::Standing(false) => return Err(stopped()),
         }
         Ok(true)
-    }
-
-    /// Takes what has arrived, up to a bound, so that one batch carries many.
-    fn gather(&mut self, first: Offer, standing: &Standing) {
-        let mut offers = vec![first];
-        while offers.len() < GATHER_MAX
-            && let Some(Some(offer)) = self.offers.next().now_or_never()
-        {
-            offers.push(offer);
-        }
-        self.aside.for_these(offers.iter().map(|(submission, _)| submission)).run(|| self.take_all(offers, standing));
     }
 
     fn take_all(&mut self, offers: Vec<Offer>, standing: &Standing) {

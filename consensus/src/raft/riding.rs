@@ -26,7 +26,7 @@ const WAIT: Duration = Duration::from_millis(5);
 const TOLD_EVERY: Duration = Duration::from_millis(10);
 
 /// Between messages to a follower that nobody waits for.
-const GATHERS: Duration = Duration::from_millis(10);
+const GATHERS: Duration = Duration::from_millis(40);
 
 type Request<Rt> = AppendEntriesRequest<TypeConfig<Rt>>;
 

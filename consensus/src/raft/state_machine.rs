@@ -169,7 +169,7 @@ impl StateMachine {
             EntryPayload::Normal(batch) => {
                 position.tip = Tip::of(batch);
                 let applied = self.replica.apply_batch_at(self.size, batch.batch(), position.record(self.epoch))?;
-                (self.size, self.is_over) = (applied.checkpoint.size, applied.ends_epoch);
+                (self.size, self.is_over) = (applied.end.size, applied.ends_epoch);
                 (self.listener)(&applied);
                 BatchReceipt { commands: applied.outcomes }
             }
@@ -367,8 +367,8 @@ impl<Rt: AsyncRuntime> RaftStateMachine<TypeConfig<Rt>> for StateMachine {
         while let Some((entry, responder)) = entries.try_next().await? {
             // The ledger's disk may be faster than the log's: after a power cut the ledger would be ahead of the log.
             self.log.durable(entry.log_id.index).await?;
-            let log = self.log.clone();
-            let apply = || self.aside.for_these(submissions(&entry)).run(|| self.apply_entry(&entry));
+            let (log, aside) = (self.log.clone(), self.aside.for_these(submissions(&entry)));
+            let apply = || aside.run(|| self.apply_entry(&entry));
             let receipt = log.with_room::<Rt, _, _>(Waits::StateMachine, StateMachineError::engine, apply).await?;
             if let Some(responder) = responder {
                 responder.send(receipt);

@@ -278,15 +278,15 @@ impl Replica {
             batch.delete_range(table, Vec::new(), LAST);
         }
         for number in BucketNumber::all() {
-            batch.put(DIGEST_NEXT, number.get().to_be_bytes(), digest.bucket(number).to_vec());
+            batch.put(DIGEST_NEXT, number.get().to_be_bytes(), digest.bucket(number));
         }
         batch.put(META, META_POSITION, encode(&frontier));
         let kept = inner.kept.and(thin);
         batch.put(META, META_KEPT, encode(&kept));
         twins.exchange(batch)?;
-        digest.forget_changed();
         inner.digest = Digest::Kept(KeptDigest::of(digest, LOGGED_MAX));
-        (inner.frontier, inner.signers, inner.has_undo, inner.kept) = (frontier, None, false, kept);
+        (inner.frontier, inner.has_undo, inner.kept) = (frontier, false, kept);
+        self.forget_nodes(&mut inner);
         Ok(true)
     }
 }

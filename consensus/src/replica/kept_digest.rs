@@ -7,41 +7,50 @@
 //! Invariant: at any moment of the engine, the buckets ([`DIGEST`]) with the changes behind them ([`DIGEST_LOG`]) are the
 //! digest of the state beside them.
 
+use std::sync::MutexGuard;
+
 use tessera_storage::engine::{Batch, Table, View};
 
 use super::{DIGEST, ReplicaError};
+use crate::digest::deferred::{DeferredDigest, DeferredRoot};
 use crate::digest::{BUCKETS, BucketNumber, Delta, StateDigest};
-use crate::ids::Hash;
 use crate::state::Change;
 use crate::wire::{decode, encode};
 
-/// Changes of the digest since its buckets were written, one batch's together, by consecutive numbers.
+/// Changes of the digest since its buckets were written, one batch's together, by rising numbers.
 pub const DIGEST_LOG: Table = "digest_log";
-/// So many are gone through when a ledger is opened, which takes some ten milliseconds.
-pub(super) const LOGGED_MAX: usize = 16 * 1024;
+/// So many are gone through when a ledger is opened, which takes a tenth of a second.
+pub(super) const LOGGED_MAX: usize = 64 * 1024;
 /// One batch's changes.
 const RECORD_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// The digest of a replica's state, with what the engine has of it.
 pub struct KeptDigest {
-    sums: StateDigest,
+    sums: DeferredDigest,
     /// Of the next record in the log.
     next: u64,
     logged: usize,
     logged_max: usize,
-    /// The newest batch brings the buckets.
+    /// For each bucket, whether the log has something of it.
+    is_logged: Vec<bool>,
+}
+
+/// What a batch changes of the digest, if the engine takes it.
+#[must_use]
+pub struct Prepared {
+    deltas: Vec<Delta>,
     brings_buckets: bool,
 }
 
 impl KeptDigest {
     /// The digest of the empty state, of which the engine has nothing.
     pub fn new(logged_max: usize) -> Self {
-        Self { sums: StateDigest::new(), next: 0, logged: 0, logged_max, brings_buckets: false }
+        Self::of(StateDigest::new(), logged_max)
     }
 
     /// The digest of a state whose buckets the engine has.
     pub fn of(sums: StateDigest, logged_max: usize) -> Self {
-        Self { sums, ..Self::new(logged_max) }
+        Self { sums: DeferredDigest::new(sums), next: 0, logged: 0, logged_max, is_logged: vec![false; BUCKETS] }
     }
 
     /// The digest as it lies in `view`.
@@ -55,62 +64,49 @@ impl KeptDigest {
         let sums = StateDigest::from_buckets(buckets).map_err(|_| corrupt())?;
         let mut this = Self::of(sums, logged_max);
         for (key, record) in view.scan(DIGEST_LOG, &[], None, usize::MAX)? {
-            let deltas: Vec<Delta> = decode("digest's changes", &record, RECORD_BYTES_MAX)?;
-            for delta in &deltas {
-                this.sums.apply(delta).ok_or_else(corrupt)?;
-            }
-            this.logged += deltas.len();
-            this.next = u64::from_be_bytes(key.try_into().map_err(|_| corrupt())?) + 1;
+            let deltas = decode("digest's changes", &record, RECORD_BYTES_MAX)?;
+            this.next = u64::from_be_bytes(key.try_into().map_err(|_| corrupt())?);
+            this.follow(Prepared { deltas, brings_buckets: false });
         }
         Ok(this)
     }
 
-    pub fn root(&mut self) -> Hash {
+    /// Worked out now.
+    pub fn summed(&self) -> MutexGuard<'_, StateDigest> {
+        self.sums.summed()
+    }
+
+    pub fn root(&self) -> DeferredRoot {
         self.sums.root()
     }
 
-    pub fn bucket_hashes(&mut self) -> Vec<Hash> {
-        self.sums.bucket_hashes()
-    }
-
-    pub fn bucket(&self, bucket: BucketNumber) -> &[u8] {
-        self.sums.bucket(bucket)
-    }
-
-    /// Follows changes of the state, and adds to `batch`, which brings them, what the engine must have of the digest.
-    pub fn follow(&mut self, changes: &[Change], batch: &mut Batch) {
-        let follow = |change: &Change| self.sums.update(&change.key, change.old.as_deref(), change.new.as_deref());
-        let deltas: Vec<Delta> = changes.iter().filter_map(follow).collect();
-        if deltas.is_empty() {
-            return;
-        }
-        self.logged += deltas.len();
-        self.brings_buckets = self.logged > self.logged_max;
-        if !self.brings_buckets {
-            batch.put(DIGEST_LOG, self.next.to_be_bytes(), encode(&deltas));
-        } else {
-            for number in self.sums.changed() {
-                batch.put(DIGEST, number.get().to_be_bytes(), self.sums.bucket(number).to_vec());
+    /// Adds to `batch`, which brings these changes of the state, what the engine must have of the digest.
+    pub fn prepare(&self, changes: &[Change], batch: &mut Batch) -> Prepared {
+        let brings_buckets = self.logged > self.logged_max;
+        if brings_buckets {
+            let sums = self.summed();
+            for (number, _) in BucketNumber::all().zip(&self.is_logged).filter(|(_, is_logged)| **is_logged) {
+                batch.put(DIGEST, number.get().to_be_bytes(), sums.bucket(number));
             }
-            batch.delete_range(DIGEST_LOG, Vec::new(), self.next.to_be_bytes());
+            batch.delete_range(DIGEST_LOG, [], self.next.to_be_bytes());
         }
-        self.next += 1;
+        let delta = |change: &Change| Delta::new(&change.key, change.old.as_deref(), change.new.as_deref());
+        let deltas: Vec<Delta> = changes.iter().map(delta).collect();
+        if !deltas.is_empty() {
+            batch.put(DIGEST_LOG, self.next.to_be_bytes(), encode(&deltas));
+        }
+        Prepared { deltas, brings_buckets }
     }
 
-    /// The engine has taken the batch of [`Self::follow`].
-    pub fn is_written(&mut self) {
-        if std::mem::take(&mut self.brings_buckets) {
+    /// The engine has taken that batch.
+    pub fn follow(&mut self, Prepared { deltas, brings_buckets }: Prepared) {
+        if brings_buckets {
             self.logged = 0;
-            self.sums.forget_changed();
+            self.is_logged.fill(false);
         }
-    }
-
-    /// Takes changes back whose batch the engine did not take.
-    pub fn without(&mut self, changes: &[Change]) {
-        self.brings_buckets = false;
-        for Change { key, old, new } in changes {
-            self.sums.update(key, new.as_deref(), old.as_deref());
-        }
+        deltas.iter().for_each(|delta| self.is_logged[usize::from(delta.bucket.get())] = true);
+        (self.next, self.logged) = (self.next + 1, self.logged + deltas.len());
+        self.sums.add(deltas);
     }
 }
 
@@ -145,20 +141,20 @@ mod tests {
                         changes.push(Change { key, old, new });
                     }
                 }
-                kept.follow(&changes, &mut batch);
-                if fate == 0 {
-                    kept.without(&changes);
-                } else {
+                let prepared = kept.prepare(&changes, &mut batch);
+                if fate != 0 {
                     engine.submit(batch).unwrap();
-                    kept.is_written();
+                    kept.follow(prepared);
                 }
                 let mut fresh = StateDigest::new();
                 for (key, value) in engine.scan(STATE, &[], None, usize::MAX).unwrap() {
                     fresh.update(&key, None, Some(&value));
                 }
-                let mut read = KeptDigest::load(&engine, 12).unwrap();
-                prop_assert_eq!(read.root(), fresh.root());
-                prop_assert_eq!(kept.root(), fresh.root());
+                let read = KeptDigest::load(&engine, 12).unwrap();
+                prop_assert_eq!(read.summed().root(), fresh.root());
+                if fate < 3 {
+                    prop_assert_eq!(kept.root().get(), Some(fresh.root()));
+                }
                 if fate == 1 {
                     kept = read;
                 }

@@ -210,7 +210,7 @@ impl Replica {
         let applied = self.append_entries(inner, &[first], extra)?;
         assert!(matches!(applied.outcomes[..], [(_, Outcome::Applied)]), "it was verified as the machine does");
         (inner.has_undo, inner.certificate) = (true, Some(decided.base.clone()));
-        Ok(applied.checkpoint)
+        Ok(inner.checkpoint(self.federation, applied.end.epoch))
     }
 
     /// Sets the ledger back to `from` and applies what was certified behind it. Whether it leads to `base`.
@@ -305,14 +305,14 @@ impl Replica {
             let old = self.engine.get(STATE, &key)?;
             Ok(Change { key, old, new })
         });
-        inner.write_changes(&changes.collect::<Result<Vec<_>, ReplicaError>>()?, &mut batch)?;
+        let changes = changes.collect::<Result<Vec<_>, ReplicaError>>()?;
         let frontier = self.frontier_at(from)?;
         batch.put(META, META_POSITION, encode(&frontier));
         batch.delete(META, META_HISTORY);
         batch.delete(UNDO, from.0.to_be_bytes());
-        self.engine.submit(batch)?;
-        inner.kept_digest()?.is_written();
-        (inner.frontier, inner.signers) = (frontier, None);
+        inner.submit(&*self.engine, &changes, batch)?;
+        inner.frontier = frontier;
+        self.forget_nodes(inner);
         Ok(())
     }
 

@@ -135,8 +135,8 @@ impl Replica {
         if !inner.snapshots.make_room(now) {
             return;
         }
-        let Digest::Kept(digest) = &mut inner.digest else { return };
-        let (buckets, frontier) = (digest.bucket_hashes(), inner.frontier.clone());
+        let Digest::Kept(digest) = &inner.digest else { return };
+        let (buckets, frontier) = (digest.summed().bucket_hashes(), inner.frontier.clone());
         let snapshot = Snapshot { certificate: certificate.clone(), frontier, buckets, view: self.engine.snapshot() };
         inner.snapshots.kept.push(Kept { snapshot: Arc::new(snapshot), read: now });
     }

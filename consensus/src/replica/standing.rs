@@ -52,7 +52,7 @@ impl Replica {
     /// Where this replica stands, for others of the same ledger.
     pub fn standing(&self) -> Result<Standing, ReplicaError> {
         let signers = self.signers()?;
-        let mut inner = lock(&self.inner);
+        let inner = lock(&self.inner);
         let (checkpoint, frontier) =
             (inner.checkpoint(self.federation, signers.present.epoch()), inner.frontier.clone());
         Ok(Standing { position: encode(&frontier), frontier, checkpoint, signers })
@@ -89,6 +89,7 @@ impl Replica {
         inner.frontier = at.frontier.clone();
         inner.digest = Digest::Told(at.checkpoint);
         let epoch = at.signers.after(inner.certificate.as_ref()).epoch();
+        self.forget_nodes(&mut inner);
         inner.signers = Some(at.signers.clone());
         Ok(Checkpoint { epoch, ..at.checkpoint })
     }

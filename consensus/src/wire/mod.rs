@@ -40,6 +40,14 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::serialize_with_flavor(value, Written(bytes)).expect("types of the wire formats have known lengths")
 }
 
+/// What `read` makes of the canonical bytes of `value`, which take no memory of their own where they are few.
+pub(crate) fn with_encoded<T: Serialize, R>(value: &T, read: impl FnOnce(&[u8]) -> R) -> R {
+    match postcard::to_slice(value, &mut [0; 2 * ROOM_BYTES]) {
+        Ok(bytes) => read(bytes),
+        Err(_) => read(&encode(value)),
+    }
+}
+
 /// postcard's own way into a vector that is there already copies each byte of a hash as a slice of its own.
 struct Written(Vec<u8>);
 

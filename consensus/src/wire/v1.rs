@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::bounded::at_most;
-use super::{DecodeError, decode, encode};
+use super::{DecodeError, decode, encode, with_encoded};
 use crate::ids::{FederationId, Hash, NodeId, Sequence, SiteId, Stream, UnixMillis};
 use crate::keys::{Context, KeyAlgorithm, KeyError, PublicKey, Signature, Signed, SigningKey};
 
@@ -294,7 +294,7 @@ impl Command {
 
     /// Identifies the command's content: two different hashes under one stream and sequence are a conflict.
     pub fn hash(&self) -> Hash {
-        Hash::blake3(&[b"tessera/v1/command\0", &encode(&self.body)])
+        with_encoded(&self.body, |body| Hash::blake3(&[b"tessera/v1/command\0", body]))
     }
 
     pub fn verify(&self, federation: FederationId, key: &PublicKey) -> Result<(), KeyError> {
@@ -303,7 +303,7 @@ impl Command {
 
     /// As it is verified together with others.
     pub fn signed(&self, federation: FederationId, key: &PublicKey) -> Signed {
-        Signed::new(key, &Context::Command(federation), &encode(&self.body), &self.signature)
+        with_encoded(&self.body, |body| Signed::new(key, &Context::Command(federation), body, &self.signature))
     }
 
     fn validate(&self) -> Result<(), DecodeError> {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use tessera_consensus::digest::StateDigest;
+use tessera_consensus::digest::{Delta, StateDigest};
 use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
 use tessera_consensus::kernel::{self, Outcome, VERIFIED_TOGETHER, Verified};
 use tessera_consensus::keys::all_good;
@@ -49,7 +49,7 @@ fn measure(node: &Path, records: u64) -> anyhow::Result<()> {
 
     let whole = apply(&genesis, &entries)?;
     let begun = Instant::now();
-    for leaves in leaves.chunks(VERIFIED_TOGETHER) {
+    for leaves in leaves.chunks(VERIFIED_TOGETHER.min(BATCH)) {
         let signed = leaves.iter().map(|leaf| leaf.command.signed(genesis.federation_id(), &own.join.keys.command));
         ensure!(all_good(&signed.collect::<Vec<_>>()), "a signature is bad");
     }
@@ -78,6 +78,8 @@ fn apply(genesis: &Genesis, entries: &[LedgerEntry]) -> anyhow::Result<Duration>
     let begun = Instant::now();
     for entries in entries.chunks(BATCH) {
         let applied = fresh.apply_entries(fresh.size(), entries)?;
+        // As for a certificate: else the digest would not be worked out.
+        fresh.checkpoint()?;
         wait_durable(&**fresh.engine(), applied.ticket)?;
     }
     Ok(begun.elapsed())
@@ -114,9 +116,8 @@ fn by_rules(genesis: &Genesis, leaves: &[Leaf], expected: &Hash) -> anyhow::Resu
         let changes = state.finish()?;
         rules += begun.elapsed();
         let begun = Instant::now();
-        for Change { key, old, new } in &changes {
-            sums.update(key, old.as_deref(), new.as_deref());
-        }
+        let deltas = changes.iter().map(|Change { key, old, new }| Delta::new(key, old.as_deref(), new.as_deref()));
+        sums.apply(&deltas.collect::<Vec<_>>());
         newest = sums.root();
         digest += begun.elapsed();
         let mut batch = Batch::new();

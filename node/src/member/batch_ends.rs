@@ -50,7 +50,7 @@ impl BatchEnds {
 mod tests {
     use futures::FutureExt;
     use tessera_consensus::certify::{Certifier, Identity, Input, Output, View};
-    use tessera_consensus::checkpoint::{Checkpoint, Core, CoreMember, SigningGuard};
+    use tessera_consensus::checkpoint::{Core, CoreMember, SigningGuard};
     use tessera_consensus::clock::Clocks;
     use tessera_consensus::keys::SigningKey;
     use tessera_consensus::{Epoch, FederationId, Hash, LedgerSize, NodeId, UnixMillis};
@@ -61,7 +61,7 @@ mod tests {
 
     fn end(size: u64) -> BatchEnd {
         let bytes = size.to_be_bytes();
-        let (root, digest) = (Hash::sha256(&[&bytes]), Hash::blake3(&[&bytes]));
+        let (root, digest) = (Hash::sha256(&[&bytes]), Hash::blake3(&[&bytes]).into());
         BatchEnd { size: LedgerSize(size), root, digest, epoch: Epoch(1) }
     }
 
@@ -86,8 +86,7 @@ mod tests {
         let member = CoreMember { node, name, checkpoint_key: checkpoint_key.public() };
         let identity = Identity { node, federation, name: member.name.clone(), checkpoint_key };
         let cores = [Core::new(Epoch(1), vec![member]).expect("a core")];
-        let BatchEnd { size, root, digest, epoch } = end(last);
-        let newest = Checkpoint { federation, size, root, digest, epoch };
+        let newest = end(last).checkpoint(federation).expect("its digest is known");
         let guard = SigningGuard::new().may_sign(&newest, NOW.seconds() - 60).expect("the first record");
         let ends = BatchEnds::default();
         (0..=last).for_each(|size| ends.push(end(size)));

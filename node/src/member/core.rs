@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
-use tessera_consensus::certify::{BatchEnd, Certifier, CosignResult, Identity, Input, Output, ReplyFault, View};
+use tessera_consensus::certify::{Certifier, CosignResult, Identity, Input, Output, ReplyFault, View};
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SigningGuard};
 use tessera_consensus::follow::News;
 use tessera_consensus::grpc::client::GrpcTransport;
@@ -309,7 +309,7 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
     let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
     // First where the ledger stands: what Raft applies again or anew comes behind it, in order.
     let ends = Arc::new(BatchEnds::default());
-    ends.push(batch_end(&member.replica.checkpoint()?));
+    ends.push(member.replica.checkpoint()?.into());
     let raft_directory = directory.join("raft");
     let raft_engine = match RocksEngine::open(&raft_directory, &log_store::TABLES, EngineOptions::default()) {
         Ok(engine) => Arc::new(engine),
@@ -362,7 +362,7 @@ fn listening(member: &Arc<Member>, ends: Arc<BatchEnds>) -> AppliedListener {
     let member = Arc::downgrade(member);
     Arc::new(move |applied| {
         let Some(member) = member.upgrade() else { return };
-        ends.push(batch_end(&applied.checkpoint));
+        ends.push(applied.end.clone());
         member.committed(&applied.kinds);
     })
 }
@@ -402,10 +402,6 @@ fn count_sites(replica: &Replica) -> Result<(usize, Option<LedgerIndex>), Engine
     let moment = replica.moment();
     let active = kernel::nodes(moment.view())?.iter().filter(|node| node.is_active()).count();
     Ok((active, changed_at(moment.view())?))
-}
-
-fn batch_end(c: &Checkpoint) -> BatchEnd {
-    BatchEnd { size: c.size, root: c.root, digest: c.digest, epoch: c.epoch }
 }
 
 /// Runs the certifier.

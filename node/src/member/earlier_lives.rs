@@ -9,12 +9,12 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::v1::Leaf;
-use tessera_consensus::{FederationId, LedgerIndex, LedgerSize};
+use tessera_consensus::{FederationId, Lane, LedgerIndex, LedgerSize, Sequence, Stream, kernel};
 use tessera_federation::history::FoundStudy;
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{STUDY, StudyDetails, StudyPublic, Tag};
-use tessera_storage::engine::Batch;
+use tessera_storage::engine::{Batch, EngineError};
 
 use super::vault::{Shelf, Vault, VaultError};
 use super::{Member, locked, rfc3339};
@@ -27,6 +27,17 @@ const REOPENED_AT_ONCE: usize = 1_000;
 
 /// After so many entries of others the position is kept too.
 const KEPT_EVERY: u64 = 1_000;
+
+/// How far the ledger was looked through for registrations of this node.
+#[derive(Default)]
+pub(super) struct Examined {
+    /// `None`: not in this life.
+    size: Option<LedgerSize>,
+    /// Where this node's streams stood when that was looked up last; all that they had lies below `own_below`. A node whose
+    /// ledger is set back ends, and begins without this.
+    streams: Vec<(Stream, Sequence)>,
+    own_below: LedgerSize,
+}
 
 const EXAMINED: &[u8] = b"size";
 /// There while some of the ledger's old entries are to come first.
@@ -109,16 +120,20 @@ impl Member {
     pub(super) fn examine_own_entries(&self) -> anyhow::Result<()> {
         let engine = &**self.archive.engine();
         let mut examined = locked(&self.examined);
-        let mut from = match *examined {
+        let mut from = match examined.size {
             Some(size) => size,
             None if self.looks_back()?.is_some() => return Ok(()),
             None => LedgerSize(self.vault.get(engine, Shelf::Examined, EXAMINED)?.unwrap_or(0)),
         };
         let until = self.replica.certified_size();
         let until = until.min(self.replica.size());
+        let streams = self.own_streams()?;
+        if streams != examined.streams {
+            (examined.streams, examined.own_below) = (streams, self.replica.size());
+        }
         while from < until {
             // Those of this node are kept by whoever gives old entries up.
-            let leaves = self.replica.leaves_here(from, until)?;
+            let leaves = if from < examined.own_below { self.replica.leaves_here(from, until)? } else { Vec::new() };
             let mut batch = Batch::new();
             for (index, leaf) in &leaves {
                 self.examine(*index, leaf, &mut batch)?;
@@ -131,9 +146,17 @@ impl Member {
                 self.vault.put(&mut batch, Shelf::Examined, EXAMINED, &from.0);
                 self.archive.submit(batch)?;
             }
-            *examined = Some(from);
+            examined.size = Some(from);
         }
         Ok(())
+    }
+
+    /// Those of this node's newest incarnation, with their next numbers: each of its entries that takes effect moves one.
+    fn own_streams(&self) -> Result<Vec<(Stream, Sequence)>, EngineError> {
+        let (state, node) = (self.replica.view(), self.node);
+        let Some(incarnation) = kernel::incarnation(state, &node)? else { return Ok(Vec::new()) };
+        let streams = Lane::ALL.into_iter().map(|lane| Stream { node, incarnation, lane });
+        streams.map(|stream| Ok((stream, kernel::next_sequence(state, &stream)?))).collect()
     }
 
     fn examine(&self, index: LedgerIndex, leaf: &Leaf, batch: &mut Batch) -> anyhow::Result<()> {

@@ -164,8 +164,7 @@ pub struct Member {
     arriving: Mutex<Option<(u64, u64)>>,
     /// The study at which the registrar's last round ended.
     registered_last: Mutex<String>,
-    /// How far the ledger was looked through for registrations of this node; `None`: not in this life.
-    examined: Mutex<Option<LedgerSize>>,
+    examined: Mutex<earlier_lives::Examined>,
     /// What other members were caught at.
     suspicions: Mutex<suspicions::Suspicions>,
     /// Held while a grant is recorded, so that no code is given in twice.

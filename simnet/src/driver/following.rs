@@ -159,7 +159,7 @@ impl Driver {
             // What lies in common needs no room; a hospital's own ledger would.
             Some(_) if self.health.are_full() => Err(EngineError::DiskFull { detail: "simulated".into() }.into()),
             Some(shelf) => shelf.apply(&self.replica, from, entries),
-            None => Ok(self.replica.apply_entries(from, entries)?.checkpoint),
+            None => self.replica.apply_entries(from, entries).and_then(|_| self.replica.checkpoint()),
         }
     }
 }

@@ -73,7 +73,7 @@ struct World {
 fn branch_end(branch: u8, size: u64) -> BatchEnd {
     let branch = if size <= FORK { 0 } else { branch };
     let bytes = [&[branch][..], &size.to_be_bytes()].concat();
-    BatchEnd { root: Hash::sha256(&[&bytes]), digest: Hash::blake3(&[&bytes]), ..end(size) }
+    BatchEnd { root: Hash::sha256(&[&bytes]), digest: Hash::blake3(&[&bytes]).into(), ..end(size) }
 }
 
 fn member_of(node: NodeId) -> usize {

@@ -442,7 +442,7 @@ mod tests {
         use tessera_storage::engine::{Batch, Engine};
         let engine = MemoryEngine::open(&[catalogue::CATALOGUE]).expect("an engine");
         let mut batch = Batch::new();
-        batch.put(catalogue::CATALOGUE, b"d20260101\x001.2".to_vec(), []);
+        batch.put(catalogue::CATALOGUE, b"d20260101\x001.2", []);
         engine.submit(batch).expect("submitted");
         let query = Query::parse(&[]).expect("a query");
         let waiting = std::sync::Arc::new(());
