@@ -153,8 +153,9 @@ impl StatePass {
     fn compare(&self) -> Result<(), AuditFault> {
         let mut differing = Vec::new();
         let kept = KeptDigest::load(&*self.view, 0)?;
+        let kept = kept.summed();
         for (bucket, sum) in BucketNumber::all().zip(&self.sums) {
-            if kept.summed().bucket(bucket) != sum.as_bytes() {
+            if kept.bucket(bucket) != sum.as_bytes() {
                 differing.push(bucket);
             }
         }

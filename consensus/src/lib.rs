@@ -34,3 +34,9 @@ pub mod witness;
 pub use ids::{
     Epoch, FederationId, Hash, Incarnation, Lane, LedgerIndex, LedgerSize, NodeId, Sequence, SiteId, Stream, UnixMillis,
 };
+
+/// A poisoned lock means that a writer panicked half-way; the engine still holds a whole prefix, and the panic
+/// itself stops the node, so readers may go on until then.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

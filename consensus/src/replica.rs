@@ -10,7 +10,7 @@
 //! Not here: who may be believed ([`crate::follow`], [`crate::certify`]), and what commands mean (the domain).
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, Engine, EngineError, Table, Ticket, View};
@@ -22,6 +22,7 @@ use crate::ids::{Epoch, FederationId, Hash, LedgerIndex, LedgerSize, Sequence, S
 use crate::kernel::erasure::Term;
 use crate::kernel::gates::{self, PROTOCOL_VERSION};
 use crate::kernel::{self, Domain, KIND_MEMBERSHIP, Outcome};
+use crate::lock;
 use crate::merkle::{self, Frontier};
 use crate::recovery::RecoveryError;
 use crate::state::{Change, Meanings, STATE, Transaction};
@@ -238,12 +239,6 @@ pub struct Replica {
     knows: u32,
     /// How long sealed bodies are kept.
     term: Option<Term>,
-}
-
-/// A poisoned lock means that a writer panicked half-way; the engine still holds a whole prefix, and the panic
-/// itself stops the node, so readers may go on until then.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) fn merkle_key(level: u8, index: u64) -> [u8; 9] {

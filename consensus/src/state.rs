@@ -8,9 +8,11 @@
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tessera_storage::engine::{EngineError, KeyBytes, Pairs, Table, View, key_head, prefix_end};
+
+use crate::lock;
 
 /// The engine's table of the machine's state; what the digest covers is exactly this table.
 pub const STATE: Table = "state";
@@ -64,14 +66,13 @@ pub struct Meanings(Mutex<BTreeMap<Key, Arc<dyn Any + Send + Sync>>>);
 /// When there are more, all go.
 const MEANINGS_MAX: usize = 4096;
 
-// Nothing is left half done under the lock.
 impl Meanings {
     fn of<T: Any + Send + Sync>(&self, key: &Key) -> Option<Arc<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key)?.clone().downcast().ok()
+        lock(&self.0).get(key)?.clone().downcast().ok()
     }
 
     fn keep<T: Any + Send + Sync>(&self, key: Key, meaning: &Arc<T>) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.0);
         if known.len() == MEANINGS_MAX {
             known.clear();
         }

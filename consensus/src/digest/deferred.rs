@@ -9,10 +9,11 @@
 //! 2. Adding changes waits for who works out a root only when [`RECENT_MAX`] of them are not summed.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use super::{Delta, StateDigest};
 use crate::ids::Hash;
+use crate::lock;
 
 /// Changes that are kept, 8 MB: those of 24,000 records or more. A signer that is so far ahead of who asks signs the next time.
 pub const RECENT_MAX: usize = 120_000;
@@ -32,11 +33,6 @@ struct Recent {
     forgotten: u64,
     deltas: VecDeque<Delta>,
     summed: u64,
-}
-
-/// A panic under these locks stops the node.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Recent {

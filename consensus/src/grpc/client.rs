@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
@@ -28,6 +28,7 @@ use super::server::{HANDSHAKE_TIMEOUT, KEEPALIVE};
 use super::tls::{Allowed, Identity, TlsError, client_config};
 use super::{Call, proto};
 use crate::ids::NodeId;
+use crate::lock;
 use crate::raft::network::{Method, Transport, TransportError};
 use crate::raft::types::{CoreNode, RaftId};
 use crate::raft::wire::MESSAGE_BYTES_MAX;
@@ -80,10 +81,6 @@ impl Line {
         let pauses = pauses.clone();
         Conversation::begin(channel.clone(), move || *lock(&pauses) = Pauses::default())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl GrpcTransport {

@@ -126,7 +126,7 @@ mod tests {
             steps in proptest::collection::vec((proptest::collection::vec((0_u8..40, 0_u8..4), 0..6), 0_u8..6), 1..60),
         ) {
             let engine = MemoryEngine::open(&[STATE, DIGEST, DIGEST_LOG]).unwrap();
-            let mut kept = KeptDigest::new(12);
+            let (mut kept, mut roots) = (KeptDigest::new(12), Vec::new());
             for (pairs, fate) in steps {
                 let mut batch = Batch::new();
                 let mut changes: Vec<Change> = Vec::new();
@@ -152,12 +152,17 @@ mod tests {
                 }
                 let read = KeptDigest::load(&engine, 12).unwrap();
                 prop_assert_eq!(read.summed().root(), fresh.root());
+                // Some are worked out at once, and all in the end.
+                roots.push((kept.root(), fresh.root()));
                 if fate < 3 {
                     prop_assert_eq!(kept.root().get(), Some(fresh.root()));
                 }
                 if fate == 1 {
                     kept = read;
                 }
+            }
+            for (kept, fresh) in roots {
+                prop_assert_eq!(kept.get(), Some(fresh));
             }
         }
     }
