@@ -12,7 +12,7 @@ use tessera_consensus::evidence::{Breach, Evidence};
 use tessera_consensus::kernel::convictions::{Conviction, convictions};
 use tessera_consensus::kernel::gates::{Knows, protocol};
 use tessera_consensus::kernel::membership::{Change, Proposed, approved_at, changed_at, proposals};
-use tessera_consensus::kernel::rotation::NextKeys;
+use tessera_consensus::kernel::rotation::{NextKeys, rotated_at};
 use tessera_consensus::kernel::{
     self, KIND_EVIDENCE, KIND_KEYS, KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Refusal, Rejection, Standing,
 };
@@ -415,6 +415,13 @@ fn a_node_changes_its_keys_itself_and_what_it_signed_before_stays_signed() {
         rejected(Rejection::TAKEN),
         "never again"
     );
+
+    // An outbox from an old copy asks what became of a change that is not the newest.
+    let again = LedgerIndex(scene.replica.size().0);
+    assert_eq!(scene.write(&renewed, KIND_KEYS, keys(member, &next(21)).to_bytes()), APPLIED);
+    for (to, expected) in [(member, None), (&next(20), Some(since)), (&next(21), Some(again)), (&next(22), None)] {
+        assert_eq!(rotated_at(scene.replica.view(), &member.id(), &keys(member, to).to_bytes()), Ok(expected));
+    }
 
     // Nor does changing them help who broke its word with the old ones.
     let other = scene.world.command(MEMBER, 0, b"another").command;

@@ -91,14 +91,16 @@ impl NodeRecord {
     }
 }
 
-/// The entry with which a node's keys became these.
+/// The entry with which a node's keys became these, though it may have others by now.
 pub fn rotated_at(
     state: &(impl StateRead + ?Sized),
     id: &NodeId,
     public: &[u8],
 ) -> Result<Option<LedgerIndex>, EngineError> {
     let Ok(next) = NextKeys::from_bytes(public) else { return Ok(None) };
-    Ok(node(state, id)?.filter(|record| record.keys == next.keys).and_then(|record| record.keys_since()))
+    let Some(record) = node(state, id)? else { return Ok(None) };
+    let mut changes = record.all_keys().zip(record.earlier.iter().rev());
+    Ok(changes.find(|(keys, _)| **keys == next.keys).map(|(_, before)| before.until))
 }
 
 /// Whether one of these keys is, or was, another's, or is there twice.
