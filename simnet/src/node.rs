@@ -292,7 +292,8 @@ impl Node {
     /// While others may be cut off: whoever is well itself goes on.
     pub fn must_go_on(&self) {
         let Surroundings { oracle, founding, plan, .. } = &self.surroundings;
-        let (Some(since), Some(running)) = (self.well_since, &self.running) else { return };
+        // Who finds that its ledger is not the certified one has to end.
+        let (Some(since), Some(running), false) = (self.well_since, &self.running, self.is_misled()) else { return };
         let (matters, site) = (self.matters(), &founding.identity(self.host).site);
         oracle.goes_on(self.host, since, &matters, plan);
         oracle.reads(self.host, site, &founding.patients, &running.replica, &matters);

@@ -13,13 +13,13 @@ use tessera_consensus::kernel::{KIND_RECOVERY, Outcome, erasure};
 use tessera_consensus::replica::{LedgerEntry, Replica, ReplicaError};
 use tessera_consensus::wire::v1::{Command, Leaf};
 use tessera_consensus::{Epoch, Hash, LedgerIndex, LedgerSize, NodeId, Sequence, Stream, UnixMillis};
-use tessera_federation::DisclosureId;
+use tessera_federation::{DisclosureId, RecordId};
 
 use crate::clock::true_time;
 use crate::founding::Founding;
 use crate::journal::{Journal, Promise};
 use crate::linear::clients::{Clients, judge};
-use crate::matter::{About, Catalogue, Matter, State};
+use crate::matter::{About, Catalogue, Matter, State, StudyMatter};
 use crate::mutation::Mutation;
 use crate::network::Host;
 use crate::pace::Pace;
@@ -67,6 +67,8 @@ struct Seen {
     certified: LedgerSize,
     /// Whose machine was put back from an old copy.
     put_back: BTreeSet<Host>,
+    /// Examinations that their hospitals have asked to erase, in whichever life.
+    erased: BTreeSet<RecordId>,
     /// Who wrote each disclosure.
     disclosed: BTreeMap<DisclosureId, Host>,
     /// Who was removed, with what it had not brought into the ledger.
@@ -133,8 +135,9 @@ impl Oracle {
     }
 
     /// What `host` had registered of an examination is to be erased.
-    pub fn erases(&self, host: Host, first: u32) {
-        self.journal.event("examination erased", &[&host.bytes(), &first.to_be_bytes()]);
+    pub fn erases(&self, host: Host, study: &StudyMatter) {
+        self.journal.event("examination erased", &[&host.bytes(), &study.first.to_be_bytes()]);
+        lock(&self.seen).erased.insert(study.record);
     }
 
     /// `host` takes back that a patient's two numbers are one person's.

@@ -339,7 +339,7 @@ impl Origin {
         for tag in tags {
             self.begin(About::Erasure { study, tag, at: true_time() })?;
         }
-        self.oracle.erases(self.host, study.first);
+        self.oracle.erases(self.host, &study);
         Ok(())
     }
 

@@ -46,9 +46,13 @@ const LATEST_REGRESSIONS: [(u64, &str); 1] = [(
 )];
 
 /// The same among all faults that there are.
-const NEWEST_REGRESSIONS: [(u64, &str); 2] = [
+const NEWEST_REGRESSIONS: [(u64, &str); 6] = [
     (501_209, "a core node refused what was signed with keys that it could only know once it had taken it"),
     (604_702, "an outbox forgot what it had found in a ledger that could not be read to its end"),
+    (4080, "an outbox from an old copy took a change of keys for rejected, as there had been another one since"),
+    (5111, "an outbox took a change of keys for rejected that was not the newest when its ledger had come again"),
+    (4500, "a core node that had to end, misled by its leader, was expected to take images"),
+    (9580, "an old copy was expected to show what its hospital had erased since"),
 ];
 
 fn must_pass(report: &Report) {

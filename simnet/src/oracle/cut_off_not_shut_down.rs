@@ -2,6 +2,7 @@
 //! shows its own patients what it has. Looked at again and again while faults last. Not here: that all of it arrives
 //! afterwards ([`super::liveness`]).
 
+use tessera_consensus::kernel::erasure;
 use tessera_consensus::replica::Replica;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::blind::IdentifierKey;
@@ -10,7 +11,7 @@ use tessera_federation::history;
 use super::Oracle;
 use crate::clock::true_time;
 use crate::journal::Promise;
-use crate::matter::{About, Catalogue, Matter, begun, is_erased};
+use crate::matter::{About, Catalogue, Matter, StudyMatter, begun, is_erased};
 use crate::network::Host;
 use crate::plan::Plan;
 use crate::runtime::lock;
@@ -31,14 +32,17 @@ impl Oracle {
 
     /// A lookup at `host` shows every study that its ledger has from it of one patient: whom its newest study is of.
     pub fn reads(&self, host: Host, site: &SiteId, patients: &[IdentifierKey], replica: &Replica, matters: &Catalogue) {
-        let patient = |matter: &Matter| match &matter.about {
-            About::Study(study) if matter.index().is_some_and(|index| replica.size().contains(index)) => {
-                (!is_erased(matters, study)).then_some(study.patient)
-            }
+        let here = |matter: &Matter| match (&matter.about, matter.index()) {
+            (About::Study(study), Some(index)) if replica.size().contains(index) => Some((*study, index)),
             _ => None,
         };
-        let Some(newest) = matters.values().rev().find_map(patient) else { return };
-        let done = matters.values().filter(|matter| patient(matter) == Some(newest)).count();
+        let studies = || matters.values().filter_map(here).filter(|(study, _)| !is_erased(matters, study));
+        let Some(newest) = studies().next_back().map(|(study, _)| study.patient) else { return };
+        // A catalogue from an old copy does not know what the life that was lost had erased.
+        let is_gone = |(study, index): &(StudyMatter, _)| {
+            lock(&self.seen).erased.contains(&study.record) && erasure::is_gone(replica.view(), *index) == Ok(true)
+        };
+        let done = studies().filter(|one| one.0.patient == newest && !is_gone(one)).count();
         let shown = history::look_up(replica, &patients[usize::from(newest)..][..1])
             .map(|history| history.studies.iter().filter(|study| study.details.site == *site).count());
         self.journal.event("read while others are cut off", &[&host.bytes()]);
