@@ -157,6 +157,28 @@ fn an_object_that_is_damaged_in_the_packs_holds_up_nothing_and_is_told() {
     assert_eq!((objects(&bench), warnings(&bench)), (2, vec![]));
 }
 
+#[test]
+fn an_object_that_one_start_could_not_read_is_filed_when_its_pack_is_restored() {
+    let bench = Bench::new();
+    for instance in ["1.2.3.1.1", "1.2.3.1.2"] {
+        bench.device_sends(&data_set(STUDY, instance, "own"));
+    }
+    let pack = bench.folder.path().join("packs/0000000001.pack");
+    let flip = || {
+        let mut bytes = std::fs::read(&pack).expect("the pack");
+        bytes[200] ^= 1;
+        std::fs::write(&pack, bytes).expect("written");
+    };
+    let told = |bench: &Bench| bench.archive.damage_sentences().expect("sentences").len();
+    let database = engine();
+    flip();
+    let bench = bench.restart(database.clone());
+    assert_eq!((objects(&bench), told(&bench)), (1, 1));
+    flip();
+    let bench = bench.restart(database);
+    assert_eq!((objects(&bench), told(&bench)), (2, 0));
+}
+
 /// A manifest that says something else of these bytes than they do themselves.
 fn lie(manifest: &Manifest, bytes: &[u8]) -> Manifest {
     let mut lie = manifest.clone();

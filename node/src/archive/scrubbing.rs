@@ -199,7 +199,8 @@ fn sentence(damage: &Damage, names: &BTreeMap<ObjectHash, Vec<String>>) -> Strin
     let what = named.map_or_else(|| "something that no study lists".to_owned(), |names| names.join(", "));
     format!(
         "this node's disk is damaged: {what} can't be read ({damage}); it is neither shown nor sent. Have it sent again by \
-         its device or PACS, or import its file, which heals it; or restore the pack from a backup"
+         its device or PACS, or import its file, which heals it; or restore the pack from a backup, or mend the disk, and start \
+         the node again"
     )
 }
 

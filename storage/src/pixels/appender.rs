@@ -126,9 +126,9 @@ impl Appender {
         self.shared.lock().dead.get_or_insert_with(|| error.to_string());
     }
 
-    /// True when an object of this hash is stored or about to be.
+    /// True when an object of this hash is stored or about to be, and need not be written again.
     pub(crate) fn is_known(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
-        self.shared.is_known(&self.shared.lock(), hash)
+        self.shared.is_known(&self.shared.lock(), hash, RecordKind::Object)
     }
 
     /// Queues a job; blocks while the queue is full. A job that makes no sense any more is handed back: an object
@@ -143,7 +143,7 @@ impl Appender {
             queue = self.shared.room.wait(queue).unwrap_or_else(PoisonError::into_inner);
         }
         if matches!(job.work, Work::Append(_)) {
-            let known = self.shared.is_known(&queue, &job.header.hash)?;
+            let known = self.shared.is_known(&queue, &job.header.hash, job.header.kind)?;
             if known == (job.header.kind == RecordKind::Object) {
                 return Ok(Some(job));
             }
@@ -181,9 +181,10 @@ impl Drop for Appender {
 
 impl Shared {
     /// The writer removes a hash from `coming` only after the index has it, so one of them knows.
-    fn is_known(&self, queue: &Queue, hash: &ObjectHash) -> Result<bool, StoreError> {
+    fn is_known(&self, queue: &Queue, hash: &ObjectHash, to_write: RecordKind) -> Result<bool, StoreError> {
         match queue.coming.get(hash) {
             Some(coming) => Ok(coming.is_stored),
+            None if to_write == RecordKind::Object && self.core.is_doubted(hash)? => Ok(false),
             None => Ok(self.core.live(hash)?.is_some()),
         }
     }

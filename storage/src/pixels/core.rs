@@ -36,6 +36,8 @@ pub(crate) struct Core {
     pub(crate) counters: Counters,
     next_pack: AtomicU64,
     next_receipt: AtomicU64,
+    /// Of objects with smaller receipt numbers there may be tombstones that the start could not read.
+    doubted_until: AtomicU64,
 }
 
 /// Counted since open. Relaxed: they are for people.
@@ -75,6 +77,7 @@ impl Core {
             counters: Counters::default(),
             next_pack: AtomicU64::new(1),
             next_receipt: AtomicU64::new(1),
+            doubted_until: AtomicU64::new(0),
         }
     }
 
@@ -111,6 +114,17 @@ impl Core {
 
     pub(crate) fn skip_receipt(&self, receipt: ReceiptId) {
         self.next_receipt.fetch_max(receipt.0 + 1, Ordering::SeqCst);
+    }
+
+    pub(crate) fn doubt_until(&self, receipt: ReceiptId) {
+        self.doubted_until.store(receipt.0, Ordering::SeqCst);
+    }
+
+    /// Whether a later start may find that this object was given up: who sends it again has its bytes written again.
+    pub(crate) fn is_doubted(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
+        let until = self.doubted_until.load(Ordering::SeqCst);
+        Ok(until > 0
+            && matches!(index::entry(self.view(), hash)?, Some(Entry::Live { receipt, .. }) if receipt.0 < until))
     }
 
     /// While this is held, nobody else changes what the index says of an object.

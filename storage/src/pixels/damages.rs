@@ -8,7 +8,7 @@
 //! Table [`OBJECTS`]: `'d' pack 8, offset 8 -> version 1 | kind | hash algorithm, hash 32, or nothing`; pack and offset
 //! are big-endian. `'c'` -> the scrubber's cursor.
 
-use crate::engine::{Batch, View};
+use crate::engine::Batch;
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
@@ -85,6 +85,26 @@ impl Core {
         Ok(())
     }
 
+    /// The record at `place`, of this object if it is one, was found sound.
+    pub(crate) fn note_sound(&self, place: Place, hash: Option<&ObjectHash>) -> Result<(), StoreError> {
+        let _turn = self.changing_index();
+        let mut batch = Batch::new();
+        if let Some(hash) = hash
+            && let Some(Entry::Damaged { place: marked, receipt, body_bytes, .. }) =
+                index::entry(self.engine.as_ref(), hash)?
+            && marked == place
+        {
+            index::put_entry(&mut batch, hash, Entry::Live { place, receipt, body_bytes });
+        }
+        if self.engine.get(OBJECTS, &note_key(place))?.is_some() {
+            batch.delete(OBJECTS, note_key(place));
+        }
+        if !batch.is_empty() {
+            self.engine.submit(batch)?;
+        }
+        Ok(())
+    }
+
     /// What a reader is told; damage that it met is kept in mind, or told again by the next reader.
     pub(crate) fn noting<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         if let Err(StoreError::Damaged { damage }) = &result {
@@ -125,27 +145,8 @@ impl PixelStore {
     /// A damaged object is healed when its bytes are here again, or no longer wanted.
     fn is_unhealed(&self, damage: &Damage) -> Result<bool, StoreError> {
         let Some(hash) = damage.hash.filter(|_| damage.what.takes_the_body()) else { return Ok(true) };
-        let entry = index::entry(self.view(), &hash)?;
+        let entry = index::entry(self.core.engine.as_ref(), &hash)?;
         Ok(matches!(entry, Some(Entry::Damaged { place, .. }) if place == damage.place))
-    }
-
-    /// The record at `place`, of this object if it is one, was found sound.
-    pub(crate) fn note_sound(&self, place: Place, hash: Option<&ObjectHash>) -> Result<(), StoreError> {
-        let _turn = self.core.changing_index();
-        let mut batch = Batch::new();
-        if let Some(hash) = hash
-            && let Some(Entry::Damaged { place: marked, receipt, body_bytes, .. }) = index::entry(self.view(), hash)?
-            && marked == place
-        {
-            index::put_entry(&mut batch, hash, Entry::Live { place, receipt, body_bytes });
-        }
-        if self.core.engine.get(OBJECTS, &note_key(place))?.is_some() {
-            batch.delete(OBJECTS, note_key(place));
-        }
-        if !batch.is_empty() {
-            self.core.engine.submit(batch)?;
-        }
-        Ok(())
     }
 
     /// Where the scrubber goes on after a restart.
@@ -159,9 +160,5 @@ impl PixelStore {
         batch.put(OBJECTS, CURSOR_KEY, cursor.to_bytes());
         self.core.engine.submit(batch)?;
         Ok(())
-    }
-
-    fn view(&self) -> &dyn View {
-        self.core.engine.as_ref()
     }
 }

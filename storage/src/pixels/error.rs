@@ -60,7 +60,7 @@ pub enum StoreError {
         "partial objects would fill {needed_bytes} bytes, {limit_bytes} are allowed: finish or abandon running transfers"
     )]
     PartialsFull { needed_bytes: u64, limit_bytes: u64 },
-    #[error("pack {pack} is still being written and can't be compacted")]
+    #[error("pack {pack} can't be compacted yet: it is being written, or the catalogue has not taken all of it in")]
     PackInUse { pack: u64 },
     #[error("the work was broken off")]
     BrokenOff,

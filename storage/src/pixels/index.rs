@@ -5,17 +5,19 @@
 //! 'o' hash algorithm, hash 32 -> version 1 | 1 live | pack 8 | offset 8 | receipt 8 | body bytes 8
 //!                                version 1 | 2 forgotten | receipt 8
 //!                                version 1 | 3 damaged | pack 8 | offset 8 | receipt 8 | body bytes 8 | kind 8
-//! 'w' pack 8                  -> offset 8: records before it are indexed, and settled by the catalogue
+//! 'w' pack 8                  -> offset 8: records before it are indexed, and settled by the catalogue, but for gaps
+//! 'g' pack 8, offset 8        -> end 8: a gap, bytes before the watermark that no start could read yet
 //! 's'                         -> highest receipt number in use 8
 //! 'd', 'c'                    -> see `damages`
 //! ```
-//! Pack numbers in keys are big-endian, so that they sort; values are little-endian.
+//! Numbers in keys are big-endian, so that they sort; values are little-endian.
 //!
 //! Invariant: an index entry is submitted before the watermark that covers its record. The engine keeps a prefix of
 //! the order of submission, so a watermark that survives a crash speaks of entries that did too; and when the index
 //! is lost altogether, scanning the packs from their beginnings makes it again.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::engine::{Batch, Engine, EngineError, Table, View};
 use crate::pixels::error::DamageKind;
@@ -104,6 +106,14 @@ fn watermark_key(pack: u64) -> Vec<u8> {
     [b"w".as_slice(), &pack.to_be_bytes()].concat()
 }
 
+fn gaps_prefix(pack: u64) -> Vec<u8> {
+    [b"g".as_slice(), &pack.to_be_bytes()].concat()
+}
+
+fn gap_key(pack: u64, gap: &Range<u64>) -> Vec<u8> {
+    [gaps_prefix(pack).as_slice(), &gap.start.to_be_bytes()].concat()
+}
+
 const RECEIPT_KEY: &[u8] = b"s";
 
 /// What the index says of `hash`. An entry of a newer version is an error: guessing could hide an object.
@@ -167,6 +177,26 @@ pub(crate) fn put_watermark(batch: &mut Batch, pack: u64, offset: u64) {
 
 pub(crate) fn delete_watermark(batch: &mut Batch, pack: u64) {
     batch.delete(OBJECTS, watermark_key(pack));
+}
+
+/// What the watermark of `pack` has passed unread, ascending. No more than it has records.
+pub(crate) fn gaps(view: &dyn View, pack: u64) -> Result<Vec<Range<u64>>, EngineError> {
+    let pairs = view.scan_prefix(OBJECTS, &gaps_prefix(pack), usize::MAX)?;
+    let gap = |key: &[u8], end: &[u8]| Some(u64::from_be_bytes(*key.last_chunk()?)..number(end)?);
+    Ok(pairs.iter().filter_map(|(key, end)| gap(key, end)).collect())
+}
+
+/// Whether the record at `place` is yet to be handed to the catalogue, by a start that can read it.
+pub(crate) fn is_in_gap(view: &dyn View, place: Place) -> Result<bool, EngineError> {
+    Ok(gaps(view, place.pack)?.iter().any(|gap| gap.contains(&place.offset)))
+}
+
+pub(crate) fn put_gap(batch: &mut Batch, pack: u64, gap: &Range<u64>) {
+    batch.put(OBJECTS, gap_key(pack, gap), gap.end.to_le_bytes());
+}
+
+pub(crate) fn delete_gap(batch: &mut Batch, pack: u64, gap: &Range<u64>) {
+    batch.delete(OBJECTS, gap_key(pack, gap));
 }
 
 pub(crate) fn highest_receipt(view: &dyn View) -> Result<ReceiptId, EngineError> {

@@ -105,7 +105,8 @@ impl PixelStore {
     /// `pace` hears the bytes of each record before it is read, and again before it is copied. It holds up the work as long
     /// as it likes, and breaks it off by an error; what was copied until then lies in two places, and does no harm.
     pub fn compact(&self, pack: u64, pace: Pace<'_>) -> Result<u64, StoreError> {
-        if self.is_incomplete(pack) || !self.core.settlement().is_settled(pack) {
+        let has_gaps = !index::gaps(self.core.engine.as_ref(), pack)?.is_empty();
+        if has_gaps || self.is_incomplete(pack) || !self.core.settlement().is_settled(pack) {
             return Err(StoreError::PackInUse { pack });
         }
         let bytes = self.core.packs.file_bytes(pack)?;

@@ -7,17 +7,20 @@
 //! 3. Bodies are verified where a sync may have been missed: in the newest appended pack. All other packs were synced
 //!    as a whole before another was begun, and are the scrubber's.
 //! 4. A pack that is shorter than its watermark is never appended to: the watermark would hide what comes.
+//! 5. What a watermark passes unread is a *gap*, noted in the same write. Each start tries the gaps again: the disk may
+//!    be well by then, or the pack restored, and a sender heard success for what lies there.
 
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::Arc;
 
-use crate::engine::Batch;
+use crate::engine::{Batch, wait_durable};
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
-use crate::pixels::index::{self, IndexChanges};
+use crate::pixels::index::{self, Entry, IndexChanges};
 use crate::pixels::pack::{is_unreadable, read_exact_at};
 use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, RecordKind, decode_pack_header};
@@ -25,6 +28,8 @@ use crate::pixels::walk::{Step, Walk};
 
 /// Records between two writes of the watermark during a scan: the work that a crash in the middle repeats.
 const RECORDS_PER_WATERMARK: u64 = 1024;
+/// Receipt numbers that a start leaves to the records that it could not read.
+const RECEIPTS_UNREAD_MAX: u64 = 1 << 32;
 /// What is written again in one piece.
 const REWRITTEN_BYTES: usize = 1024 * 1024;
 /// What the kernel keeps, and loses, as a whole.
@@ -57,9 +62,11 @@ pub struct RecoveryReport {
 pub type OnRecovered<'a> = &'a mut dyn FnMut(Recovered) -> Result<(), StoreError>;
 
 pub(crate) struct Scan<'a> {
-    pub(crate) core: &'a Core,
-    pub(crate) on_recovered: OnRecovered<'a>,
-    pub(crate) report: RecoveryReport,
+    core: &'a Core,
+    on_recovered: OnRecovered<'a>,
+    report: RecoveryReport,
+    /// Gaps that came and went, to be written with the next watermarks.
+    gaps: Batch,
 }
 
 /// A pack as the directory and the index know it.
@@ -70,11 +77,14 @@ struct Candidate {
     watermark: u64,
 }
 
-impl Scan<'_> {
+impl<'a> Scan<'a> {
+    pub(crate) fn new(core: &'a Core, on_recovered: OnRecovered<'a>) -> Self {
+        Self { core, on_recovered, report: RecoveryReport::default(), gaps: Batch::new() }
+    }
+
     /// Scans all packs and returns the file to append to, with [`Core::growing`] at its end.
-    pub(crate) fn run(&mut self) -> Result<File, StoreError> {
-        let view = self.core.engine.snapshot();
-        self.core.skip_receipt(index::highest_receipt(view.as_ref())?);
+    pub(crate) fn run(mut self) -> Result<(File, RecoveryReport), StoreError> {
+        self.core.skip_receipt(index::highest_receipt(self.core.engine.as_ref())?);
         let candidates = self.candidates()?;
         let newest = candidates.iter().rev().find(|candidate| candidate.kind != Some(PackKind::Single));
         let newest = newest.map(|candidate| candidate.pack);
@@ -87,7 +97,24 @@ impl Scan<'_> {
             }
             self.put_watermarks()?;
         }
-        self.open_growing(growing)
+        if !self.report.damages.is_empty() {
+            self.go_on_without_unread()?;
+        }
+        Ok((self.open_growing(growing)?, self.report))
+    }
+
+    /// What is written from here on outranks whatever lies unread, tombstones too, whenever that is read.
+    fn go_on_without_unread(&self) -> Result<(), StoreError> {
+        let unread_until = ReceiptId(self.core.highest_receipt().0 + RECEIPTS_UNREAD_MAX);
+        self.core.skip_receipt(unread_until);
+        let is_of_an_object = |damage: &Damage| matches!(damage.what, DamageKind::Body | DamageKind::Groups);
+        if !self.report.damages.iter().all(is_of_an_object) {
+            self.core.doubt_until(unread_until);
+        }
+        let mut batch = Batch::new();
+        index::put_highest_receipt(&mut batch, unread_until);
+        // Or the next start might leap to the same number.
+        Ok(wait_durable(self.core.engine.as_ref(), self.core.engine.submit(batch)?)?)
     }
 
     fn candidates(&mut self) -> Result<Vec<Candidate>, StoreError> {
@@ -122,7 +149,7 @@ impl Scan<'_> {
         }
     }
 
-    /// Takes in what lies behind the watermark. Returns the offset behind the last record.
+    /// Takes in what lies in gaps and behind the watermark. Returns the offset behind the last record.
     fn scan_pack(&mut self, candidate: &Candidate, is_newest: bool) -> Result<u64, StoreError> {
         let Candidate { pack, file_bytes, watermark, .. } = *candidate;
         if file_bytes < PACK_HEADER_BYTES as u64 && watermark == 0 {
@@ -145,13 +172,13 @@ impl Scan<'_> {
             let synced = write_again(&self.core.packs.open_for_append(pack)?, watermark..file_bytes);
             synced.map_err(|error| StoreError::io("syncing a pack", &self.core.packs.path(pack), &error))?;
         }
+        for gap in index::gaps(self.core.engine.as_ref(), pack)? {
+            self.scan_gap(&file, pack, gap)?;
+        }
         let offset = watermark.max(PACK_HEADER_BYTES as u64);
         let mut walk = Walk { file, pack, offset, end: file_bytes, keys: &self.core.keys };
-        let failed = |error| StoreError::io("reading a pack", &self.core.packs.path(pack), &error);
-        loop {
-            match walk.next().map_err(failed)? {
-                Step::Record(record) => self.take_in(&record, is_newest)?,
-                Step::Damage(damage) => self.report.damages.push(damage),
+        for steps in 1_u64.. {
+            match self.step(&mut walk, |scan, record| scan.take_in(record, is_newest))? {
                 Step::Unfinished(_) if is_newest => {
                     self.cut(pack, walk.offset, file_bytes)?;
                     break;
@@ -160,8 +187,12 @@ impl Scan<'_> {
                     self.report.damages.push(damage);
                     break;
                 }
-                Step::Newer => return Err(StoreError::NewerFormat { pack }),
                 Step::End => break,
+                _ if steps.is_multiple_of(RECORDS_PER_WATERMARK) => {
+                    self.core.settlement().passed(pack, walk.offset);
+                    self.put_watermarks()?;
+                }
+                _ => {}
             }
         }
         if walk.offset != watermark {
@@ -170,34 +201,87 @@ impl Scan<'_> {
         Ok(walk.offset.max(PACK_HEADER_BYTES as u64))
     }
 
+    /// What still can't be read of it stays a gap.
+    fn scan_gap(&mut self, file: &Arc<File>, pack: u64, gap: Range<u64>) -> Result<(), StoreError> {
+        index::delete_gap(&mut self.gaps, pack, &gap);
+        let mut walk = Walk { file: file.clone(), pack, offset: gap.start, end: gap.end, keys: &self.core.keys };
+        while walk.offset < gap.end {
+            match self.step(&mut walk, Self::take_in_late)? {
+                Step::Record(record) => self.core.note_sound(record.place, Some(&record.header.hash))?,
+                Step::Unfinished(damage) => {
+                    self.pass_over(damage, gap.end);
+                    break;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// The walk's next step, with a record taken in or damage passed over.
+    fn step(
+        &mut self,
+        walk: &mut Walk<'_>,
+        take_in: impl FnOnce(&mut Self, &OpenRecord) -> Result<(), StoreError>,
+    ) -> Result<Step, StoreError> {
+        let pack = walk.pack;
+        let failed = |error| StoreError::io("reading a pack", &self.core.packs.path(pack), &error);
+        let damage = match walk.next().map_err(failed)? {
+            Step::Record(record) => match take_in(self, &record) {
+                Err(StoreError::Damaged { damage }) => damage,
+                taken => return taken.map(|()| Step::Record(record)),
+            },
+            Step::Damage(damage) => damage,
+            Step::Newer => return Err(StoreError::NewerFormat { pack }),
+            last @ (Step::Unfinished(_) | Step::End) => return Ok(last),
+        };
+        self.pass_over(damage.clone(), walk.offset);
+        Ok(Step::Damage(damage))
+    }
+
+    fn pass_over(&mut self, damage: Damage, until: u64) {
+        index::put_gap(&mut self.gaps, damage.place.pack, &(damage.place.offset..until));
+        self.report.damages.push(damage);
+    }
+
+    /// A record of a gap: the store has gone on without it.
+    fn take_in_late(&mut self, record: &OpenRecord) -> Result<(), StoreError> {
+        let header = &record.header;
+        match (header.kind, index::entry(self.core.engine.as_ref(), &header.hash)?) {
+            // Its bytes have come again, or it is a copy of them: only the envelope is wanted.
+            (RecordKind::Object, Some(Entry::Live { receipt, place, .. }))
+                if receipt >= header.receipt && place != record.place =>
+            {
+                self.hand_over(record, record.envelope()?)
+            }
+            _ if self.is_dead(record)? => Ok(()),
+            _ => self.take_in(record, true),
+        }
+    }
+
     fn take_in(&mut self, record: &OpenRecord, verify: bool) -> Result<(), StoreError> {
         let header = &record.header;
         self.core.skip_receipt(header.receipt);
-        let checked = if verify { record.verify() } else { Ok(()) };
-        let envelope = match checked.and_then(|()| record.envelope()) {
-            Ok(envelope) => envelope,
-            Err(StoreError::Damaged { damage }) => {
-                self.report.damages.push(damage);
-                return Ok(());
-            }
-            Err(error) => return Err(error),
-        };
+        if verify {
+            record.verify()?;
+        }
+        let envelope = record.envelope()?;
         let mut batch = Batch::new();
         let mut changes = IndexChanges::default();
         changes.add(self.core.engine.as_ref(), header, record.place)?;
         changes.put(&mut batch);
         index::put_highest_receipt(&mut batch, self.core.highest_receipt());
         self.core.engine.submit(batch)?;
+        self.hand_over(record, envelope)
+    }
+
+    fn hand_over(&mut self, record: &OpenRecord, envelope: Vec<u8>) -> Result<(), StoreError> {
         if self.is_dead(record)? {
             return Ok(());
         }
         let recovered = self.recovered(record, envelope)?;
         (self.on_recovered)(recovered)?;
         self.report.recovered += 1;
-        if self.report.recovered.is_multiple_of(RECORDS_PER_WATERMARK) {
-            self.core.settlement().passed(record.place.pack, record.end());
-            self.put_watermarks()?;
-        }
         Ok(())
     }
 
@@ -231,8 +315,8 @@ impl Scan<'_> {
         Ok(())
     }
 
-    fn put_watermarks(&self) -> Result<(), StoreError> {
-        let mut batch = Batch::new();
+    fn put_watermarks(&mut self) -> Result<(), StoreError> {
+        let mut batch = std::mem::take(&mut self.gaps);
         self.core.settlement().put_watermarks(&mut batch);
         if !batch.is_empty() {
             self.core.engine.submit(batch)?;

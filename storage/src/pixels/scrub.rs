@@ -7,6 +7,7 @@ use std::fs::File;
 use std::sync::Arc;
 
 use crate::pixels::error::{Damage, DamageKind, StoreError};
+use crate::pixels::index;
 use crate::pixels::pack::read_exact_at;
 use crate::pixels::record::{PACK_HEADER_BYTES, Place, RecordKind, decode_pack_header};
 use crate::pixels::store::PixelStore;
@@ -98,7 +99,7 @@ impl PixelStore {
         let place = Place { pack, offset: 0 };
         let damage = Damage { place, hash: None, what: DamageKind::PackHeader };
         match sound {
-            true => self.note_sound(place, None)?,
+            true => self.core.note_sound(place, None)?,
             false => self.core.note_damage(&damage)?,
         }
         Ok(ScrubReport {
@@ -116,9 +117,11 @@ impl PixelStore {
         let step = walk.next().map_err(|error| StoreError::io("scrubbing", &self.core.packs.path(pack), &error))?;
         let (sound, damage) = match step {
             Step::Record(record) => match record.verify() {
+                // The catalogue may lack it: it stays told until a start has handed it over.
+                Ok(()) if index::is_in_gap(self.core.engine.as_ref(), record.place)? => (1, None),
                 Ok(()) => {
                     let is_object = record.header.kind == RecordKind::Object;
-                    self.note_sound(record.place, is_object.then_some(&record.header.hash))?;
+                    self.core.note_sound(record.place, is_object.then_some(&record.header.hash))?;
                     (1, None)
                 }
                 Err(StoreError::Damaged { damage }) => (0, Some(damage)),

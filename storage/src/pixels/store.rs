@@ -88,9 +88,7 @@ impl PixelStore {
         partial::clear_broken(&recovery::prepare(directory, PARTIAL)?)?;
         sync_names(directory)?;
         let core = Arc::new(Core::new(directory.to_owned(), options, keys, packs, engine));
-        let mut scan = Scan { core: &core, on_recovered, report: RecoveryReport::default() };
-        let file = scan.run()?;
-        let report = scan.report;
+        let (file, report) = Scan::new(&core, on_recovered).run()?;
         let appender = Appender::start(Arc::clone(&core), file)?;
         let store = Self { appender, core, _lock: lock };
         store.note_found_at_start(&report.damages)?;

@@ -306,3 +306,88 @@ fn a_disk_that_can_read_again_is_believed_where_it_is_looked_at() {
     assert_eq!(rig.store.damages(10), Ok(vec![]));
     assert_eq!(rig.store.read(&receipts[1].hash).unwrap(), [1; 70_000]);
 }
+
+/// A start during which ten bytes from `at` on of each of these records can't be read.
+fn start_without(directory: &Path, engine: &MemoryEngine, records: &[Receipt], at: u64) -> Rig {
+    for Receipt { place, .. } in records {
+        let begin = place.offset() + at;
+        failing::lose(&pack_path(directory, place.pack()), begin..begin + 10, Errno::IO.raw_os_error());
+    }
+    let rig = Rig::try_open(directory, engine, StoreOptions { pack_bytes_max: 100_000, ..options() }).unwrap();
+    failing::find_again();
+    rig
+}
+
+#[test]
+fn what_a_start_could_not_read_is_handed_over_by_the_first_that_can() {
+    // In the header, the body and the envelope.
+    for at in [0, 1_000, 70_128] {
+        let (directory, engine) = (TempDir::new().unwrap(), new_engine());
+        let directory = directory.path();
+        let receipts = three_objects(directory, &new_engine());
+        let rig = start_without(directory, &engine, &receipts[1..], at);
+        assert_eq!(rig.envelopes(), [[0; 10]]);
+        let later = rig.put(&[3; 70_000], b"later");
+        assert!(later.id > receipts[2].id && later.place.pack() > 1, "byte {at}: {later:?}");
+        assert_eq!(scrub(&rig.store), (4, vec![]));
+        assert_eq!(rig.store.damages(10), Ok(rig.report.damages.clone()), "told while the catalogue lacks it");
+        assert!(rig.store.compact(1, &mut |_| Ok(())).is_err(), "byte {at}: moved to where no start looks");
+        drop(rig);
+
+        let of_first_pack = |rig: &Rig| -> Vec<_> {
+            rig.recovered.iter().filter(|record| record.place.pack() == 1).map(|record| record.id).collect()
+        };
+        assert_eq!(of_first_pack(&start_without(directory, &engine, &receipts[1..2], at)), [receipts[2].id]);
+        assert_eq!(of_first_pack(&Rig::open(directory, &engine)), [receipts[1].id], "byte {at}");
+        let rig = Rig::open(directory, &engine);
+        assert_eq!((rig.recovered.len(), rig.store.damages(10)), (0, Ok(vec![])));
+        rig.store.compact(1, &mut |_| Ok(())).unwrap();
+        for (number, receipt) in receipts.iter().enumerate() {
+            assert_eq!(rig.store.read(&receipt.hash).unwrap(), [number as u8; 70_000]);
+        }
+    }
+}
+
+#[test]
+fn what_was_sent_again_and_given_up_does_not_come_back_out_of_a_gap() {
+    let (directory, engine) = (TempDir::new().unwrap(), new_engine());
+    let receipts = three_objects(directory.path(), &new_engine());
+    let rig = start_without(directory.path(), &engine, &receipts, 0);
+    rig.put(&[2; 70_000], b"again");
+    rig.store.forget_and_wait(&receipts[2].hash, b"").unwrap();
+    drop(rig);
+    let rig = Rig::open(directory.path(), &engine);
+    let here: Vec<bool> = receipts.iter().map(|receipt| rig.store.contains(&receipt.hash).unwrap()).collect();
+    assert_eq!(here, [true, true, false]);
+}
+
+#[test]
+fn a_gap_whose_bytes_have_come_again_gives_its_envelope_and_frees_its_pack() {
+    let (directory, engine) = (TempDir::new().unwrap(), new_engine());
+    let receipts = three_objects(directory.path(), &new_engine());
+    let start = || start_without(directory.path(), &engine, &receipts[1..2], 1_000);
+    start().put(&[1; 70_000], b"from another sender");
+    let rig = start();
+    assert_eq!(rig.envelopes()[0], [1; 10]);
+    rig.store.compact(1, &mut |_| Ok(())).unwrap();
+    assert_eq!(rig.store.damages(10), Ok(vec![]));
+    assert_eq!(rig.store.read(&receipts[1].hash).unwrap(), [1; 70_000]);
+}
+
+#[test]
+fn a_tombstone_that_is_read_late_takes_its_object_unless_that_was_sent_again() {
+    let (directory, engine) = (TempDir::new().unwrap(), new_engine());
+    let directory = directory.path();
+    let receipts = three_objects(directory, &new_engine());
+    let forget = |which: usize| Rig::rebuild(directory).store.forget_and_wait(&receipts[which].hash, b"").unwrap();
+    // The third object is unread together with its tombstone.
+    let rig = start_without(directory, &engine, &[receipts[2].clone(), forget(0), forget(1), forget(2)], 0);
+    assert!(rig.put(&[1; 70_000], b"again").is_new);
+    assert!(!rig.put(&[1; 70_000], b"and again").is_new, "once is enough");
+    drop(rig);
+    for engine in [engine, new_engine()] {
+        let rig = Rig::open(directory, &engine);
+        let here: Vec<bool> = receipts.iter().map(|receipt| rig.store.contains(&receipt.hash).unwrap()).collect();
+        assert_eq!(here, [false, true, false]);
+    }
+}
