@@ -1,9 +1,9 @@
 //! The domain's replicated machine: what each kind of command does to the shared state. Pure.
 //!
-//! It reads public parts alone. It keeps who may write what: tags are free or taken, a record is continued, and a consent revoked,
-//! only by the node that wrote it or by one of the same site, a disclosure is written by the holder. What a patient's data mean is
-//! not its business: that is sealed. Every kind that takes effect carries a name of its own (tag or random id) that is free only once,
-//! so a command that is sent again under another number is rejected ([`applied_at`] says what it repeats).
+//! It reads public parts alone, for what a patient's data mean is sealed. It keeps who may write what: tags are free or taken, a node
+//! changes only records of *its own* ([`may_change`]), a disclosure is written by the holder. Every kind that takes effect carries a
+//! name (tag or random id) that is free only once, so a command that is sent again under another number is rejected ([`applied_at`]
+//! says what it repeats).
 //!
 //! State keys under [`DOMAIN`]: `t` tag, `p` presence tag, `c` consent, `u` disclosure, `b` break-glass, `o` recognition,
 //! `a` acknowledged recall, `h` audit anchor, `n` entries of a kind, `r` registrations of a node, `k` contract, `l` contracts
@@ -11,12 +11,12 @@
 //!
 //! | kind | sealed body | rule |
 //! | --- | --- | --- |
-//! | study | yes | tag, presence free; it supersedes a study record of its site's nodes, not superseded, not withdrawn |
+//! | study | yes | tag, presence free; it supersedes a study record of its own, not superseded, not withdrawn |
 //! | amendment | yes | tag, presence free; it amends such a record; *withdraw* ends it for good |
 //! | link | yes | both tags, both presences free |
-//! | unlink | no | both tags are the halves of one link of this site's nodes, not unlinked |
+//! | unlink | no | both tags are the halves of one link of its own, not unlinked |
 //! | consent | yes | id, tag, presence free |
-//! | revocation | no | the consent is not revoked, and was recorded by this node or by one of the same site |
+//! | revocation | no | the consent is its own, and not revoked |
 //! | disclosure | may | id free; this node speaks for the holder |
 //! | receipt | no | the disclosure exists; this node speaks for the side; one for each side |
 //! | break-glass, recognition | may | id free; this node speaks for the site |
@@ -24,7 +24,7 @@
 //! | audit anchor | no | this node speaks for the site; one of this node for each beginning of a period |
 //! | contract | no | this node speaks for a party that has not agreed, not for all; the terms are those of the others; not ended |
 //! | end of a contract | no | this node speaks for a party; not ended |
-//! | erasure | no | it names a study record or an amendment of this site's nodes, not erased; that is withdrawn with it |
+//! | erasure | no | it names a study record or an amendment of its own, not erased; that is withdrawn with it |
 //! | rule base, expert, consultation | may | well-formed; rejected as not active until governed |
 //!
 //! An erased record's tag stays taken, as a tombstone. Consents and links are never erased: a denial would open what it closed.
@@ -387,23 +387,16 @@ impl Step<'_, '_, '_> {
         Ok(Ok(()))
     }
 
-    /// The record of `kind` under `of`, if it is this node's and still stands.
+    /// The record of `kind` under `of`, if this node may change it and it still stands.
     fn own_record(&self, of: &Tag, kind: Kind) -> Result<Result<TagRecord, Rejection>, EngineError> {
         Ok(match tag(self.state, of)? {
             Some(record) if record.kind != kind => Err(rejections::NO_SUCH_RECORD),
-            Some(record) if !self.continues(&record.node)? => Err(rejections::NOT_YOURS),
+            Some(record) if !may_change(self.state, self.entry.origin, &record.node)? => Err(rejections::NOT_YOURS),
             Some(record) if record.withdrawn.is_some() => Err(rejections::WITHDRAWN),
             Some(record) if record.ended.is_some() => Err(rejections::ENDED_BEFORE),
             Some(record) => Ok(record),
             None => Err(rejections::NO_SUCH_RECORD),
         })
-    }
-
-    /// Whether this node goes on with what that one wrote: its own, or that of one of the same site, which it may replace.
-    fn continues(&self, author: &NodeId) -> Result<bool, EngineError> {
-        let author = tessera_consensus::kernel::node(self.state, author)?;
-        Ok(author
-            .is_some_and(|author| author.join.join.sites.iter().any(|site| speaks_for(self.entry.origin, &site.id))))
     }
 
     fn end(&mut self, tag: &Tag, mut record: TagRecord) {
@@ -444,7 +437,7 @@ impl Step<'_, '_, '_> {
         let Some(mut record) = tag(self.state, &public.tag)?.filter(|record| ERASABLE.contains(&record.kind)) else {
             return Ok(Err(rejections::NO_SUCH_RECORD));
         };
-        if !may_undo(self.state, self.entry.origin, &record.node)? {
+        if !may_change(self.state, self.entry.origin, &record.node)? {
             return Ok(Err(rejections::NOT_YOURS));
         }
         if erasure::erased_by(self.state, record.index)?.is_some() {
@@ -494,7 +487,7 @@ impl Step<'_, '_, '_> {
         let Some(mut record) = consent(self.state, &public.consent)? else {
             return Ok(Err(rejections::NO_SUCH_RECORD));
         };
-        if !may_undo(self.state, self.entry.origin, &record.node)? {
+        if !may_change(self.state, self.entry.origin, &record.node)? {
             return Ok(Err(rejections::NOT_YOURS));
         }
         if record.revoked.is_some() {
@@ -565,9 +558,9 @@ fn not_active() -> Done {
     Ok(Err(Rejection::NOT_ACTIVE))
 }
 
-/// Whether `node` may revoke and erase what `author` wrote: itself, or a node all of whose sites it speaks for. For which of
-/// them something was written the ledger does not tell.
-pub fn may_undo(state: &(impl StateRead + ?Sized), node: &NodeRecord, author: &NodeId) -> Result<bool, EngineError> {
+/// Whether `node` may continue, undo or erase what `author` wrote: itself, or a node all of whose sites it speaks for. For
+/// which of them something was written the ledger does not tell.
+pub fn may_change(state: &(impl StateRead + ?Sized), node: &NodeRecord, author: &NodeId) -> Result<bool, EngineError> {
     let Some(author) = tessera_consensus::kernel::node(state, author)? else { return Ok(false) };
     let sites = &author.join.join.sites;
     let is_itself = author.join == node.join;

@@ -140,6 +140,7 @@ pub fn found(options: cli::Found) -> anyhow::Result<()> {
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
         tickets.push(SignedJoin::from_bytes(&bytes).with_context(|| format!("{}: no ticket", path.display()))?);
     }
+    one_node_a_site(&tickets)?;
     let records_kept_ms = u64::from(options.records_kept_years) * YEAR_MS;
     let genesis = genesis(options.name, tickets, options.freshness_limit_ms, records_kept_ms)?;
     // Another one in its place would be another federation, with nodes in both.
@@ -150,13 +151,13 @@ pub fn found(options: cli::Found) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn genesis(
+/// A new federation of these nodes, with fresh keys of its index.
+pub fn genesis(
     name: String,
     joins: Vec<SignedJoin>,
     freshness_limit_ms: u64,
     records_kept_ms: u64,
 ) -> anyhow::Result<Genesis> {
-    one_node_a_site(&joins)?;
     let core = joins.iter().filter(|signed| signed.join.role == Role::Core);
     let core: Vec<_> = core.map(|signed| (signed.node_id(), signed.join.keys.sealing)).collect();
     let mut rng = rng();

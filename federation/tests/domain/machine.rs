@@ -138,7 +138,7 @@ fn study_records() {
         ],
     );
     check(
-        "a record is continued by its site's nodes, from its newest version",
+        "a record is continued by who speaks for all of its author's sites, from its newest version",
         vec![
             line(B, STUDY, study(1, None, None), APPLIED),
             line(B, STUDY, study(2, None, Some(9)), rejected(NO_SUCH_RECORD)),
@@ -146,8 +146,11 @@ fn study_records() {
             line(B, STUDY, study(1, None, Some(1)), rejected(TAG_TAKEN)),
             line(B, STUDY, study(2, None, Some(1)), APPLIED),
             line(B, STUDY, study(3, None, Some(1)), rejected(ENDED_BEFORE)),
+            // It may be of the site that this node does not speak for.
+            line(B2, STUDY, study(3, None, Some(2)), rejected(NOT_YOURS)),
             // The hospital's new machine, after the old one was lost.
-            line(B2, STUDY, study(3, None, Some(2)), APPLIED),
+            line(B2, STUDY, study(6, None, None), APPLIED),
+            line(B, STUDY, study(7, None, Some(6)), APPLIED),
             line(B, CONSENT, consent(1, 4), APPLIED),
             line(B, STUDY, study(5, None, Some(4)), rejected(NO_SUCH_RECORD)),
         ],
@@ -163,6 +166,7 @@ fn amendments() {
             line(B, STUDY, study(2, None, Some(1)), APPLIED),
             line(B, AMENDMENT, amendment(3, 9, AmendmentKind::Release), rejected(NO_SUCH_RECORD)),
             line(B, AMENDMENT, amendment(3, 1, AmendmentKind::Release), rejected(ENDED_BEFORE)),
+            line(B2, AMENDMENT, amendment(3, 2, AmendmentKind::Withdraw), rejected(NOT_YOURS)),
             line(C, AMENDMENT, amendment(3, 2, AmendmentKind::Withdraw), rejected(NOT_YOURS)),
             line(B, AMENDMENT, amendment(3, 2, AmendmentKind::Release), APPLIED),
             line(B, AMENDMENT, amendment(3, 2, AmendmentKind::Move), rejected(TAG_TAKEN)),
@@ -228,6 +232,7 @@ fn links() {
             line(B, UNLINK, unlink(1, 9), rejected(NO_SUCH_RECORD)),
             line(B, UNLINK, unlink(1, 3), rejected(NO_SUCH_RECORD)),
             line(B, UNLINK, unlink(1, 1), rejected(ENDED_BEFORE)),
+            line(B2, UNLINK, unlink(1, 2), rejected(NOT_YOURS)),
             line(C, UNLINK, unlink(1, 2), rejected(NOT_YOURS)),
             line(B, UNLINK, unlink(1, 2), APPLIED),
             line(B, UNLINK, unlink(1, 2), rejected(ENDED_BEFORE)),

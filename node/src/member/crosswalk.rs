@@ -151,7 +151,10 @@ impl Member {
                 );
             }
             Ok(Undoing::Nothing) if ticket.is_none() => tell("this row is not in the crosswalk".into()),
-            Ok(_) => {
+            Ok(undoing) => {
+                if let Undoing::Stays(foreign) = undoing {
+                    tell(format!("the row is taken back, its link is not: {foreign}"));
+                }
                 let wrong = self.studies_registered(local)?.iter().filter(|known| known.identifier == *other).count();
                 if wrong > 0 {
                     tell(format!(

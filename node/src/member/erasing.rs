@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{Lane, UnixMillis};
 use tessera_federation::history;
@@ -74,6 +74,11 @@ impl Member {
                 )
             })?;
             ensure!(!tags.is_empty(), "the ledger has nothing of the examination that is not erased already");
+            for tag in &tags {
+                if let Some(foreign) = self.foreign(tag)? {
+                    bail!("this node gives the examination to nobody any more, but can't erase it: {foreign}");
+                }
+            }
             (tags.len() as u64, self.outbox.enqueue(tags.into_iter().map(draft).collect(), Batch::new())?)
         };
         self.durable(ticket).await?;

@@ -6,6 +6,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tessera_consensus::checkpoint::Certificate;
@@ -49,6 +50,7 @@ impl Member {
         let seen = certificate.clone();
         match self.replica.certified(certificate) {
             Ok(true) => {
+                self.certificates_fail.store(false, Ordering::Relaxed);
                 self.advanced();
                 if let Some(core) = self.core() {
                     core.certificate_seen(seen);
@@ -62,6 +64,7 @@ impl Member {
                 }
                 return Err(self.diverged());
             }
+            Err(_) if self.certificates_fail.swap(true, Ordering::Relaxed) => {}
             Err(error) => tracing::error!(%error, "a certificate could not be kept"),
         }
         Ok(())

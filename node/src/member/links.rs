@@ -23,6 +23,7 @@ use tessera_policy::{EvidenceClass, Identifier};
 use tessera_storage::engine::Batch;
 
 use super::again::is_of_a_broken_disk;
+use super::authorship::Foreign;
 use super::registrar::Matter;
 use super::vault::Shelf;
 use super::{Member, locked};
@@ -36,10 +37,11 @@ fn pair_name(local: &Identifier, other: &Identifier) -> Vec<u8> {
 }
 
 /// What became of a link that is to be undone; of several, the least counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Undoing {
     /// It is still on its way to the ledger.
     NotYet,
+    Stays(Foreign),
     Done,
     /// There is none.
     Nothing,
@@ -110,14 +112,20 @@ impl Member {
         if links.is_empty() && (self.is_linked(local, other)? || self.is_linked(other, local)?) {
             return Ok(Undoing::NotYet);
         }
+        let (mut own, mut undoing) = (Vec::new(), Undoing::Nothing);
+        for link in links {
+            let foreign = self.foreign(&link.place.tag)?;
+            own.extend(foreign.is_none().then_some(link));
+            undoing = undoing.min(foreign.map_or(Undoing::Done, Undoing::Stays));
+        }
         let mut batch = Batch::new();
         for name in [pair_name(local, other), pair_name(other, local)] {
             self.vault.delete(&mut batch, Shelf::Links, &name);
             self.vault.delete(&mut batch, Shelf::LinksAgain, &name);
         }
-        if links.is_empty() {
+        if own.is_empty() {
             self.archive.submit(batch)?;
-            return Ok(Undoing::Nothing);
+            return Ok(undoing);
         }
         let pair = (local.clone(), other.clone());
         self.vault.put(&mut batch, Shelf::Unlinks, &pair_name(local, other), &pair);
@@ -128,9 +136,9 @@ impl Member {
             sealed: None,
             matter: encode(&Matter::Unlink { local: local.clone(), other: other.clone() }),
         };
-        self.outbox.enqueue(links.into_iter().map(draft).collect(), batch)?;
+        self.outbox.enqueue(own.into_iter().map(draft).collect(), batch)?;
         self.wake_sender();
-        Ok(Undoing::Done)
+        Ok(undoing)
     }
 
     /// The ledger has undone a link. Rows may have come meanwhile that say the same again.

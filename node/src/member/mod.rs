@@ -5,7 +5,7 @@
 //! - [`registrar`]: from a quiet study to a certified record; [`earlier_lives`]: what this directory forgot or left;
 //!   [`places`]: where its commands on their way go; [`again`]: what is written again
 //! - [`history`], [`consent`], [`revocation`], [`crosswalk`], [`links`], [`contracts`]: what people ask for; [`people`]: in
-//!   whose name
+//!   whose name; [`authorship`]: whose records it may change
 //! - [`holder`], [`codes`], [`host`], [`requester`], [`receipts`], [`copies`], [`export`]: images between
 //!   sites; [`peers`]: the network
 //! - [`lookups`]: who looked whom up here; [`statistics`]: what a regulator counts; [`unreadable`]: who wrote what nobody
@@ -18,6 +18,7 @@ pub mod again;
 #[cfg(test)]
 mod again_tests;
 pub mod audit;
+mod authorship;
 mod batch_ends;
 pub mod clock;
 pub mod codes;
@@ -160,6 +161,8 @@ pub struct Member {
     registration_waits: Mutex<Option<String>>,
     /// Why no newer entries are taken.
     ledger_waits: Mutex<Option<String>>,
+    /// Whether the log says already that certificates can't be kept: they come several times a second.
+    certificates_fail: AtomicBool,
     /// Of a ledger that comes as a whole: entries that are here, and how many there are to come.
     arriving: Mutex<Option<(u64, u64)>>,
     /// The study at which the registrar's last round ended.
@@ -233,7 +236,15 @@ pub fn open_ledger(home: &Home, genesis: Genesis) -> anyhow::Result<Replica> {
         RocksEngine::open(&ledger, &tables, EngineOptions { lag_max: LEDGER_LAG_MAX, ..EngineOptions::default() })
             .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))?;
     Replica::open(Arc::new(engine), genesis, Arc::new(Machine))
+        .map(|replica| replica.knowing(known_protocol()))
         .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))
+}
+
+/// The newest version of the protocol that this program knows. There is no second one yet, so tests let a development build stand
+/// in for the program that knows it; a release build never does.
+fn known_protocol() -> u32 {
+    let stands_in = cfg!(debug_assertions) && std::env::var_os("TESSERA_TEST_NEXT_PROTOCOL").is_some();
+    kernel::gates::PROTOCOL_VERSION + u32::from(stands_in)
 }
 
 impl Member {
@@ -275,6 +286,7 @@ impl Member {
             granting: tokio::sync::Mutex::default(),
             registration_waits: Mutex::default(),
             ledger_waits: Mutex::default(),
+            certificates_fail: AtomicBool::new(false),
             arriving: Mutex::default(),
             registered_last: Mutex::default(),
             examined: Mutex::default(),

@@ -104,6 +104,21 @@ fn manifest_name(record: RecordId, revision: u32) -> Vec<u8> {
     name
 }
 
+impl Registration {
+    /// As the ledger has it.
+    fn of(study: &StudyRecord, identifier: Identifier, found: &FoundStudy) -> Self {
+        Self {
+            study: study.description.study.clone(),
+            site: found.details.site.clone(),
+            patient: study.patient.clone(),
+            identifier,
+            record: found.details.record,
+            revision: found.details.revision,
+            tag: found.place.tag,
+        }
+    }
+}
+
 impl Member {
     pub fn registration(&self, study: &str) -> anyhow::Result<Option<Registration>> {
         Ok(self.vault.get(&**self.archive.engine(), Shelf::Registrations, study.as_bytes())?)
@@ -190,17 +205,20 @@ impl Member {
             self.archive.submit(batch)?;
             return Ok(());
         }
-        let salt = random16();
-        let unlinked = linked.is_empty();
-        let free = match free {
-            Err(full @ PlaceError::ChainFull { .. }) => {
-                tracing::warn!(why = %full, "a study is not registered");
-                self.note_rejected(&uid, rejections::sentence(rejections::NO_PLACE_LEFT), &mut batch);
-                return Ok(self.archive.submit(batch)?);
+        let Some(free) = self.place_or_note(&uid, free, before.as_ref(), &mut batch)? else {
+            // So that it is known here when that record is erased.
+            if let Some(found) = &before {
+                self.vault.put(
+                    &mut batch,
+                    Shelf::Registrations,
+                    uid.as_bytes(),
+                    &Registration::of(&study, identifier, found),
+                );
             }
-            free => free?,
+            return Ok(self.archive.submit(batch)?);
         };
-        let details = study_details(&study, &manifest, &site, salt, unlinked)?;
+        let salt = random16();
+        let details = study_details(&study, &manifest, &site, salt, linked.is_empty())?;
         if let Some(found) = &before {
             self.note_shrunk(found, &details, free.tag, &mut batch)?;
         }
@@ -213,6 +231,25 @@ impl Member {
         self.note_sent(&free.tag, &uid, &mut batch);
         self.enqueue_placed(draft, batch)?;
         Ok(())
+    }
+
+    /// The place for a study's next record; where the ledger would take none, a note for the operator instead.
+    fn place_or_note(
+        &self,
+        uid: &str,
+        free: Result<history::NextFree, PlaceError>,
+        before: Option<&FoundStudy>,
+        batch: &mut Batch,
+    ) -> anyhow::Result<Option<history::NextFree>> {
+        let foreign = before.map_or(Ok(None), |found| self.foreign(&found.place.tag))?;
+        let why = match (foreign, free) {
+            (Some(foreign), _) => foreign.to_string(),
+            (None, Err(PlaceError::ChainFull { .. })) => rejections::sentence(rejections::NO_PLACE_LEFT).to_owned(),
+            (None, free) => return Ok(Some(free?)),
+        };
+        tracing::warn!(why, "a study is not registered");
+        self.note_rejected(uid, &why, batch);
+        Ok(None)
     }
 
     fn keep_registration(&self, registration: &Registration, manifest: &Manifest, salt: [u8; 16], batch: &mut Batch) {
@@ -233,15 +270,7 @@ impl Member {
         batch: &mut Batch,
     ) {
         manifest.revision = found.details.revision;
-        let registration = Registration {
-            study: study.description.study.clone(),
-            site: found.details.site.clone(),
-            patient: study.patient.clone(),
-            identifier,
-            record: found.details.record,
-            revision: found.details.revision,
-            tag: found.place.tag,
-        };
+        let registration = Registration::of(study, identifier, found);
         self.keep_registration(&registration, &manifest, found.details.salt, batch);
         self.forget_lost(&found.place.tag, batch);
     }

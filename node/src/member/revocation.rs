@@ -52,7 +52,7 @@ impl Member {
             call.consent.parse().map_err(|_| anyhow::anyhow!("{} is no consent number", call.consent))?;
         match machine::consent(self.replica.view(), &consent)? {
             Some(known) if known.revoked.is_some() => {}
-            Some(known) if self.may_revoke(&known)? => {
+            Some(known) if self.may_change(&known.node)? => {
                 // After a recovery of the core what is not certified may come again behind its revocation.
                 let follows = !self.is_certified(known.index) && self.revoke_when_taken(consent).await?;
                 if !follows {
@@ -69,13 +69,6 @@ impl Member {
         let own = self.sent_consent(&consent)?;
         done.denied = own.is_some_and(|own| own.details.terms.decision() == ConsentDecision::Deny);
         Ok(done)
-    }
-
-    /// Whether the ledger takes a revocation from this node.
-    fn may_revoke(&self, known: &ConsentRecord) -> anyhow::Result<bool> {
-        let state = self.replica.view();
-        let Some(own) = kernel::node(state, &self.node)? else { return Ok(false) };
-        Ok(machine::may_undo(state, &own, &known.node)?)
     }
 
     pub fn revocation_draft(consent: ConsentId) -> Draft {

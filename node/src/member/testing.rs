@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 
 use tessera_consensus::checkpoint::{SignedCheckpoint, cosign};
-use tessera_consensus::wire::v1::{Batch, VERSION};
+use tessera_consensus::wire::v1::{Batch, SignedJoin, VERSION};
 use tessera_consensus::{Lane, NodeId, SiteId, UnixMillis};
+use tessera_federation::wire::v1::RECORDS_KEPT_MS;
 use tessera_policy::{ConsentId, Decision, Identifier, Purpose, UserAssertion, UserId};
 use tessera_storage::engine::{Batch as EngineBatch, DurableCallback, Engine, EngineError, Pairs, Table, Ticket, View};
 use tessera_storage::pixels::SiteKey;
@@ -106,7 +107,7 @@ impl Engine for TestedEngine {
     }
 }
 
-fn init(dir: &Path, name: &str, peer: &[String]) -> cli::Init {
+fn init(dir: &Path, name: &str) -> cli::Init {
     let nowhere = "127.0.0.1:0".parse().expect("an address");
     cli::Init {
         dir: cli::Dir { dir: dir.to_owned() },
@@ -118,7 +119,7 @@ fn init(dir: &Path, name: &str, peer: &[String]) -> cli::Init {
         ae_title: "TESSERA".into(),
         accept_unknown_senders: true,
         http: nowhere,
-        peer: peer.to_vec(),
+        peer: Vec::new(),
         core: Some(nowhere),
         viewer: None,
         users_role: Some("physician".into()),
@@ -144,32 +145,36 @@ fn try_open(dir: &Path, disk: &Arc<Disk>) -> anyhow::Result<Arc<Member>> {
 impl World {
     /// Three core hospitals and a regulator.
     pub async fn found() -> Self {
-        Self::found_listening(A, &[]).await
+        Self::found_with(A, |_| {}).await
     }
 
     /// The same, one of which would listen at these addresses once its network is started.
     pub async fn found_listening(listener: usize, peer: &[String]) -> Self {
+        Self::found_with(listener, |config| config.peer.listen = peer.to_vec()).await
+    }
+
+    /// The same, one of which has another configuration. That may name another's site, as of a node that joined later.
+    pub async fn found_with(which: usize, change: impl Fn(&mut Config)) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let dir = |name: &str| folder.path().join(name);
         let genesis = dir("genesis");
         let mut tickets = Vec::new();
         for name in NAMES {
-            let peer = if name == NAMES[listener] { peer } else { &[] };
-            founding::init(init(&dir(name), name, peer)).expect("a node");
+            founding::init(init(&dir(name), name)).expect("a node");
+            if name == NAMES[which] {
+                let path = Home::new(dir(name)).config();
+                let mut config = Config::read(&path).expect("a configuration");
+                change(&mut config);
+                std::fs::write(path, config.to_toml()).expect("a writable folder");
+            }
             let role = if name == NAMES[REGULATOR] { cli::RoleName::Observer } else { cli::RoleName::Core };
             let out = dir(&format!("{name}.ticket"));
             founding::ticket(cli::Ticket { dir: cli::Dir { dir: dir(name) }, role, out: out.clone() })
                 .expect("a ticket");
-            tickets.push(out);
+            tickets.push(SignedJoin::from_bytes(&std::fs::read(out).expect("its file")).expect("a ticket"));
         }
-        let found = cli::Found {
-            name: "Trial".into(),
-            out: genesis.clone(),
-            freshness_limit_ms: 600_000,
-            records_kept_years: 30,
-            tickets,
-        };
-        founding::found(found).expect("a federation");
+        let founded = founding::genesis("Trial".into(), tickets, 600_000, RECORDS_KEPT_MS).expect("a federation");
+        std::fs::write(&genesis, founded.to_bytes()).expect("a writable folder");
         for name in NAMES {
             let (dir, genesis) = (cli::Dir { dir: dir(name) }, genesis.clone());
             let join = cli::Join { dir, genesis, observer: false, anew: false, ticket: None };
@@ -342,6 +347,11 @@ pub fn patient(number: u32) -> Identifier {
 
 /// An object that came long ago, as the catalogue has it.
 pub fn quiet_study(archive: &Archive, study: &str, site: &str) {
+    quiet_image(archive, study, site, 1);
+}
+
+/// One image of such a study, counted from 1.
+pub fn quiet_image(archive: &Archive, study: &str, site: &str, image: u32) {
     let receipt = Receipt {
         version: 1,
         calling_ae: String::new(),
@@ -358,7 +368,7 @@ pub fn quiet_study(archive: &Archive, study: &str, site: &str) {
     };
     let description = Description {
         sop_class: "1.2.840.10008.5.1.4.1.1.2".into(),
-        sop_instance: format!("{study}.1.1"),
+        sop_instance: format!("{study}.1.{image}"),
         series: format!("{study}.1"),
         study: study.to_owned(),
         issuer: "TRIAL".into(),
@@ -367,7 +377,7 @@ pub fn quiet_study(archive: &Archive, study: &str, site: &str) {
         modality: "CT".into(),
         ..Description::default()
     };
-    let hash = *blake3::hash(study.as_bytes()).as_bytes();
+    let hash = *blake3::hash(description.sop_instance.as_bytes()).as_bytes();
     let record = ObjectRecord { description, receipt, hash, size: 100, is_damaged: false };
     let mut batch = EngineBatch::new();
     let view = &**archive.engine();
