@@ -162,6 +162,14 @@ impl Node {
         self.environment.push(("TESSERA_LOG", filter.into()));
     }
 
+    /// Its program is replaced by one that knows the next version of the protocol.
+    #[track_caller]
+    pub fn upgrade(&mut self) {
+        self.kill();
+        self.environment.push(("TESSERA_TEST_NEXT_PROTOCOL", "1".into()));
+        self.start();
+    }
+
     /// From its next start on the node takes the time from a clock that a test can set: libfaketime's.
     pub fn own_clock(&mut self) {
         self.set_clock(0);

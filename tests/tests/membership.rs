@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Phantom, REGULATOR, Role, Scratch, Seat, let_pass, warns};
+use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Phantom, REGULATOR, Role, Scratch, Seat};
+use tessera_tests::{entries_of, let_pass, tessera, warns};
 
 const NEW: Seat = Seat::new("hospital-e", "SITEE", Role::Member).dials_out_only();
 
@@ -194,4 +195,65 @@ fn a_hospital_changes_its_keys_and_stays_the_same() {
     federation.nodes[D].kill();
     federation.nodes[D].start();
     federation.settle();
+}
+
+#[test]
+fn a_protocol_begins_when_the_programs_know_it_and_an_old_one_waits_to_be_replaced() {
+    let mut federation = Federation::found(&ALLIANCE, &[]);
+    let phantom = Phantom::generate(federation.scratch.path(), &["SITED"], &["--patients", "2", "--slices", "2"]);
+    let studies = phantom.examinations("SITED");
+    let upgrade = |federation: &mut Federation, node: usize| {
+        let before = federation.settle()[A]["ledger_size"].as_u64();
+        federation.nodes[node].upgrade();
+        federation.nodes[A].await_status("word of the new program", |status| status["ledger_size"].as_u64() > before);
+        federation.settle();
+    };
+
+    // Old and new programs work together, in the core too, and nothing begins.
+    upgrade(&mut federation, A);
+    upgrade(&mut federation, B);
+    federation.nodes[D].send(&studies[0].files);
+    federation.settle();
+    federation.nodes[A].run(&["protocol", "3"]).exits_with(1).says("the next one is 2");
+    federation.nodes[A].run(&["protocol", "2"]).exits_with(1).says("yet: hospital-c, hospital-d");
+
+    upgrade(&mut federation, C);
+    upgrade(&mut federation, D);
+    federation.nodes[A].run(&["protocol", "2"]).success().says("1 more of the core");
+    federation.settle();
+    let (b, regulator) = (&federation.nodes[B], &federation.nodes[REGULATOR]);
+    b.run(&["approve", &proposal(b)]).success().says("done");
+    federation.nodes[D].send(&studies[1].files);
+    b.await_status("a study under the new protocol", |status| entries_of(status, "study") == 2);
+    let stopped = regulator.await_status("why it stands", |status| warns(status, "replace it with a newer one"));
+    assert_eq!(entries_of(&stopped, "study"), 1, "{stopped:#}");
+
+    federation.nodes[REGULATOR].upgrade();
+    assert_eq!(entries_of(&federation.settle()[REGULATOR], "study"), 2);
+    for node in &federation.nodes {
+        node.run(&["members"]).success().says("\nprotocol version 2; this program knows 2");
+    }
+}
+
+#[test]
+fn a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself() {
+    let federation = Federation::found(&ALLIANCE[..=D], &[]);
+    let more = ["quota", ALLIANCE[D].name, "5"];
+    for (node, answer) in [(D, "2 more of the core"), (A, "1 more of the core"), (B, "done")] {
+        federation.settle();
+        federation.nodes[node].run(&more).success().says("5 times as much").says(answer);
+    }
+}
+
+#[test]
+fn no_federation_is_founded_with_two_tickets_for_one_site() {
+    let folders = [Scratch::new(), Scratch::new()];
+    let tickets = folders.each_ref().map(|folder| {
+        let ticket = folder.path().join("ticket").display().to_string();
+        Node::init(folder, ALLIANCE[A]).run(&["ticket", "--role", "core", "--out", &ticket]).success();
+        ticket
+    });
+    let genesis = folders[0].path().join("genesis").display().to_string();
+    let found = ["found", "--name", "Test alliance", "--out", &genesis, &tickets[0], &tickets[1]];
+    tessera(&found).exits_with(1).says("both name the site hospital-a");
 }

@@ -21,9 +21,11 @@ pub async fn members(options: cli::Status) -> anyhow::Result<()> {
         say!("{:<20} {:<9} {:<10} {}", member.name, member.role, member.standing, member.sites.join(", "));
         member.convicted.iter().for_each(|what| say!("{:<20} {what}", ""));
     }
-    say!("\nprotocol version {}; this program knows {}", done.protocol, done.known_protocol);
+    say!("");
+    say!("protocol version {}; this program knows {}", done.protocol, done.known_protocol);
     if !done.proposals.is_empty() {
-        say!("\nto be approved:");
+        say!("");
+        say!("to be approved:");
     }
     done.proposals.iter().for_each(show);
     Ok(())
