@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Phantom, REGULATOR, Role, Scratch, Seat};
-use tessera_tests::{entries_of, let_pass, tessera, warns};
+use tessera_tests::{entries_of, let_pass, tessera, ticket, warns};
 
 const NEW: Seat = Seat::new("hospital-e", "SITEE", Role::Member).dials_out_only();
 
@@ -248,11 +248,7 @@ fn a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself() {
 #[test]
 fn no_federation_is_founded_with_two_tickets_for_one_site() {
     let folders = [Scratch::new(), Scratch::new()];
-    let tickets = folders.each_ref().map(|folder| {
-        let ticket = folder.path().join("ticket").display().to_string();
-        Node::init(folder, ALLIANCE[A]).run(&["ticket", "--role", "core", "--out", &ticket]).success();
-        ticket
-    });
+    let tickets = folders.each_ref().map(|folder| ticket(&Node::init(folder, ALLIANCE[A])).display().to_string());
     let genesis = folders[0].path().join("genesis").display().to_string();
     let found = ["found", "--name", "Test alliance", "--out", &genesis, &tickets[0], &tickets[1]];
     tessera(&found).exits_with(1).says("both name the site hospital-a");

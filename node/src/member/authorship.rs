@@ -28,13 +28,8 @@ impl Member {
 
     /// Who wrote a record, unless this node may change it.
     pub(super) fn foreign(&self, record: &Tag) -> anyhow::Result<Option<Foreign>> {
-        let state = self.replica.view();
-        let author = machine::tag(state, record)?.context("the ledger has no such record")?.node;
-        if self.may_change(&author)? {
-            return Ok(None);
-        }
-        let author = kernel::node(state, &author)?.context("the ledger has no such node")?;
-        Ok(Some(Foreign { author: author.join.join.name.to_string() }))
+        let author = machine::tag(self.replica.view(), record)?.context("the ledger has no such record")?.node;
+        Ok((!self.may_change(&author)?).then(|| Foreign { author: self.peer_name(&author) }))
     }
 }
 
