@@ -4,6 +4,7 @@
 
 mod ledger;
 mod membership;
+mod phantom;
 mod quarantine;
 
 use std::path::PathBuf;
@@ -55,7 +56,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
             Ok(())
         }
         Command::Demo(options) => demo::run(options).await,
-        Command::Phantom(options) => crate::dicom::phantom::run(options),
+        Command::Phantom(options) => phantom::run(options),
         Command::Bench(bench) => crate::bench::run(bench).await,
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,

@@ -1,0 +1,27 @@
+//! Reads, checks and generates DICOM data sets.
+//!
+//! `walk` parses the bytes, `dataset` extracts the indexed attributes and `charset` decodes text. `json`, `bulk` and
+//! `frames` produce DICOMweb responses, `part10` reads and writes file headers, and `phantom` generates studies.
+//! `sink` and `status` are the interface between the C-STORE gateway and the archive.
+//!
+//! Invariants: stored bytes are never changed, no input causes a panic, and every length that a sender controls is
+//! bounded by a named constant.
+
+pub mod bulk;
+pub mod charset;
+pub mod dataset;
+pub mod elements;
+pub mod facts;
+pub mod frames;
+pub mod identifiers;
+pub mod json;
+pub mod json_values;
+pub mod part10;
+pub mod phantom;
+pub mod sink;
+pub mod source;
+pub mod status;
+pub mod syntax;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+pub mod walk;

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Builds the program of a released commit and prints its path: `build-released.sh COMMIT`.
+#
+# The commit's sources and lock file are used unchanged. Only the build profile is today's, so that the build shares
+# most compiled dependencies with the working tree.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/.." && pwd)
+commit=$(git -C "$root" rev-parse --short=7 "${1:?usage: tests/build-released.sh COMMIT}^{commit}")
+cache=${TESSERA_CACHE:-$HOME/.cache/tessera}
+target=${CARGO_TARGET_DIR:-$cache/target}
+program=$cache/released/tessera-$commit
+
+if [ ! -x "$program" ]; then
+    sources=$cache/released/$commit
+    rm -rf "$sources"
+    mkdir -p "$sources"
+    git -C "$root" archive "$commit" | tar -x -C "$sources"
+    # Without debug information the old crates get other artifact names than the working tree's.
+    {
+        git -C "$root" show "$commit:Cargo.toml" | sed '/^\[profile/,$d'
+        sed -n '/^\[profile/,$p' "$root/Cargo.toml" | sed '/^tessera-/d; s/^debug = .*/debug = false/'
+    } >"$sources/Cargo.toml"
+    (cd "$sources" && CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 cargo build --locked --workspace --bin tessera >&2)
+    mv "$target/debug/tessera" "$program"
+    rm -rf "$sources"
+fi
+printf '%s\n' "$program"

@@ -1,0 +1,29 @@
+//! Black-box tests of the built program, in one binary so that they share one link.
+
+mod alliance;
+mod browser;
+mod charset;
+mod clients;
+mod clocks;
+mod core_log;
+mod crashes;
+mod crowds;
+mod damage;
+mod dicomweb;
+mod doctor;
+mod ending;
+mod fetch;
+mod hospital;
+mod joining;
+mod keeping;
+mod membership;
+mod network;
+mod partition;
+mod proxy;
+mod quarantine;
+mod real_files;
+mod recovery;
+mod restore;
+mod space;
+mod strangers;
+mod witnesses;
