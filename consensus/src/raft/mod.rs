@@ -50,5 +50,5 @@ mod riding_tests;
 #[cfg(test)]
 mod wire_tests;
 #[cfg(test)]
-#[path = "../../tests/world/mod.rs"]
+#[path = "../../tests/integration/world/mod.rs"]
 mod world;
