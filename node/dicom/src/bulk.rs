@@ -20,7 +20,7 @@ pub struct BulkPath(Vec<(Tag, Option<usize>)>);
 
 /// Why a text is no path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a bulk data path is made of tags of eight hexadecimal digits, with item numbers between them")]
+#[error("invalid bulk data path: expected tags of eight hexadecimal digits, separated by item numbers")]
 pub struct BulkPathError;
 
 impl BulkPath {

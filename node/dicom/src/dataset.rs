@@ -27,9 +27,9 @@ const VALUE_BYTES_MAX: usize = 1024;
 /// Why a data set can't be filed.
 #[derive(Debug, thiserror::Error)]
 pub enum DataSetError {
-    #[error("this is no DICOM data set")]
+    #[error("not a DICOM data set")]
     NotADataSet(#[source] Option<WalkError>),
-    #[error("the data set is broken before its {missing} was found")]
+    #[error("the data set is malformed before its {missing}")]
     Broken {
         missing: &'static str,
         #[source]
@@ -37,14 +37,14 @@ pub enum DataSetError {
     },
     #[error("the data set has no {name}")]
     MissingUid { name: &'static str },
-    #[error("the {name} of the data set is no UID")]
+    #[error("the data set has an invalid {name}")]
     InvalidUid {
         name: &'static str,
         #[source]
         source: UidError,
     },
     /// The disk failed, so nothing can be said of the data set.
-    #[error("the data set could not be read")]
+    #[error("cannot read the data set")]
     Unreadable(#[source] std::io::Error),
 }
 

@@ -92,12 +92,12 @@ fn what_cannot_be_filed_is_named() {
         DataSetBuilder::new(syntax(EXPLICIT_LITTLE).encoding()).text(0x0020, 0x000E, "UI", b"1.x").clone().into_bytes(),
     );
     let table: [(Vec<u8>, &str); 6] = [
-        (vec![], "this is no DICOM data set"),
-        (b"GIF89a and so on, for a while".to_vec(), "this is no DICOM data set"),
+        (vec![], "not a DICOM data set"),
+        (b"GIF89a and so on, for a while".to_vec(), "not a DICOM data set"),
         (without(0x0008, 0x0018), "the data set has no SOP Instance UID"),
         (without(0x0020, 0x000D), "the data set has no Study Instance UID"),
-        (whole[..200].to_vec(), "the data set is broken before its Study Instance UID was found"),
-        (lettered, "the Series Instance UID of the data set is no UID"),
+        (whole[..200].to_vec(), "the data set is malformed before its Study Instance UID"),
+        (lettered, "the data set has an invalid Series Instance UID"),
     ];
     for (bytes, expected) in table {
         let error = facts(&bytes, EXPLICIT_LITTLE).expect_err(expected);

@@ -35,15 +35,15 @@ const CODESTREAM_HEAD_BYTES: usize = 12;
 pub enum FramesError {
     #[error("the object has no pixel data")]
     NoPixels,
-    #[error("the data set is broken")]
+    #[error("the data set is malformed")]
     Walk(#[from] WalkError),
-    #[error("the object lacks {name}, without which its pixel data can't be cut into frames")]
+    #[error("cannot split the pixel data into frames: {name} is missing")]
     MissingAttribute { name: &'static str },
-    #[error("the object claims {frames} frames of {frame_bits} bits, more than its pixel data holds")]
+    #[error("the object declares {frames} frames of {frame_bits} bits, more than its pixel data contains")]
     TooShort { frames: usize, frame_bits: u64 },
-    #[error("the pixel data is one video of {frames} frames, which are not stored one by one")]
+    #[error("the pixel data is a video stream whose {frames} frames are not stored separately")]
     Video { frames: usize },
-    #[error("{fragments} fragments can't be told apart into {frames} frames")]
+    #[error("cannot map {fragments} fragments to {frames} frames")]
     Ambiguous { fragments: usize, frames: usize },
     #[error("the object has too many frames or fragments")]
     TooMany,
@@ -52,9 +52,9 @@ pub enum FramesError {
 /// Why the bytes of a frame can't be had.
 #[derive(Debug, thiserror::Error)]
 pub enum FrameReadError {
-    #[error("the object has {frames} frames, there is no frame {number}")]
+    #[error("frame {number} does not exist: the object has {frames} frames")]
     NoSuchFrame { number: usize, frames: usize },
-    #[error("the frame's bytes could not be read")]
+    #[error("cannot read the frame")]
     Read(#[from] SourceError),
 }
 

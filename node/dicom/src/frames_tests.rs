@@ -107,8 +107,8 @@ fn encapsulated_frames() {
         ("offset table", 2, two(&[0, 22]), vec![b"ab", b"cd00", b"ef"], Ok(vec![b"abcd00".to_vec(), b"ef".to_vec()])),
         ("codestreams", 2, vec![], vec![soi, rest, soi], Ok(vec![joined.clone(), soi.to_vec()])),
         ("wrong table", 2, two(&[0, 4]), vec![soi, rest, soi], Ok(vec![joined.clone(), soi.to_vec()])),
-        ("cannot tell", 2, vec![], vec![b"ab", b"cd", b"ef"], Err("3 fragments can't be told apart into 2 frames")),
-        ("no fragments", 1, vec![], vec![], Err("0 fragments can't be told apart into 1 frames")),
+        ("cannot tell", 2, vec![], vec![b"ab", b"cd", b"ef"], Err("cannot map 3 fragments to 2 frames")),
+        ("no fragments", 1, vec![], vec![], Err("cannot map 0 fragments to 1 frames")),
     ];
     for (what, count, offsets, fragments, expected) in table {
         let mut out = image(RLE_LOSSLESS, &Shape { rows: 9, columns: 9, samples: 1, bits: 8, frames: count });
@@ -156,7 +156,7 @@ fn a_video_is_not_cut() {
         super::tests::frames(&out.into_bytes(), MPEG4)
     };
     // As many fragments as frames, and fragments are no frames all the same.
-    assert!(video(2).expect_err("a video").contains("one video of 2 frames"));
+    assert!(video(2).expect_err("a video").contains("a video stream whose 2 frames"));
     assert_eq!(video(1), Ok(vec![b"abcd".to_vec()]));
 }
 
@@ -177,9 +177,9 @@ fn what_cannot_be_cut_is_named() {
     let mut shapeless = DataSetBuilder::new(syntax(EXPLICIT_LITTLE).encoding());
     shapeless.text(0x7FE0, 0x0010, "OW", &[0; 4]);
     let table = [
-        (huge, "the object claims 65535 frames of"),
+        (huge, "the object declares 65535 frames of"),
         (bare, "the object has no pixel data"),
-        (shapeless, "the object lacks Bits Allocated"),
+        (shapeless, "cannot split the pixel data into frames: Bits Allocated is missing"),
     ];
     for (out, expected) in table {
         let error = frames(&out.into_bytes(), EXPLICIT_LITTLE).expect_err(expected);

@@ -29,7 +29,7 @@ pub enum UidError {
     Empty,
     #[error("the UID has {length} characters; at most {UID_CHARS_MAX} are allowed")]
     TooLong { length: usize },
-    #[error("the UID may hold only digits in components parted by single dots")]
+    #[error("the UID may contain only groups of digits separated by single dots")]
     NotDotted,
 }
 
@@ -100,7 +100,7 @@ pub enum AeTitleError {
     Empty,
     #[error("the AE title has {length} characters; at most {AE_TITLE_CHARS_MAX} are allowed")]
     TooLong { length: usize },
-    #[error("the AE title may hold only printable ASCII characters and no backslash")]
+    #[error("the AE title may contain only printable ASCII characters and no backslash")]
     NotPrintable,
 }
 

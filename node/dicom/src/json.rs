@@ -37,9 +37,9 @@ const TEXT_BYTES: usize = 32;
 /// Why a data set has no JSON form.
 #[derive(Debug, thiserror::Error)]
 pub enum JsonError {
-    #[error("the data set is broken")]
+    #[error("the data set is malformed")]
     Walk(#[from] WalkError),
-    #[error("the metadata has more than {METADATA_BYTES_MAX} bytes")]
+    #[error("the metadata exceeds {METADATA_BYTES_MAX} bytes")]
     TooLarge,
 }
 

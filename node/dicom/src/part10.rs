@@ -46,13 +46,13 @@ pub struct Part10 {
 /// Why a file is none that could be imported.
 #[derive(Debug, thiserror::Error)]
 pub enum Part10Error {
-    #[error("this is no DICOM file")]
+    #[error("not a DICOM file")]
     NotDicom,
-    #[error("the file's meta information is broken or longer than {HEAD_BYTES} bytes")]
+    #[error("the file meta information is malformed or longer than {HEAD_BYTES} bytes")]
     BrokenMeta(#[source] WalkError),
     #[error("the file ends before its data set begins")]
     Empty,
-    #[error("the file could not be read")]
+    #[error("cannot read the file")]
     Read(#[source] io::Error),
 }
 
@@ -256,11 +256,11 @@ mod tests {
     fn what_is_no_dicom_is_refused() {
         let whole = head(EXPLICIT_LITTLE);
         let table: [(&[u8], &str); 6] = [
-            (b"", "this is no DICOM file"),
-            (b"GIF89a, a picture of another kind", "this is no DICOM file"),
-            (&[0; 4096], "this is no DICOM file"),
+            (b"", "not a DICOM file"),
+            (b"GIF89a, a picture of another kind", "not a DICOM file"),
+            (&[0; 4096], "not a DICOM file"),
             (&whole, "the file ends before its data set begins"),
-            (&whole[..150], "the file's meta information is broken or longer than 65536 bytes"),
+            (&whole[..150], "the file meta information is malformed or longer than 65536 bytes"),
             (&whole[..132], "the file ends before its data set begins"),
         ];
         for (bytes, expected) in table {

@@ -18,12 +18,12 @@ const READ_BYTES: usize = 64 << 10;
 /// Why a source could not give bytes.
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
-    #[error("the bytes end here")]
+    #[error("unexpected end of data")]
     End,
-    #[error("reading failed")]
+    #[error("read failed")]
     Io(#[source] io::Error),
     /// The bytes were read, and are no deflate stream, or one that is too long: the sender's fault, not the disk's.
-    #[error("the deflated bytes don't inflate")]
+    #[error("cannot inflate the deflated data")]
     Inflate(#[source] io::Error),
 }
 

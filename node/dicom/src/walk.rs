@@ -66,24 +66,24 @@ pub enum Token {
 /// Why a walk can't go on. Offsets are in bytes from the start of the (inflated) data set.
 #[derive(Debug, thiserror::Error)]
 pub enum WalkError {
-    #[error("the data set is cut off at byte {offset}")]
+    #[error("the data set is truncated at byte {offset}")]
     Truncated { offset: u64 },
-    #[error("{tag} at byte {offset} claims {length} bytes, more than its parent holds")]
+    #[error("{tag} at byte {offset} declares {length} bytes, more than its parent contains")]
     LengthBeyondParent { tag: Tag, offset: u64, length: u32 },
     #[error("sequences are nested deeper than {DEPTH_MAX} at byte {offset}")]
     TooDeep { offset: u64 },
-    #[error("{tag} at byte {offset} has VR {vr:?}, which can't have an undefined length")]
+    #[error("{tag} at byte {offset} has VR {vr:?}, which cannot have an undefined length")]
     UndefinedLength { tag: Tag, vr: VR, offset: u64 },
-    #[error("a sequence item was expected at byte {offset}, but {tag} is there")]
+    #[error("expected a sequence item at byte {offset}, found {tag}")]
     NotAnItem { tag: Tag, offset: u64 },
-    #[error("the value of {tag} has {length} bytes; at most {bytes_max} are read")]
+    #[error("the value of {tag} has {length} bytes; the limit is {bytes_max}")]
     ValueTooLarge { tag: Tag, length: u64, bytes_max: usize },
     #[error("a value has more than {fragments_max} fragments")]
     TooManyFragments { fragments_max: usize },
-    #[error("the data set does not inflate")]
+    #[error("cannot inflate the data set")]
     Inflate(#[source] std::io::Error),
     /// The disk's fault, not the data set's.
-    #[error("the data set could not be read")]
+    #[error("cannot read the data set")]
     Read(#[source] std::io::Error),
 }
 

@@ -57,8 +57,8 @@ impl Drop for Room {
 pub fn warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<String>, CatalogueError> {
     let (kept, bytes_max) = (catalogue::unlisted_bytes(view)?, dicom.unlisted_senders_bytes_max);
     let sentence = format!(
-        "senders that are not on the list [dicom.sender] have {kept} bytes aside, of {bytes_max} at most; beyond that they \
-         are refused, a device that was forgotten on the list included"
+        "objects from unregistered senders use {kept} of {bytes_max} bytes of quarantine space; beyond that limit, \
+         every device missing from [dicom.sender] is refused, including your own"
     );
     Ok(Some(sentence).filter(|_| kept >= bytes_max / 10 * 9 && kept > 0).into_iter().collect())
 }

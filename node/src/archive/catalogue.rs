@@ -215,11 +215,13 @@ pub enum Quarantine {
 impl Quarantine {
     pub fn sentence(self) -> &'static str {
         match self {
-            Quarantine::UnknownSender => "the sender's AE title and address are not on the list [dicom.sender]",
-            Quarantine::Damaged => "the data set is cut off or broken; have it sent again",
-            Quarantine::StudyOfAnotherPatient => "its Study Instance UID belongs to another patient of this archive",
-            Quarantine::ObjectOfAnotherStudy => "its SOP Instance UID belongs to another study of this archive",
-            Quarantine::StudyFull => "its study has 65536 objects already, more than can be registered",
+            Quarantine::UnknownSender => {
+                "unregistered sender: its AE title and address are not listed in [dicom.sender]"
+            }
+            Quarantine::Damaged => "the data set is truncated or malformed; resend it",
+            Quarantine::StudyOfAnotherPatient => "its Study Instance UID belongs to another patient in this archive",
+            Quarantine::ObjectOfAnotherStudy => "its SOP Instance UID belongs to another study in this archive",
+            Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
         }
     }
 }
@@ -250,8 +252,8 @@ pub enum CatalogueError {
     #[error(transparent)]
     Engine(#[from] EngineError),
     #[error(
-        "a record of the catalogue is damaged: stop the node and put its directory back from a copy; keep the database, \
-         it also holds what was not sent to the ledger yet"
+        "a catalogue record is corrupt: stop the node and restore its directory from backup; keep the database, \
+         because it also contains commands not yet submitted to the ledger"
     )]
     Damaged,
     #[error("a study has more than {STUDY_OBJECTS_MAX} objects")]

@@ -100,7 +100,7 @@ impl CopyRecord {
         let lasts = |ground: &&Ground| whole && now_ms < ground.expires_ms;
         let lasting: Vec<_> = self.grounds.iter().filter(dated).filter(lasts).collect();
         let mut why = match (lasting.is_empty(), self.grounds.iter().all(|ground| dated(&ground))) {
-            (true, true) => "its time has passed".to_owned(),
+            (true, true) => "it has expired".to_owned(),
             (true, false) => "this machine's clock has been set back since it was fetched; fetch it again".to_owned(),
             (false, _) => "it was fetched for another purpose".to_owned(),
         };
@@ -198,8 +198,9 @@ pub fn of_study(view: &dyn View, study: &str) -> Result<Vec<CopyRecord>, Catalog
 }
 
 /// Why a study that collides is not opened, for people.
-pub const COLLIDES: &str = "not opened here: this archive has a study of another patient, or one that is not linked to this \
-    number, under the same Study Instance UID; tell both hospitals' operators, and have it as files with tessera fetch --to";
+pub const COLLIDES: &str = "not opened: this archive has a study with the same Study Instance UID that belongs to \
+                            another patient or is not linked to this identifier; notify both hospitals' operators, and \
+                            save the study as files with tessera fetch --to";
 
 /// What is here of one patient's study.
 pub struct OfPatient {
@@ -334,8 +335,8 @@ pub fn described(id: &CopyId, begun: &StudyRecord, objects: &[ObjectRecord]) -> 
 /// A data set whose own bytes say something else than the manifest that lists it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "object {sop_instance}: by its own bytes its {what} is {found}, by the manifest {listed}; it was not taken in; tell \
-     the holder's operator"
+    "object {sop_instance} was rejected: its {what} is {found}, but the manifest lists {listed}; notify the holder's \
+     operator"
 )]
 pub struct NotAsListed {
     pub sop_instance: String,

@@ -75,7 +75,10 @@ impl Archive {
         copies::is_as_listed(study, listed, &description)?;
         let receipt = self.copy_receipt(id, listed, character_set)?;
         let done = self.pixels.store_and_wait(bytes, &encode(&receipt))?;
-        anyhow::ensure!(Some(*done.hash.digest()) == hash_of(listed), "a checked object has another hash");
+        anyhow::ensure!(
+            Some(*done.hash.digest()) == hash_of(listed),
+            "the stored object's hash differs from the verified hash"
+        );
         let (hash, size) = (*done.hash.digest(), done.object_bytes);
         self.list_copied(id, ObjectRecord { description, receipt, hash, size, is_damaged: false })?;
         self.pixels.settled(done.id);
@@ -92,14 +95,14 @@ impl Archive {
         character_set: Option<&str>,
         receipt: Option<ReceiptId>,
     ) -> anyhow::Result<()> {
-        let hash = ObjectHash::blake3(hash_of(listed).context("an object that the holder only declares")?);
+        let hash = ObjectHash::blake3(hash_of(listed).context("the manifest lists the object without a hash")?);
         let taken = self.list_stored(id, study, listed, &hash, character_set);
         if let Some(receipt) = receipt {
             if taken.is_err()
                 && let Err(error) = self.forget_refused(Some(id), &hash)
             {
                 // They go with the copy then.
-                tracing::warn!(why = format!("{error:#}"), "refused bytes could not be forgotten");
+                tracing::warn!(why = format!("{error:#}"), "failed to delete a rejected object");
             }
             self.pixels.settled(receipt);
         }
@@ -128,7 +131,7 @@ impl Archive {
         character_set: Option<&str>,
     ) -> anyhow::Result<Receipt> {
         let ObjectContent::Verified { transfer_syntax, .. } = &listed.content else {
-            anyhow::bail!("an object that the holder only declares");
+            anyhow::bail!("the manifest lists the object without a hash");
         };
         let mut receipt = self.receipt_here(&Uid::parse(transfer_syntax.as_str())?);
         receipt.sop_class = listed.sop_class.as_str().to_owned();
@@ -140,7 +143,10 @@ impl Archive {
 
     fn list_copied(&self, id: &CopyId, record: ObjectRecord) -> anyhow::Result<()> {
         let _writing = self.writing();
-        anyhow::ensure!(copies::copy(&*self.engine, id)?.is_some(), "the copy was given up meanwhile; fetch it again");
+        anyhow::ensure!(
+            copies::copy(&*self.engine, id)?.is_some(),
+            "the working copy was evicted during the fetch; fetch it again"
+        );
         let mut batch = Batch::new();
         copies::put_object(&mut batch, id, &record);
         self.engine.submit(batch)?;
@@ -163,10 +169,15 @@ impl Archive {
     pub fn complete_copy(&self, id: &CopyId, ground: Ground) -> anyhow::Result<CopyRecord> {
         let _writing = self.writing();
         let view = &*self.engine;
-        let mut copy = copies::copy(view, id)?.context("the copy was given up meanwhile; fetch it again")?;
+        let mut copy =
+            copies::copy(view, id)?.context("the working copy was evicted during the fetch; fetch it again")?;
         let listed = copies::manifest(view, id)?.map_or(0, |manifest| manifest.objects.len());
         let objects = copies::objects(view, id, None)?;
-        anyhow::ensure!(objects.len() == listed, "{} of {listed} objects are here; fetch it again", objects.len());
+        anyhow::ensure!(
+            objects.len() == listed,
+            "the working copy has {} of {listed} objects; fetch it again",
+            objects.len()
+        );
         copy.study = copies::described(id, &copy.study, &objects);
         copy.state = CopyState::Complete;
         copy.grounds.retain(|known| known.purpose != ground.purpose);
@@ -226,7 +237,7 @@ impl Archive {
                     && self.pixels.contains(&hash)?
                     && let Err(error) = self.forget_refused(Some(id), &hash)
                 {
-                    tracing::warn!(why = format!("{error:#}"), "refused bytes could not be forgotten");
+                    tracing::warn!(why = format!("{error:#}"), "failed to delete a rejected object");
                 }
             }
         }
@@ -335,7 +346,7 @@ fn syntax_of(listed: &ManifestObject) -> anyhow::Result<TransferSyntax> {
         ObjectContent::Verified { transfer_syntax, .. } => {
             Ok(TransferSyntax::of(&Uid::parse(transfer_syntax.as_str())?))
         }
-        ObjectContent::Declared => anyhow::bail!("an object that the holder only declares"),
+        ObjectContent::Declared => anyhow::bail!("the manifest lists the object without a hash"),
     }
 }
 

@@ -33,7 +33,7 @@ impl Archive {
         let is_new = std::fs::symlink_metadata(path).is_err() && write_new(&mut content()?, path)?;
         ensure!(
             is_new || is_the_same_file(path, content()?)?,
-            "it is there already with other content, and was left as it is; choose another directory"
+            "the file already exists with different content and was not overwritten; choose another directory"
         );
         Ok(())
     }
@@ -47,7 +47,7 @@ fn is_the_same_file(path: &Path, content: impl Read) -> io::Result<bool> {
 /// False when something else has the name, which then keeps it.
 fn write_new(content: &mut dyn Read, path: &Path) -> anyhow::Result<bool> {
     let mut name = OsString::from(".");
-    name.push(path.file_name().context("this names no file")?);
+    name.push(path.file_name().context("the path has no file name")?);
     name.push(".part");
     let part = path.with_file_name(name);
     let file = new_part(&part)?;
@@ -63,7 +63,7 @@ fn new_part(part: &Path) -> anyhow::Result<File> {
     match File::open(part) {
         Ok(left) => {
             let lock = flock(&left, FlockOperation::NonBlockingLockExclusive);
-            ensure!(lock != Err(Errno::WOULDBLOCK), "another export is writing it; try again when that has ended");
+            ensure!(lock != Err(Errno::WOULDBLOCK), "another export is writing this file; retry when it has finished");
             std::fs::remove_file(part)?;
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}

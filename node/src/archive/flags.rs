@@ -69,8 +69,8 @@ pub fn warnings(view: &dyn View, dicom: &DicomConfig, now_ms: u64) -> Result<Vec
         .filter(|flag| !answered(flag) && now_ms.saturating_sub(flag.last_received_ms) < FLAG_SHOWN_MS);
     let sentence = |flag: Flag| {
         format!(
-            "{} objects from {} belie their character set ({}): check how names and descriptions read, and set \
-             character_set for it under [[dicom.sender]]",
+            "{} objects from {} do not match their declared character set ({}): check that names and descriptions \
+             display correctly, and set character_set for this sender under [[dicom.sender]]",
             flag.objects, flag.calling_ae, flag.note
         )
     };

@@ -82,7 +82,7 @@ impl Archive {
                 }
             }
             Err(error) if done.refused.len() < REFUSALS_MAX => done.refused.push((path, format!("{error:#}"))),
-            Err(error) => tracing::warn!(path = %path.display(), %error, "a file was not imported"),
+            Err(error) => tracing::warn!(path = %path.display(), %error, "failed to import a file"),
         }
     }
 
@@ -145,7 +145,7 @@ fn list(paths: &[PathBuf]) -> anyhow::Result<(Vec<PathBuf>, Unread)> {
             Ok(_) => {}
             Err(error) => unread.push((path, error.into())),
         }
-        anyhow::ensure!(files.len() <= FILES_MAX, "more than {FILES_MAX} files; import them in parts");
+        anyhow::ensure!(files.len() <= FILES_MAX, "more than {FILES_MAX} files; import them in smaller batches");
     }
     Ok((files, unread))
 }

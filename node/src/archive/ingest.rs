@@ -39,9 +39,9 @@ pub enum IngestError {
     #[error(transparent)]
     NotUnderstood(#[from] DataSetError),
     // A DICOM sender sees the first 64 characters.
-    #[error("the announced {what} is not the data set's: {announced}, {data_set}")]
+    #[error("{what} differs between command and data set: {announced}, {data_set}")]
     Mismatch { what: &'static str, announced: String, data_set: String },
-    #[error("the sender is not on this node's list, and {bytes_max} bytes are aside")]
+    #[error("unregistered sender; quarantine full ({bytes_max} bytes)")]
     UnlistedFull { bytes_max: u64 },
     #[error(transparent)]
     Archive(#[from] ArchiveError),
@@ -110,7 +110,7 @@ impl Archive {
         let begun =
             tokio::task::spawn_blocking(move || archive.begin(origin, &transfer_syntax, announced, &data_set, sender));
         let (record, bytes) = begun.await.map_err(|error| died(&error.to_string()))??;
-        let receipt: PackReceipt = receiver.await.map_err(|_| died("the writer ended"))??;
+        let receipt: PackReceipt = receiver.await.map_err(|_| died("the pack writer stopped"))??;
         let (archive, is_damaged) = (self.clone(), record.is_damaged);
         // Whoever closes a study holds the catalogue for as long as it takes to read it.
         let filed = tokio::task::spawn_blocking(move || archive.file(&record, receipt.id));
@@ -188,7 +188,7 @@ impl Archive {
             && let Err(error) = self.forget_refused(None, &done.hash)
         {
             // Not settled, so that the next start hands it over, refuses it and tries again.
-            return tracing::warn!(why = format!("{error:#}"), "a refused object could not be forgotten yet");
+            return tracing::warn!(why = format!("{error:#}"), "failed to delete a rejected object; will retry");
         }
         self.pixels.settled(done.id);
     }

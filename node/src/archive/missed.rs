@@ -95,7 +95,7 @@ pub fn warnings(view: &dyn View) -> Result<Vec<String>, CatalogueError> {
     let unfiled: Vec<Unfiled> = catalogue::read_all(view, &[UNFILED], UNFILED_MAX)?;
     let sentence = |first: &Unfiled| {
         format!(
-            "{} received objects could not be filed and are not shown ({}); each start of the node tries again",
+            "{} received objects could not be catalogued and are not shown ({}); the node retries at every start",
             unfiled.len(),
             first.why
         )
@@ -175,7 +175,7 @@ impl Archive {
             Ok(record) => Ok(self.file_with(&record, batch).map(drop)?),
             // It was never answered with success. Whatever else goes wrong must not lose an object that was.
             Err(error) if was_refused(&error) => {
-                tracing::warn!(why = format!("{error:#}"), "an object is refused, as when it was received");
+                tracing::warn!(why = format!("{error:#}"), "recovered object rejected, as it was on receipt");
                 self.put_behind_own(note, batch)
             }
             Err(error) => Err(error),
@@ -235,9 +235,9 @@ impl Archive {
 
     /// Moves a note to the list of those that could not be filed.
     fn put_off(&self, kind: u8, note: &Note, error: &anyhow::Error) -> Result<(), ArchiveError> {
-        let sender = note.sent().map_or_else(|_| "a sender unknown".into(), |receipt| receipt.calling_ae);
+        let sender = note.sent().map_or_else(|_| "an unknown sender".into(), |receipt| receipt.calling_ae);
         let why = format!("the first came from {sender:?}: {error:#}");
-        tracing::error!(why, "a received object could not be filed");
+        tracing::error!(why, "failed to catalogue a received object");
         let mut batch = Batch::new();
         batch.delete(CATALOGUE, key(kind, &note.place));
         catalogue::store(&mut batch, key(UNFILED, &note.place), &Unfiled { missed: note.missed.clone(), why });

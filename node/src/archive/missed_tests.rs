@@ -148,7 +148,7 @@ fn an_object_that_is_damaged_in_the_packs_holds_up_nothing_and_is_told() {
     let bench = bench.restart(database.clone());
     assert_eq!(objects(&bench), 1, "the others are filed");
     let told = warnings(&bench);
-    assert!(told.len() == 1 && told[0].starts_with("1 received objects could not be filed"), "{told:?}");
+    assert!(told.len() == 1 && told[0].starts_with("1 received objects could not be catalogued"), "{told:?}");
     // Told until it comes again: then the next start files the receipt too.
     let bench = bench.restart(database.clone());
     assert_eq!(warnings(&bench), told);

@@ -158,7 +158,7 @@ impl Archive {
         });
         catalogue::complete_by_bytes(&*archive.engine)?;
         let filed = archive.file_missed()?;
-        tracing::info!(filed, ?report, "archive open");
+        tracing::info!(filed, ?report, "archive opened");
         Ok(archive)
     }
 

@@ -36,7 +36,11 @@ impl ItemId {
     pub fn parse(text: &str) -> Result<Self, String> {
         let digits = text.trim().to_ascii_lowercase();
         let is_number = digits.len() == ID_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if is_number { Ok(Self(digits)) } else { Err(format!("{text:?} is no item of `tessera quarantine`")) }
+        if is_number {
+            Ok(Self(digits))
+        } else {
+            Err(format!("invalid item ID {text:?}; `tessera quarantine` lists the IDs"))
+        }
     }
 
     pub fn as_str(&self) -> &str {
@@ -55,7 +59,7 @@ impl Why {
     pub fn sentence(self) -> &'static str {
         match self {
             Why::Quarantined(quarantine) => quarantine.sentence(),
-            Why::Variant => "its SOP Instance UID is here with other content; both are kept",
+            Why::Variant => "its SOP Instance UID already exists with different content; both are kept",
         }
     }
 }
@@ -169,11 +173,14 @@ pub struct Ground {
 impl Ground {
     pub fn new(by: &str, reason: &str) -> Result<Self, String> {
         let checked = |what: &str, text: &str, max: usize| match text.trim() {
-            "" => Err(format!("say {what}")),
-            text if text.chars().count() > max => Err(format!("{what}: at most {max} characters")),
+            "" => Err(format!("{what} is required")),
+            text if text.chars().count() > max => Err(format!("{what} must have at most {max} characters")),
             text => Ok(text.to_owned()),
         };
-        Ok(Self { by: checked("who decides", by, BY_CHARS_MAX)?, reason: checked("why", reason, REASON_CHARS_MAX)? })
+        Ok(Self {
+            by: checked("the user name", by, BY_CHARS_MAX)?,
+            reason: checked("the reason", reason, REASON_CHARS_MAX)?,
+        })
     }
 }
 

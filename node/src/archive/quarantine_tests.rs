@@ -211,8 +211,8 @@ fn items_and_grounds_are_checked_where_they_come_in() {
         assert!(ItemId::parse(wrong).is_err(), "{wrong}");
     }
     assert!(ItemId::parse(" 0123456789ABCDEF ").is_ok());
-    assert!(Ground::new("operator-1", " ").is_err_and(|error| error == "say why"));
-    assert!(Ground::new("", "a reason").is_err_and(|error| error == "say who decides"));
+    assert!(Ground::new("operator-1", " ").is_err_and(|error| error == "the reason is required"));
+    assert!(Ground::new("", "a reason").is_err_and(|error| error == "the user name is required"));
     assert!(Ground::new("operator-1", &"x".repeat(1001)).is_err());
 }
 

@@ -28,18 +28,21 @@ pub enum Action {
 /// Why an item stays.
 #[derive(Debug, thiserror::Error)]
 pub enum Undecided {
-    #[error("it is not put aside any more")]
+    #[error("the item is no longer quarantined")]
     Gone,
-    #[error("{}; it can't be released: have it sent again, or write it to a file, set it right and import that", .0.sentence())]
+    #[error(
+        "{}; it cannot be released: have it resent, or save it to a file, correct it and import the file",
+        .0.sentence()
+    )]
     Unsound(Quarantine),
-    #[error("the object whose place it would take is gone")]
+    #[error("the object it would replace no longer exists")]
     NoObject,
     #[error(
-        "its series is not that of the object whose place it would take; write it to a file, give it another SOP Instance \
-         UID and import that"
+        "it belongs to a different series than the object it would replace; save it to a file, assign a new SOP \
+         Instance UID and import the file"
     )]
     OtherSeries,
-    #[error("its bytes can't be read again: {0:#}")]
+    #[error("cannot read the stored object: {0:#}")]
     Unreadable(anyhow::Error),
     #[error(transparent)]
     Catalogue(#[from] CatalogueError),
@@ -111,7 +114,7 @@ impl Archive {
             quarantine::put_discarded(&mut batch, &item);
         }
         let ticket = self.engine.submit(batch)?;
-        tracing::debug!(item = item.id().as_str(), ?became, by = ground.by, "decided about what was put aside");
+        tracing::debug!(item = item.id().as_str(), ?became, by = ground.by, "quarantine decision recorded");
         Ok((became, ticket))
     }
 

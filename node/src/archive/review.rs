@@ -35,7 +35,7 @@ impl Archive {
     pub async fn aside(self: &Arc<Self>, call: QuarantineListCall) -> anyhow::Result<QuarantineListDone> {
         let selection = match (call.all_from, call.items.is_empty()) {
             (Some(title), true) => Selection::From(title),
-            (Some(_), false) => anyhow::bail!("name items or a sender, not both"),
+            (Some(_), false) => anyhow::bail!("specify items or a sender, not both"),
             (None, true) => Selection::All,
             (None, false) => Selection::Items(ids(&call.items)?),
         };
@@ -49,7 +49,7 @@ impl Archive {
     pub async fn look(self: &Arc<Self>, call: QuarantineShowCall) -> anyhow::Result<QuarantineShowDone> {
         let archive = self.clone();
         tokio::task::spawn_blocking(move || {
-            let item = archive.items(&[call.item])?.pop().context("nothing of that number is put aside")?;
+            let item = archive.items(&[call.item])?.pop().context("no quarantined item has this ID")?;
             if let Some(to) = &call.to {
                 let named = || to.display().to_string();
                 archive.write_file(&item.record, to).with_context(named)?;
@@ -85,14 +85,16 @@ impl Archive {
     fn release_would(&self, item: &Item) -> anyhow::Result<String> {
         if item.why == Why::Variant {
             return Ok(
-                "it takes the place of the object with its UID, in a new revision of the study; that object is \
-                       kept as superseded"
+                "it replaces the object with the same UID in a new revision of the study; that object is kept as \
+                 superseded"
                     .into(),
             );
         }
         Ok(match catalogue::standing_by_content(&*self.engine, &item.record)? {
-            Standing::New => "it is filed in its study".into(),
-            Standing::Known => "nothing changes, its bytes are in the archive already; it leaves the list".into(),
+            Standing::New => "it is added to its study".into(),
+            Standing::Known => {
+                "it only leaves the quarantine, because the archive already has an identical object".into()
+            }
             Standing::Variant => "it becomes a variant of an object that is in the archive".into(),
             Standing::Quarantined(why) => format!("not possible: {}", why.sentence()),
         })
@@ -123,7 +125,7 @@ impl Archive {
         items.reverse();
         let here: BTreeSet<ItemId> = items.iter().map(Item::id).collect();
         for id in ids(numbers)?.into_iter().filter(|id| !here.contains(id)) {
-            done.refused.push((id.as_str().to_owned(), "it is not put aside".into()));
+            done.refused.push((id.as_str().to_owned(), "the item is not quarantined".into()));
         }
         let total = items.len() as u64;
         let mut count = 0;
@@ -143,7 +145,16 @@ impl Archive {
         })?;
         let QuarantineDecideDone { filed, known_already, variants, replaced, discarded, refused } = &done;
         let stay = refused.len();
-        tracing::info!(by = ground.by, filed, known_already, variants, replaced, discarded, stay, "put aside: decided");
+        tracing::info!(
+            by = ground.by,
+            filed,
+            known_already,
+            variants,
+            replaced,
+            discarded,
+            stay,
+            "quarantine decisions recorded"
+        );
         Ok(done)
     }
 
@@ -189,9 +200,9 @@ fn shown_as(id: &ItemId, why: Why, record: &ObjectRecord) -> QuarantineShown {
 fn decision_shown(id: &ItemId, decision: &Decision) -> DecisionShown {
     let became = match decision.became {
         Became::Filed => "released into its study".into(),
-        Became::KnownAlready => "released; its bytes were in the archive already".into(),
-        Became::Variant => "released, and became a variant".into(),
-        Became::InPlaceOf(hash) => format!("released in the place of {}", ObjectHash::blake3(hash)),
+        Became::KnownAlready => "released; the archive already had an identical object".into(),
+        Became::Variant => "released as a variant".into(),
+        Became::InPlaceOf(hash) => format!("released, replacing {}", ObjectHash::blake3(hash)),
         Became::Discarded => "discarded".into(),
     };
     let item = shown_as(id, decision.why, &decision.record);

@@ -49,7 +49,7 @@ pub async fn scrub(archive: Arc<Archive>) {
     loop {
         let looked_again = look_again(&archive).await;
         if let Err(error) = looked_again.and(round(&archive, from).await) {
-            tracing::error!(error = format!("{error:#}"), "the packs can't be read again for a check");
+            tracing::error!(error = format!("{error:#}"), "failed to scrub the packs");
         }
         read_database(&archive).await;
         // A round that began in the middle is no whole one.
@@ -91,10 +91,10 @@ async fn step(archive: &Arc<Archive>, at: ScrubCursor) -> anyhow::Result<ScrubRe
     let scrubbing = archive.clone();
     let report = tokio::task::spawn_blocking(move || scrubbing.pixels().scrub_next(at)).await??;
     if let Some(damage) = &report.damage {
-        tracing::error!(%damage, "damage on this node's disk");
+        tracing::error!(%damage, "scrub found corrupt data on this node's disk");
     }
     if let Some(error) = &report.failure {
-        tracing::error!(%error, "a pack can't be read again for a check; the others are");
+        tracing::error!(%error, "failed to scrub a pack; continuing with the others");
     }
     tokio::time::sleep(pace(report.bytes_read)).await;
     Ok(report)
@@ -110,7 +110,7 @@ async fn read_database(archive: &Arc<Archive>) {
             let page = match read {
                 Ok(Ok(page)) => page,
                 Ok(Err(error)) => return archive.condition().database_damaged(table, &error.to_string()),
-                Err(error) => return tracing::error!(%error, table, "the database's check ended early"),
+                Err(error) => return tracing::error!(%error, table, "database scrub aborted"),
             };
             let bytes: usize = page.iter().map(|(key, value)| key.len() + value.len()).sum();
             match page.last() {
@@ -128,7 +128,7 @@ pub async fn name_damages(archive: Arc<Archive>) {
         let naming = archive.clone();
         let named = tokio::task::spawn_blocking(move || naming.find_names()).await;
         if let Ok(Err(error)) = named {
-            tracing::error!(error = format!("{error:#}"), "damaged objects can't be named");
+            tracing::error!(error = format!("{error:#}"), "failed to identify the damaged objects");
         }
         tokio::time::sleep(NAMING).await;
     }
@@ -136,7 +136,7 @@ pub async fn name_damages(archive: Arc<Archive>) {
 
 impl Condition {
     fn database_damaged(&self, table: &str, error: &str) {
-        tracing::error!(table, error, "the archive's database is damaged");
+        tracing::error!(table, error, "the archive database is corrupt");
         *locked(&self.database) = Some(format!("table {table}: {error}"));
     }
 }
@@ -164,7 +164,7 @@ impl Archive {
         };
         catalogue::objects_of_hashes(view, &unnamed, |object| add(object, ""))?;
         for copy in copies::all(view)? {
-            let whose = format!(" (a copy from {})", copy.id.holder);
+            let whose = format!(" (working copy from {})", copy.id.holder);
             let objects = copies::objects(view, &copy.id, None)?;
             objects.iter().filter(|object| unnamed.contains(&object.hash)).for_each(|object| add(object, &whose));
         }
@@ -182,12 +182,12 @@ impl Archive {
         let mut sentences: Vec<String> =
             damages.iter().take(NAMED_MAX).map(|damage| sentence(damage, &names)).collect();
         if damages.len() > NAMED_MAX {
-            sentences.push("more places of this node's disk are damaged than are named here".into());
+            sentences.push("this node's disk has more damage than is listed here".into());
         }
         if let Some(what) = &*locked(&self.condition().database) {
             sentences.push(format!(
-                "the archive's database is damaged ({what}): what lies there can't be read. Stop the node and restore its \
-                 directory from a backup"
+                "the archive database is corrupt ({what}): the affected records cannot be read. Stop the node and \
+                 restore its directory from backup"
             ));
         }
         Ok(sentences)
@@ -196,11 +196,11 @@ impl Archive {
 
 fn sentence(damage: &Damage, names: &BTreeMap<ObjectHash, Vec<String>>) -> String {
     let named = damage.hash.and_then(|hash| names.get(&hash)).filter(|names| !names.is_empty());
-    let what = named.map_or_else(|| "something that no study lists".to_owned(), |names| names.join(", "));
+    let what = named.map_or_else(|| "data that belongs to no study".to_owned(), |names| names.join(", "));
     format!(
-        "this node's disk is damaged: {what} can't be read ({damage}); it is neither shown nor sent. Have it sent again by \
-         its device or PACS, or import its file, which heals it; or restore the pack from a backup, or mend the disk, and start \
-         the node again"
+        "this node's disk is damaged: cannot read {what} ({damage}); it is neither shown nor sent. To repair it, \
+         resend it from its device or PACS, or import its file; or restore the pack from backup or fix the disk, then \
+         restart the node"
     )
 }
 
@@ -236,9 +236,12 @@ mod tests {
         archive.find_names().expect("names");
         let sentences = archive.damage_sentences().expect("sentences");
         let [sentence] = sentences.as_slice() else { panic!("{sentences:?}") };
-        assert!(sentence.contains("object 1.2.3.4 of study 1.2.3 (a copy from county-b) can't be read"), "{sentence}");
+        assert!(
+            sentence.contains("cannot read object 1.2.3.4 of study 1.2.3 (working copy from county-b)"),
+            "{sentence}"
+        );
         assert!(sentence.contains("pack 1 at byte 32: the body can't be read"), "{sentence}");
-        assert!(sentence.contains("sent again"), "{sentence}");
+        assert!(sentence.contains("resend it"), "{sentence}");
     }
 
     #[tokio::test]

@@ -62,7 +62,7 @@ impl StoreSink for ArchiveSink {
                 Err(error) => Err(error),
             };
             if let Err(error) = &taken {
-                tracing::warn!(%error, "an object was not taken");
+                tracing::warn!(%error, "failed to ingest an object");
             }
             outcome(taken)
         }

@@ -53,10 +53,10 @@ pub async fn give_back(archive: Arc<Archive>, stop: CancellationToken) {
             Ok((looked_at, result)) => {
                 round = looked_at;
                 if let Err(error) = result {
-                    tracing::warn!(error = format!("{error:#}"), "space could not be given back");
+                    tracing::warn!(error = format!("{error:#}"), "failed to reclaim disk space");
                 }
             }
-            Err(error) => return tracing::error!(%error, "giving space back ended"),
+            Err(error) => return tracing::error!(%error, "disk space reclamation stopped"),
         }
     }
 }
@@ -108,7 +108,7 @@ impl Archive {
             })
         };
         match self.pixels.compact(pack, &mut pace) {
-            Ok(bytes) => tracing::info!(pack, bytes, "a pack was compacted"),
+            Ok(bytes) => tracing::info!(pack, bytes, "pack compacted"),
             // Somebody waits for what is in it, or the node ends: another time.
             Err(StoreError::PackInUse { .. } | StoreError::BrokenOff) => {}
             Err(error) => return Err(error.into()),

@@ -125,7 +125,7 @@ pub struct CharacterSets(Vec<CharacterSet>);
 
 /// A character set term that no version of the standard knows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{term}' is no character set of DICOM; examples: GB18030, ISO_IR 192, ISO_IR 100")]
+#[error("unknown DICOM character set '{term}'; examples: GB18030, ISO_IR 192, ISO_IR 100")]
 pub struct UnknownCharacterSet {
     term: String,
 }

@@ -20,13 +20,14 @@ pub struct PhantomSummary {
 /// Why examinations could not be written.
 #[derive(Debug, thiserror::Error)]
 pub enum PhantomError {
-    #[error("ask for 1 to {PERSONS_MAX} patients, 2 to {SLICES_MAX} slices and 1 to {HOSPITALS_MAX} issuers")]
+    #[error("specify 1 to {PERSONS_MAX} patients, 2 to {SLICES_MAX} slices and 1 to {HOSPITALS_MAX} issuers")]
     OutOfRange,
     #[error(
-        "'{issuer}' can't be an issuer here: use letters, digits, '-' and '_', and not '{LATE_FOLDER}' or '{OUTAGE_FOLDER}'"
+        "invalid issuer '{issuer}': use letters, digits, '-' and '_'; '{LATE_FOLDER}' and '{OUTAGE_FOLDER}' are \
+         reserved"
     )]
     Issuer { issuer: String },
-    #[error("{path} could not be written")]
+    #[error("cannot write {path}")]
     Write {
         path: PathBuf,
         #[source]

@@ -52,7 +52,7 @@ pub struct Request {
 
 /// The peer sent something that can't even be answered.
 #[derive(Debug, thiserror::Error)]
-#[error("the peer sent a command set that makes no sense")]
+#[error("the peer sent a malformed command set")]
 pub struct CommandError;
 
 impl Request {

@@ -90,7 +90,7 @@ pub async fn serve(listener: TcpListener, sink: Arc<dyn StoreSink>, config: ScpC
             accepted = listener.accept() => match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::warn!(%error, "a DICOM connection could not be accepted");
+                    tracing::warn!(%error, "failed to accept a DICOM connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                     continue;
                 }

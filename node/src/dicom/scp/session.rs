@@ -36,17 +36,17 @@ pub enum SessionError {
     #[error(transparent)]
     Wire(#[from] WireError),
     /// The ARTIM timer ran out (PS3.8 section 9.1.5).
-    #[error("the peer did not ask for an association in time")]
+    #[error("timed out waiting for an association request")]
     NoRequest,
-    #[error("the association was refused")]
+    #[error("the association was rejected")]
     Refused,
-    #[error("the association was refused for now: {0}")]
+    #[error("the association was rejected temporarily: {0}")]
     Full(Full),
-    #[error("the peer aborted")]
+    #[error("the peer aborted the association")]
     Aborted,
-    #[error("the peer broke the protocol: {0}")]
+    #[error("protocol violation by the peer: {0}")]
     Protocol(&'static str),
-    #[error("this node is stopping")]
+    #[error("this node is shutting down")]
     Stopped,
 }
 
@@ -71,7 +71,7 @@ impl SessionError {
 pub async fn run(stream: TcpStream, peer: SocketAddr, receiver: Arc<Receiver>, waiting: Place) {
     let mut wire = match Wire::new(stream) {
         Ok(wire) => wire,
-        Err(error) => return tracing::debug!(%peer, %error, "the connection failed at once"),
+        Err(error) => return tracing::debug!(%peer, %error, "failed to set up a DICOM connection"),
     };
     let agreed = tokio::select! {
         agreed = establish(&mut wire, peer, &receiver) => agreed,
@@ -88,7 +88,7 @@ pub async fn run(stream: TcpStream, peer: SocketAddr, receiver: Arc<Receiver>, w
         Err(error) => {
             match &error {
                 SessionError::Full(full) => receiver.turned_away.tell(peer, full),
-                error => tracing::info!(%peer, %error, "no DICOM association"),
+                error => tracing::info!(%peer, %error, "DICOM association not established"),
             }
             return end(&mut wire, &error).await;
         }
@@ -116,7 +116,7 @@ async fn end(wire: &mut Wire, error: &SessionError) {
 async fn establish(wire: &mut Wire, peer: SocketAddr, receiver: &Receiver) -> Result<(Agreement, Place), SessionError> {
     let request = match wire.next(receiver.config.request_patience).await {
         Ok(Arrival::Control(Pdu::AssociationRQ(request))) => request,
-        Ok(_) => return Err(SessionError::Protocol("it did not begin with a request for an association")),
+        Ok(_) => return Err(SessionError::Protocol("the first PDU is not an association request")),
         Err(WireError::Silent) => return Err(SessionError::NoRequest),
         Err(error) => return Err(error.into()),
     };
@@ -225,7 +225,7 @@ impl<'a> Session<'a> {
                     Arrival::Fragment(fragment) => self.fragment(fragment).await?,
                     Arrival::Control(Pdu::ReleaseRQ) => return self.release().await,
                     Arrival::Control(Pdu::AbortRQ { .. }) => return Err(SessionError::Aborted),
-                    Arrival::Control(_) => return Err(SessionError::Protocol("a PDU came that has no place here")),
+                    Arrival::Control(_) => return Err(SessionError::Protocol("unexpected PDU")),
                 }
                 continue;
             }
@@ -273,7 +273,7 @@ impl<'a> Session<'a> {
             (_, 0) => self.counts.stored += 1,
             _ => {
                 self.counts.refused += 1;
-                tracing::warn!(calling = %self.sender.calling_ae, ?outcome, reason, "an object was not kept");
+                tracing::warn!(calling = %self.sender.calling_ae, ?outcome, reason, "object not stored");
             }
         }
         self.wire.send_command(context, &request.response(outcome, reason)).await?;
@@ -296,22 +296,22 @@ impl<'a> Session<'a> {
                 self.message = Message::DataSet(data_set);
                 Ok(())
             }
-            _ => Err(SessionError::Protocol("fragments of two messages are mixed")),
+            _ => Err(SessionError::Protocol("fragments of two messages are interleaved")),
         }
     }
 
     async fn command(&mut self, id: u8, mut bytes: Vec<u8>, piece: &[u8], last: bool) -> Result<(), SessionError> {
         bytes.extend_from_slice(piece);
         if bytes.len() > COMMAND_BYTES_MAX {
-            return Err(SessionError::Protocol("a command set is too long"));
+            return Err(SessionError::Protocol("command set too long"));
         }
         if !last {
             self.message = Message::Command { context: id, bytes };
             return Ok(());
         }
-        let request = Request::parse(&bytes).map_err(|_| SessionError::Protocol("a command set makes no sense"))?;
+        let request = Request::parse(&bytes).map_err(|_| SessionError::Protocol("malformed command set"))?;
         let context = self.contexts.iter().find(|context| context.id == id);
-        let context = context.ok_or(SessionError::Protocol("a presentation context was used that was not agreed"))?;
+        let context = context.ok_or(SessionError::Protocol("the presentation context was not negotiated"))?;
         if request.has_data_set {
             let body = self.body(&request, context);
             self.message = Message::DataSet(Box::new(DataSet { context: id, request, body }));
@@ -321,7 +321,7 @@ impl<'a> Session<'a> {
             Operation::Echo => (Outcome::Success, ""),
             Operation::Cancel => return Ok(()),
             Operation::Store { .. } | Operation::BrokenStore => (Outcome::NotUnderstood, "the message has no data set"),
-            Operation::Unknown => (Outcome::UnknownOperation, "only C-ECHO and C-STORE are served here"),
+            Operation::Unknown => (Outcome::UnknownOperation, "only C-ECHO and C-STORE are supported"),
         };
         self.respond(id, &request, outcome, reason).await
     }
@@ -347,7 +347,7 @@ impl<'a> Session<'a> {
             },
             _ => Body::Dropped {
                 outcome: Outcome::UnknownOperation,
-                reason: "only C-ECHO and C-STORE are served here".into(),
+                reason: "only C-ECHO and C-STORE are supported".into(),
             },
         }
     }

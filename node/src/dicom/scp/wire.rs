@@ -39,11 +39,11 @@ pub enum WireError {
     Closed,
     #[error("the connection failed")]
     Io(#[from] io::Error),
-    #[error("the peer fell silent")]
+    #[error("timed out waiting for the peer")]
     Silent,
-    #[error("the peer sent a PDU of {bytes} bytes; at most {PDU_BYTES_MAX} are taken")]
+    #[error("the peer sent a PDU of {bytes} bytes; the limit is {PDU_BYTES_MAX}")]
     PduTooLarge { bytes: u64 },
-    #[error("the peer sent a PDU that makes no sense")]
+    #[error("the peer sent a malformed PDU")]
     Malformed,
 }
 
