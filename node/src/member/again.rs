@@ -73,7 +73,7 @@ pub(super) fn is_of_a_full_disk(error: &anyhow::Error) -> bool {
 fn unless_broken(done: anyhow::Result<()>) -> anyhow::Result<()> {
     match done {
         Err(error) if !is_of_a_broken_disk(&error) => {
-            tracing::warn!(why = format!("{error:#}"), "what waits to be written again can't be looked through");
+            tracing::warn!(why = format!("{error:#}"), "failed to scan the retry queue");
             Ok(())
         }
         done => done,

@@ -28,12 +28,12 @@ pub fn with_way_back(
     let ledger = home.ledger(federation);
     match is_damage {
         true => error.context(format!(
-            "the ledger's database of this node is damaged. Stop the node, check the disk, remove the directory {} and \
-             start again: the ledger comes again from the other nodes, and nothing is lost. A core node may need a new \
-             seat then (`tessera promote`)",
+            "this node's ledger database is corrupt. Stop the node, check the disk, delete the directory {} and \
+             restart: the node resynchronises the ledger from other nodes, and nothing is lost. A core node may then \
+             need `tessera promote` to become a voter again",
             ledger.display()
         )),
-        false => error.context(format!("the ledger's database {}", ledger.display())),
+        false => error.context(format!("ledger database {}", ledger.display())),
     }
 }
 

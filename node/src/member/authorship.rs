@@ -12,7 +12,8 @@ use super::Member;
 /// Why this node can't change a record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error(
-    "node {author} wrote it, which speaks for other hospitals too: only a node that speaks for all of them can change it"
+    "the record was written by node {author}, which also represents other hospitals: only a node that represents all \
+     of them can change it"
 )]
 pub(super) struct Foreign {
     author: String,
@@ -40,7 +41,7 @@ mod tests {
     use crate::member::testing::{A, B, World, quiet_image};
 
     const RESIDENT: &str = "TRIAL,1,resident,110101199003070003";
-    const TOLD: &str = "node hospital-a wrote it";
+    const TOLD: &str = "written by node hospital-a";
 
     fn row(csv: &str, remove: bool) -> CrosswalkCall {
         CrosswalkCall { csv: csv.into(), remove }

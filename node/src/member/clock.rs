@@ -74,8 +74,8 @@ impl Member {
         (ahead_ms > 0).then(|| {
             let seconds = ahead_ms / 1000;
             format!(
-                "this machine's clock is {seconds} s ahead of what the federation certified: compare it with a time server \
-                 and set it, or what this node hears is old"
+                "this machine's clock is {seconds} s ahead of the federation's certified time: synchronise it with a \
+                 time server, or this node will treat new checkpoints as stale"
             )
         })
     }
@@ -83,7 +83,7 @@ impl Member {
     /// Now, for what a person is promised to last so long from here: refused while the clock is known to be wrong.
     pub fn promised_from(&self) -> anyhow::Result<UnixMillis> {
         match self.ahead_sentence() {
-            Some(ahead) => anyhow::bail!("nothing was recorded, for it would last too long: {ahead}"),
+            Some(ahead) => anyhow::bail!("nothing was recorded, because it would expire too late: {ahead}"),
             None => Ok(self.recorded_now()),
         }
     }
@@ -113,8 +113,8 @@ pub async fn keep(member: Arc<Member>) {
         let member = member.clone();
         match tokio::task::spawn_blocking(move || member.keep_floor()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "the clock's floor could not be kept"),
-            Err(error) => tracing::error!(%error, "keeping the clock's floor ended"),
+            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "failed to save the clock floor"),
+            Err(error) => tracing::error!(%error, "the task that saves the clock floor failed"),
         }
     }
 }

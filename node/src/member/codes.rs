@@ -34,7 +34,7 @@ impl Member {
         // Who uses the code on its last day gets the days that the patient agreed to.
         let end = end_of_grant(use_until, call.days)?;
         let terms = for_study(granting(self, &call.to_site, &call.purpose, end)?, call.study.as_ref())?;
-        ensure!(!self.is_own(&call.to_site.parse()?), "{} is this hospital itself: it needs no consent", call.to_site);
+        ensure!(!self.is_own(&call.to_site.parse()?), "{} is this hospital, which needs no consent", call.to_site);
         let mut bytes = [0; 10];
         rand::rng().fill_bytes(&mut bytes);
         let code = PatientCode::from_bytes(bytes);
@@ -45,7 +45,10 @@ impl Member {
             // What is over stays so: a clock that is wrong must delete no code that is good.
             let surely = self.surely();
             kept.retain(|code| !code.is_over(surely));
-            ensure!(kept.len() < CODES_MAX, "this patient has {CODES_MAX} codes that still count; wait until one ends");
+            ensure!(
+                kept.len() < CODES_MAX,
+                "this patient already has {CODES_MAX} unexpired codes; wait until one expires"
+            );
             kept.push(HandedOut::new(&code, site.clone(), terms, use_until));
             let mut batch = Batch::new();
             self.vault.put(&mut batch, Shelf::Codes, &identifier.canonical_bytes(), &kept);

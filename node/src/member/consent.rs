@@ -69,15 +69,15 @@ pub enum SentState {
 
 /// When a grant that is given for so many days ends.
 pub fn end_of_grant(from: UnixMillis, days: u32) -> anyhow::Result<UnixMillis> {
-    ensure!((1..=DAYS_MAX).contains(&days), "a grant is given for 1 to {DAYS_MAX} days");
+    ensure!((1..=DAYS_MAX).contains(&days), "a grant must last 1 to {DAYS_MAX} days");
     Ok(from.plus_ms(u64::from(days) * DAY_MS))
 }
 
 /// A grant of one purpose to one site of the federation.
 pub fn granting(member: &Member, to_site: &str, purpose: &str, end: UnixMillis) -> anyhow::Result<ConsentTerms> {
     let grantee: SiteId = to_site.parse()?;
-    ensure!(member.knows_site(&grantee)?, "{grantee} is no site of this federation");
-    let purpose: Purpose = purpose.parse().map_err(|_| anyhow::anyhow!("{purpose} is no purpose"))?;
+    ensure!(member.knows_site(&grantee)?, "{grantee} is not a site of this federation");
+    let purpose: Purpose = purpose.parse().map_err(|_| anyhow::anyhow!("unknown purpose {purpose}"))?;
     let grantee = Grantee::Site(policy_site(&grantee));
     let purposes = PurposeScope::Only(BTreeSet::from([purpose]));
     Ok(ConsentTerms::new(ConsentDecision::Grant, grantee, StudyScope::All, purposes, Some(policy_time(end)))?)
@@ -143,8 +143,8 @@ impl Member {
         };
         ensure!(
             !revoked && !self.is_revoked_here(&before.consent)?,
-            "this code was given in before, for consent {}, which was taken back since: for another grant the patient \
-             needs another code",
+            "this code was already redeemed for consent {}, which has since been revoked: the patient needs a new code \
+             for another grant",
             before.consent
         );
         Ok(Some(before.consent))
@@ -192,9 +192,9 @@ impl Member {
 
     fn code(&self, text: &str) -> anyhow::Result<(SiteId, PatientCode)> {
         let (site, code) =
-            text.split_once('/').context("a patient's code is written SITE/CODE, as it was handed out")?;
+            text.split_once('/').context("invalid patient code: enter it as issued, in the form SITE/CODE")?;
         let site: SiteId = site.trim().parse()?;
-        ensure!(self.knows_site(&site)?, "{site} is no site of this federation");
+        ensure!(self.knows_site(&site)?, "{site} is not a site of this federation");
         Ok((site, code.parse()?))
     }
 
@@ -283,7 +283,7 @@ impl Member {
             match done {
                 Err(error) if is_of_a_broken_disk(&error) => return Err(error),
                 Err(error) => {
-                    tracing::debug!(error = format!("{error:#}"), "a consent waits to be written again");
+                    tracing::debug!(error = format!("{error:#}"), "failed to resubmit a consent; will retry");
                     self.consents_again.store(true, Ordering::Relaxed);
                 }
                 Ok(()) => {}
@@ -388,7 +388,8 @@ impl Member {
             let mut shown = self.shown(consent, confirmed.contains(&consent.details.consent))?;
             if let Some(denial) = self.denied_by(consent, &person.found.consents) {
                 let ConsentDetails { consent, author, .. } = &denial.details;
-                shown.state += &format!("; opens nothing before {} revokes denial {consent}", self.site_name(author)?);
+                shown.state +=
+                    &format!("; authorises nothing until {} revokes denial {consent}", self.site_name(author)?);
             }
             anyhow::Ok(shown)
         };
@@ -425,7 +426,7 @@ impl Member {
         let state = match (consent.revoked, consent.place.certified) {
             (Some(index), _) if self.is_certified(index) => "revoked".into(),
             (Some(_), _) => "revoked, not certified yet".into(),
-            (None, _) if self.is_revoked_here(&details.consent)? => "revoked here, and by the ledger not yet".into(),
+            (None, _) if self.is_revoked_here(&details.consent)? => "revoked here, not yet in the ledger".into(),
             (None, true) if details.terms.is_expired(policy_time(self.recorded_now())) => "ended".into(),
             (None, true) => self.effect(details, confirmed),
             (None, false) => "not certified yet".into(),
@@ -456,10 +457,11 @@ impl Member {
             EvidenceProof::Code { site, .. } if site == author && of_author.is_some() => None,
             EvidenceProof::Code { site, .. } if confirmed => Some(opens(site)),
             EvidenceProof::Code { site, .. } if self.is_own(site) => Some(format!(
-                "opens nothing of {site}: its code was not handed out there for that, was used before, or came too late"
+                "authorises nothing at {site}: its code was not issued there for these terms, was already used, or had \
+                 expired"
             )),
-            EvidenceProof::Code { site, .. } => Some(format!("{site} judges its code when it is asked")),
-            _ if of_author.is_none() => Some("opens nothing: who asks for images can't attest it".into()),
+            EvidenceProof::Code { site, .. } => Some(format!("{site} verifies the code when images are requested")),
+            _ if of_author.is_none() => Some("authorises nothing: a requester cannot attest its own consent".into()),
             _ => None,
         };
         of_author.into_iter().chain(by_code).collect::<Vec<_>>().join("; ")
@@ -471,8 +473,8 @@ fn shown_sent(sent: &SentConsent) -> ConsentShown {
         SentState::Rejected(number) => {
             format!("not recorded, because the ledger rejected it: {}", rejections::sentence(Rejection(number)))
         }
-        SentState::Waiting | SentState::Again if sent.revoke => "revoked before the ledger had it".into(),
-        SentState::Waiting | SentState::Again => "kept here, waits for the ledger".into(),
+        SentState::Waiting | SentState::Again if sent.revoke => "revoked before it reached the ledger".into(),
+        SentState::Waiting | SentState::Again => "pending in the outbox".into(),
     };
     plainly(&sent.details, state)
 }
@@ -499,7 +501,7 @@ fn plainly(details: &ConsentDetails, state: String) -> ConsentShown {
         recorded_by: details.author.to_string(),
         evidence: match &details.proof {
             // Only that site can tell whether the code was right and not used before.
-            EvidenceProof::Code { site, .. } => format!("{} (a code that {site} judges)", details.evidence),
+            EvidenceProof::Code { site, .. } => format!("{} (a code that {site} verifies)", details.evidence),
             _ => details.evidence.to_string(),
         },
         until: terms.not_after().map(|time| super::rfc3339(time.as_u64())),

@@ -116,11 +116,11 @@ async fn a_list_says_whose_images_a_grant_opens_and_whether_it_opens_any() {
     let attested = grants(&world, C, &shared, None, 30).await;
     let self_attested = grants(&world, B, &shared, None, 30).await;
     let by_both = grants(&world, C, &shared, Some(&mistyped), 30).await;
-    let nothing_of_a = "opens nothing of hospital-a: its code was not handed out there for that, was used before, or came \
-                        too late";
-    let judged = "hospital-a judges its code when it is asked";
+    let nothing_of_a = "authorises nothing at hospital-a: its code was not issued there for these terms, was already \
+                        used, or had expired";
+    let judged = "hospital-a verifies the code when images are requested";
     let (of_a, of_c) = ("in force for images of hospital-a", "in force for images of hospital-c");
-    let nothing = "opens nothing: who asks for images can't attest it";
+    let nothing = "authorises nothing: a requester cannot attest its own consent";
     let (wrong_of_both, judged_of_both) = (format!("{of_c}; {nothing_of_a}"), format!("{of_c}; {judged}"));
     for (at, expected) in [
         (A, [(confirmed, of_a), (used, nothing_of_a), (wrong, nothing_of_a), (by_both, &wrong_of_both)]),
@@ -160,7 +160,7 @@ async fn who_gives_a_code_in_again_hears_of_the_consent_that_it_confirmed() {
     assert!(!allows(&world, A, &shared).await, "nothing else was recorded with it");
     let revoked = world.while_committing(world.members[B].grant(call("treatment"))).await;
     let why = revoked.expect_err("it confirms one grant").to_string();
-    assert!(why.contains(&format!("given in before, for consent {}", first.consent)), "{why}");
+    assert!(why.contains(&format!("already redeemed for consent {}", first.consent)), "{why}");
 }
 
 /// What a clerk got wrong the first time confirmed nothing, so it spent nothing: the same code serves for what is right.
@@ -276,7 +276,7 @@ async fn a_regulator_looks_nobody_up() {
     assert!(matches!(evaluated, BlindAnswer::Evaluated(_)));
     let history =
         world.members[REGULATOR].history(&HistoryCall { id: "hospital:TRIAL/1".into(), user: String::new() }).await;
-    assert!(history.is_err_and(|error| error.to_string().contains("looks no patient up")));
+    assert!(history.is_err_and(|error| error.to_string().contains("cannot look up patients")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -38,7 +38,7 @@ impl Member {
             let site: SiteId = site.parse().with_context(|| format!("--with {site}"))?;
             ensure!(
                 self.knows_site(&site)?,
-                "the federation has no site {site}: `tessera status` lists them in brackets"
+                "{site} is not a site of this federation: `tessera status` lists site IDs in brackets"
             );
             parties.push(site);
         }
@@ -51,7 +51,7 @@ impl Member {
         purposes.sort_unstable();
         purposes.dedup();
         let limit_ms = u64::from(call.hours) * 3_600_000;
-        ensure!(limit_ms <= CONTRACT_FRESHNESS_MS_MAX, "nobody goes on for more than 14 days (--hours 336)");
+        ensure!(limit_ms <= CONTRACT_FRESHNESS_MS_MAX, "a contract allows at most 14 days offline (--hours 336)");
         let now = self.recorded_now();
         let public = ContractPublic {
             version: v1::VERSION,
@@ -70,7 +70,7 @@ impl Member {
     pub async fn agree(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
         let record = self.contract_record(&call)?;
         let own = self.own_party(&record)?;
-        ensure!(record.ended.is_none(), "a party has ended it");
+        ensure!(record.ended.is_none(), "a party has already ended this contract");
         if record.agreed.iter().any(|(site, _)| *site == own) {
             return self.contract_shown(&record);
         }
@@ -94,13 +94,14 @@ impl Member {
     }
 
     fn contract_record(&self, call: &ContractCall) -> anyhow::Result<ContractRecord> {
-        let id: ContractId = call.contract.parse().map_err(|_| anyhow::anyhow!("{} is no contract", call.contract))?;
+        let id: ContractId =
+            call.contract.parse().map_err(|_| anyhow::anyhow!("invalid contract ID {}", call.contract))?;
         contract(self.replica.view(), &id)?.with_context(|| format!("the ledger has no contract {id}"))
     }
 
     fn own_party(&self, record: &ContractRecord) -> anyhow::Result<SiteId> {
         let own = record.terms.parties.iter().find(|site| self.is_own(site));
-        own.cloned().context("this hospital is no party to it")
+        own.cloned().context("this hospital is not a party to the contract")
     }
 
     /// Until it is certified, or for as long as a person waits.
@@ -126,7 +127,7 @@ impl Member {
                 return self.contract_shown(&record);
             }
             if tokio::time::Instant::now() >= deadline {
-                bail!("it is kept here and waits for the ledger; `tessera contract list` shows what becomes of it");
+                bail!("the change is pending in the outbox; `tessera contract list` shows its progress");
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -141,7 +142,7 @@ impl Member {
             (Some(_), _) => "ended".to_owned(),
             (None, Some(since)) if certified(since) => "holds".to_owned(),
             (None, Some(_)) => "agreed, not certified yet".to_owned(),
-            (None, None) => format!("waits for {}", missing.join(", ")),
+            (None, None) => format!("waiting for {}", missing.join(", ")),
         };
         let purposes = terms.purposes.iter().map(|number| {
             Purpose::try_from(*number).map_or_else(|_| format!("purpose {number}"), |purpose| purpose.to_string())

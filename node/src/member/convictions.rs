@@ -23,8 +23,8 @@ const WAITING_MAX: usize = 10_000;
 
 const fn in_words(breach: Breach) -> &'static str {
     match breach {
-        Breach::TwoHistories => "signed two histories of the ledger",
-        Breach::TwoCommands => "signed two commands under one number",
+        Breach::TwoHistories => "signed two conflicting ledger histories",
+        Breach::TwoCommands => "signed two commands with the same sequence number",
     }
 }
 
@@ -34,7 +34,7 @@ impl Member {
         let (accused, breach) = (evidence.accused(), evidence.breach());
         self.suspect(accused, &in_words(breach));
         if let Err(error) = self.write_evidence(evidence) {
-            tracing::error!(why = format!("{error:#}"), "the evidence against a node can't be written down");
+            tracing::error!(why = format!("{error:#}"), "failed to record equivocation evidence");
         }
     }
 
@@ -88,8 +88,9 @@ impl Member {
             let Some(entry) = self.replica.kept_entry(index)?.filter(|_| is_active) else { continue };
             if now_ms().saturating_sub(Leaf::from_bytes(&entry.leaf)?.time.0) < SHOWN_MS {
                 sentences.push(format!(
-                    "{} {}, and entry {} of the ledger proves it. A copy of its directory may run elsewhere, its machine was \
-                     set back to a snapshot, or somebody has its keys: its operator must find out. The core can suspend it (`tessera suspend`)",
+                    "{} {}; ledger entry {} proves it. Its operator must investigate: a copy of its directory may be \
+                     running elsewhere, its machine may have been rolled back to a snapshot, or its keys may be \
+                     compromised. The core can suspend it (`tessera suspend`)",
                     self.peer_name(&accused),
                     in_words(breach),
                     index.0

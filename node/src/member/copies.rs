@@ -158,11 +158,13 @@ impl Member {
 
     fn closes(&self, concerns: &Concerns, ground: &Ground) -> Option<String> {
         if concerns.withdrawn {
-            return Some("the holder has withdrawn the examination".into());
+            return Some("the holder has withdrawn the study".into());
         }
         // Where the disk can't say, it is taken as begun.
         if !self.last_year_here().is_ok_and(|last| concerns.newest_year >= last) {
-            return Some("a new year has begun, whose consents can't be read with what is kept here".into());
+            return Some(
+                "a new year has begun, and its consents cannot be read with the keys stored for this copy".into(),
+            );
         }
         concerns.consents.iter().find_map(|consent| {
             let Concern { id, denies, recorded, revoked } = consent;
@@ -176,7 +178,7 @@ impl Member {
             if taken_back {
                 return Some(format!("consent {id} was revoked after it was fetched"));
             }
-            (*denies && *recorded >= ground.seen).then(|| format!("the patient has denied it since, by consent {id}"))
+            (*denies && *recorded >= ground.seen).then(|| format!("the patient has since denied access (denial {id})"))
         })
     }
 
@@ -208,11 +210,11 @@ impl Member {
 
     fn copy_keys(&self, copy: &CopyRecord) -> anyhow::Result<Vec<IdentifierKey>> {
         let kept: Option<Vec<KeptKey>> = self.vault.get(&**self.archive.engine(), Shelf::CopyKeys, &copy.id.bytes())?;
-        let kept = kept.context("the patient's keys are not kept with this copy; fetch it again")?;
+        let kept = kept.context("the patient's keys are not stored with this working copy; fetch it again")?;
         let mut keys = Vec::with_capacity(kept.len());
         for KeptKey { year, secret } in kept {
             let secret = Zeroizing::new(secret);
-            let secret: [u8; 64] = secret.as_slice().try_into().context("a kept identifier key is damaged")?;
+            let secret: [u8; 64] = secret.as_slice().try_into().context("a stored identifier key is corrupt")?;
             keys.push(IdentifierKey::new(OprfSuite::Ristretto255Sha512, year, Zeroizing::new(secret)));
         }
         Ok(keys)
@@ -242,7 +244,7 @@ impl Member {
         let found = history::look_up(&self.replica, &keys)?;
         // It could be a denial.
         let unread = found.problems.iter().find(|problem| problem.may_hide_something());
-        ensure!(unread.is_none(), "the patient's consents could not all be read: {unread:?}");
+        ensure!(unread.is_none(), "cannot read all of the patient's consents: {unread:?}");
         let study = Uid::parse(&copy.study.description.study)?;
         let consents = found.consents.iter().filter(|consent| self.concerns_us(consent, &study));
         let consents = consents.map(|consent| Concern {
@@ -272,7 +274,7 @@ impl Member {
         }
         if !given_up.is_empty() {
             self.archive.submit(batch)?;
-            tracing::info!(copies = given_up.len(), "working copies whose time has passed were given up");
+            tracing::info!(copies = given_up.len(), "evicted expired working copies");
         }
         Ok(())
     }
@@ -294,8 +296,8 @@ pub async fn give_up(member: Arc<Member>) {
         let member = member.clone();
         match tokio::task::spawn_blocking(move || member.give_up_old_copies()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "old copies could not be given up"),
-            Err(error) => tracing::error!(%error, "giving up old copies ended"),
+            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "failed to evict expired working copies"),
+            Err(error) => tracing::error!(%error, "the working copy eviction task failed"),
         }
     }
 }

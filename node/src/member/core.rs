@@ -156,11 +156,11 @@ impl CoreService for Service {
         let ask: CosignAsk = decode("cosign request", &ask, MESSAGE_BYTES_MAX).map_err(|e| invalid(&e))?;
         let CosignAsk { checkpoint, asked_at } = ask;
         let place = self.cosigning.take_for(peer.node);
-        let _place = place.map_err(|full| ServiceError::Exhausted(format!("requests to cosign: {full}")))?;
+        let _place = place.map_err(|full| ServiceError::Exhausted(format!("cosign requests: {full}")))?;
         let (sender, receiver) = oneshot::channel();
         let asked = (Input::CosignRequest { from: peer.node, checkpoint, asked_at }, Some(sender));
         self.inputs.try_send(asked).map_err(|_| ServiceError::Exhausted("the certifier is busy".into()))?;
-        let result = receiver.await.map_err(|_| ServiceError::Unavailable("another request took its place".into()))?;
+        let result = receiver.await.map_err(|_| ServiceError::Unavailable("superseded by another request".into()))?;
         Ok(encode(&result))
     }
 
@@ -190,7 +190,7 @@ impl CoreService for Service {
 fn allowed(member: &Member) -> anyhow::Result<Allowed> {
     let mut peers = Vec::new();
     for (seat, core) in seats(&member.replica)? {
-        let record = kernel::node(member.replica.view(), &core.node)?.context("a core node without a record")?;
+        let record = kernel::node(member.replica.view(), &core.node)?.context("a core node has no ledger record")?;
         peers.push((record.keys.transport, Peer { node: core.node, seat: Some(seat) }));
     }
     Ok(Allowed::new(peers))
@@ -219,7 +219,7 @@ pub async fn settle(member: &Arc<Member>) -> anyhow::Result<Option<Part>> {
         let member = member.clone();
         tokio::spawn(async move {
             if let Err(error) = member.obtain_index_key().await {
-                tracing::error!(%error, "this core node lacks the index's keys: others answer for it");
+                tracing::error!(%error, "failed to obtain the blinding keys; other core nodes answer lookups");
             }
         });
     }
@@ -240,7 +240,7 @@ pub async fn keep(member: Arc<Member>, mut part: Option<Part>) -> anyhow::Result
                 if part.is_none() || *overtaken.borrow_and_update() != Some(epoch) {
                     continue;
                 }
-                tracing::warn!("the others went on to another core: this node follows until it has come as far");
+                tracing::warn!("the other core nodes are in a newer epoch; following until caught up");
                 end(&member, part.take()).await;
                 while let Err(error) = leave(&member.replica, epoch) {
                     ensure!(matches!(error, EngineError::DiskFull { .. }), error);
@@ -258,14 +258,14 @@ pub async fn keep(member: Arc<Member>, mut part: Option<Part>) -> anyhow::Result
         }
         end(&member, part.take()).await;
         part = settle(&member).await?;
-        tracing::info!(epoch = epoch.0, votes = part.is_some(), "another core signs for the ledger");
+        tracing::info!(epoch = epoch.0, votes = part.is_some(), "a new core has taken over the ledger");
     }
 }
 
 /// The first task that ends; never, without any.
 async fn next_end(part: &mut Option<Part>) -> anyhow::Result<()> {
     match part {
-        Some(part) => part.tasks.join_next().await.context("no task")?.context("a task of the core panicked")?,
+        Some(part) => part.tasks.join_next().await.context("no task")?.context("a core task panicked")?,
         None => std::future::pending().await,
     }
 }
@@ -278,7 +278,7 @@ async fn end(member: &Member, part: Option<Part>) {
     part.tasks.shutdown().await;
     // It may wait for room on its disk; nothing that it still does counts.
     let ended = tokio::time::timeout(RAFT_ENDS_WITHIN, part.raft.shutdown()).await;
-    tracing::debug!(in_time = ended.is_ok(), "this node's part in the core has ended");
+    tracing::debug!(in_time = ended.is_ok(), "stopped participating in the core");
 }
 
 /// Starts Raft, the core's network and certification, if this node has a seat.
@@ -297,7 +297,7 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         member.carry_seat_over(before.before.epoch, &of(before.before.epoch), &directory)?;
     }
     if !begins_here(&member.replica)? {
-        member.lose_seat("this node was not there when the core's epoch began", false)?;
+        member.lose_seat("this node was absent when the current epoch began", false)?;
         return Ok(None);
     }
     if !member.take_seat(&directory)? {
@@ -346,7 +346,10 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         let identity = tls::Identity::new(&member.secrets.transport)?;
         let services = Services { allowed: allowed.clone(), raft: Arc::new(raft.clone()), core: Arc::new(service) };
         let serving = async move {
-            serve(listener, &identity, services).await.map(|never| match never {}).context("the core's network")
+            serve(listener, &identity, services)
+                .await
+                .map(|never| match never {})
+                .context("the core network server failed")
         };
         tasks.spawn_on(serving, &runtimes::of_raft());
     }
@@ -354,7 +357,7 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
     let driver = Driver::new(member.clone(), raft.clone(), transport, inputs, ends, directory.join(GUARD))?;
     tasks.spawn(driver.run(receiver));
     let stopping = raft.clone();
-    tasks.spawn(async move { anyhow::bail!("Raft has stopped: {}; start the node again", stopping.stopped().await) });
+    tasks.spawn(async move { anyhow::bail!("Raft has stopped: {}; restart the node", stopping.stopped().await) });
     Ok(Some(Part { tasks, raft, allowed }))
 }
 
@@ -392,8 +395,8 @@ async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
 
 fn damaged_log(directory: &Path) -> String {
     format!(
-        "the Raft log of this core node is damaged. Stop the node, check the disk, remove the directory {} and start \
-         again: without its log the node gives up its seat in the core, and goes on as a member",
+        "this core node's Raft log is corrupt. Stop the node, check the disk, delete the directory {} and restart: \
+         without its log the node stops being a voter and runs as a member",
         directory.display()
     )
 }
@@ -433,15 +436,15 @@ impl Driver {
     ) -> anyhow::Result<Self> {
         let record = match std::fs::read(&guard) {
             Ok(bytes) => {
-                SigningGuard::from_bytes(&bytes).context("the signing guard is damaged; this node can't sign")?
+                SigningGuard::from_bytes(&bytes).context("the signing guard is corrupt; this node cannot sign")?
             }
             // It is made with the seat ([`super::seat`]): nobody signs without memory of what was signed.
-            Err(error) => return Err(error).context(format!("the signing guard {}", guard.display())),
+            Err(error) => return Err(error).context(format!("cannot read the signing guard {}", guard.display())),
         };
         // A process that was killed may have written it just now: what is signed under it must not outlive it.
         sync_entry_of(&guard)?;
         let core = member.replica.core()?;
-        let own = core.member(&member.node).context("this node is not in the core")?;
+        let own = core.member(&member.node).context("this node is not a core node")?;
         let identity = Identity {
             node: member.node,
             federation: member.replica.federation(),
@@ -534,15 +537,14 @@ impl Driver {
             }
             Output::Certified(certificate) => self.publish(certificate)?,
             Output::Divergence { ours, theirs, peer: None } => {
-                tracing::error!(?ours, ?theirs, "this core node applied something else than what the core certified");
+                tracing::error!(?ours, ?theirs, "this core node's ledger diverges from the certified ledger");
                 return Err(self.member.diverged());
             }
             Output::Divergence { ours, theirs, peer } => {
                 let who = peer.map_or_else(String::new, |peer| self.member.peer_name(&peer));
                 let what = format!(
-                    "two core nodes hold different ledgers, this one and {who}, at size {}: {ours:?} here, {theirs:?} \
-                     there. If nothing is certified any more, the core's operators can begin a new epoch (tessera \
-                     recovery)",
+                    "the ledgers of this core node and {who} diverge at size {}: {ours:?} here, {theirs:?} there. If \
+                     certification has stopped, the core's operators can begin a new epoch (`tessera recovery`)",
                     ours.size.0
                 );
                 self.member.set_divergence(what);
@@ -550,10 +552,10 @@ impl Driver {
             Output::Evidence(evidence) => self.member.convict(&evidence),
             // This node's own clock may be the one that is wrong; who is behind or ahead is not accused.
             Output::FaultyReply { peer, fault: fault @ ReplyFault::Clock { .. } } => {
-                tracing::info!(peer = self.member.peer_name(&peer), %fault, "a cosignature is not counted");
+                tracing::info!(peer = self.member.peer_name(&peer), %fault, "cosignature ignored");
             }
             Output::FaultyReply { peer, fault } => {
-                self.member.suspect(peer, &format_args!("a cosignature that is not counted: {fault}"));
+                self.member.suspect(peer, &format_args!("invalid cosignature: {fault}"));
             }
         }
         Ok(None)
@@ -570,13 +572,13 @@ impl Driver {
                 Ok(()) => break,
                 Err(error) if error.is_for_now() => {
                     if !std::mem::replace(&mut waited, true) {
-                        tracing::warn!(%error, "nothing is signed until the signing guard can be written");
+                        tracing::warn!(%error, "signing paused until the signing guard can be written");
                     }
                     let why = format!("until the signing guard can be written: {error}");
                     *locked(&self.member.ledger_waits) = Some(why);
                     tokio::time::sleep(GUARD_PAUSE).await;
                 }
-                Err(error) => return Err(error).context("the signing guard could not be written"),
+                Err(error) => return Err(error).context("cannot write the signing guard"),
             }
         }
         if waited {
@@ -606,7 +608,7 @@ impl Driver {
     fn publish(&self, certificate: Certificate) -> anyhow::Result<()> {
         let before = self.member.replica.certified_size();
         let news = News::of(&self.member.replica, certificate.clone(), before).unwrap_or_else(|error| {
-            tracing::error!(%error, "entries could not be read for the others, who will ask for them");
+            tracing::error!(%error, "failed to read entries to announce; peers will request them");
             certificate.clone().into()
         });
         self.member.take_certificate(certificate)?;

@@ -102,7 +102,8 @@ impl Member {
                     written = ticket.or(written);
                     if let Inserted::Disputed(kind) = inserted {
                         let why = format!(
-                            "another {kind} number is there for this patient; neither links until one is taken back"
+                            "this patient already has a different {kind} identifier; neither is linked until one is \
+                             removed"
                         );
                         done.refused.push((line, why));
                         continue;
@@ -143,23 +144,20 @@ impl Member {
         }
         let mut tell = |rest: String| done.refused.push((line, rest));
         match self.undo_links(local, other).await {
-            Err(error) => tell(format!("the row is taken back, its link is not: take it back again ({error:#})")),
+            Err(error) => tell(format!("the row was removed, but its link was not: repeat the removal ({error:#})")),
             Ok(Undoing::NotYet) => {
-                tell(
-                    "the row is taken back, its link is on its way to the ledger: take it back again in a minute"
-                        .into(),
-                );
+                tell("the row was removed, but its link is still pending: repeat the removal in a minute".into());
             }
             Ok(Undoing::Nothing) if ticket.is_none() => tell("this row is not in the crosswalk".into()),
             Ok(undoing) => {
                 if let Undoing::Stays(foreign) = undoing {
-                    tell(format!("the row is taken back, its link is not: {foreign}"));
+                    tell(format!("the row was removed, but its link was not: {foreign}"));
                 }
                 let wrong = self.studies_registered(local)?.iter().filter(|known| known.identifier == *other).count();
                 if wrong > 0 {
                     tell(format!(
-                        "taken back; {wrong} examinations stay registered under that number, where others find them: \
-                         `tessera erase` takes each out"
+                        "the row was removed, but {wrong} studies remain registered under that identifier, where other \
+                         hospitals can find them: erase each with `tessera erase`"
                     ));
                 }
                 self.link_registered(local).await?;

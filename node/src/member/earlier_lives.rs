@@ -172,7 +172,7 @@ impl Member {
             self.forget_sent(&public.tag, batch);
             return Ok(());
         }
-        tracing::info!(index = index.0, "the ledger has a registration of this node that this directory lacks");
+        tracing::info!(index = index.0, "the ledger has a registration by this node that is missing locally");
         if let Some(older) = &public.supersedes {
             self.forget_lost(older, batch);
         }
@@ -190,9 +190,9 @@ impl Member {
         let (Some(first), Some(last)) = (times().min(), times().max()) else { return Ok(None) };
         let at_least = if lost.len() == LOST_COUNTED_MAX { "at least " } else { "" };
         Ok(Some(format!(
-            "{at_least}{} examinations that this hospital registered ({} to {}) are not in this archive, or only in \
-             part: this directory is an older copy. The ledger keeps them; send their images again, or put a newer \
-             copy in its place",
+            "{at_least}{} studies that this hospital registered ({} to {}) are missing or incomplete in this archive: \
+             this directory was restored from an older backup. They remain in the ledger; resend their images, or \
+             restore a newer backup",
             lost.len(),
             rfc3339(first),
             rfc3339(last)
@@ -223,7 +223,7 @@ pub(super) fn register_anew(archive: &Archive, vault: &Vault, federation: Federa
         archive.submit(batch)?;
     }
     if count > 0 {
-        tracing::info!(studies = count, "this archive joins another federation: its studies are registered there");
+        tracing::info!(studies = count, "joined another federation; the archive's studies will be registered there");
     }
     let mut batch = Batch::new();
     vault.put(&mut batch, Shelf::Federation, REGISTERED_IN, &now);

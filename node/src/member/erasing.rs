@@ -49,34 +49,37 @@ impl Member {
     /// Erases what was registered of one examination.
     pub async fn erase(self: &Arc<Self>, call: EraseCall) -> anyhow::Result<EraseDone> {
         let EraseCall { study, reason, by } = call;
-        ensure!(!reason.trim().is_empty(), "say why: the reason is kept with the decision");
+        ensure!(!reason.trim().is_empty(), "a reason is required: it is recorded with the decision");
         let is_short = |text: &str| text.chars().count() <= TEXT_CHARS_MAX;
-        ensure!(is_short(&reason) && is_short(&by), "a reason has at most {TEXT_CHARS_MAX} characters");
+        ensure!(
+            is_short(&reason) && is_short(&by),
+            "the reason and the user name must each have at most {TEXT_CHARS_MAX} characters"
+        );
         let known = self.registration(&study)?;
-        let known = known.with_context(|| format!("this hospital has registered no examination {study}"))?;
+        let known = known.with_context(|| format!("this hospital has not registered study {study}"))?;
         self.give_no_more(&study, Decided { by, reason, at: self.recorded_now() }).await?;
         // What follows may need the core. Whoever asks again goes on here.
         let keys = self.keys_of(&known.identifier, true).await?;
         let (records, ticket) = {
             // Nobody registers anything meanwhile.
             let _placing = locked(&self.placing);
-            let known = self.registration(&study)?.context("the registration is gone")?;
+            let known = self.registration(&study)?.context("the registration no longer exists")?;
             ensure!(
                 !self.is_on_its_way(&known.tag)?,
-                "the examination is given to nobody any more, but its registration is on its way to the ledger: ask again when \
-                 that is certified (`tessera status`)"
+                "the study is no longer disclosed to anyone, but its registration is still pending: retry when it is \
+                 certified (`tessera status`)"
             );
             let found = history::look_up(&self.replica, &keys)?;
             let tags = found.records_of(&known.site, known.record).map_err(|problem| {
                 anyhow::anyhow!(
-                    "not all that this hospital registered of the patient can be read now, try again later: {}",
+                    "cannot read all of this hospital's records for the patient; retry later: {}",
                     problem.cause
                 )
             })?;
-            ensure!(!tags.is_empty(), "the ledger has nothing of the examination that is not erased already");
+            ensure!(!tags.is_empty(), "all ledger records of the study are already erased");
             for tag in &tags {
                 if let Some(foreign) = self.foreign(tag)? {
-                    bail!("this node gives the examination to nobody any more, but can't erase it: {foreign}");
+                    bail!("this node no longer discloses the study to anyone, but cannot erase it: {foreign}");
                 }
             }
             (tags.len() as u64, self.outbox.enqueue(tags.into_iter().map(draft).collect(), Batch::new())?)

@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(export(&archive, &copy, &to).expect("the same again"), files);
         std::fs::write(&files[0], "a note of somebody's").expect("a file");
         let refused = format!("{:#}", export(&archive, &copy, &to).expect_err("other content"));
-        assert!(refused.contains("1.2.3.1.1.dcm") && refused.contains("other content"), "{refused}");
+        assert!(refused.contains("1.2.3.1.1.dcm") && refused.contains("different content"), "{refused}");
         assert_eq!(std::fs::read(&files[0]).expect("a file"), b"a note of somebody's");
     }
 }

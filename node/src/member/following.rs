@@ -31,10 +31,11 @@ use crate::recovery;
 pub const INPUTS_MAX: usize = 256;
 const TICK: Duration = Duration::from_millis(200);
 /// What a person reads when the node ends, or does not start, because of it.
-pub const DIVERGED: &str = "the ledger in this directory differs from what the federation's core certified, so this node \
-    decides and serves nothing on it and has stopped. Images and outbox are not touched. Keep a copy of the ledger \
-    directory for examination, tell the federation's operators, and start the node again: a core node takes back what was \
-    not certified, and goes on as a member. If it stops again, remove the ledger directory: the node fetches the ledger anew";
+pub const DIVERGED: &str = "the local ledger diverges from the ledger that the core certified, so this node has \
+                            stopped and neither decides nor serves anything from it. Images and the outbox are \
+                            unaffected. Keep a copy of the ledger directory for analysis, notify the federation's \
+                            operators and restart the node: a core node rolls back uncertified entries and runs as a \
+                            member. If it stops again, delete the ledger directory; the node will resynchronise";
 /// Pause between two attempts at an unreachable core.
 const SEND_AGAIN: Duration = Duration::from_millis(500);
 /// Pause before the ledger is tried again on a disk without room.
@@ -58,23 +59,24 @@ impl Member {
             }
             Ok(false) => {}
             Err(ReplicaError::Diverged { size }) => {
-                tracing::error!(size, "this replica differs from what the core certified");
+                tracing::error!(size, "this replica diverges from the certified ledger");
                 if let (Some(ours), Ok(core)) = (self.replica.certificate(), self.replica.core()) {
                     evidence::between(&core, &ours, &seen).iter().for_each(|evidence| self.convict(evidence));
                 }
                 return Err(self.diverged());
             }
             Err(_) if self.certificates_fail.swap(true, Ordering::Relaxed) => {}
-            Err(error) => tracing::error!(%error, "a certificate could not be kept"),
+            Err(error) => tracing::error!(%error, "failed to store a certificate"),
         }
         Ok(())
     }
 
     /// Nothing new is taken here for now. What is here can be read.
     fn ledger_stops(&self, error: &ReplicaError) {
-        tracing::warn!(%error, "the ledger does not go on here");
+        tracing::warn!(%error, "ledger updates are paused on this node");
         let is_full = matches!(error, ReplicaError::Engine(_));
-        *locked(&self.ledger_waits) = Some(format!("{}: {error}", if is_full { "until there is room" } else { "now" }));
+        *locked(&self.ledger_waits) =
+            Some(format!("{}: {error}", if is_full { "until disk space is freed" } else { "for now" }));
     }
 
     /// The core's operators began a new epoch. What it returns must end the node.
@@ -84,13 +86,13 @@ impl Member {
             // A core node without its seat may still have what Raft gave it.
             if matches!(self.replica.take_back_uncertified(), Ok(true)) {
                 return anyhow::anyhow!(
-                    "what this node's ledger had beyond {size} certified entries is void: start it again"
+                    "the local ledger's entries after the {size} certified ones were void and have been rolled back: \
+                     restart the node"
                 );
             }
             return anyhow::anyhow!(
-                "the core's operators began a new epoch behind {size} certified entries, and this node's ledger goes on \
-                 otherwise. Remove the directory {} and start again: the node follows anew, and registers again what is \
-                 missing",
+                "the local ledger conflicts with the recovery epoch that starts after {size} certified entries. Delete \
+                 {} and restart; the node will resynchronise and re-register missing studies",
                 self.home.ledger(self.replica.federation()).display()
             );
         }
@@ -100,10 +102,9 @@ impl Member {
             &Decision::new(recovery, Frontier::new(), Vec::new()),
         ) {
             Ok(()) => anyhow::anyhow!(
-                "the core's operators began a new epoch behind {size} certified entries: this node takes part in it when it is \
-                 started again"
+                "the core's operators began a new epoch after {size} certified entries: restart this node to join it"
             ),
-            Err(error) => error.context("the core's new epoch could not be written down"),
+            Err(error) => error.context("cannot save the recovery decision for the new epoch"),
         }
     }
 
@@ -239,7 +240,7 @@ async fn carry_out(
         Output::PassOn { news } => member.pass_on(&news),
         Output::Void { base, recovery } => return Err(member.void(&base, recovery)),
         Output::Refused { peer, why } if why.is_fault() => member.suspect(peer, &why),
-        Output::Refused { peer, why } => tracing::debug!(?peer, %why, "of no use here"),
+        Output::Refused { peer, why } => tracing::debug!(?peer, %why, "ignored a peer's message"),
     }
     Ok(None)
 }
@@ -265,12 +266,15 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
     // Noted before, or a crash would forget it; what came says whether there is anything to look for.
     let begins = member.replica.size() == LedgerSize(0);
     if begins && let Err(error) = member.note_looking_back(Some(u64::MAX)) {
-        tracing::warn!(why = format!("{error:#}"), "the ledger that came is not gone on from yet");
+        tracing::warn!(
+            why = format!("{error:#}"),
+            "snapshot installation postponed: cannot save the reconciliation marker"
+        );
         return Ok(Some(Input::NotKept(member.replica.arrived(member.replica.core()?.epoch())?)));
     }
     match tokio::task::spawn_blocking(move || taking.replica.take_over(&certificate)).await? {
         Ok(true) => {
-            tracing::info!(entries, "this node goes on from the ledger that others gave it");
+            tracing::info!(entries, "installed a ledger snapshot");
             let is_known = kernel::incarnation(member.replica.view(), &member.node)?.is_some();
             if begins && !(is_known && member.lacks_old_entries()) {
                 member.note_looking_back(None)?;
@@ -278,7 +282,7 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
             *locked(&member.ledger_waits) = None;
             member.advanced();
         }
-        Ok(false) => tracing::warn!(entries, "of the ledger that others gave something lacks: it comes again"),
+        Ok(false) => tracing::warn!(entries, "the ledger snapshot is incomplete; downloading it again"),
         Err(error @ (ReplicaError::Engine(EngineError::DiskFull { .. }) | ReplicaError::NewerProtocol { .. })) => {
             return not_kept(member, &error);
         }
@@ -295,7 +299,7 @@ pub async fn send(member: Arc<Member>) -> anyhow::Result<()> {
         let caught_up = progress.borrow_and_update().caught_up;
         let goes_on = match send_once(&member, caught_up, &mut settled).await {
             Err(error) if is_of_a_full_disk(&error) => {
-                tracing::warn!(why = format!("{error:#}"), "the outbox does not go on until there is room");
+                tracing::warn!(why = format!("{error:#}"), "the outbox is paused until disk space is freed");
                 false
             }
             done => done?,
@@ -366,7 +370,7 @@ async fn settle(member: &Arc<Member>) -> anyhow::Result<()> {
 /// over otherwise would be there the next time too, and must not hold up the others.
 async fn settle_one(member: &Member, command: &Settled) -> anyhow::Result<()> {
     while let Err(error) = member.settled(command) {
-        tracing::warn!(why = format!("{error:#}"), "what the ledger said of a command can't be written down");
+        tracing::warn!(why = format!("{error:#}"), "failed to record a command's outcome");
         if !is_of_the_disk(&error) {
             break;
         }
@@ -388,7 +392,7 @@ pub async fn register(member: Arc<Member>) {
         let waits = member.register_quiet().await.err().map(|error| format!("{error:#}"));
         let before = std::mem::replace(&mut *locked(&member.registration_waits), waits.clone());
         if let Some(why) = waits.filter(|why| before.as_ref() != Some(why)) {
-            tracing::warn!(why, "registration waits; ingest goes on");
+            tracing::warn!(why, "registration is paused; ingest continues");
         }
     }
 }

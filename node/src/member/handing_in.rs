@@ -81,7 +81,7 @@ impl Refusals {
         let known = &mut self.0[slot(lane)];
         let refused = answers.iter().map(|answer| match answer {
             Answer::Refused(refusal) => Some(sentence(refusal)),
-            Answer::Malformed => Some("the core can't read them; one of the two needs an upgrade"),
+            Answer::Malformed => Some("the core cannot decode them; either this node or the core needs an upgrade"),
             Answer::Taken(_) | Answer::Later | Answer::Gap => None,
         });
         let Some(Some(why)) = refused.reduce(|all, next| all.and(next)) else {
@@ -145,17 +145,17 @@ fn light_enough(mut submissions: Vec<Submission>) -> Vec<Submission> {
 /// In plain words.
 const fn sentence(refusal: &Refusal) -> &'static str {
     match refusal {
-        Refusal::UnknownOrigin => "this node is no member of the federation yet",
-        Refusal::NotActive => "this node is no active member of the federation",
-        Refusal::ReadOnly => "this node may only read",
-        Refusal::BadSignature => "the signature is not that of the command key that the ledger has of this node",
+        Refusal::UnknownOrigin => "this node is not a member of the federation yet",
+        Refusal::NotActive => "this node is not an active member of the federation",
+        Refusal::ReadOnly => "this node is read-only",
+        Refusal::BadSignature => "the signature does not match this node's command key in the ledger",
         Refusal::OverQuota => {
-            "this node has written as much as it may in a day; the core's members can give it more (`tessera quota`)"
+            "this node has reached its daily write quota; the core's operators can raise it (`tessera quota`)"
         }
-        Refusal::StaleIncarnation => "a later life of this node has written to the ledger",
-        Refusal::Gap { .. } => "something before them is missing",
-        Refusal::Repeated => "the ledger has them already",
-        Refusal::NoRecovery => "they begin an epoch that nobody decided on",
+        Refusal::StaleIncarnation => "a newer incarnation of this node has written to the ledger",
+        Refusal::Gap { .. } => "an earlier command is missing",
+        Refusal::Repeated => "they are already in the ledger",
+        Refusal::NoRecovery => "they begin an epoch without a recovery decision",
     }
 }
 
@@ -182,7 +182,7 @@ impl Member {
         let taken = self.outbox.answered(clock::steady(), &submissions, &answers);
         let new = locked(&self.core_refuses).note(lane, clock::steady().0, &answers);
         if let Some(why) = new {
-            tracing::warn!(?lane, why, "the core refuses this node's commands; they are kept and sent again");
+            tracing::warn!(?lane, why, "the core refuses this node's commands; will retry");
         }
         Ok(taken > 0)
     }
@@ -199,7 +199,7 @@ impl Member {
         for node in nodes {
             match peers.submit(node, submissions.to_vec()).await {
                 Ok(outcomes) => answers.push(Answer::of(outcomes)),
-                Err(error) => tracing::debug!(?node, %error, "a core node did not take the outbox's commands"),
+                Err(error) => tracing::debug!(?node, %error, "failed to submit commands to a core node"),
             }
             if answers.last().is_some_and(Answer::is_taken) {
                 break;
@@ -222,9 +222,9 @@ impl Member {
         let (now_ms, size) = (clock::steady().0, self.replica.certified_size().0);
         let (ms, entries) = locked(&self.passed_over).passed_over(now_ms, size).filter(|_| !is_refused)?;
         Some(format!(
-            "the ledger has taken {entries} entries in {} s, and none of the {} commands that wait here: either no core node \
-             can be reached from here (`tessera doctor` looks), or the core holds them back; tell its operators. They are \
-             kept, and sent again and again",
+            "the ledger has grown by {entries} entries in {} s without including any of this node's {} pending \
+             commands: either no core node is reachable (check with `tessera doctor`), or the core is withholding \
+             them; notify its operators. The commands stay in the outbox and are retried",
             ms / 1_000,
             self.outbox.waiting()
         ))
@@ -236,8 +236,8 @@ impl Member {
         let Refused { why, since_ms, again_ms, .. } = refusals.first()?;
         let now_ms = clock::steady().0;
         Some(format!(
-            "the core has refused this node's commands for {} s: {why}. Nothing is lost: {} commands are kept here, and \
-             sent again in {} s",
+            "the core has refused this node's commands for {} s: {why}. Nothing is lost: {} commands stay in the \
+             outbox; next retry in {} s",
             now_ms.saturating_sub(*since_ms) / 1_000,
             self.outbox.waiting(),
             again_ms.saturating_sub(now_ms).div_ceil(1_000)

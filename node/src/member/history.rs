@@ -76,7 +76,7 @@ impl Member {
             for (other, site) in self.leads_from(&identifier, &found)? {
                 if seen.len() == IDENTIFIERS_MAX && !seen.contains(&other) {
                     let why = format!(
-                        "more than {IDENTIFIERS_MAX} numbers are linked with each other; the rest is not followed"
+                        "more than {IDENTIFIERS_MAX} identifiers are linked; the remaining links were not followed"
                     );
                     person.is_partial = true;
                     if !person.missing.contains(&why) {
@@ -112,8 +112,8 @@ impl Member {
         person.hidden_by = person.hide();
         person.missing.extend(person.hidden_by.iter().map(|site| {
             format!(
-                "{site} knows the patient under another number too, which it names to nobody who comes with this one: look the \
-                 patient up under a resident number, a passport or the like as well"
+                "{site} also knows the patient under another identifier, which a lookup by this one does not reveal: \
+                 search by resident ID number, passport number or similar as well"
             )
         }));
         self.note_lookup(&person, asked).await?;

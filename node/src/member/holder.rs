@@ -90,7 +90,7 @@ impl Member {
 
     /// The rules' answer. Refusing is the default: an error is a refusal too, for the caller.
     pub async fn decide(&self, asked: &Question) -> anyhow::Result<Decided> {
-        anyhow::ensure!(!self.replica.is_diverged(), "this node's ledger is not the federation's");
+        anyhow::ensure!(!self.replica.is_diverged(), "this node's ledger diverges from the federation's");
         let Registration { study, site, .. } = &asked.registration;
         let record = catalogue::study(&**self.archive.engine(), study)?;
         let modalities = record.map(|record| record.modalities).unwrap_or_default();

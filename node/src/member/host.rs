@@ -62,7 +62,7 @@ impl Host {
         };
         let Decided { decision, until } = self.runtime.block_on(self.member.decide(&question))?;
         if let Decision::Deny { .. } = &decision {
-            tracing::info!(?decision, requester = %request.requester_site, "a retrieval is refused");
+            tracing::info!(?decision, requester = %request.requester_site, "retrieval refused");
             return match decision.for_requester() {
                 Decision::Deny { reasons } => Ok(denied(&reasons)),
                 Decision::Allow { .. } => Ok(denied(&[])),
@@ -158,7 +158,7 @@ impl HolderHost for Host {
 
     fn decide(&self, facts: &Facts) -> Ruling {
         self.rule(facts).unwrap_or_else(|error| {
-            tracing::error!(error = format!("{error:#}"), "a decision could not be made: refused");
+            tracing::error!(error = format!("{error:#}"), "access decision failed; retrieval refused");
             let reasons = vec!["the holder could not decide now; try again later".into()];
             Ruling::Deny { code: RefusalCode::HOLDER_FAULT, reasons }
         })
@@ -168,7 +168,7 @@ impl HolderHost for Host {
         match self.disclose(disclosure) {
             Ok(id) => Some(id),
             Err(error) => {
-                tracing::error!(error = format!("{error:#}"), "a disclosure could not be written: nothing is sent");
+                tracing::error!(error = format!("{error:#}"), "failed to record a disclosure; nothing is sent");
                 None
             }
         }
@@ -177,7 +177,7 @@ impl HolderHost for Host {
     fn write_receipt(&self, receipt: &SignedReceipt) -> bool {
         let written = self.member.anchor_as_holder(receipt);
         if let Err(error) = &written {
-            tracing::error!(error = format!("{error:#}"), "a receipt could not be written");
+            tracing::error!(error = format!("{error:#}"), "failed to record a receipt");
         }
         written.is_ok()
     }
@@ -202,5 +202,5 @@ impl HolderHost for Host {
 
 /// The requester hears that the object is damaged here; this node's operator hears what and where.
 fn said<T>(read: Result<T, StoreError>) -> Option<T> {
-    read.inspect_err(|error| tracing::error!(%error, "an object that was asked for can't be read here")).ok()
+    read.inspect_err(|error| tracing::error!(%error, "failed to read a requested object")).ok()
 }

@@ -164,7 +164,7 @@ impl Member {
             && let Ok(peers) = self.peers()
         {
             let met = peers.follow(core[turn % core.len()], FollowRequest::Checkpoint).await;
-            tracing::debug!(is_met = met.is_ok(), "behind: looked for a core hospital");
+            tracing::debug!(is_met = met.is_ok(), "replica is lagging; contacted a core node");
         }
         Ok(())
     }

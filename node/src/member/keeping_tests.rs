@@ -43,7 +43,7 @@ async fn what_was_given_up_is_refused_like_a_denial_until_it_is_here_again() {
 
     while member.replica.thin_out(ReplicaRole::Light, &member.node, member.replica.size()).expect("a working disk") {}
     let error = world.decides(A, &shared).await.expect_err("nobody can be asked");
-    assert!(error.to_string().contains("could not all be read"), "{error}");
+    assert!(error.to_string().contains("cannot read all of the patient's consents"), "{error}");
     let person = member.person(&shared, NOBODY).await.expect("a person");
     assert_eq!(person.found.consents.len(), 1, "its own one is kept");
     let missing = person.missing.join(" ");

@@ -44,8 +44,8 @@ pub struct Rest {
 impl Rest {
     fn sentence(&self, now_ms: u64) -> String {
         format!(
-            "this hospital's budget of {} lookups a day is used up. It is renewed at {}, and grows with what is \
-             registered; the core is asked again in {} s",
+            "this hospital's budget of {} lookups a day is used up. It resets at {} and grows with the number of \
+             registered studies; the core is asked again in {} s",
             self.allowed,
             rfc3339(self.renewed.0),
             self.again_ms.saturating_sub(now_ms).div_ceil(1_000)
@@ -89,7 +89,7 @@ pub(super) fn kept_share(
     let kept: Option<HpkeSealed> = vault.get(engine, Shelf::Seat, INDEX_KEY)?;
     let opened = kept.map(|sealed| OwnShare::open(domain, node, sealing, sealed)).transpose();
     // Of an earlier membership of this hospital: others seal it to this node anew.
-    let opened = opened.inspect_err(|error| tracing::warn!(%error, "the kept keys of the index are another node's"));
+    let opened = opened.inspect_err(|error| tracing::warn!(%error, "the stored blinding keys belong to another node"));
     Ok(opened.ok().flatten().or_else(|| OwnShare::of_founding(domain, node, sealing).ok()))
 }
 
@@ -123,7 +123,7 @@ impl Member {
         own: bool,
     ) -> anyhow::Result<Vec<IdentifierKey>> {
         if self.role == Role::Observer {
-            bail!("this is a regulator's node: it counts, and looks no patient up");
+            bail!("a regulator's node only collects statistics and cannot look up patients");
         }
         let mut keys = Vec::new();
         for batch in asks(identifier, *years.start(), *years.end()) {
@@ -162,7 +162,7 @@ impl Member {
         let name = vault_name(&ask.identifier, ask.year);
         let kept: Option<Vec<u8>> = self.vault.get(&**self.archive.engine(), Shelf::Keys, &name)?;
         let Some(kept) = kept.map(Zeroizing::new) else { return Ok(None) };
-        let output: [u8; 64] = kept.as_slice().try_into().context("a kept identifier key is damaged")?;
+        let output: [u8; 64] = kept.as_slice().try_into().context("a stored identifier key is corrupt")?;
         Ok(Some(IdentifierKey::new(OprfSuite::Ristretto255Sha512, ask.year, Zeroizing::new(output))))
     }
 
@@ -171,7 +171,7 @@ impl Member {
     async fn ask_core(&self, wanted: Vec<KeyAsk>, keep: bool) -> anyhow::Result<Vec<IdentifierKey>> {
         let (request, blinding) = blind(wanted, &mut rng())?;
         let own = self.index_key.get().map(|_| self.node);
-        let mut last = anyhow::anyhow!("none is known");
+        let mut last = anyhow::anyhow!("no core node is known");
         let mut used_up = None;
         for node in own.into_iter().chain(self.key_holders()?) {
             let now_ms = clock::steady().0;
@@ -196,7 +196,7 @@ impl Member {
             }
             let keys = answered.and_then(evaluated).and_then(|reply| {
                 let keys = blinding.finalize(&reply, &self.domain);
-                Ok(keys.inspect_err(|error| self.suspect(node, &format_args!("a blind evaluation: {error}")))?)
+                Ok(keys.inspect_err(|error| self.suspect(node, &format_args!("invalid blind evaluation: {error}")))?)
             });
             match keys {
                 Ok(keys) => {
@@ -209,9 +209,9 @@ impl Member {
             }
         }
         if let Some(rest) = used_up {
-            bail!("a patient whose key is not kept here can't be looked up now: {}", rest.sentence(clock::steady().0));
+            bail!("cannot look up a patient whose key is not cached: {}", rest.sentence(clock::steady().0));
         }
-        Err(last.context("no core hospital answered, so a patient whose key is not kept here can't be looked up now"))
+        Err(last.context("cannot look up a patient whose key is not cached: no core node answered"))
     }
 
     /// Other nodes that have the index's keys: those of the core, and those that got them at the founding.
@@ -231,9 +231,9 @@ impl Member {
         let (Some(share), Some(_)) = (self.index_key.get(), self.replica.core()?.member(asking)) else {
             return Ok(None);
         };
-        let record = kernel::node(self.replica.view(), asking)?.context("a core node without a record")?;
+        let record = kernel::node(self.replica.view(), asking)?.context("a core node has no ledger record")?;
         let recipient = record.keys.sealing;
-        tracing::info!(node = self.peer_name(asking), "a node that came into the core gets the index's keys");
+        tracing::info!(node = self.peer_name(asking), "sending the blinding keys to a new core node");
         Ok(Some(share.pass_on((&self.node, &self.sealing), (asking, &recipient), &mut rng())?))
     }
 
@@ -250,12 +250,12 @@ impl Member {
                         self.vault.put(&mut batch, Shelf::Seat, INDEX_KEY, &share.sealed);
                         let Ok(ticket) = self.archive.engine().submit(batch) else { break };
                         self.durable(ticket).await?;
-                        tracing::info!(from = self.peer_name(&node), "this core node has the index's keys");
+                        tracing::info!(from = self.peer_name(&node), "received the blinding keys");
                         // Nobody else sets it.
                         drop(self.index_key.set(share));
                         return Ok(());
                     }
-                    Err(error) => self.suspect(node, &format_args!("the index's keys: {error}")),
+                    Err(error) => self.suspect(node, &format_args!("invalid blinding keys: {error}")),
                 }
             }
             tokio::time::sleep(INDEX_KEY_PAUSE).await;
@@ -316,7 +316,7 @@ impl Member {
 fn evaluated(answer: BlindAnswer) -> anyhow::Result<BlindReply> {
     match answer {
         BlindAnswer::Evaluated(reply) => Ok(reply),
-        BlindAnswer::Refused(other) => bail!("the core did not evaluate the lookup: {other:?}"),
+        BlindAnswer::Refused(other) => bail!("the core refused the lookup: {other:?}"),
     }
 }
 

@@ -264,7 +264,7 @@ async fn every_lie_in_an_entry_is_named_and_the_honest_member_brings_the_right_o
                 entries.extend(again);
             })
         }),
-        ("answered another question", |_, request, reply| match request {
+        ("does not match the request", |_, request, reply| match request {
             FollowRequest::Entries { .. } => PeerReply::Submitted(vec![SubmitOutcome::Later]),
             _ => PeerReply::Follow(reply),
         }),

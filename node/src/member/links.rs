@@ -197,7 +197,7 @@ impl Member {
         for (key, (number, at_the_other_end)) in keys.iter().zip([(local, other), (other, local)]) {
             let free = match history::next_free(&self.replica, key, &site, v1::LINK, &is_reserved) {
                 Err(full @ PlaceError::ChainFull { .. }) => {
-                    tracing::warn!(why = %full, "two numbers of one patient stay unlinked");
+                    tracing::warn!(why = %full, "cannot link two identifiers of a patient");
                     return Ok(false);
                 }
                 free => free?,
@@ -250,7 +250,7 @@ impl Member {
             match self.link(&local, &other).await {
                 Err(error) if is_of_a_broken_disk(&error) => return Err(error),
                 Err(error) => {
-                    tracing::debug!(why = format!("{error:#}"), "a link waits to be written again");
+                    tracing::debug!(why = format!("{error:#}"), "failed to resubmit a link; will retry");
                     self.links_again.store(true, Ordering::Relaxed);
                     continue;
                 }

@@ -157,15 +157,15 @@ impl Checked {
         };
         let gone = (!self.gone.is_empty()).then(|| {
             format!(
-                "this directory is an older copy: by the ledger this node wrote down lookups on {} of which none are \
-                 here; a newer copy has them",
+                "this directory was restored from an older backup: the ledger shows that this node logged lookups on \
+                 {}, but the local log has none of them; a newer backup has them",
                 days(&self.gone)
             )
         });
         let others = (!self.others.is_empty()).then(|| {
             format!(
-                "on {} the ledger has another head of this node than these lookups lead to: this directory is an older \
-                 copy that was put back and went on, or the records were changed",
+                "on {} the lookup log does not match this node's anchor in the ledger: either the node continued from \
+                 an older backup, or the records were altered",
                 days(&self.others)
             )
         });
@@ -220,7 +220,7 @@ impl Member {
                 Some(anchored) => anchored?,
             }
         };
-        self.durable(ticket).await.context("the lookup could not be written down, and so is not answered")
+        self.durable(ticket).await.context("lookup refused: cannot write it to the lookup log")
     }
 
     /// Brings the head of a day that is over into the ledger; where the outbox is full, not yet.
@@ -272,12 +272,12 @@ impl Member {
         let (stored, mut head, mut heads) = (self.head()?, Head::default(), BTreeMap::new());
         while head.count < stored.count {
             let lookup = self.lookup(head.count)?.with_context(|| missing(head.count))?;
-            ensure!(lookup.previous == head.hash, "the record of lookup {} is not the one that was made", head.count);
+            ensure!(lookup.previous == head.hash, "the record of lookup {} was altered", head.count);
             head = head.after(&lookup);
             heads.insert(head.day(), head.hash);
             see(lookup);
         }
-        ensure!(head.hash == stored.hash, "the newest record of the lookups is not the one that was made");
+        ensure!(head.hash == stored.hash, "the newest lookup record was altered");
         let mut checked = Checked { records: stored.count, ..Checked::default() };
         for (day, anchored) in self.anchored()? {
             match heads.get(&day) {
@@ -294,7 +294,7 @@ impl Member {
     fn anchored(&self) -> anyhow::Result<BTreeMap<u64, Vec<Hash>>> {
         let mut anchored: BTreeMap<u64, Vec<Hash>> = BTreeMap::new();
         for index in machine::anchors(self.replica.view(), &self.node, DAYS_MAX)? {
-            let entry = self.replica.entry(index)?.context("an entry that the state names is not in the ledger")?;
+            let entry = self.replica.entry(index)?.context("the state refers to an entry that is not in the ledger")?;
             let anchor = AuditAnchorPublic::from_bytes(&Leaf::from_bytes(&entry.leaf)?.command.body.public)?;
             anchored.entry(anchor.from.0).or_default().push(anchor.head);
         }
@@ -311,7 +311,7 @@ pub async fn anchor(member: Arc<Member>) {
     loop {
         tokio::time::sleep(ANCHOR_EVERY).await;
         if let Err(error) = member.anchor_lookups(member.surely().0) {
-            tracing::warn!(why = format!("{error:#}"), "the day's lookups can't be anchored yet");
+            tracing::warn!(why = format!("{error:#}"), "failed to anchor the day's lookups; will retry");
         }
     }
 }

@@ -94,8 +94,8 @@ async fn an_older_copy_answers_and_says_what_it_lacks() {
     world.commit().await;
     let day = older.day();
     for (name, head, expected, word) in [
-        ("of that day", &older, Checked { records: 1, others: vec![day], ..Checked::default() }, "another head"),
-        ("of before", &begun, Checked { gone: vec![day], ..Checked::default() }, "older copy"),
+        ("of that day", &older, Checked { records: 1, others: vec![day], ..Checked::default() }, "does not match"),
+        ("of before", &begun, Checked { gone: vec![day], ..Checked::default() }, "restored from an older backup"),
     ] {
         puts_back(head);
         let checked = member.check_lookups(&mut |_| {}).expect("no error: the chain that is here holds");
@@ -113,8 +113,8 @@ async fn a_changed_or_missing_record_is_named() {
     type Change = fn(&Member);
     let table: [(&str, Change, &str); 4] = [
         ("none", |_| {}, ""),
-        ("another user", |member| rewrite(member, 0, |lookup| lookup.user = "d009".into()), "lookup 1 is not"),
-        ("the newest", |member| rewrite(member, 2, |lookup| lookup.studies += 1), "newest record"),
+        ("another user", |member| rewrite(member, 0, |lookup| lookup.user = "d009".into()), "lookup 1 was altered"),
+        ("the newest", |member| rewrite(member, 2, |lookup| lookup.studies += 1), "newest lookup record"),
         (
             "taken out",
             |member| {

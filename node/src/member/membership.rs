@@ -71,7 +71,7 @@ fn standing(record: &NodeRecord) -> &'static str {
 fn describe(join: &SignedJoin) -> String {
     let sites: Vec<String> = join.join.sites.iter().map(|site| format!("{} [{}]", site.legal_name, site.id)).collect();
     format!(
-        "{} (node {}) as {}, which speaks for {}",
+        "{} (node {}) as {}, representing {}",
         join.join.name,
         join.node_id().short(),
         format!("{:?}", join.join.role).to_lowercase(),
@@ -85,17 +85,17 @@ impl Member {
         Ok(match kernel::node(self.replica.view(), &self.node)?.map(|record| record.standing) {
             Some(Standing::Active) => None,
             None => Some(
-                "the federation has not taken this node in yet: its core's operators approve its ticket with `tessera \
-                 approve`. Ingest and reading go on"
+                "this node has not been admitted to the federation yet: the core's operators must approve its ticket \
+                 with `tessera approve`. Ingest and reads continue"
                     .into(),
             ),
             Some(Standing::Suspended) => Some(
-                "the federation's core has suspended this node: nobody connects to it until it is resumed. Ingest and reading \
-                 go on"
+                "the core has suspended this node: no peer connects to it until it is resumed. Ingest and reads \
+                 continue"
                     .into(),
             ),
             Some(Standing::Removed) => {
-                Some("this node was removed from the federation. What is here can be read".into())
+                Some("this node was removed from the federation. Local data can still be read".into())
             }
         })
     }
@@ -126,13 +126,13 @@ impl Member {
         let (approved, needed) = proposal.standing(self.replica.view())?;
         let mut waits_for = Vec::new();
         if approved < needed {
-            waits_for.push(format!("{} more of the core", needed - approved));
+            waits_for.push(format!("{} more of the core nodes", needed - approved));
         }
         for site in proposal.unheard_sites(&kernel::nodes(self.replica.view())?) {
-            waits_for.push(format!("a node of {}, for which it would speak too", self.site_name(&site)?));
+            waits_for.push(format!("a node of {}, which the new node would also represent", self.site_name(&site)?));
         }
         for node in proposal.unheard_newcomers(self.replica.view())? {
-            waits_for.push(format!("{}, which would come into the core", self.peer_name(&node)));
+            waits_for.push(format!("{}, which would join the core", self.peer_name(&node)));
         }
         Ok(waits_for)
     }
@@ -140,7 +140,7 @@ impl Member {
     fn proposal_shown(&self, proposal: &Proposal) -> anyhow::Result<ProposalShown> {
         let mut waits_for = self.waits_for(proposal)?;
         if waits_for.is_empty() {
-            waits_for.push("anybody who says so again".into());
+            waits_for.push("a repeated approval from any node".into());
         }
         Ok(ProposalShown {
             id: number(&proposal.proposed),
@@ -155,15 +155,15 @@ impl Member {
             Change::Admit(join) => format!("admit {}", describe(join)),
             Change::Suspend(node) => format!("suspend {}", self.peer_name(node)),
             Change::Resume(node) => format!("resume {}", self.peer_name(node)),
-            Change::Remove(node) => format!("remove {} for good", self.peer_name(node)),
+            Change::Remove(node) => format!("remove {} permanently", self.peer_name(node)),
             Change::Quota { node, times } => {
-                format!("let {} write {times} times as much in a day as is usual", self.peer_name(node))
+                format!("set the daily write quota of {} to {times} times the default", self.peer_name(node))
             }
-            Change::Protocol(version) => format!("apply entries by version {version} of the protocol"),
+            Change::Protocol(version) => format!("activate protocol version {version}"),
             Change::Core(next) => {
                 let name = |member: &NextSeat| format!("{} ({})", self.peer_name(&member.node), member.address);
                 let names: Vec<String> = next.members.iter().map(name).collect();
-                format!("hand the core over to {}", names.join(", "))
+                format!("change the core to {}", names.join(", "))
             }
         })
     }
@@ -173,7 +173,7 @@ impl Member {
         let open: Vec<Proposed> = proposals(self.replica.view())?.into_iter().map(|open| open.proposed).collect();
         let change = match call {
             MembershipCall::Admit { ticket } => {
-                Change::Admit(Box::new(SignedJoin::from_bytes(ticket).context("no ticket")?))
+                Change::Admit(Box::new(SignedJoin::from_bytes(ticket).context("invalid ticket")?))
             }
             MembershipCall::Suspend { node } => Change::Suspend(self.node_named(node)?),
             MembershipCall::Resume { node } => Change::Resume(self.node_named(node)?),
@@ -183,7 +183,7 @@ impl Member {
                 let present = gates::protocol(self.replica.view())?;
                 ensure!(
                     *version == present + 1,
-                    "the protocol's version is {present}: the next one is {}",
+                    "the current protocol version is {present}; the next one is {}",
                     present + 1
                 );
                 Change::Protocol(*version)
@@ -196,8 +196,8 @@ impl Member {
                 let named = open.into_iter().find(|open| number(open) == *proposal);
                 return named.with_context(|| {
                     format!(
-                        "{proposal} is no ticket's file, and no proposal of that number waits for approvals: `tessera \
-                         members` lists them"
+                        "{proposal} is neither a ticket file nor the ID of a pending proposal: `tessera members` lists \
+                         the proposals"
                     )
                 });
             }
@@ -214,9 +214,9 @@ impl Member {
         if let Some(name) = leaves {
             let leaving = self.node_named(name)?;
             let place = members.iter().position(|member| member.node == leaving);
-            members.remove(place.with_context(|| format!("{name} is not in the core"))?);
+            members.remove(place.with_context(|| format!("{name} is not a core node"))?);
         }
-        ensure!(comes.is_some() || !members.is_empty(), "the core would be empty: name who comes into it first");
+        ensure!(comes.is_some() || !members.is_empty(), "the core would be empty: promote another node first");
         if let Some(node) = comes.filter(|node| members.iter().all(|member| member.node != *node)) {
             if node == self.node {
                 self.config.check_announced(Role::Core)?;
@@ -236,14 +236,15 @@ impl Member {
     fn no_core_address(&self, node: &NodeId) -> String {
         if *node == self.node {
             return format!(
-                "a core node needs [core] listen in {}, the address where the other core nodes connect; start the node again \
-                 with that",
+                "a core node needs [core] listen in {}, the address that the other core nodes connect to; set it and \
+                 restart the node",
                 self.home.config().display()
             );
         }
         let name = self.peer_name(node);
         format!(
-            "begin at {name}, which knows where the core can reach it: `tessera promote {name}` there; then approve that here"
+            "the core address of {name} is unknown here: run `tessera promote {name}` on that node first, then approve \
+             the proposal here"
         )
     }
 
@@ -256,7 +257,7 @@ impl Member {
         // A node that was put back from a copy may have signed in that epoch already, and does not know it yet.
         ensure!(
             self.progress.borrow().caught_up,
-            "this node has not caught up with the federation yet: try again then"
+            "this node has not caught up with the federation yet; retry when it has"
         );
         self.prepare_seat(next.epoch(), &recovery::directory(&self.home, self.replica.federation(), next.epoch()))
     }
@@ -267,7 +268,7 @@ impl Member {
         let mut named: Vec<_> = nodes.iter().filter(|node| node.join.join.name == name).collect();
         named.sort_by_key(|node| node.standing == Standing::Removed);
         let belong = named.iter().filter(|node| node.standing != Standing::Removed).count();
-        ensure!(belong < 2, "{belong} nodes are named {name}: the one that is to stay needs another name");
+        ensure!(belong < 2, "{belong} nodes are named {name}: the one that stays needs a different name");
         let node = named.first().with_context(|| format!("no node is named {name}: `tessera members` lists them"))?;
         Ok(node.join.node_id())
     }
@@ -282,7 +283,7 @@ impl Member {
         let (lane, kind, public) = (Lane::Urgent, KIND_KNOWS, gates::Knows::new(knows).to_bytes());
         let draft = Draft { lane, kind, public, sealed: None, matter: matter_of_nothing() };
         if let Err(error) = self.outbox.enqueue(vec![draft], Batch::new()) {
-            tracing::warn!(%error, "the others don't hear yet which protocol this program knows");
+            tracing::warn!(%error, "failed to announce the supported protocol version; will retry");
             self.protocol_said.store(false, Ordering::Relaxed);
         }
         Ok(())
@@ -290,11 +291,12 @@ impl Member {
 
     /// Writes this hospital's approval, and says how far the change has come.
     pub async fn change_membership(&self, call: MembershipCall) -> anyhow::Result<ChangeDone> {
-        ensure!(self.role != Role::Observer, "an observer's node has no say in who belongs");
+        ensure!(self.role != Role::Observer, "an observer cannot propose or approve membership changes");
         let concerns_others = !matches!(call, MembershipCall::Quota { .. } | MembershipCall::Protocol { .. });
         ensure!(
             !concerns_others || self.replica.genesis().joins.len() > 1,
-            "this hospital is a federation of its own: found one with others (`tessera ticket`, `found`, `join`)"
+            "this hospital runs a single-node federation: found one with other hospitals first (`tessera ticket`, \
+             `found`, `join`)"
         );
         let proposed = self.proposed(&call)?;
         let what = self.change_in_words(&proposed.change)?;
@@ -305,7 +307,7 @@ impl Member {
             };
             let names: Vec<String> = lacking.iter().map(|node| self.peer_name(node)).collect();
             let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
-            bail!("can't {what}: {}{names}", rejections::sentence(obstacle));
+            bail!("cannot {what}: {}{names}", rejections::sentence(obstacle));
         }
         if let Change::Core(next) = &proposed.change {
             self.prepare_for(next)?;
@@ -330,7 +332,7 @@ impl Member {
         while !approved()?.is_some_and(|index| self.is_certified(index)) {
             ensure!(
                 tokio::time::Instant::now() < deadline,
-                "it is kept here and waits for the ledger; `tessera members` shows what becomes of it"
+                "the approval is pending in the outbox; `tessera members` shows its progress"
             );
             tokio::time::sleep(LOOK_EVERY).await;
         }

@@ -414,7 +414,7 @@ impl Member {
     pub fn hear_of(&self, news: News) {
         if let Some(follower) = self.follower.get() {
             let full = follower.try_send(Input::Gossip { from: self.node, news }).is_err();
-            tracing::trace!(full, "news for the follower");
+            tracing::trace!(full, "checkpoint announcement for the follower");
         }
     }
 
@@ -432,7 +432,7 @@ impl Member {
     /// The newest certified checkpoint, with its signatures.
     pub fn certified_note(&self) -> anyhow::Result<String> {
         let certificate = self.replica.certificate();
-        Ok(certificate.context("nothing is certified yet: try again when the core is there")?.note().to_owned())
+        Ok(certificate.context("no checkpoint is certified yet; retry when the core is available")?.note().to_owned())
     }
 
     pub fn is_certified(&self, index: LedgerIndex) -> bool {
@@ -483,7 +483,7 @@ impl Member {
 
     /// The ledger's time of an entry.
     pub fn entry_time(&self, index: LedgerIndex) -> anyhow::Result<UnixMillis> {
-        let entry = self.replica.entry(index)?.context("an entry that the state names is not in the ledger")?;
+        let entry = self.replica.entry(index)?.context("the state refers to an entry that is not in the ledger")?;
         Ok(Leaf::from_bytes(&entry.leaf)?.time)
     }
 

@@ -82,7 +82,7 @@ impl Peers {
         let (net, bytes) = (self.net.clone(), news.to_bytes());
         tokio::spawn(async move {
             if let Err(error) = net.publish(bytes).await {
-                tracing::debug!(%error, "a checkpoint was not gossiped");
+                tracing::debug!(%error, "failed to gossip a checkpoint");
             }
         });
     }
@@ -99,11 +99,11 @@ pub enum AskError {
     Net(#[from] NetError),
     #[error("the peer is busy")]
     Busy,
-    #[error("the peer is no core node")]
+    #[error("the peer is not a core node")]
     NotServed,
-    #[error("the peer has a fault")]
+    #[error("the peer reported an internal error")]
     Fault,
-    #[error("the peer answered another question")]
+    #[error("the peer's reply does not match the request")]
     OtherQuestion,
 }
 
@@ -230,7 +230,7 @@ async fn answer(
                     let peer = stream.node();
                     match server.serve(stream).await {
                         Ok(outcome) => retrieval_ended(&member, peer, &outcome),
-                        Err(busy) => tracing::warn!(%busy, "a retrieval was turned away"),
+                        Err(busy) => tracing::warn!(%busy, "retrieval rejected: busy"),
                     }
                 });
             }
@@ -240,7 +240,7 @@ async fn answer(
 
 async fn tell(inputs: &mpsc::Sender<Input>, input: Input) {
     let ended = inputs.send(input).await.is_err();
-    tracing::trace!(ended, "for the follower");
+    tracing::trace!(ended, "input for the follower");
 }
 
 fn retrieval_ended(member: &Member, peer: NodeId, outcome: &Outcome) {
@@ -249,7 +249,7 @@ fn retrieval_ended(member: &Member, peer: NodeId, outcome: &Outcome) {
         Outcome::Garbage(why) => member.suspect(peer, &format_args!("retrieval: {why}")),
         Outcome::Stopped(StopCode::WRONG_BYTES) => {
             let requester = member.peer_name(&peer);
-            tracing::error!(requester, "the requester says that this node sent wrong bytes; look after the disk");
+            tracing::error!(requester, "the requester reports that this node sent corrupt data; check the disk");
         }
         outcome => tracing::info!(?peer, ?outcome, "a retrieval ended"),
     }
@@ -263,7 +263,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
             match served {
                 Ok(Ok(reply)) => PeerReply::Follow(reply),
                 Ok(Err(error)) => {
-                    tracing::error!(%error, "the ledger could not be read for a peer");
+                    tracing::error!(%error, "failed to read the ledger for a peer");
                     PeerReply::Refused(RequestRefusal::Fault)
                 }
                 Err(_) => PeerReply::Refused(RequestRefusal::Fault),
@@ -282,7 +282,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
             Ok(Some(share)) => PeerReply::IndexKey(share),
             Ok(None) => PeerReply::Refused(RequestRefusal::NotServed),
             Err(error) => {
-                tracing::error!(%error, "the index's keys could not be passed on");
+                tracing::error!(%error, "failed to send the blinding keys");
                 PeerReply::Refused(RequestRefusal::Fault)
             }
         },
@@ -294,7 +294,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
         PeerRequest::Blind(request) => match member.evaluate_for(from, &request).await {
             Ok(answer) => PeerReply::Blind(answer),
             Err(error) => {
-                tracing::error!(%error, "a blind request could not be evaluated");
+                tracing::error!(%error, "failed to evaluate a blinded lookup");
                 PeerReply::Refused(RequestRefusal::Fault)
             }
         },

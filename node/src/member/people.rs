@@ -15,7 +15,8 @@ use crate::config::Config;
 pub fn asserted(config: &Config, user: &str) -> anyhow::Result<UserAssertion> {
     ensure!(
         !user.trim().is_empty(),
-        "say in whose name: --user on the command line; the parameter user or the header Tessera-User for DICOMweb"
+        "a user name is required: pass --user on the command line, or the user parameter or Tessera-User header for \
+         DICOMweb"
     );
     let role = match &config.people.role {
         Some(role) => role.parse().with_context(|| format!("[people] role: {role}"))?,

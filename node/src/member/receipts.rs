@@ -74,7 +74,8 @@ impl Member {
             tracing::error!(
                 holder,
                 ?disclosure,
-                "it sent images a month ago and never entered that in the ledger; ask it"
+                "the holder sent images a month ago but never recorded the disclosure in the ledger; contact its \
+                 operator"
             );
         }
         Ok(is_given_up)

@@ -151,7 +151,7 @@ impl Member {
         let uid = study.description.study.clone();
         let known = self.registration(&uid)?;
         if self.is_taken_out(&uid)? {
-            tracing::warn!("images came for an examination that was erased or withdrawn: it is not registered again");
+            tracing::warn!("received images for an erased or withdrawn study; it is not registered again");
             return self.close_only(&uid);
         }
         // The next revision supersedes this one, so it waits until the ledger has settled it.
@@ -161,7 +161,7 @@ impl Member {
             return Ok(());
         }
         let resolution = self.resolve(&study.description)?;
-        resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registered under the hospital's own number"));
+        resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
         let (local, linked) = (resolution.local.clone(), resolution.linked.clone());
         // So that each of the patient's numbers leads to the one under which it is registered.
         self.link_all(&local, &linked).await?;
@@ -247,7 +247,7 @@ impl Member {
             (None, Err(PlaceError::ChainFull { .. })) => rejections::sentence(rejections::NO_PLACE_LEFT).to_owned(),
             (None, free) => return Ok(Some(free?)),
         };
-        tracing::warn!(why, "a study is not registered");
+        tracing::warn!(why, "cannot register a study");
         self.note_rejected(uid, &why, batch);
         Ok(None)
     }
@@ -372,7 +372,7 @@ impl Member {
         // A regulator whose key is none misses the statistics; hospitals go on registering.
         let seal = |regulator| {
             seal_to(&regulator, envelope, &binding, &statistics.to_bytes(), &mut rng())
-                .inspect_err(|error| tracing::warn!(%error, "a regulator gets no statistics"))
+                .inspect_err(|error| tracing::warn!(%error, "cannot encrypt statistics for a regulator"))
                 .ok()
         };
         Ok(self.regulators()?.into_iter().filter_map(seal).take(v1::REGULATORS_MAX).collect())

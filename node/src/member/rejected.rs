@@ -44,8 +44,8 @@ impl Member {
         let named = rejected.iter().take(NAMED).map(|one| format!("{}: {}", one.study, one.why));
         let named = named.collect::<Vec<_>>().join("; ");
         let sentence = format!(
-            "the ledger rejected the registration of {} studies, which other hospitals can't find, or not with all images \
-             ({named}); each is tried again when a further image of it arrives",
+            "the ledger rejected the registration of {} studies, so other hospitals cannot find them or see only some \
+             of their images ({named}); each is retried when another of its images arrives",
             rejected.len()
         );
         Ok(Some(sentence).filter(|_| !rejected.is_empty()))

@@ -38,7 +38,7 @@ impl Member {
                 Some(Reservation::Held) => ("held", String::new()),
                 Some(Reservation::Spare) => ("spare", String::new()),
                 Some(Reservation::NoRelay) => {
-                    let why = "it is no relay: its operator makes it one with carries = true under [peer]";
+                    let why = "it is not a relay: its operator must set carries = true under [peer]";
                     ("failed", why.to_owned())
                 }
                 Some(Reservation::Failed(why)) => ("failed", why.clone()),
@@ -59,8 +59,8 @@ impl Member {
         let relays = self.relays_shown()?;
         let is_cut_off = !relays.is_empty() && relays.iter().all(|relay| relay.state == "failed");
         Ok(is_cut_off.then(|| {
-            "none of this node's relays takes it: hospitals that are not connected with it can't fetch from it. `tessera doctor` \
-             says why"
+            "none of this node's relays is available: hospitals that are not connected to this node cannot fetch from \
+             it. Run `tessera doctor` for details"
                 .into()
         }))
     }

@@ -52,10 +52,10 @@ impl Member {
         // A denial under a number that is not known here could not close what is fetched.
         ensure!(
             !person.hidden_by.contains(&site),
-            "{site} knows the patient under a resident number, a passport or the like, which it names to nobody who comes with \
-             its own: ask for the images under that one"
+            "{site} knows the patient under a resident ID number, passport number or similar, which a lookup by its \
+             local patient ID does not reveal: fetch the study under that identifier"
         );
-        let holder = self.node_of(&site)?.with_context(|| format!("no active node speaks for {site}"))?;
+        let holder = self.node_of(&site)?.with_context(|| format!("no active node represents {site}"))?;
         let copy = CopyId { holder: site.clone(), record: found.details.record, revision: found.details.revision };
         // A holder that is behind tries to catch up before it answers: seconds, in which somebody waits.
         reporter.step(Progress { stage: format!("asking {}", self.site_name(&site)?), ..Progress::default() });
@@ -87,7 +87,7 @@ impl Member {
                 let name = self.site_name(&site)?;
                 if failure.is_holders_fault() {
                     self.suspect(holder.join.node_id(), &format_args!("study {}: {failure}", found.details.record));
-                    bail!("{name}: {failure}. Nothing of the study is shown; what came before and was right is kept");
+                    bail!("{name}: {failure}. The study is not shown; the data verified so far is kept");
                 }
                 bail!("{name}: {failure}")
             }
@@ -95,9 +95,10 @@ impl Member {
         self.keep_receipt(&summary.receipt).await?;
         ensure!(summary.missing.is_empty(), lacking(&self.site_name(&site)?, &summary));
         self.open_copy(&copy, &person, &call, summary.disclosure, seen).await?;
-        let record = copies::copy(&**self.archive.engine(), &copy)?.context("the copy was given up meanwhile")?;
+        let record =
+            copies::copy(&**self.archive.engine(), &copy)?.context("the working copy was evicted during the fetch")?;
         if let Some(why) = self.copy_closed(&record, Some(purpose(&call)?))? {
-            bail!(self.refused_here("the study was fetched, and closed since".into(), vec![why]));
+            bail!(self.refused_here("the study was fetched, but access has since ended".into(), vec![why]));
         }
         let elapsed_ms = begun.elapsed().as_millis() as u64;
         let files = match &call.to {
@@ -125,13 +126,15 @@ impl Member {
             study.details.shown.as_ref().is_some_and(|shown| shown.study_uid.as_str() == call.study)
         };
         let found: Vec<&FoundStudy> = person.found.current().into_iter().filter(named).collect();
-        ensure!(!found.is_empty(), "the ledger has no study {} under this number", call.study);
+        ensure!(!found.is_empty(), "the ledger has no study {} under this identifier", call.study);
         let own = |study: &FoundStudy| self.config.site.iter().any(|own| own.id == study.details.site);
         let asked =
             |study: &FoundStudy| call.holder.as_ref().is_none_or(|holder| study.details.site.as_str() == holder);
         let at = call.holder.as_deref().unwrap_or("another site");
         let found = found.into_iter().find(|study| !own(study) && asked(study)).cloned();
-        found.with_context(|| format!("the study is not at {at}; this hospital's own needs no fetch"))
+        found.with_context(|| {
+            format!("the study is not held at {at}; this hospital's own studies do not need to be fetched")
+        })
     }
 
     /// What the patient took back at this very hospital the holder need not know of: without another consent it is
@@ -143,14 +146,15 @@ impl Member {
         call: &FetchCall,
     ) -> anyhow::Result<()> {
         let purpose = purpose(call)?;
-        let study = &found.details.shown.as_ref().context("the record shows no study")?.study_uid;
+        let study = &found.details.shown.as_ref().context("the record has no study details")?.study_uid;
         let fetched = Fetched { holder: &found.details.site, study, purpose, at_ms: self.recorded_now().0 };
         match self.taken_back_here(&person.found, &fetched)? {
             None => Ok(()),
             Some(consent) => {
-                let why = "the holder was not asked".to_owned();
-                let reason =
-                    format!("the patient took consent {consent} back at this hospital, and no other allows it");
+                let why = "the holder was not contacted".to_owned();
+                let reason = format!(
+                    "the patient revoked consent {consent} at this hospital, and no other consent allows access"
+                );
                 bail!(self.refused_here(why, vec![reason]))
             }
         }
@@ -170,7 +174,7 @@ impl Member {
     ) -> anyhow::Result<Intent> {
         let site = self.config.default_site().id.clone();
         let purpose = purpose(call)?;
-        let shown = found.details.shown.as_ref().context("the record shows no study")?;
+        let shown = found.details.shown.as_ref().context("the record has no study details")?;
         let certificate =
             self.replica.certificate().context("this node has not caught up yet; try again in a moment")?;
         Ok(Intent {
@@ -197,7 +201,7 @@ impl Member {
 }
 
 pub(super) fn purpose(call: &FetchCall) -> anyhow::Result<Purpose> {
-    call.purpose.parse().map_err(|_| anyhow::anyhow!("{} is no purpose", call.purpose))
+    call.purpose.parse().map_err(|_| anyhow::anyhow!("unknown purpose {}", call.purpose))
 }
 
 /// What a holder could not send, by name, and what helps.
@@ -209,9 +213,9 @@ fn lacking(holder: &str, summary: &Summary) -> String {
         named.push(format!("and {} more", summary.missing.len() - NAMED_MAX));
     }
     format!(
-        "{holder} could not send {} of the study's {} objects: {}. Nothing of the study is shown; the {} that came are \
-         kept for the next attempt. Ask its operator (its `tessera status` names what is damaged), or another hospital \
-         that holds the study",
+        "{holder} could not send {} of the study's {} objects: {}. The study is not shown; the {} objects received are \
+         kept for the next attempt. Contact its operator (`tessera status` there lists the damage), or fetch from \
+         another hospital that holds the study",
         summary.missing.len(),
         summary.held as usize + summary.missing.len(),
         named.join(", "),
@@ -251,7 +255,7 @@ impl Sink {
 
     fn partial(&self, place: &ObjectPlace) -> Result<Arc<Partial>, String> {
         let known = locked(&self.partials).get(&object_hash(place)).cloned();
-        known.ok_or_else(|| "a group came for an object that was not begun".into())
+        known.ok_or_else(|| "received a chunk group for an object that was not started".into())
     }
 
     fn step(&self, change: impl FnOnce(&mut Progress)) {
@@ -261,14 +265,14 @@ impl Sink {
     }
 
     fn manifest(&self) -> anyhow::Result<Arc<Manifest>> {
-        locked(&self.manifest).clone().context("an object before the offer")
+        locked(&self.manifest).clone().context("received an object before the offer")
     }
 
     fn offer(&self, manifest: &Manifest) -> anyhow::Result<()> {
         let (record, revision) = (self.copy.record, self.copy.revision);
         ensure!(
             (manifest.record, manifest.revision) == (record, revision),
-            "the manifest is of another record or revision than the ledger's; tell the holder's operator"
+            "the manifest's record or revision does not match the ledger; notify the holder's operator"
         );
         self.member.archive.begin_copy(&self.copy, manifest)?;
         *locked(&self.manifest) = Some(Arc::new(manifest.clone()));
@@ -315,7 +319,7 @@ impl Sink {
 }
 
 fn listed<'a>(manifest: &'a Manifest, place: &ObjectPlace) -> anyhow::Result<&'a ManifestObject> {
-    manifest.objects.get(place.object as usize).context("an object that the manifest does not list")
+    manifest.objects.get(place.object as usize).context("received an object that is not in the manifest")
 }
 
 fn object_hash(place: &ObjectPlace) -> ObjectHash {

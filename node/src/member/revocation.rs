@@ -49,7 +49,7 @@ struct RevokedHere {
 impl Member {
     pub async fn revoke(self: &Arc<Self>, call: ConsentRevokeCall) -> anyhow::Result<ConsentDone> {
         let consent: ConsentId =
-            call.consent.parse().map_err(|_| anyhow::anyhow!("{} is no consent number", call.consent))?;
+            call.consent.parse().map_err(|_| anyhow::anyhow!("invalid consent ID {}", call.consent))?;
         match machine::consent(self.replica.view(), &consent)? {
             Some(known) if known.revoked.is_some() => {}
             Some(known) if self.may_change(&known.node)? => {
@@ -62,7 +62,7 @@ impl Member {
             Some(known) => return self.deny_instead(consent, &known, &call).await,
             None => {
                 let follows = self.revoke_when_taken(consent).await?;
-                ensure!(follows, "neither the ledger nor this node has a consent {consent}");
+                ensure!(follows, "consent {consent} was not found in the ledger or on this node");
             }
         }
         let mut done = self.await_consent(consent, true).await?;
@@ -130,27 +130,30 @@ impl Member {
         let author = self.author(known)?;
         let undone = |why: String| ConsentDone {
             consent: consent.to_string(),
-            undone: vec![why, format!("other hospitals may still act on it: have it revoked at {author} as well")],
+            undone: vec![
+                why,
+                format!("other hospitals may still act on the consent: have it revoked at {author} as well"),
+            ],
             ..ConsentDone::default()
         };
         let Some(id) = &call.id else {
             return Ok(undone(format!(
-                "nothing was put into the ledger: {author} recorded it. Name the patient (--id), and this hospital \
-                 records a denial that every hospital obeys"
+                "nothing was written to the ledger: only {author}, which recorded the consent, can revoke it. Specify \
+                 the patient (--id) to record a denial that every hospital enforces"
             )));
         };
         let asked = Asked { occasion: Occasion::Revocation, user: &call.user };
         let person = match self.person(&Identifier::parse(id)?, asked).await {
             Ok(person) => person,
-            Err(error) => return Ok(undone(format!("nothing was put into the ledger: {error:#}"))),
+            Err(error) => return Ok(undone(format!("nothing was written to the ledger: {error:#}"))),
         };
         let found = person.found.consents.iter().find(|found| found.details.consent == consent);
         let Some((found, identifier)) = found.zip(person.consents_under.get(&consent)) else {
-            return Ok(undone("nothing was put into the ledger: that patient has no such consent".into()));
+            return Ok(undone("nothing was written to the ledger: this patient has no such consent".into()));
         };
         ensure!(
             found.details.terms.decision() == ConsentDecision::Grant,
-            "consent {consent} is a denial; what it forbids is allowed again only at {author}, which recorded it"
+            "consent {consent} is a denial; only {author}, which recorded it, can revoke it"
         );
         let terms = denial(&found.details.terms)?;
         let denial = match self.own_denial(&person, &terms) {
@@ -159,8 +162,8 @@ impl Member {
                 Ok(denial) => denial,
                 Err(error) => {
                     return Ok(undone(format!(
-                        "the denial was not recorded: {error:#}. This hospital refuses from now on, and no other does: \
-                         say it again"
+                        "the denial was not recorded: {error:#}. Only this hospital refuses access from now on: run \
+                         the command again"
                     )));
                 }
             },
@@ -171,7 +174,7 @@ impl Member {
         }
         done.denial = Some(std::mem::replace(&mut done.consent, consent.to_string()));
         done.undone = vec![format!(
-            "the consent itself stays in the ledger, for only {author} can revoke it; the denial outranks it"
+            "the consent itself stays in the ledger, because only {author} can revoke it; the denial overrides it"
         )];
         Ok(done)
     }
@@ -229,7 +232,7 @@ impl Member {
         match (outcome, index) {
             // Its first certificate is the newest one now, or nearly so.
             (Ok(()) | Err(rejections::ENDED_BEFORE), Some(index)) => self.bounds(&consent, index).map(drop),
-            (Ok(()), None) => bail!("a revocation took effect that the state does not know"),
+            (Ok(()), None) => bail!("an accepted revocation is missing from the ledger state"),
             (Err(rejection), _) => {
                 let mut batch = Batch::new();
                 self.put_revoked(&mut batch, &consent, Some(rejection.0))?;

@@ -24,7 +24,7 @@ const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
 
 /// The node ends, and the program is to begin anew.
 #[derive(Debug, thiserror::Error)]
-#[error("this node's keys have changed: start it again")]
+#[error("this node's keys have changed: restart it")]
 pub struct BeginAnew;
 
 impl Member {
@@ -50,14 +50,17 @@ impl Member {
 
     /// Says what comes of it.
     pub async fn rotate_keys(&self) -> anyhow::Result<String> {
-        ensure!(self.role != Role::Observer, "an observer writes nothing: it gets other keys when it joins anew");
+        ensure!(
+            self.role != Role::Observer,
+            "an observer cannot write to the ledger: to change its keys, join again with `tessera join --anew`"
+        );
         ensure!(
             self.replica.core()?.member(&self.node).is_none(),
-            "this node is in the core, whose certificates it signs: let another take its place (`tessera promote NAME \
-             --instead-of {}`), and come back when the keys are changed",
+            "a core node cannot rotate its keys, because it signs certificates: replace it first (`tessera promote \
+             NAME --instead-of {}`), and promote it again after the rotation",
             self.config.name
         );
-        let next = self.home.begin_rotation(&self.secrets).context("the next keys can't be written down")?;
+        let next = self.home.begin_rotation(&self.secrets).context("cannot save the new keys")?;
         let signs = [&next.command, &next.checkpoint, &next.transport];
         let next = NextKeys::sign(self.replica.federation(), &self.node, self.sealing.public(), signs);
         let (lane, public, matter) = (Lane::Urgent, next.to_bytes(), matter_of_nothing());
@@ -66,10 +69,8 @@ impl Member {
         self.durable(ticket).await?;
         self.wake_sender();
         Ok(match tokio::time::timeout(CERTIFICATION_WAIT, self.until_next_keys_count()).await {
-            Ok(done) => {
-                done.map(|()| "the federation knows this node by its new keys, with which it begins anew".into())?
-            }
-            Err(_) => "the new keys are here and wait for the ledger; the node begins anew when they count".into(),
+            Ok(done) => done.map(|()| "the new keys are certified; the node is restarting with them".into())?,
+            Err(_) => "the new keys are saved and pending; the node restarts when they are certified".into(),
         })
     }
 }

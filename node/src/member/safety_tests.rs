@@ -123,7 +123,7 @@ async fn a_wall_clock_that_is_ahead_dates_nothing_promises_nothing_and_ends_no_c
     let yesterday = UnixMillis(now_ms() - DAY_MS / 2);
     assert!(member.recorded_now() < yesterday);
     let refused = member.patient_code(&call).await.expect_err("it would be good for a day too long").to_string();
-    assert!(refused.contains("ahead of what the federation certified"), "{refused}");
+    assert!(refused.contains("ahead of the federation's certified time"), "{refused}");
     let history = HistoryCall { id: person.reveal_command_form(), user: "d001".into() };
     member.history(&history).await.expect("a history");
     *super::locked(&member.clock) = right;
@@ -174,11 +174,11 @@ async fn codes_are_handed_out_for_others_and_for_a_time_that_ends() {
         days,
     };
     for (to_site, days, why) in [
-        ("hospital-b", 0, "for 1 to 3660 days"),
-        ("hospital-b", 3_661, "for 1 to 3660 days"),
-        ("hospital-b", u32::MAX, "for 1 to 3660 days"),
-        ("hospital-a", 30, "this hospital itself"),
-        ("hospital-z", 30, "no site of this federation"),
+        ("hospital-b", 0, "must last 1 to 3660 days"),
+        ("hospital-b", 3_661, "must last 1 to 3660 days"),
+        ("hospital-b", u32::MAX, "must last 1 to 3660 days"),
+        ("hospital-a", 30, "is this hospital"),
+        ("hospital-z", 30, "not a site of this federation"),
     ] {
         let refused = world.members[A].patient_code(&call(to_site, days)).await.expect_err(why).to_string();
         assert!(refused.contains(why), "{refused}");

@@ -43,7 +43,7 @@ fn name(epoch: Epoch) -> Vec<u8> {
 /// The certifier's memory of what it signed. It is made before the anchor: where that is, this was.
 pub const GUARD: &str = "guard";
 
-const PUT_BACK: &str = "the node's directory was put back from a copy, or the Raft directory was lost";
+const PUT_BACK: &str = "the node's directory was restored from backup, or the Raft directory was lost";
 
 /// What the archive remembers of the seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,7 +120,7 @@ impl Member {
             Some(Record::Held(birth)) if self.others_are_known()? => {
                 self.lose_seat(
                     match found == Some(birth) {
-                        true => "the signing guard is gone, so what this node signed is not known any more",
+                        true => "the signing guard is missing, so what this node has signed is unknown",
                         false => PUT_BACK,
                     },
                     false,
@@ -128,15 +128,17 @@ impl Member {
                 return Ok(false);
             }
             None if found.is_some() && !guarded && self.others_are_known()? => {
-                self.lose_seat("the signing guard is gone, and so is the archive's memory of this seat", false)?;
+                self.lose_seat("the signing guard and the archive's voter record are both missing", false)?;
                 return Ok(false);
             }
             None if !guarded && epoch > Epoch(0) => {
-                self.lose_seat("this node was not there when the core's epoch began", false)?;
+                self.lose_seat("this node was absent when the current epoch began", false)?;
                 return Ok(false);
             }
             Some(Record::Held(_)) => {
-                tracing::warn!("the directory was put back from a copy; nobody else holds this ledger, so it counts");
+                tracing::warn!(
+                    "the directory was restored from backup; continuing, since no other node has this ledger"
+                );
             }
             None => {}
         }
@@ -191,7 +193,7 @@ impl Member {
     }
 
     fn set_seat_lost(&self, why: String) {
-        tracing::error!(why, "this core node has lost its seat: it goes on as a member, and neither votes nor signs");
+        tracing::error!(why, "this core node is no longer a voter: it runs as a member and neither votes nor signs");
         *locked(&self.seat_lost) = Some(why);
     }
 

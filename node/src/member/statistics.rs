@@ -77,8 +77,8 @@ pub async fn count(member: Arc<Member>) {
         let counting = member.clone();
         match tokio::task::spawn_blocking(move || counting.count_certified()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "the statistics could not be counted"),
-            Err(error) => tracing::error!(%error, "counting the statistics ended"),
+            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "failed to aggregate statistics"),
+            Err(error) => tracing::error!(%error, "the statistics task failed"),
         }
         if progress.changed().await.is_err() {
             return;
@@ -101,7 +101,7 @@ impl Member {
             }
             let from = volumes.counted;
             let entries = self.replica.entries(from, until, SCAN_BYTES)?;
-            anyhow::ensure!(!entries.is_empty(), "the ledger ends before its size");
+            anyhow::ensure!(!entries.is_empty(), "the ledger has fewer entries than its recorded size");
             // Nothing counts twice where the disk fails in the middle.
             let (mut sums, mut erases, mut waits) = (volumes.clone(), false, false);
             sums.counted = LedgerSize(from.0 + entries.len() as u64);

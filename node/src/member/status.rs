@@ -76,53 +76,58 @@ impl Member {
         let aside = totals.variants + totals.quarantined;
         if aside > 0 {
             warnings.push(format!(
-                "{aside} objects are put aside: `tessera quarantine` lists them, and releases or discards them"
+                "{aside} objects are quarantined: list, release or discard them with `tessera quarantine`"
             ));
         }
         if let Err(error) = self.archive.pixels().check_room() {
-            warnings.push(format!("{error}; the reserve is [archive] free_bytes_min. Reading goes on"));
+            warnings.push(format!("{error}; the reserve is set by [archive] free_bytes_min. Reads continue"));
         }
         warnings.extend(self.archive.damage_sentences()?);
         if let Some(why) = self.seat_lost() {
-            warnings.push(format!("this core node has lost its seat ({why}): it neither votes nor signs"));
+            warnings.push(format!("this core node is no longer a voter ({why}): it neither votes nor signs"));
         }
         let core = self.replica.core()?;
         let settled = *self.settled.borrow();
         let is_left_out = core.member(&self.node).is_some() && settled.epoch == core.epoch() && !settled.votes;
         if is_left_out && self.seat_lost().is_none() {
             warnings.push(
-                "the others of the core went on without this node: it follows until it has come as far. If that lasts, \
-                 `tessera promote` here gives it a new seat"
+                "the other core nodes moved on without this node: it follows the ledger until it has caught up. If \
+                 this persists, run `tessera promote` here to make it a voter again"
                     .into(),
             );
         }
         let unreadable = self.unreadable_statistics();
         if unreadable > 0 {
-            warnings.push(format!("the statistics of {unreadable} records can't be read, and are not in the volumes"));
+            warnings
+                .push(format!("the statistics of {unreadable} records are unreadable and excluded from the volumes"));
         }
         warnings.extend(aside::warnings(&**self.archive.engine(), &self.config.dicom)?);
         warnings.extend(self.rejected_sentence()?);
         warnings.extend(missed::warnings(&**self.archive.engine())?);
         warnings.extend(flags::warnings(&**self.archive.engine(), &self.config.dicom, now_ms())?);
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);
-        let raft_waits = raft_waits.map(|why| format!("until there is room: {why}"));
+        let raft_waits = raft_waits.map(|why| format!("until disk space is freed: {why}"));
         if let Some(why) = raft_waits.or_else(|| locked(&self.ledger_waits).clone()) {
-            warnings.push(format!("the ledger does not go on here {why}. Reading goes on"));
+            warnings.push(format!("ledger updates are paused {why}. Reads continue"));
         } else if let Some((here, all)) = *locked(&self.arriving) {
             warnings.push(format!(
-                "the ledger comes from other members, {here} of {all} entries are here: registrations wait; ingest goes on"
+                "downloading a ledger snapshot from other members ({here} of {all} entries): registration is paused; \
+                 ingest continues"
             ));
         } else if !caught_up {
-            warnings.push("not caught up with the federation yet: registrations wait; ingest and reading go on".into());
+            warnings.push(
+                "not caught up with the federation yet: registration is paused; ingest and reads continue".into(),
+            );
         } else if let Some(age_ms) = age_ms.filter(|age_ms| *age_ms > CERTIFICATE_LATE_MS) {
             warnings.push(format!(
-                "nothing was certified for {} s: the core can't be reached or lacks its majority. New registrations wait \
-                 ({outbox_pending} commands are kept here and sent when it is back); ingest and reading go on",
+                "nothing was certified for {} s: the core is unreachable or has no quorum, so registration is paused \
+                 ({outbox_pending} commands in the outbox will be submitted when it is back); ingest and reads \
+                 continue",
                 age_ms / 1000
             ));
         }
         if let Some(why) = &*locked(&self.registration_waits) {
-            warnings.push(format!("registrations wait; ingest and reading go on: {why}"));
+            warnings.push(format!("registration is paused; ingest and reads continue: {why}"));
         }
         warnings.extend(self.relays_sentence()?);
         warnings.extend(self.refused_sentence());

@@ -61,7 +61,7 @@ impl Member {
         let times = locked(&self.suspicions).note(peer, &what, now_ms());
         if let Some(times) = times {
             let name = self.peer_name(&peer);
-            tracing::warn!(peer = name, node = peer.short(), times, what, "refused what a member sent");
+            tracing::warn!(peer = name, node = peer.short(), times, what, "rejected invalid data from a member");
         }
     }
 
@@ -76,7 +76,7 @@ impl Member {
     pub fn set_divergence(&self, what: String) {
         if self.divergence.set(what).is_ok() {
             let what = self.divergence.get();
-            tracing::error!(what, "the ledger here is not that of others");
+            tracing::error!(what, "the local ledger diverges from another node's");
         }
     }
 
@@ -85,8 +85,8 @@ impl Member {
             locked(&self.suspicions).shown(now_ms()).map(|(peer, suspicion)| (*peer, suspicion.clone())).collect();
         let sentence = |(peer, Suspicion { times, last_ms, what, .. }): (NodeId, Suspicion)| {
             format!(
-                "{} sent what no sound node sends ({times} times, last at {}): {what}. It was refused and did no harm \
-                 here; tell its operator",
+                "{} sent invalid data ({times} times, last at {}): {what}. It was rejected and had no effect here; \
+                 notify its operator",
                 self.peer_name(&peer),
                 rfc3339(last_ms)
             )

@@ -29,7 +29,7 @@ impl Member {
             if known.contains_key(index) || known.len() >= REMEMBERED_MAX {
                 continue;
             }
-            tracing::warn!(index = index.0, author = author.short(), %fault, "a record that counts for nothing");
+            tracing::warn!(index = index.0, author = author.short(), %fault, "ignoring an unreadable record");
             known.insert(*index, Unreadable { author: *author, fault: fault.clone() });
         }
     }
@@ -46,8 +46,8 @@ impl Member {
         }
         let more = if known.len() > named.len() { ", ..." } else { "" };
         Ok(Some(format!(
-            "{} records of patients who were asked about say nothing that anybody could read, and count for nothing; \
-             ask those who wrote them: {}{more}",
+            "{} records of patients who were looked up are unreadable by any node and are ignored; contact their \
+             authors: {}{more}",
             known.len(),
             named.join("; ")
         )))

@@ -47,11 +47,11 @@ async fn rubbish_closes_nobody_and_its_author_is_named() {
     let shared = patient(1);
     world.grants(A, &shared).await;
     let warnings = |member: &Arc<Member>| member.status().expect("a status").warnings.join("\n");
-    assert!(!warnings(&world.members[A]).contains("count for nothing"));
+    assert!(!warnings(&world.members[A]).contains("unreadable by any node"));
     writes_rubbish(&world, &shared).await;
     assert!(world.asks(A, &shared).await.is_allowed(), "a member closed the patient by writing rubbish");
     let told = warnings(&world.members[A]);
-    assert!(told.contains("count for nothing") && told.contains("HOSPITAL-C"), "{told}");
+    assert!(told.contains("unreadable by any node") && told.contains("HOSPITAL-C"), "{told}");
     assert_eq!(told.matches("HOSPITAL-C").count(), 1, "however often it is met");
 }
 
@@ -69,5 +69,5 @@ async fn what_this_replica_lacks_is_refused_like_a_denial() {
     batch.delete(SEALED, place.index.0.to_be_bytes());
     member.replica.engine().submit(batch).expect("a working disk");
     let error = world.decides(A, &shared).await.expect_err("it could be a denial");
-    assert!(error.to_string().contains("could not all be read"), "{error}");
+    assert!(error.to_string().contains("cannot read all of the patient's consents"), "{error}");
 }

@@ -25,9 +25,7 @@ const VALUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 pub enum VaultError {
     #[error(transparent)]
     Engine(#[from] EngineError),
-    #[error(
-        "an entry of the member's table does not open: the site key is not the one that sealed it, or it is damaged"
-    )]
+    #[error("cannot decrypt an entry of the member table: the site key is wrong, or the entry is corrupt")]
     Damaged,
 }
 

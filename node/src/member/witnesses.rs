@@ -37,13 +37,13 @@ impl Member {
         if let Ok(Err(WitnessRefusal::OtherHistory)) = answer {
             self.saw_other_history(signed);
         }
-        answer.map_err(|error| tracing::error!(%error, "the ledger could not be read for a witness's signature")).ok()
+        answer.map_err(|error| tracing::error!(%error, "failed to read the ledger to sign as a witness")).ok()
     }
 
     /// A quorum of the core signed what is not in the ledger that it certified here.
     fn saw_other_history(&self, signed: &SignedCheckpoint) {
         let size = signed.checkpoint().size.0;
-        self.set_divergence(format!("the core certified another ledger of {size} entries than the one that is here"));
+        self.set_divergence(format!("the core certified a ledger of {size} entries that diverges from the local one"));
         let Ok(core) = self.replica.core_of(signed.checkpoint().epoch) else { return };
         if let (Some(ours), Ok(theirs)) = (self.replica.certificate(), signed.verify(&core, self.replica.federation()))
         {
@@ -53,9 +53,10 @@ impl Member {
 
     /// The certified checkpoint `note` with the signatures of those who were not in its core, as far as they give them in time.
     pub async fn gather_witnesses(self: Arc<Self>, note: String) -> anyhow::Result<WitnessesDone> {
-        let signed = SignedCheckpoint::parse(&note).context("the checkpoint")?;
+        let signed = SignedCheckpoint::parse(&note).context("cannot parse the checkpoint")?;
         let core = self.replica.core_of(signed.checkpoint().epoch)?;
-        let signed = signed.verify(&core, self.replica.federation()).context("the checkpoint")?.signed().clone();
+        let signed =
+            signed.verify(&core, self.replica.federation()).context("cannot verify the checkpoint")?.signed().clone();
         let nodes = kernel::nodes(self.replica.view())?.into_iter().filter(|node| node.is_active());
         let named = nodes.map(|node| (node.join.node_id(), node.join.join.name));
         let named: BTreeMap<NodeId, String> = named.filter(|(id, _)| core.member(id).is_none()).collect();
@@ -83,7 +84,7 @@ impl Member {
             }
         }
         if cosignatures.len() < all {
-            without.extend(silent.into_values().map(|name| NoWitness { name, why: "no answer in time".into() }));
+            without.extend(silent.into_values().map(|name| NoWitness { name, why: "timed out".into() }));
         }
         without.sort_by(|a, b| a.name.cmp(&b.name));
         let witnesses = (cosignatures.len() - signed.cosignatures().len()) as u64;
@@ -107,7 +108,7 @@ impl Member {
                 Ok(Err(why @ WitnessRefusal::NotYet)) => why.to_string(),
                 Err(why @ AskError::Busy) => why.to_string(),
                 Ok(Err(why)) => {
-                    tracing::warn!(member = self.peer_name(&node), %why, "a member does not sign as a witness");
+                    tracing::warn!(member = self.peer_name(&node), %why, "a member declined to sign as a witness");
                     return Err(why.to_string());
                 }
                 Err(error) => {
@@ -139,7 +140,7 @@ impl Member {
             // It was when it was asked.
             Err(why @ WitnessFault::NotActive) => Err(why.to_string()),
             Err(why) => {
-                self.suspect(node, &format_args!("a witness's signature: {why}"));
+                self.suspect(node, &format_args!("invalid witness signature: {why}"));
                 Err(why.to_string())
             }
         }

@@ -83,7 +83,7 @@ async fn a_false_witness_is_left_out_and_named() {
         ("a key that is not its own", Some("a key that is not its own"), |world, signed| {
             signed_by(world, B, signed.checkpoint())
         }),
-        ("another question", Some("another question"), |_, _| PeerReply::Submitted(Vec::new())),
+        ("does not match the request", Some("does not match the request"), |_, _| PeerReply::Submitted(Vec::new())),
         ("its ledger is another one", None, |_, _| PeerReply::Witness(Err(WitnessRefusal::OtherHistory))),
         ("its keys have changed", None, |_, _| PeerReply::Witness(Err(WitnessRefusal::OtherKeys))),
     ];
@@ -117,8 +117,11 @@ async fn a_witness_that_is_shown_another_history_says_who_signed_it() {
     let other = SignedCheckpoint::new(other, signatures.to_vec()).expect("a note");
     assert_eq!(witness.cosign_as_witness(&other), Some(Err(WitnessRefusal::OtherHistory)));
     let said = witness.suspicion_sentences();
-    assert!(said[0].contains("the core certified another ledger"), "{said:?}");
+    assert!(said[0].contains("diverges from the local one"), "{said:?}");
     for name in &NAMES[..REGULATOR] {
-        assert!(said.iter().any(|one| one.starts_with(name) && one.contains("signed two histories")), "{said:?}");
+        assert!(
+            said.iter().any(|one| one.starts_with(name) && one.contains("signed two conflicting ledger histories")),
+            "{said:?}"
+        );
     }
 }
