@@ -40,17 +40,17 @@ pub enum HttpError {
     #[error("{0}")]
     Unprocessable(String),
     /// Nobody reads this.
-    #[error("the client left")]
+    #[error("the client disconnected")]
     ClientLeft,
     /// The object's bytes on this node's disk are damaged.
     #[error(
-        "the object can't be shown: its bytes on this node's disk are damaged ({0}). Have it sent again by its device or \
-         PACS, or ask the node's operator, whom `tessera status` tells what is damaged"
+        "cannot serve the object: it is damaged on this node's disk ({0}). Resend it from its device or PACS, or \
+         contact the node's operator; `tessera status` lists the damage"
     )]
     Damaged(String),
     #[error("too many transfers are running; try again in a few seconds")]
     Busy,
-    #[error("the archive could not be read; the node's log says why")]
+    #[error("cannot read the archive; see the node's log")]
     Internal(String),
 }
 
@@ -109,7 +109,7 @@ impl From<StoreError> for HttpError {
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         if let Self::Internal(cause) | Self::Damaged(cause) = &self {
-            tracing::error!(cause, "a web request failed");
+            tracing::error!(cause, "HTTP request failed");
         }
         let mut response = (self.status(), format!("{self}\n")).into_response();
         let again = match self {

@@ -49,7 +49,7 @@ impl Cause {
             return Ok(None);
         }
         let known = self.purpose.parse().map(Some);
-        known.map_err(|_| HttpError::BadRequest(format!("{} is no purpose; treatment is one", self.purpose)))
+        known.map_err(|_| HttpError::BadRequest(format!("unknown purpose {}; example: treatment", self.purpose)))
     }
 }
 
@@ -83,13 +83,13 @@ fn closed_since(archive: &Archive, federated: &dyn Federated, held: &Held) -> Op
     let Held::Copy(found, purpose) = held else { return None };
     match copies::copy(&**archive.engine(), &found.id) {
         Ok(Some(copy)) => why_closed(federated, &copy, *purpose),
-        Ok(None) => Some("it was given up".into()),
+        Ok(None) => Some("it was evicted".into()),
         Err(error) => Some(error.to_string()),
     }
 }
 
-const TWO_PATIENTS: &str = "studies of different patients are open here under this Study Instance UID: say whose is wanted \
-    (?patient=resident:NUMBER), or from where (?holder=SITE)";
+const TWO_PATIENTS: &str = "studies of different patients share this Study Instance UID here: specify the patient \
+                            (?patient=resident:NUMBER) or the holder (?holder=SITE)";
 
 /// Everything here that has a study's UID, whosever it is.
 struct Candidates {
@@ -226,6 +226,6 @@ impl Service {
 fn outcome(error: anyhow::Error) -> HttpError {
     match error.downcast::<HolderRefused>() {
         Ok(refused) => HttpError::HolderRefused(refused),
-        Err(error) => HttpError::Elsewhere(format!("the study could not be fetched: {error:#}")),
+        Err(error) => HttpError::Elsewhere(format!("cannot fetch the study: {error:#}")),
     }
 }

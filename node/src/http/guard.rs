@@ -54,10 +54,13 @@ fn without_port(host: &str) -> &str {
 
 pub async fn same_origin(State(hosts): State<Hosts>, request: Request, next: Next) -> Response {
     let refused = if is_misdirected(&hosts, &request) {
-        let text = "this node is not known under that name; add it to [http] hosts in its configuration\n";
+        let text = "unknown host name; add it to [http] hosts in the node's configuration\n";
         Some((StatusCode::MISDIRECTED_REQUEST, text))
     } else if is_foreign(&request) {
-        Some((StatusCode::FORBIDDEN, "this address answers only pages of its own; open it in the browser directly\n"))
+        Some((
+            StatusCode::FORBIDDEN,
+            "cross-origin requests are not allowed; open this address directly in the browser\n",
+        ))
     } else {
         None
     };

@@ -56,7 +56,7 @@ pub async fn serve(listener: TcpListener, routes: Router, limits: Limits) {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "an HTTP connection could not be accepted");
+                tracing::warn!(%error, "failed to accept an HTTP connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -70,7 +70,7 @@ pub async fn serve(listener: TcpListener, routes: Router, limits: Limits) {
 
 async fn answer(stream: TcpStream, peer: SocketAddr, routes: Router, limits: Limits, _place: Place) {
     if let Err(error) = cut_off_after(&stream, limits.answer_patience) {
-        tracing::debug!(%peer, %error, "an HTTP connection without a timeout of its own");
+        tracing::debug!(%peer, %error, "failed to set the timeout of an HTTP connection");
     }
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -103,10 +103,9 @@ async fn whole_request(
     match tokio::time::timeout(limits.request_patience, to_bytes(body, BODY_BYTES_MAX)).await {
         Ok(Ok(body)) => next.run(Request::from_parts(head, Body::from(body))).await,
         Ok(Err(_)) => {
-            (StatusCode::PAYLOAD_TOO_LARGE, "a request has 64 KiB at most; this one has more, or broke off\n")
-                .into_response()
+            (StatusCode::PAYLOAD_TOO_LARGE, "the request body exceeds 64 KiB or was interrupted\n").into_response()
         }
-        Err(_) => (StatusCode::REQUEST_TIMEOUT, "the request did not come whole in time\n").into_response(),
+        Err(_) => (StatusCode::REQUEST_TIMEOUT, "timed out reading the request\n").into_response(),
     }
 }
 

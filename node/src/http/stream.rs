@@ -51,11 +51,11 @@ impl Default for Streams {
 /// Why a writer ends early.
 #[derive(Debug, thiserror::Error)]
 pub enum StreamError {
-    #[error("the client went away")]
+    #[error("the client disconnected")]
     Gone,
-    #[error("the client took next to nothing for {} s", .0.as_secs())]
+    #[error("the client read too slowly for {} s", .0.as_secs())]
     Idle(Duration),
-    #[error("the copy was closed while it was sent: {0}")]
+    #[error("access to the working copy ended during the transfer: {0}")]
     Closed(String),
     #[error("{0}")]
     Source(String),
@@ -159,9 +159,9 @@ impl Streams {
             match write(&mut sink) {
                 Ok(()) | Err(StreamError::Gone) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "a transfer was broken off");
+                    tracing::warn!(%error, "transfer aborted");
                     // The client may be gone as well; then nobody needs to know.
-                    drop(broken.send(io::Error::other("broken off")));
+                    drop(broken.send(io::Error::other("transfer aborted")));
                 }
             }
             drop(turn);

@@ -91,7 +91,7 @@ impl Federated for Told {
         self.asked.lock().expect("a lock").push(call.id);
         let history = self.history.lock().expect("a lock").clone();
         let keyless = *self.keyless.lock().expect("a lock");
-        async move { if keyless { Err(anyhow::anyhow!("no core hospital answered")) } else { Ok(history) } }.boxed()
+        async move { if keyless { Err(anyhow::anyhow!("no core node answered")) } else { Ok(history) } }.boxed()
     }
 
     fn fetch(&self, call: FetchCall) -> BoxFuture<'_, anyhow::Result<FetchDone>> {

@@ -47,7 +47,7 @@ impl Viewer {
         if let Some(folder) = folder {
             list(folder, "", 0, &mut files);
             if !files.contains_key("/index.html") {
-                tracing::warn!(folder = %folder.display(), "no OHIF viewer there: the node serves everything but the viewer");
+                tracing::warn!(folder = %folder.display(), "OHIF viewer not found; serving everything else");
                 files.clear();
             }
         }
@@ -80,9 +80,8 @@ impl Viewer {
                 (headers, bytes).into_response()
             }
             Err(error) => {
-                tracing::error!(%error, name, "a file of the viewer can't be read");
-                (StatusCode::INTERNAL_SERVER_ERROR, "a file of the viewer can't be read; the node's log says why\n")
-                    .into_response()
+                tracing::error!(%error, name, "failed to read a viewer file");
+                (StatusCode::INTERNAL_SERVER_ERROR, "cannot read a viewer file; see the node's log\n").into_response()
             }
         }
     }
@@ -90,7 +89,7 @@ impl Viewer {
 
 async fn file(State(viewer): State<Arc<Viewer>>, method: Method, uri: Uri, headers: HeaderMap) -> Response {
     if method != Method::GET && method != Method::HEAD {
-        return (StatusCode::METHOD_NOT_ALLOWED, "files are only read here\n").into_response();
+        return (StatusCode::METHOD_NOT_ALLOWED, "only GET and HEAD are allowed\n").into_response();
     }
     // A program that asks for data must not get a page instead.
     let wants_data =
@@ -122,7 +121,7 @@ fn list(folder: &Path, prefix: &str, depth: usize, files: &mut BTreeMap<String, 
 async fn read(file: &Path) -> std::io::Result<Vec<u8>> {
     let bytes = tokio::fs::metadata(file).await?.len();
     if bytes > FILE_BYTES_MAX {
-        return Err(std::io::Error::other(format!("{bytes} bytes are too many for a file of the viewer")));
+        return Err(std::io::Error::other(format!("the viewer file is too large ({bytes} bytes)")));
     }
     tokio::fs::read(file).await
 }

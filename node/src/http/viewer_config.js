@@ -29,7 +29,7 @@ window.config = {
       'viewportOverlay.topRight': {
         $set: [
           tesseraOverlay('PatientName', 'Patient', image => tesseraPatientName(image.PatientName)),
-          tesseraOverlay('PatientFacts', 'Number, sex, age', image =>
+          tesseraOverlay('PatientFacts', 'Patient ID, sex, age', image =>
             [image.PatientID, image.PatientSex, image.PatientAge?.replace(/^0+/, '')].filter(Boolean).join(' · ')
           ),
           tesseraOverlay('InstitutionName', 'Hospital', image => image.InstitutionName),

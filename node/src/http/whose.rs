@@ -74,7 +74,7 @@ pub async fn history(federated: &dyn Federated, id: String, user: String) -> Res
     match tokio::time::timeout(HISTORY_DEADLINE, federated.history(HistoryCall { id, user })).await {
         Ok(Ok(history)) => Ok(history),
         Ok(Err(error)) => Err(format!("{error:#}")),
-        Err(_) => Err(format!("the patient's key was not there after {} s", HISTORY_DEADLINE.as_secs())),
+        Err(_) => Err(format!("timed out after {} s waiting for the patient's key", HISTORY_DEADLINE.as_secs())),
     }
 }
 
@@ -96,13 +96,13 @@ impl Service {
         };
         match answer.found.get_or_init(look_up).await {
             Ok(records) if records.is_empty() => Err(HttpError::NotFound(
-                "no examination with that Study Instance UID is known under this number; what is here under it is \
-                 another patient's, or is not linked to this number"
+                "no study with this Study Instance UID was found under this identifier; the study held here under that \
+                 UID belongs to another patient or is not linked to this identifier"
                     .into(),
             )),
             Ok(records) => Ok(Arc::clone(records)),
             Err(why) => Err(HttpError::Elsewhere(format!(
-                "a study with that UID is here, and is not shown: whether it is this patient's can't be told now: {why}"
+                "a study with this UID is held here but not shown: cannot verify that it belongs to this patient: {why}"
             ))),
         }
     }

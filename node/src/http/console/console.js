@@ -46,12 +46,12 @@ by('history-form')?.addEventListener('submit', async event => {
   searched = '';
   target.textContent = 'Searching…';
   target.ariaBusy = 'true';
-  let show = () => notice(target, 'The search was not done', 'This node does not answer.', 'bad');
+  let show = () => notice(target, 'Search failed', 'This node is not responding.', 'bad');
   try {
     const response = await post('/console/history', { id, user: by('user')?.value.trim() ?? '' });
     const text = await response.text();
     show = () => {
-      if (!response.ok) return notice(target, 'The search was not done', text, 'bad');
+      if (!response.ok) return notice(target, 'Search failed', text, 'bad');
       searched = id;
       target.innerHTML = text;
       local(target);
@@ -80,11 +80,11 @@ by('fetch-form')?.addEventListener('submit', async event => {
   const asked = wanted;
   const result = by('fetch-result');
   by('fetch-go').disabled = true;
-  notice(result, 'Asking the holder…', 'The images follow once it has agreed.', 'plain');
-  let show = () => notice(result, 'It could not be fetched', 'This node does not answer.', 'bad');
+  notice(result, 'Contacting the holder…', 'The transfer starts once it approves the request.', 'plain');
+  let show = () => notice(result, 'Fetch failed', 'This node is not responding.', 'bad');
   try {
     const response = await post('/console/fetch', { ...asked, purpose: by('purpose').value, user: by('user').value.trim() });
-    const answer = response.ok ? await response.json() : { title: 'It was not asked for', text: await response.text() };
+    const answer = response.ok ? await response.json() : { title: 'Request rejected', text: await response.text() };
     show = () => {
       notice(result, answer.title, answer.text, answer.opened ? 'good' : 'bad');
       if (answer.opened) window.location.assign('/viewer?StudyInstanceUIDs=' + encodeURIComponent(asked.study));

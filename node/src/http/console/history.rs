@@ -1,5 +1,5 @@
 //! A patient's history as HTML: what is known under a number, as of when, what is missing, and what can be done with
-//! each examination. It never says that there is no history: it says "none under this number".
+//! each examination. It never says that there is no history: it says "no studies found under this identifier".
 //! Not here: whose history it may be asked for; names of patients stand in no address and no title.
 
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ const COLUMNS: [Column; 9] = [
     ("Hospital", ""),
     ("Images", "number"),
     ("State", ""),
-    ("Where", "nowrap"),
+    ("Location", "nowrap"),
     ("", "action"),
 ];
 
@@ -29,21 +29,22 @@ pub fn history(history: &HistoryDone, objects_here: &BTreeMap<String, u32>) -> S
     let missing: String = history.missing.iter().map(|text| format!("<li>{}</li>", escape(text))).collect();
     let missing = match missing.is_empty() {
         true => String::new(),
-        false => format!("<div class=\"notice\"><strong>Not in this list</strong><ul>{missing}</ul></div>"),
+        false => format!("<div class=\"notice\"><strong>This list may be incomplete</strong><ul>{missing}</ul></div>"),
     };
     let doubt = match history.names_disagree {
         true => format!("<p class=\"notice\">{}</p>", escape(&capitalized(NAMES_DISAGREE))),
         false => String::new(),
     };
     let found = if history.studies.is_empty() {
-        "<p class=\"none\">None under this number.</p><p class=\"quiet\">The same person may have examinations under another \
-         number, or ones that are not linked to this number yet.</p>"
+        "<p class=\"none\">No studies found under this identifier.</p><p class=\"quiet\">The same person may have \
+         studies under another identifier, or studies that are not linked to this one yet.</p>"
             .to_owned()
     } else {
         history_table(&history.studies, objects_here)
     };
     format!(
-        "<h3>Examinations under {}</h3><p class=\"quiet\">As of {as_of}{age}, by {} entries of the ledger.</p>{missing}{doubt}{found}",
+        "<h3>Studies for {}</h3><p class=\"quiet\">As of {as_of}{age}, based on {} ledger \
+         entries.</p>{missing}{doubt}{found}",
         escape(&shortened(&history.patient)),
         count(history.ledger_size)
     )
@@ -63,7 +64,8 @@ fn history_table(studies: &[HistoryStudy], objects_here: &BTreeMap<String, u32>)
     let away = sorted.iter().any(|study| !study.here && !study.copy_here);
     let rows = sorted.into_iter().map(|study| history_row(study, objects_here.get(&study.study_uid).copied()));
     let rows = table(&COLUMNS, rows);
-    let note = "<p class=\"quiet\">Description and name come with the images: what is elsewhere tells them once it was fetched.</p>";
+    let note =
+        "<p class=\"quiet\">The description and patient name of a study held elsewhere appear after it is fetched.</p>";
     format!("{rows}{}", if away { note } else { "" })
 }
 
@@ -135,7 +137,7 @@ pub fn fetched(done: &FetchDone) -> String {
     let seconds = done.elapsed_ms as f64 / 1000.0;
     let mut text = format!("{} images, {} in {seconds:.1} s", count(done.objects), size(done.bytes));
     if done.resumed_bytes > 0 {
-        text.push_str(&format!(", of which {} were here from an earlier attempt", size(done.resumed_bytes)));
+        text.push_str(&format!(", including {} resumed from an earlier attempt", size(done.resumed_bytes)));
     }
     text
 }
@@ -174,7 +176,7 @@ mod tests {
             &HistoryDone { missing: vec!["county B was not asked".into()], ..Default::default() },
             &BTreeMap::new(),
         );
-        assert!(page.contains("None under this number.") && page.contains("county B was not asked"));
+        assert!(page.contains("No studies found under this identifier.") && page.contains("county B was not asked"));
         assert!(page.contains("no certified state yet") && !page.to_lowercase().contains("no history"));
     }
 

@@ -99,13 +99,13 @@ struct HistoryForm {
 }
 
 async fn patient_history(State(service): State<Shared>, Json(form): Json<HistoryForm>) -> Result<Response, HttpError> {
-    let id = field(&form.id, "the number")?;
+    let id = field(&form.id, "the identifier")?;
     match service.federated.history(HistoryCall { id, user: form.user }).await {
         Ok(found) => {
             let archive = service.archive.clone();
             blocking(move || Ok(page(history::history(&found, &objects_here(&archive, &found)?)))).await
         }
-        Err(error) => Ok(page(page::problem("This number can't be looked up now", &format!("{error:#}")))),
+        Err(error) => Ok(page(page::problem("Cannot look up this identifier", &format!("{error:#}")))),
     }
 }
 
@@ -145,31 +145,31 @@ struct FetchAnswer {
 async fn fetch(State(service): State<Shared>, Json(form): Json<FetchForm>) -> Result<Response, HttpError> {
     Uid::parse(&form.study).map_err(|error| HttpError::BadRequest(error.to_string()))?;
     let cause = Cause {
-        patient: field(&form.id, "the number")?,
+        patient: field(&form.id, "the identifier")?,
         purpose: field(&form.purpose, "the purpose")?,
-        user: field(&form.user, "your sign-in name")?,
+        user: field(&form.user, "the user name")?,
         holder: form.holder.map(|holder| field(&holder, "the hospital")).transpose()?,
     };
     UserId::parse(&cause.user).map_err(|error| HttpError::BadRequest(error.to_string()))?;
     let answer = match service.bring(&form.study, &cause, form.newer).await {
         Ok(done) => fetched(service.collides(&form.study, &cause).await, done),
         Err(HttpError::HolderRefused(refused)) => {
-            let decided = if refused.code.passes_in_s().is_some() { "can't decide now" } else { "refused" };
+            let decided = if refused.code.passes_in_s().is_some() { "cannot decide now" } else { "refused" };
             let (title, text) = (format!("{} {decided}", refused.by), history::reasons(&refused.why, &refused.reasons));
             FetchAnswer { opened: false, title, text }
         }
-        Err(error) => FetchAnswer { opened: false, title: "It could not be fetched".into(), text: error.to_string() },
+        Err(error) => FetchAnswer { opened: false, title: "Fetch failed".into(), text: error.to_string() },
     };
     Ok(Json(answer).into_response())
 }
 
 /// What is told once a study is here: it is opened by its UID, so only where that means this patient's study.
 fn fetched(collides: anyhow::Result<bool>, done: Option<FetchDone>) -> FetchAnswer {
-    const NOT_OPENED: &str = "It is here, and not opened";
+    const NOT_OPENED: &str = "Fetched, but not opened";
     match (collides, done) {
         (Ok(true), _) => FetchAnswer { opened: false, title: NOT_OPENED.into(), text: copies::COLLIDES.into() },
         (Err(error), _) => {
-            let text = format!("whether its UID means this patient's study could not be checked: {error:#}");
+            let text = format!("cannot verify that the Study Instance UID refers to this patient's study: {error:#}");
             FetchAnswer { opened: false, title: NOT_OPENED.into(), text }
         }
         (Ok(false), None) => FetchAnswer { opened: true, title: "Already here".into(), text: String::new() },

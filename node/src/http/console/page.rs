@@ -23,7 +23,7 @@ const CORE: &str = "core";
 /// What for an examination may be fetched: the value for the rules, and the words for people.
 const PURPOSES: [(&str, &str); 6] = [
     ("treatment", "Treatment of this patient"),
-    ("recognition", "Recognition instead of repeating it (互认)"),
+    ("recognition", "Mutual recognition of results (互认)"),
     ("consultation", "Consultation"),
     ("emergency", "Emergency"),
     ("quality-review", "Quality review"),
@@ -62,7 +62,7 @@ pub fn live(status: &Result<StatusDone, String>, latest: &[StudyRecord]) -> Stri
         Ok(status) if status.role == OBSERVER => node(status),
         Ok(status) => format!("{}{}", node(status), latest_table(latest)),
         Err(error) => {
-            format!("{}{}", problem("This node can't say how it stands", error), latest_table(latest))
+            format!("{}{}", problem("Cannot read this node's status", error), latest_table(latest))
         }
     }
 }
@@ -106,21 +106,18 @@ fn tile(title: &str, figure: &str, facts: &[(&str, String)], state: &str) -> Str
 }
 
 fn archive(status: &StatusDone) -> String {
-    let mut facts = vec![
-        ("images", count(status.objects)),
-        ("volume", size(status.bytes)),
-        ("arriving now", count(status.receiving)),
-    ];
+    let mut facts =
+        vec![("images", count(status.objects)), ("volume", size(status.bytes)), ("receiving", count(status.receiving))];
     if status.copies > 0 {
-        facts.push(("copies from others", count(status.copies)));
+        facts.push(("working copies", count(status.copies)));
     }
-    tile("Examinations here", &count(status.studies), &facts, "")
+    tile("Local studies", &count(status.studies), &facts, "")
 }
 
 fn ledger(status: &StatusDone) -> String {
     let as_of = status.certified_at.as_deref().map_or("never".to_owned(), moment);
     let (age, state) = match status.freshness_ms {
-        None => ("not known".to_owned(), "bad"),
+        None => ("unknown".to_owned(), "bad"),
         Some(ms) => (span(ms), if ms > STALE_MS { "bad" } else { "good" }),
     };
     let behind = status.ledger_size.saturating_sub(status.certified_size);
@@ -134,11 +131,11 @@ fn outbox(status: &StatusDone) -> String {
     let mut facts = vec![("quarantined objects", count(status.quarantined))];
     // Only the core knows who leads it.
     match &status.leader {
-        Some(leader) => facts.push(("core's leader", escape(leader))),
-        None if status.role == CORE => facts.push(("core's leader", "none known".to_owned())),
+        Some(leader) => facts.push(("core leader", escape(leader))),
+        None if status.role == CORE => facts.push(("core leader", "unknown".to_owned())),
         None => {}
     }
-    tile("Waiting for the ledger", &count(status.outbox_pending), &facts, state)
+    tile("Pending in the outbox", &count(status.outbox_pending), &facts, state)
 }
 
 fn federation(status: &StatusDone) -> String {
@@ -151,7 +148,7 @@ fn federation(status: &StatusDone) -> String {
     };
     // Behind the name of the algorithm; its beginning is enough to compare two screens.
     let digest = status.state_digest.rsplit(':').next().unwrap_or_default();
-    let figure = if total == 0 { "alone".to_owned() } else { format!("{connected} of {total}") };
+    let figure = if total == 0 { "standalone".to_owned() } else { format!("{connected} of {total}") };
     let digest: String = digest.chars().take(12).collect();
     let facts = [
         ("federation", escape(&status.federation)),
@@ -164,17 +161,17 @@ fn federation(status: &StatusDone) -> String {
 /// What a regulator counts.
 fn volumes(status: &StatusDone) -> String {
     const COLUMNS: [Column; 5] =
-        [("Month", "nowrap"), ("Site", ""), ("Examinations", "number"), ("Images", "number"), ("Volume", "number")];
+        [("Month", "nowrap"), ("Site", ""), ("Studies", "number"), ("Images", "number"), ("Volume", "number")];
     let row = |volume: &VolumeShown| {
         let figures = [count(volume.examinations), count(volume.objects), size(volume.bytes)];
         [escape(&volume.month), escape(&volume.site_name)].into_iter().chain(figures).collect()
     };
-    let note = "From the statistics that the hospitals seal to this office; they name no patient.";
+    let note = "Based on statistics that hospitals encrypt for this regulator; they identify no patient.";
     let content = match status.volumes.is_empty() {
         true => "<p class=\"none\">None registered yet.</p>".to_owned(),
         false => table(&COLUMNS, status.volumes.iter().take(VOLUMES_MAX).map(row)),
     };
-    section("Examinations by month and site", note, &content)
+    section("Studies by month and site", note, &content)
 }
 
 fn peers(status: &StatusDone) -> String {
@@ -187,7 +184,7 @@ fn peers(status: &StatusDone) -> String {
     let rows = table(&COLUMNS, sorted.into_iter().take(PEERS_MAX).map(|other| peer(other, &status.name)));
     let more = status.peers.len().saturating_sub(PEERS_MAX);
     let more = if more == 0 { String::new() } else { format!("<p class=\"quiet\">and {more} more</p>") };
-    section("Nodes of the federation", "", &format!("{rows}{more}"))
+    section("Federation nodes", "", &format!("{rows}{more}"))
 }
 
 fn peer(peer: &PeerShown, own_name: &str) -> Vec<String> {
@@ -204,7 +201,7 @@ fn latest_table(latest: &[StudyRecord]) -> String {
     const COLUMNS: [Column; 8] = [
         ("Date", "nowrap"),
         ("Patient", ""),
-        ("Number", "quiet"),
+        ("Patient ID", "quiet"),
         ("Modality", ""),
         ("Description", ""),
         ("Images", "number"),
@@ -217,15 +214,15 @@ fn latest_table(latest: &[StudyRecord]) -> String {
             .to_owned(),
         false => table(&COLUMNS, latest.iter().map(latest_row)),
     };
-    section("Newest examinations here", "", &content)
+    section("Latest local studies", "", &content)
 }
 
 fn latest_row(study: &StudyRecord) -> Vec<String> {
     let d = &study.description;
     let state = match (study.phase, &study.fetched_from) {
         (_, Some(site)) => format!("copy from {site}"),
-        (Phase::Receiving { revision: 0 }, None) => "arriving".to_owned(),
-        (Phase::Receiving { revision }, None) => format!("more arriving (was version {revision})"),
+        (Phase::Receiving { revision: 0 }, None) => "receiving".to_owned(),
+        (Phase::Receiving { revision }, None) => format!("receiving more (was version {revision})"),
         (Phase::Complete { revision: 0 | 1 }, None) => "complete".to_owned(),
         (Phase::Complete { revision }, None) => format!("complete, version {revision}"),
     };
@@ -251,7 +248,7 @@ fn described(text: &str, character_set_note: &str) -> String {
         return text;
     }
     let note = escape(character_set_note);
-    format!("{text} <span class=\"flag\" title=\"Character set: {note}\">characters: {note}</span>")
+    format!("{text} <span class=\"flag\" title=\"Character set: {note}\">character set: {note}</span>")
 }
 
 /// `what`: which study it is, for those who hear the page.

@@ -82,7 +82,7 @@ async fn a_refusal_is_told_in_its_own_words() {
     assert_eq!(answer["title"], "乙县医院 refused");
     assert_eq!(answer["text"], "The rules or the patient's consent do not allow it.\nNo consent is in force.");
     *web.told.fetch_error.lock().expect("a lock") = Some(cut_off);
-    assert_eq!(web.post("/console/fetch", JSON, body).await.json()["title"], "乙县医院 can't decide now");
+    assert_eq!(web.post("/console/fetch", JSON, body).await.json()["title"], "乙县医院 cannot decide now");
     *web.told.fetch_error.lock().expect("a lock") = None;
     assert_eq!(web.post("/console/fetch", JSON, body).await.json()["opened"], true);
 }
@@ -95,7 +95,7 @@ async fn what_collides_is_not_opened_by_its_uid() {
         web.told.history.lock().expect("a lock").studies = vec![HistoryStudy { copy_here, ..row.clone() }];
         let page = web.post("/console/history", JSON, r#"{"id":"resident:1"}"#).await.text();
         assert!(
-            page.contains("not opened here") && !page.contains("/viewer?") && !page.contains("data-study"),
+            page.contains("not opened: this archive") && !page.contains("/viewer?") && !page.contains("data-study"),
             "{page}"
         );
     }

@@ -116,17 +116,17 @@ impl Attribute {
 /// The rule for a value that a client gave; the error says what is wrong with it.
 pub fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<Rule, String> {
     if value.chars().count() > super::matching::PATTERN_CHARS_MAX && vr != VR::UI {
-        return Err(format!("it has more than {} characters", super::matching::PATTERN_CHARS_MAX));
+        return Err(format!("the value exceeds {} characters", super::matching::PATTERN_CHARS_MAX));
     }
     // Descriptions are read by people, who don't mind the case; codes and numbers are not.
     const IGNORES_CASE: [TagNumber; 2] = [0x0008_1030, 0x0008_103E];
     match vr {
         VR::UI => Ok(Rule::OneOf(list(value))),
-        VR::DA => DateRange::parse(value)
-            .map(Rule::Dates)
-            .ok_or_else(|| "dates are YYYYMMDD, and ranges YYYYMMDD-YYYYMMDD, YYYYMMDD- or -YYYYMMDD".to_owned()),
+        VR::DA => DateRange::parse(value).map(Rule::Dates).ok_or_else(|| {
+            "expected a date (YYYYMMDD) or a range (YYYYMMDD-YYYYMMDD, YYYYMMDD- or -YYYYMMDD)".to_owned()
+        }),
         VR::TM => TimeRange::parse(value).map(Rule::Times).ok_or_else(|| {
-            "times are HH, HHMM or HHMMSS.FFFFFF, and ranges HHMMSS-HHMMSS, HHMMSS- or -HHMMSS".to_owned()
+            "expected a time (HH, HHMM or HHMMSS.FFFFFF) or a range (HHMMSS-HHMMSS, HHMMSS- or -HHMMSS)".to_owned()
         }),
         VR::PN => Ok(Rule::Name(Pattern::name(value, fuzzy))),
         VR::CS if value.contains([',', '\\']) => Ok(Rule::OneOf(list(value))),

@@ -77,7 +77,7 @@ async fn a_copy_whose_ground_is_gone_is_asked_for_again_or_refused() {
         (ground(Purpose::Treatment), None, "", ""),
         (ground(Purpose::Treatment), None, "?purpose=treatment", ""),
         (ground(Purpose::Treatment), None, "?purpose=research", "another purpose"),
-        (over(ground(Purpose::Treatment)), None, "", "its time has passed"),
+        (over(ground(Purpose::Treatment)), None, "", "it has expired"),
         (ground(Purpose::Treatment), Some("consent 01 was revoked"), "", "consent 01 was revoked"),
     ];
     for (ground, closed, parameters, refusal) in table {
@@ -252,7 +252,8 @@ async fn what_is_asked_for_in_a_patients_name_is_that_patients() {
     // What is here: the own study (of H-1), copies in the order in which they came; P's records; what P is shown, or the
     // refusal. What is fetched comes from county-b, as its record 1.
     type Case<'a> = (bool, &'a [(&'a str, u8)], Vec<HistoryStudy>, Result<&'a str, (StatusCode, &'a str)>);
-    let (conflict, nothing) = ((StatusCode::CONFLICT, "another patient"), (StatusCode::NOT_FOUND, "under this number"));
+    let (conflict, nothing) =
+        ((StatusCode::CONFLICT, "another patient"), (StatusCode::NOT_FOUND, "under this identifier"));
     let table: Vec<Case<'_>> = vec![
         (true, &[], vec![of_b.clone()], Err(conflict)),
         (true, &[("county-b", 1)], vec![of_b.clone()], Err(conflict)),
@@ -311,7 +312,7 @@ async fn by_the_number_here_a_study_is_shown_without_the_core_and_others_say_why
     for part in PARTS {
         let answer = web.get(&format!("{STUDY}{part}{CAUSE}"), &[]).await;
         assert_eq!(answer.status, StatusCode::BAD_GATEWAY, "{part}");
-        assert!(answer.text().contains("is not shown") && answer.text().contains("no core hospital"), "{part}");
+        assert!(answer.text().contains("but not shown") && answer.text().contains("no core node"), "{part}");
     }
     // Who names no patient is shown what is here, as before.
     assert!(ends_with(&web.get(STUDY, &[]).await.parts(), &[own]));
@@ -341,7 +342,7 @@ async fn what_only_a_link_brings_is_warned_of() {
         linked_by: vec!["County C".into()],
         ..record_at("county-b", 1)
     };
-    let warning = "study 1.2.3 lies under resident:****21, by a link of County C";
+    let warning = "study 1.2.3 is registered under resident:****21, by a link of County C";
     for (records, warned) in [(vec![linked.clone()], true), (vec![linked, record_at("county-c", 2)], false)] {
         let web = Web::new();
         web.told.history.lock().expect("a lock").studies = records;

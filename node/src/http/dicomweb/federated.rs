@@ -49,7 +49,7 @@ impl PatientAsked {
 /// The history of a patient, or why there is none.
 pub async fn history(service: &Service, patient: &PatientAsked, user: String) -> Result<HistoryDone, String> {
     let found = whose::history(&*service.federated, patient.command_form(), user).await;
-    found.map_err(|why| format!("other sites' examinations are missing: {why}"))
+    found.map_err(|why| format!("studies at other sites are missing: {why}"))
 }
 
 /// One list of both. What is here counts only when it is this patient's: by the number here, or by the record that the
@@ -105,7 +105,8 @@ pub fn merge(
     }
     if unchecked > 0 {
         warnings.push(format!(
-            "{unchecked} examinations at other sites were left out: only study UID, date and modality can be matched before a fetch"
+            "{unchecked} studies at other sites were omitted: only study UID, date and modality can be matched before \
+             a fetch"
         ));
     }
     // By the number here it is the patient's whoever linked what.
@@ -120,7 +121,7 @@ pub fn merge(
 /// Of a study that only links bring under this patient.
 fn by_link(uid: &str, places: &[&HistoryStudy]) -> Option<String> {
     let links: Option<Vec<String>> = places.iter().map(|study| study.by_link(&study.under)).collect();
-    Some(format!("study {uid} lies {}", links?.first()?))
+    Some(format!("study {uid} is registered {}", links?.first()?))
 }
 
 /// Records of each study: one a site that holds it.

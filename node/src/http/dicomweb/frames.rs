@@ -66,7 +66,7 @@ struct Object {
 impl Object {
     fn find(service: &Service, target: &Target, held: &Held) -> Result<Self, HttpError> {
         let found = target.objects(service, held)?.into_iter().next();
-        let record = found.ok_or_else(|| HttpError::NotFound("there is no such instance here".into()))?;
+        let record = found.ok_or_else(|| HttpError::NotFound("instance not found".into()))?;
         Ok(Self { syntax: syntax_of(&record)?, record })
     }
 
@@ -107,7 +107,7 @@ pub async fn frames(
         let object = Object::find(&shared, &target, &found)?;
         let table = object.table(&shared).map_err(|error| match error {
             HttpError::Unprocessable(why) => {
-                HttpError::Unprocessable(format!("{why}; bulkdata/7FE00010 has them joined"))
+                HttpError::Unprocessable(format!("{why}; bulkdata/7FE00010 returns all of the pixel data"))
             }
             other => other,
         })?;
@@ -118,13 +118,17 @@ pub async fn frames(
     let starts = starts.map_err(|error| HttpError::NotFound(error.to_string()))?;
     let back = starts.windows(2).filter(|pair| pair[1] <= pair[0]).count();
     if object.syntax.is_deflated() && back > STEPS_BACK_MAX {
-        return Err(HttpError::BadRequest("the object is deflated; ask for its frames in ascending order".into()));
+        return Err(HttpError::BadRequest("the object is deflated; request its frames in ascending order".into()));
     }
     send_frames(&service, &headers, held, object, table, numbers).await
 }
 
 fn parse_list(text: &str) -> Result<Vec<usize>, HttpError> {
-    let wrong = || HttpError::BadRequest(format!("frames are numbers from 1 on, at most {LIST_MAX}: frames/1,2,3"));
+    let wrong = || {
+        HttpError::BadRequest(format!(
+            "invalid frame list: expected at most {LIST_MAX} numbers starting at 1, as in frames/1,2,3"
+        ))
+    };
     let numbers: Vec<usize> =
         text.split(',').map(|part| part.trim().parse().map_err(|_| wrong())).collect::<Result<_, _>>()?;
     if numbers.len() > LIST_MAX || numbers.contains(&0) { Err(wrong()) } else { Ok(numbers) }
@@ -138,7 +142,7 @@ fn pixel_packing(headers: &HeaderMap, syntax: &str, codec: &str, single: bool) -
     ];
     let packing = negotiation::choose(&negotiation::accepted(headers), &offers).ok_or_else(|| {
         HttpError::NotAcceptable(format!(
-            "these pixels are stored in transfer syntax {syntax} and given as they are; ask for multipart/related; \
+            "the pixel data is stored in transfer syntax {syntax} and is not transcoded; request multipart/related; \
              type=\"{codec}\" or multipart/related; type=\"{OCTETS}\"; transfer-syntax=*"
         ))
     })?;
@@ -245,7 +249,7 @@ pub async fn bulk_data(
         let object = Object::find(&shared, &target, &found)?;
         let found = bulk::find(object.open(&shared.archive)?, &object.syntax, &wanted);
         let found = found.map_err(|error| HttpError::Unprocessable(error.to_string()))?;
-        let value = found.ok_or_else(|| HttpError::NotFound("the object has no value under that path".into()))?;
+        let value = found.ok_or_else(|| HttpError::NotFound("the object has no value at this path".into()))?;
         Ok((object, value))
     })
     .await?;
@@ -253,7 +257,7 @@ pub async fn bulk_data(
     if !pixels {
         let offer = Offer { media: OCTETS, transfer_syntax: EXPLICIT_LITTLE, default_syntax: None, single: true };
         let packing = negotiation::choose(&negotiation::accepted(&headers), &[offer])
-            .ok_or_else(|| HttpError::NotAcceptable(format!("bulk data is given as {OCTETS}; ask for that")))?;
+            .ok_or_else(|| HttpError::NotAcceptable(format!("bulk data is available only as {OCTETS}")))?;
         return send_value(&service, held, object, value, Packed::new(packing, str::to_owned)).await;
     }
     // Compressed pixels are frames to whoever asks for bulk data, fragments mean nothing to him; unless the frames can't be

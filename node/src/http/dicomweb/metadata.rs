@@ -78,7 +78,7 @@ fn of_object(archive: &Archive, record: &ObjectRecord, root: &str) -> Result<Jso
     };
     let (mut data_set, damage) = metadata_so_far(open()?, &syntax, &facts.charset, &bulk);
     if let Some(error) = damage {
-        tracing::warn!(%error, "the metadata of an object is not whole");
+        tracing::warn!(%error, "an object's metadata is incomplete");
     }
     // What frames will come in, for viewers that ask before they fetch (PS3.18 table 8.7.3).
     let stored = json!({"vr": "UI", "Value": [record.receipt.transfer_syntax]});

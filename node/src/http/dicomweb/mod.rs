@@ -66,7 +66,8 @@ pub fn routes() -> axum::Router<Shared> {
 
 async fn unknown(uri: axum::http::Uri) -> HttpError {
     let text = format!(
-        "{} is no resource here; there are studies, series, instances, and of an instance metadata, frames and bulkdata",
+        "unknown resource {}; supported are studies, series, instances, and an instance's metadata, frames and \
+         bulkdata",
         uri.path()
     );
     HttpError::NotFound(text)
@@ -87,7 +88,8 @@ impl Target {
             [("study", Some(&self.study)), ("series", self.series.as_ref()), ("instance", self.instance.as_ref())];
         for (name, uid) in parts {
             if let Some(uid) = uid {
-                Uid::parse(uid).map_err(|error| HttpError::BadRequest(format!("the {name} in the path: {error}")))?;
+                Uid::parse(uid)
+                    .map_err(|error| HttpError::BadRequest(format!("invalid {name} UID in the path: {error}")))?;
             }
         }
         Ok(())
@@ -108,7 +110,7 @@ impl Target {
             }
         };
         if objects.is_empty() {
-            return Err(HttpError::NotFound("this study has no such series or instance here".into()));
+            return Err(HttpError::NotFound("series or instance not found in this study".into()));
         }
         Ok(objects)
     }
@@ -120,8 +122,9 @@ impl Target {
 }
 
 /// How a request asks for a study of another site.
-const ASK_SO: &str = "say for whom, what for and in whose name, and it is fetched first: ?patient=resident:NUMBER&purpose=treatment\
-    &user=NAME (or the headers Tessera-Patient, Tessera-Purpose and Tessera-User)";
+const ASK_SO: &str = "specify the patient, purpose and user to fetch it: \
+                      ?patient=resident:NUMBER&purpose=treatment&user=NAME (or the headers Tessera-Patient, \
+                      Tessera-Purpose and Tessera-User)";
 
 /// Makes sure that the study of a target is here whole and may be shown, fetching it when the request says for whom and
 /// what for. A copy that was closed, or whose time has passed, is fetched again, which is the holder's new decision.
@@ -141,20 +144,22 @@ async fn ensure_here(
         return match service.awaited(&target.study, &cause).await? {
             Presence::Here(held) => Ok(held),
             Presence::Closed(why) => {
-                Err(HttpError::Refused(format!("the copy that is here may not be shown: {why}; {ASK_SO}")))
+                Err(HttpError::Refused(format!("the working copy cannot be shown: {why}; {ASK_SO}")))
             }
             Presence::Absent => Err(HttpError::NotFound(format!(
-                "this archive does not hold that study whole. If another site does, {ASK_SO}"
+                "this archive does not hold the complete study. If another site does, {ASK_SO}"
             ))),
         };
     }
     service.bring(&target.study, &cause, false).await?;
     match service.presence(&target.study, &cause).await? {
         Presence::Here(held) => Ok(held),
-        Presence::Closed(why) => Err(HttpError::Refused(format!("the study was fetched, and closed since: {why}"))),
-        Presence::Absent => Err(HttpError::Elsewhere(
-            "the study was fetched but is not in the catalogue; the node's log says why".into(),
-        )),
+        Presence::Closed(why) => {
+            Err(HttpError::Refused(format!("the study was fetched, but access has since ended: {why}")))
+        }
+        Presence::Absent => {
+            Err(HttpError::Elsewhere("the study was fetched but is not in the catalogue; see the node's log".into()))
+        }
     }
 }
 
@@ -183,7 +188,7 @@ fn must_take_json(headers: &HeaderMap) -> Result<(), HttpError> {
     if negotiation::takes_json(&negotiation::accepted(headers)) {
         return Ok(());
     }
-    Err(HttpError::NotAcceptable("this is answered as application/dicom+json only; ask for that".into()))
+    Err(HttpError::NotAcceptable("this resource is available only as application/dicom+json".into()))
 }
 
 async fn search_studies(

@@ -55,7 +55,7 @@ impl Query {
 
     fn parameter(&mut self, name: &str, value: &str, fuzzy: bool) -> Result<(), HttpError> {
         let number = || {
-            let wrong = || HttpError::BadRequest(format!("{name} is a number, such as {name}=50"));
+            let wrong = || HttpError::BadRequest(format!("{name} must be a number, such as {name}=50"));
             value.parse::<usize>().map_err(|_| wrong())
         };
         match name {
@@ -77,7 +77,7 @@ impl Query {
     /// For a search among all studies: what lies before the page is looked at each time.
     pub fn check_offset(&self) -> Result<(), HttpError> {
         if self.offset > OFFSET_MAX {
-            let text = format!("offset is at most {OFFSET_MAX}; ask for a range of StudyDate instead");
+            let text = format!("offset must be at most {OFFSET_MAX}; use a StudyDate range instead");
             return Err(HttpError::BadRequest(text));
         }
         Ok(())
@@ -90,7 +90,7 @@ impl Query {
             return Ok(());
         }
         let Some(tag) = attributes::tag_of(name) else {
-            let text = format!("{name:?} is no DICOM attribute; use a keyword (PatientID) or a tag (00100020)");
+            let text = format!("unknown DICOM attribute {name:?}; use a keyword (PatientID) or a tag (00100020)");
             return Err(HttpError::BadRequest(text));
         };
         // An empty value matches everything (PS3.4 C.2.2.2.3).
@@ -106,7 +106,7 @@ impl Query {
             return Ok(());
         };
         let rule = attributes::rule(tag, known.vr, value.trim(), fuzzy);
-        let rule = rule.map_err(|why| HttpError::BadRequest(format!("{name} can't be matched: {why}")))?;
+        let rule = rule.map_err(|why| HttpError::BadRequest(format!("invalid value for {name}: {why}")))?;
         self.conditions.push(Condition { tag, rule });
         Ok(())
     }
@@ -174,10 +174,10 @@ mod tests {
     #[test]
     fn what_is_wrong_is_said() {
         let table = [
-            ("limit", "x", "limit is a number"),
-            ("offset", "-1", "offset is a number"),
-            ("PatientsName", "A", "no DICOM attribute"),
-            ("00400275.Nothing", "A", "no DICOM attribute"),
+            ("limit", "x", "limit must be a number"),
+            ("offset", "-1", "offset must be a number"),
+            ("PatientsName", "A", "unknown DICOM attribute"),
+            ("00400275.Nothing", "A", "unknown DICOM attribute"),
             ("StudyTime", "10:15", "HHMMSS"),
             ("StudyDate", "2026", "YYYYMMDD"),
         ];

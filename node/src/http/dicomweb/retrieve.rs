@@ -42,7 +42,7 @@ pub async fn objects(
     match packing(&headers, &records, one)? {
         Packing::Single(media) => {
             let record = records.into_iter().next();
-            let record = record.ok_or_else(|| HttpError::NotFound("there is no such instance here".into()))?;
+            let record = record.ok_or_else(|| HttpError::NotFound("instance not found".into()))?;
             let length = head(&record)?.len() as u64 + record.size;
             let body = service.body(turn, held, move |sink| write_object(&archive, &record, sink));
             let headers = [(header::CONTENT_TYPE, media), (header::CONTENT_LENGTH, length.to_string())];
@@ -66,14 +66,14 @@ fn packing(headers: &HeaderMap, records: &[ObjectRecord], one: bool) -> Result<P
         let offer = Offer { media: DICOM, transfer_syntax, default_syntax: None, single: one };
         let packing = negotiation::choose(&ranges, &[offer]).ok_or_else(|| {
             HttpError::NotAcceptable(format!(
-                "objects are given as they are stored, this one in transfer syntax {transfer_syntax}; ask for \
+                "the object is stored in transfer syntax {transfer_syntax} and is not transcoded; request \
                  multipart/related; type=\"application/dicom\"; transfer-syntax=*{}",
                 if one { " or application/dicom; transfer-syntax=*" } else { "" }
             ))
         })?;
         chosen.get_or_insert(packing);
     }
-    chosen.ok_or_else(|| HttpError::NotFound("there are no objects".into()))
+    chosen.ok_or_else(|| HttpError::NotFound("no instances found".into()))
 }
 
 /// The same records, unless one is known to be damaged: then its error is the answer, and not an answer that breaks off.

@@ -164,7 +164,7 @@ impl Page {
     }
 
     fn warning(&self) -> Option<String> {
-        self.is_complete().then(|| format!("there are more results: ask again with offset={}", self.end))
+        self.is_complete().then(|| format!("there are more results: repeat the request with offset={}", self.end))
     }
 }
 
@@ -274,15 +274,13 @@ pub fn page<T>(results: Vec<T>, query: &Query, warnings: &mut Vec<String>) -> Ve
 }
 
 fn cut_warning() -> String {
-    format!(
-        "only the {CANDIDATES_MAX} newest examinations in the range were searched; narrow it by StudyDate or PatientID"
-    )
+    format!("only the {CANDIDATES_MAX} newest studies in the range were searched; narrow it by StudyDate or PatientID")
 }
 
 pub fn number_warning() -> String {
     format!(
-        "there are more examinations: at most {CANDIDATES_MAX} of a number, and the first {ISSUERS_MAX} issuers, are looked \
-         at; name IssuerOfPatientID, or a range of StudyDate without the number"
+        "there are more studies: only {CANDIDATES_MAX} per patient ID and the first {ISSUERS_MAX} issuers are \
+         searched; specify IssuerOfPatientID, or a StudyDate range without PatientID"
     )
 }
 
@@ -315,11 +313,11 @@ pub fn told(query: &Query, level: Level) -> Vec<String> {
     let mut told = Vec::new();
     if !unmatched.is_empty() {
         let names = unmatched.join(", ");
-        told.push(format!("the following were not matched, so there may be more results than asked for: {names}"));
+        told.push(format!("these attributes were not matched, so there may be extra results: {names}"));
     }
     if !query.not_kept.is_empty() {
         let names = query.not_kept.join(", ");
-        told.push(format!("the catalogue does not have the following, which metadata may have: {names}"));
+        told.push(format!("these attributes are not in the catalogue, but may be in the metadata: {names}"));
     }
     told
 }

@@ -99,7 +99,7 @@ async fn searches_find_what_they_ask_for() {
     let table = [
         ("accept=application/dicom%2Bjson", "not matched"),
         ("00400275.00400009=S1", "00400275.00400009"),
-        ("includefield=00101030", "the catalogue does not have the following, which metadata may have: 00101030"),
+        ("includefield=00101030", "these attributes are not in the catalogue, but may be in the metadata: 00101030"),
         ("includefield=00081030,00080060", ""),
         ("includefield=all", ""),
     ];
@@ -279,7 +279,11 @@ async fn pixels_that_are_not_cut_are_one_part() {
     }
     let frames = web.get(&format!("{video}/frames/1"), &[]).await;
     assert_eq!(frames.status, StatusCode::UNPROCESSABLE_ENTITY);
-    assert!(frames.text().contains("one video") && frames.text().contains("bulkdata/7FE00010"), "{}", frames.text());
+    assert!(
+        frames.text().contains("a video stream") && frames.text().contains("bulkdata/7FE00010"),
+        "{}",
+        frames.text()
+    );
 }
 
 #[tokio::test]
@@ -315,14 +319,14 @@ async fn what_cannot_be_had_is_explained() {
         ("/dicom-web/studies/1.2.3/metadata".into(), dicom_xml, 406, "application/dicom+json"),
         ("/dicom-web/studies".into(), "text/html", 406, "application/dicom+json"),
         ("/dicom-web/studies/9.9".into(), "*/*", 404, "purpose=treatment"),
-        ("/dicom-web/studies/abc".into(), "*/*", 400, "the study in the path"),
-        ("/dicom-web/studies/1.2.3/series/1.9".into(), "*/*", 404, "no such series"),
+        ("/dicom-web/studies/abc".into(), "*/*", 400, "invalid study UID in the path"),
+        ("/dicom-web/studies/1.2.3/series/1.9".into(), "*/*", 404, "series or instance not found"),
         (format!("{INSTANCE}/frames/3"), "*/*", 404, "has 2 frames"),
-        (format!("{INSTANCE}/frames/0"), "*/*", 400, "from 1 on"),
-        (format!("{INSTANCE}/frames/a"), "*/*", 400, "from 1 on"),
+        (format!("{INSTANCE}/frames/0"), "*/*", 400, "starting at 1"),
+        (format!("{INSTANCE}/frames/a"), "*/*", 400, "starting at 1"),
         (format!("{INSTANCE}/bulkdata/xyz"), "*/*", 400, "path"),
         (format!("{INSTANCE}/bulkdata/00091010"), "*/*", 404, "no value"),
-        ("/dicom-web/nothing".into(), "*/*", 404, "no resource"),
+        ("/dicom-web/nothing".into(), "*/*", 404, "unknown resource"),
         ("/dicom-web/studies?PatientsName=a".into(), "*/*", 400, "keyword"),
     ];
     for (path, accept, status, part) in table {
@@ -372,7 +376,7 @@ async fn a_patient_has_one_list_of_all_sites() {
         ("&StudyDate=20260201-", &["7.7"], ""),
         ("&ModalitiesInStudy=CT", &["1.2.3"], ""),
         ("&StudyInstanceUID=7.7", &["7.7"], ""),
-        ("&AccessionNumber=A1", &[], "1 examinations at other sites were left out"),
+        ("&AccessionNumber=A1", &[], "1 studies at other sites were omitted"),
         ("&limit=1", &["7.7"], "offset=1"),
     ];
     for (more, expected, warning) in table {
@@ -391,7 +395,10 @@ async fn a_study_elsewhere_is_fetched_or_refused() {
     *web.told.fetch_error.lock().expect("a lock") = Some(no_consent);
     let nameless = web.get("/dicom-web/studies/1.2.3?patient=resident:110105&purpose=treatment", &[]).await;
     assert_eq!(nameless.status, StatusCode::NOT_FOUND);
-    assert!(nameless.text().contains("in whose name") && web.told.asked.lock().expect("a lock").is_empty());
+    assert!(
+        nameless.text().contains("specify the patient, purpose and user")
+            && web.told.asked.lock().expect("a lock").is_empty()
+    );
     let path = "/dicom-web/studies/1.2.3?patient=resident:110105&purpose=treatment&user=li.wei";
     let refused = web.get(path, &[]).await;
     assert_eq!(refused.status, StatusCode::FORBIDDEN);
