@@ -66,7 +66,7 @@ pub struct ConsentId([u8; 16]);
 
 /// Why a text is not a consent identifier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a consent identifier has 32 hexadecimal digits; `tessera consent list` prints them")]
+#[error("a consent ID must be 32 hexadecimal digits; `tessera consent list` shows the IDs")]
 pub struct ConsentIdError;
 
 impl ConsentId {
@@ -176,11 +176,11 @@ struct UncheckedTerms {
 pub enum ConsentTermsError {
     #[error("a grant must name its purposes, for example treatment")]
     GrantForAnything,
-    #[error("the consent names no purpose")]
+    #[error("the consent must name at least one purpose")]
     NoPurpose,
-    #[error("the consent names no study; name some, or all")]
+    #[error("the consent must name at least one study, or cover all studies")]
     NoStudy,
-    #[error("the consent names {count} studies, at most {CONSENT_STUDIES_MAX} are allowed; name all instead")]
+    #[error("the consent names {count} studies, at most {CONSENT_STUDIES_MAX} are allowed; cover all studies instead")]
     TooManyStudies { count: usize },
 }
 

@@ -37,17 +37,17 @@ pub struct CrosswalkRow {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CrosswalkRowError {
     #[error(
-        "the line has {found} fields; write issuer, PatientID, identifier kind, value, and if you have them name, sex, \
-         birth date (and for an insurance number or passport write the value as issuer/number)"
+        "the line has {found} fields; expected issuer, PatientID, identifier kind, value and optionally name, sex, \
+         birth date (for an insurance number or passport, write the value as issuer/number)"
     )]
     Fields { found: usize },
     #[error("issuer or PatientID: {0}")]
     Local(IdentifierError),
-    #[error("the PatientID is a placeholder such as 0 or UNKNOWN; it stands for many patients and can't be linked")]
+    #[error("the PatientID is a placeholder such as 0 or UNKNOWN; it is shared by many patients and cannot be linked")]
     Placeholder,
     #[error("identifier: {0}")]
     Identifier(IdentifierError),
-    #[error("the identifier is the local number itself; the line says nothing")]
+    #[error("the identifier is the same as the local patient ID, so there is nothing to link")]
     SameNumber,
 }
 
@@ -121,7 +121,7 @@ pub enum Inserted {
 
 /// Why a row can't be taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the patient number has too many identifiers or names already; check whether it stands for many patients")]
+#[error("the patient ID already has too many identifiers or names; check whether several patients share it")]
 pub struct CrosswalkFull;
 
 /// All rows of a site.
@@ -150,19 +150,21 @@ pub enum UnlinkedReason {
 impl std::fmt::Display for UnlinkedReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::NoRow => f.write_str("no crosswalk row for this number; add one to link the examination"),
+            Self::NoRow => f.write_str("no crosswalk row for this patient ID; add one to link the study"),
             Self::UnknownPatient => {
-                f.write_str("the patient is unknown; link the examination when the patient is identified")
+                f.write_str("the patient is unidentified; link the study once the patient is identified")
             }
-            Self::Newborn => {
-                f.write_str("a newborn; link it when the child has a number of its own, with its birth date")
-            }
-            Self::Disputed(kind) => write!(f, "the crosswalk has two {kind} numbers for this patient; take one back"),
+            Self::Newborn => f.write_str(
+                "the patient is a newborn; link the study once the child has its own identifier and a recorded \
+                     birth date",
+            ),
+            Self::Disputed(kind) => write!(f, "the crosswalk has two {kind} identifiers for this patient; remove one"),
             Self::Disagreement { kind, fields } => {
                 let fields: Vec<String> = fields.iter().map(ToString::to_string).collect();
                 write!(
                     f,
-                    "{} of the examination and of the {kind} number disagree; check whose number it is",
+                    "the study and the {kind} identifier disagree on {}; check that the identifier belongs to this \
+                     patient",
                     fields.join(" and ")
                 )
             }

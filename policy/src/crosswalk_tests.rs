@@ -59,9 +59,9 @@ fn rows_are_refused_with_what_to_do() {
         (&["HOSP-A", "", "resident", WOMAN], "placeholder"),
         (&["", "1", "resident", WOMAN], "issuer or PatientID: the issuer has 0 characters"),
         (&["HOSP-A", "1", "card", WOMAN], "identifier: identifier kind \"card\" is unknown"),
-        (&["HOSP-A", "1", "resident", wrong], "the check digit doesn't fit"),
-        (&["HOSP-A", "1", "insurance", "77"], "needs its issuer"),
-        (&["HOSP-A", "1", "hospital", "hosp-a/1"], "the line says nothing"),
+        (&["HOSP-A", "1", "resident", wrong], "the check digit does not match"),
+        (&["HOSP-A", "1", "insurance", "77"], "need an issuer"),
+        (&["HOSP-A", "1", "hospital", "hosp-a/1"], "nothing to link"),
     ] {
         let message = CrosswalkRow::parse(fields, CheckMode::Strict).unwrap_err().to_string();
         assert!(message.contains(expected), "{fields:?} gave: {message}");

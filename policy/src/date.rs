@@ -18,9 +18,9 @@ pub struct CalendarDate {
 /// Why a text or number is not a date. The text itself is not repeated: it may be a birth date.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DateError {
-    #[error("not a date; write it as yyyymmdd, for example 20250131")]
+    #[error("invalid date; use yyyymmdd, for example 20250131")]
     Form,
-    #[error("no such day in the calendar; check month and day")]
+    #[error("the date does not exist; check the month and day")]
     NoSuchDay,
 }
 

@@ -110,8 +110,8 @@ pub struct BreakGlassReason(String);
 /// Why a text is not a reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the reason for break-glass has {chars} characters; write {BREAK_GLASS_REASON_CHARS_MIN} to \
-     {BREAK_GLASS_REASON_CHARS_MAX} for the person who reviews it"
+    "the break-glass reason has {chars} characters; the reviewer needs {BREAK_GLASS_REASON_CHARS_MIN} to \
+     {BREAK_GLASS_REASON_CHARS_MAX}"
 )]
 pub struct BreakGlassReasonError {
     chars: usize,
@@ -246,7 +246,7 @@ pub struct RuleId(String);
 
 /// Why a text is not a rule's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a rule's @id has 1 to {RULE_ID_CHARS_MAX} characters of a-z, 0-9 and hyphen")]
+#[error("a rule's @id must be 1 to {RULE_ID_CHARS_MAX} characters from a-z, 0-9 and hyphen")]
 pub struct RuleIdError;
 
 impl RuleId {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A request that does not fit the schema, such as a lookup of a single study.
 #[derive(Debug, thiserror::Error)]
-#[error("the request does not fit the schema: {detail}")]
+#[error("the request does not match the schema: {detail}")]
 pub(crate) struct EvaluationFault {
     detail: String,
 }

@@ -69,25 +69,23 @@ pub enum IdentifierError {
     Form,
     #[error(transparent)]
     Kind(#[from] crate::NumberedError),
-    #[error("the number is empty")]
+    #[error("the identifier value is empty")]
     EmptyValue,
-    #[error("the number has {chars} characters, at most {IDENTIFIER_VALUE_CHARS_MAX} are allowed")]
+    #[error("the identifier value has {chars} characters, at most {IDENTIFIER_VALUE_CHARS_MAX} are allowed")]
     ValueTooLong { chars: usize },
-    #[error("the number has a character that a {kind} number cannot have; type it again")]
+    #[error("the value contains a character that is not allowed in {kind} identifiers; enter it again")]
     ValueCharacter { kind: IdentifierKind },
-    #[error("a {kind} number needs its issuer: write {kind}:<issuer>/<number>")]
+    #[error("{kind} identifiers need an issuer: write {kind}:<issuer>/<number>")]
     IssuerMissing { kind: IdentifierKind },
-    #[error("a {kind} number is issued by the state; write {kind}:<number> without an issuer")]
+    #[error("{kind} identifiers are issued by the state; write {kind}:<number> without an issuer")]
     IssuerNotExpected { kind: IdentifierKind },
-    #[error(
-        "the issuer of a passport is a country's code of three letters, as it stands in the passport, for example CHN"
-    )]
+    #[error("the issuer of a passport must be the three-letter country code printed in it, for example CHN")]
     CountryExpected,
     #[error("the issuer has {chars} characters, 1 to {ISSUER_CHARS_MAX} are allowed")]
     IssuerLength { chars: usize },
-    #[error("the issuer has a character that is not allowed: slash, backslash or a control character")]
+    #[error("the issuer must not contain a slash, a backslash or a control character")]
     IssuerCharacter,
-    #[error("this is not a valid {kind} number: {fault}")]
+    #[error("invalid {kind} identifier: {fault}")]
     Number { kind: IdentifierKind, fault: NumberFault },
 }
 

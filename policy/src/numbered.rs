@@ -11,7 +11,7 @@
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NumberedError {
     /// Read from the wire.
-    #[error("{what} number {number} is unknown to this version; update this node or ask the sender what it means")]
+    #[error("{what} number {number} is unknown to this version; upgrade this node or ask the sender what it means")]
     UnknownNumber { what: &'static str, number: u16 },
     /// Typed by a person or read from a file.
     #[error("{what} {name:?} is unknown; use one of: {known}")]

@@ -71,65 +71,72 @@ impl ReasonCode {
     pub const fn sentence(self) -> &'static str {
         match self {
             Self::NoBasis => {
-                "Nothing allows this access. Ask the patient to confirm it (code or QR), or let the holding hospital \
-                 record the consent; in an emergency telephone it."
+                "Nothing authorises this access. Ask the patient to confirm consent (code or QR), or have the holding \
+                 hospital record it. In an emergency, telephone the holding hospital."
             }
             Self::GrantNotByPatient => {
-                "The consent was recorded without the patient's own proof and not at the holding hospital. Ask the \
+                "The consent was recorded outside the holding hospital and without proof from the patient. Ask the \
                  patient to confirm it (code or QR)."
             }
             Self::GrantUncertified => {
-                "The consent is recorded but not certified yet. Try again in a moment; if it stays so, the recording \
-                 node has no connection to the core."
+                "The consent is recorded but not certified yet. Retry in a moment; if this persists, the node that \
+                 recorded it has no connection to the core."
             }
-            Self::GrantRevoked => "The patient revoked the consent. A new one is needed.",
-            Self::GrantEnded => "The consent has run out. A new one is needed.",
+            Self::GrantRevoked => "The patient revoked the consent. A new consent is required.",
+            Self::GrantEnded => "The consent has expired. A new consent is required.",
             Self::GrantUnproven => {
-                "The proof of the consent could not be verified by the holding hospital. Ask the patient to confirm again."
+                "The holding hospital could not verify the proof of consent. Ask the patient to confirm again."
             }
             Self::GrantOtherPurpose => {
-                "The patient consented to other purposes. Ask for this one, or state the purpose for which you need it."
+                "The consent covers other purposes. Ask the patient to consent to this one, or state the purpose for \
+                 which you need access."
             }
-            Self::GrantOtherStudy => "The patient consented for other examinations. Ask for this one.",
-            Self::GrantOtherSite => "The patient consented for another site. Ask the patient to name yours.",
-            Self::PatientDenied => "The patient has objected. Only the patient can change that.",
+            Self::GrantOtherStudy => "The consent covers other studies. Ask the patient to consent to this one.",
+            Self::GrantOtherSite => "The consent covers another site. Ask the patient to name your site.",
+            Self::PatientDenied => "The patient has denied access. Only the patient can change that.",
             Self::Stale => {
-                "The holding hospital has not heard from the core for too long and can't know what was revoked since. \
-                 Try again when its connection is back; in an emergency telephone it."
+                "The holding hospital has been out of contact with the core for too long and may have missed \
+                 revocations. Retry when it has reconnected. In an emergency, telephone it."
             }
             Self::TimeUntrusted => {
-                "The holding hospital can't trust its clock at the moment. Its administrator must check the clock; in \
-                 an emergency telephone it."
+                "The holding hospital cannot trust its clock at the moment. Its administrator must check the clock. \
+                 In an emergency, telephone the holding hospital."
             }
-            Self::Hidden => "The examination is hidden until the patient releases it by a consent that names it.",
+            Self::Hidden => "The study is hidden until the patient gives a consent that names it.",
             Self::Sensitive => {
-                "The examination is marked sensitive. It needs the patient's own confirmation or a form signed at the \
+                "The study is marked sensitive. It requires the patient's own confirmation or a form signed at the \
                  holding hospital."
             }
-            Self::Withdrawn => "The holding hospital has withdrawn the examination. Ask it for the replacement.",
-            Self::Rejected => "The holding hospital has rejected the examination as unusable. Ask it for another.",
+            Self::Withdrawn => "The holding hospital has withdrawn the study. Ask it for the replacement.",
+            Self::Rejected => "The holding hospital has rejected the study as unusable. Ask it for another.",
             Self::NotReleased => {
-                "The examination is not released yet. Try again when it is complete or its report is signed; in an \
-                 emergency telephone the holding hospital."
+                "The study is not released yet. Retry when it is complete or its report is signed. In an emergency, \
+                 telephone the holding hospital."
             }
             Self::BreakGlassUnconfirmed => {
-                "Break-glass needs a second factor or a second person. Confirm and ask again."
+                "Break-glass access requires a second factor or a second person. Confirm and retry."
             }
             Self::BreakGlassBudget => {
-                "Your site has too many break-glass cases without review. Have them reviewed, or telephone the holder."
+                "Your site has too many unreviewed break-glass cases. Have them reviewed, or telephone the holding \
+                 hospital."
             }
             Self::BreakGlassPurpose => {
-                "Break-glass is for emergencies only. Ask again with that purpose, or without it."
+                "Break-glass access is for emergencies only. Retry with the emergency purpose, or without break-glass."
             }
-            Self::RoleNotAllowed => "This role may not ask other sites. A person who treats the patient must ask.",
+            Self::RoleNotAllowed => {
+                "This role may not request data from other sites. A person who treats the patient must make the \
+                 request."
+            }
             Self::RequesterMismatch => {
-                "The user does not belong to the site that asks. Sign in at the own site and ask again."
+                "The user does not belong to the requesting site. Sign in at your own site and retry."
             }
-            Self::ResearchIdentified => "Research gets de-identified data only. Ask for the de-identified examination.",
-            Self::RuleForbids => "A rule forbids this access. Its name is in the refusal; ask those who set it.",
+            Self::ResearchIdentified => {
+                "Only de-identified data is available for research. Request the de-identified study."
+            }
+            Self::RuleForbids => "A rule forbids this access. The refusal names the rule; contact those who set it.",
             Self::RuleError => {
-                "The rules could not be evaluated, so the answer is no. The holding hospital's administrator must look \
-                 at its rule base."
+                "Access is refused because the rules could not be evaluated. The holding hospital's administrator \
+                 must check its rule base."
             }
         }
     }

@@ -140,13 +140,13 @@ pub enum ReleaseEvent {
 /// An event that the state doesn't allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TransitionError {
-    #[error("the examination is withdrawn, which is final; register it again to show it again")]
+    #[error("the study is permanently withdrawn; register it again to make it visible")]
     Withdrawn,
-    #[error("the examination is still being received; close it before it is released")]
+    #[error("the study is still being received; close it before releasing it")]
     NotComplete,
-    #[error("the examination is released already")]
+    #[error("the study is already released")]
     AlreadyReleased,
-    #[error("the examination is closed already; late objects make a new version")]
+    #[error("the study is already closed; late objects create a new version")]
     AlreadyClosed,
 }
 

@@ -34,19 +34,19 @@ pub const RULES_MAX: usize = 1_000;
 /// Why a rule base is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum RulesError {
-    #[error("no level has rules; at least the federation's rule base is needed")]
+    #[error("no level has rules; at least the federation's rule base is required")]
     NoRules,
-    #[error("the {level} level is given twice; give it once")]
+    #[error("the {level} level is specified twice; specify it once")]
     LevelTwice { level: Level },
     #[error("the {level} rule base has {bytes} bytes, at most {RULE_BASE_BYTES_MAX} are allowed")]
     TooLong { level: Level, bytes: usize },
     #[error("the {level} rule base has {count} rules, at most {RULES_MAX} are allowed")]
     TooMany { level: Level, count: usize },
-    #[error("the {level} rule base has no rules; if that is meant, its text must be exactly \"{NEUTRAL_LEVEL}\"")]
+    #[error("the {level} rule base has no rules; if that is intended, its text must be exactly \"{NEUTRAL_LEVEL}\"")]
     Empty { level: Level },
-    #[error("the {level} rule base does not parse: {detail}")]
+    #[error("cannot parse the {level} rule base: {detail}")]
     Syntax { level: Level, detail: String },
-    #[error("the {level} rule base has templates; write each rule out")]
+    #[error("the {level} rule base contains templates, which are not supported; write out each rule")]
     Template { level: Level },
     #[error("a rule of the {level} rule base has no @id; give every rule one")]
     IdMissing { level: Level },
@@ -56,9 +56,9 @@ pub enum RulesError {
     IdTwice { level: Level, rule: RuleId },
     #[error("rule {rule} of the {level} rule base: {source}")]
     Annotation { level: Level, rule: RuleId, source: NumberedError },
-    #[error("the {level} rule base does not fit the schema: {detail}")]
+    #[error("the {level} rule base does not match the schema: {detail}")]
     Schema { level: Level, detail: String },
-    #[error("the schema shipped with this program does not parse: {detail}")]
+    #[error("cannot parse the built-in schema: {detail}")]
     ShippedSchema { detail: String },
 }
 

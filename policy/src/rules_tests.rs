@@ -17,20 +17,23 @@ fn the_shipped_rule_base_is_valid() {
 fn faulty_rule_bases_are_refused_with_what_to_do() {
     let rule = |body: &str| format!("@id(\"one\")\n{body}");
     for (text, expected) in [
-        ("".to_owned(), "has no rules; if that is meant"),
-        ("// a comment".to_owned(), "has no rules; if that is meant"),
-        (rule("permit (principal, action, resource"), "does not parse: line 2"),
+        ("".to_owned(), "has no rules; if that is intended"),
+        ("// a comment".to_owned(), "has no rules; if that is intended"),
+        (rule("permit (principal, action, resource"), "cannot parse the site rule base: line 2"),
         ("permit (principal, action, resource);".to_owned(), "has no @id"),
-        ("@id(\"No Name\") permit (principal, action, resource);".to_owned(), "@id has 1 to 64 characters"),
+        ("@id(\"No Name\") permit (principal, action, resource);".to_owned(), "@id must be 1 to 64 characters"),
         (rule("permit (principal, action, resource);").repeat(2), "two rules named one"),
-        (rule("permit (principal == ?principal, action, resource);"), "has templates"),
+        (rule("permit (principal == ?principal, action, resource);"), "contains templates"),
         (rule("@basis(\"luck\") permit (principal, action, resource);"), "basis \"luck\" is unknown"),
         (rule("@reason(\"mood\") forbid (principal, action, resource);"), "reason \"mood\" is unknown"),
         (rule("permit (principal, action, resource)\nwhen { context.purpose == Purpose::\"treatmant\" };"), "line 3"),
-        (rule("permit (principal, action, resource)\nwhen { context.mood == 1 };"), "does not fit the schema: line 3"),
-        (rule("forbid (principal, action, resource) when { principal.title == Title::\"chief\" };"), "does not fit"),
-        (rule("forbid (principal, action, resource) when { false };"), "does not fit the schema"),
-        (rule("permit (principal, action == Action::\"delete\", resource);"), "does not fit the schema"),
+        (
+            rule("permit (principal, action, resource)\nwhen { context.mood == 1 };"),
+            "does not match the schema: line 3",
+        ),
+        (rule("forbid (principal, action, resource) when { principal.title == Title::\"chief\" };"), "does not match"),
+        (rule("forbid (principal, action, resource) when { false };"), "does not match the schema"),
+        (rule("permit (principal, action == Action::\"delete\", resource);"), "does not match the schema"),
         (" ".repeat(RULE_BASE_BYTES_MAX + 1), "at most 262144 are allowed"),
     ] {
         let message = refusal(&[(Level::Site, &text)]);

@@ -19,11 +19,11 @@ pub struct SiteId(String);
 /// Why a text is not a site identifier.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SiteIdError {
-    #[error("a site identifier has 2 to 32 characters, this one has {chars}")]
+    #[error("a site ID must have 2 to 32 characters, found {chars}")]
     Length { chars: usize },
-    #[error("a site identifier has only a-z, 0-9 and hyphens, this one has {found:?}")]
+    #[error("a site ID may contain only a-z, 0-9 and hyphens, found {found:?}")]
     Character { found: char },
-    #[error("a site identifier must begin and end with a letter or a digit")]
+    #[error("a site ID must begin and end with a letter or a digit")]
     Hyphen,
 }
 
@@ -80,9 +80,9 @@ pub struct UserId(String);
 /// Why a text is not a user identifier.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UserIdError {
-    #[error("a user identifier has 1 to 64 characters, this one has {chars}")]
+    #[error("a user ID must have 1 to 64 characters, found {chars}")]
     Length { chars: usize },
-    #[error("a user identifier has letters, digits and . _ - @ only, this one has {found:?}")]
+    #[error("a user ID may contain only letters, digits and . _ - @, found {found:?}")]
     Character { found: char },
 }
 

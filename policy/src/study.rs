@@ -16,7 +16,7 @@ pub struct Modality(String);
 
 /// Why a text is not a modality code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a modality is a code of 1 to 16 capital letters, digits or underscores, such as CT or MR")]
+#[error("a modality must be 1 to 16 capital letters, digits or underscores, such as CT or MR")]
 pub struct ModalityError;
 
 impl Modality {

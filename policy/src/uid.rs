@@ -22,7 +22,7 @@ pub enum UidError {
     Empty,
     #[error("the UID has {chars} characters, at most 64 are allowed")]
     TooLong { chars: usize },
-    #[error("the UID has the character {found:?}; only digits and dots are allowed")]
+    #[error("the UID contains {found:?}; only digits and dots are allowed")]
     Character { found: char },
     #[error("the UID has an empty component (two dots in a row, or a dot at an end)")]
     EmptyComponent,

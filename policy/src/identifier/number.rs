@@ -14,13 +14,13 @@ const CHECK_CHARACTERS: [u8; 11] = *b"10X98765432";
 /// What is wrong with a number. Says nothing of the number itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NumberFault {
-    #[error("it should have {expected} characters and has {found}")]
+    #[error("expected {expected} characters, found {found}")]
     Length { expected: &'static str, found: usize },
-    #[error("it should be {expected}")]
+    #[error("expected {expected}")]
     Pattern { expected: &'static str },
-    #[error("the birth date in it is not a date")]
+    #[error("the embedded birth date is invalid")]
     BirthDate,
-    #[error("the check digit doesn't fit; a digit was mistyped or the number is not a real one")]
+    #[error("the check digit does not match; a digit was mistyped or the ID number is not genuine")]
     CheckDigit,
 }
 
