@@ -41,26 +41,26 @@ pub enum EngineError {
     DuplicateTable { table: String },
     #[error("batch of {bytes} bytes exceeds the limit of {bytes_max}: split it")]
     BatchTooLarge { bytes: usize, bytes_max: usize },
-    #[error("{ticket:?} was never handed out by this engine")]
+    #[error("{ticket:?} was not issued by this engine")]
     UnknownTicket { ticket: Ticket },
-    #[error("the disk under the database is full: free space or enlarge it, then try again ({detail})")]
+    #[error("cannot write to the database: the disk is full; free space or enlarge the disk, then retry ({detail})")]
     DiskFull { detail: String },
     #[error(
-        "the database in {directory} is in use by another process: stop that process (is a node already running \
-         on this directory?), then try again"
+        "the database in {directory} is in use by another process: stop that process (is a node already running on \
+         this directory?), then retry"
     )]
     Locked { directory: String },
     #[error("the database is damaged: restore the directory from a backup or rejoin with an empty one ({detail})")]
     Corrupt { detail: String },
     #[error(
-        "the database in {directory} lacks writes that had been on the disk ({found} of {synced} are left): its \
-         write-ahead log is damaged, or part of the directory is an older copy. Restore the directory from a backup. To \
-         go on with what is left, as with an older copy that was put back, remove the file {directory}/SYNCED"
+        "the database in {directory} has lost synced writes ({found} of {synced} remain): its write-ahead log is \
+         damaged, or part of the directory is an older copy. Restore the directory from a backup. To continue with \
+         the remaining data, as after restoring an older backup, remove the file {directory}/SYNCED"
     )]
     LostWrites { directory: String, found: u64, synced: u64 },
     #[error("reading or writing the database failed: check the disk and the directory's permissions ({detail})")]
     Io { detail: String },
-    #[error("the database stopped after a failed write and must be opened again by a new process ({cause})")]
+    #[error("the database stopped after a failed write; restart the process to reopen it ({cause})")]
     Dead { cause: String },
 }
 

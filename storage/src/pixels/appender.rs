@@ -228,7 +228,7 @@ impl Shared {
     /// A completion that panics is a defect above whose half-done work can't be trusted: the store dies.
     fn complete(&self, done: Completion, result: Result<Receipt, StoreError>) {
         if catch_unwind(AssertUnwindSafe(|| done(result))).is_err() {
-            self.lock().dead.get_or_insert_with(|| "a completion panicked".to_owned());
+            self.lock().dead.get_or_insert_with(|| "a completion callback panicked".to_owned());
         }
     }
 }
@@ -366,7 +366,7 @@ impl Writer {
             Ok(()) => failure,
             Err(error) => {
                 let detail = format!("{}: {error}", self.core().packs.path(start.pack).display());
-                StoreError::Io { action: "cutting a pack back".to_owned(), detail }
+                StoreError::Io { action: "truncating a pack".to_owned(), detail }
             }
         }
     }

@@ -15,22 +15,21 @@ use crate::pixels::record::Place;
 /// Why the pixel store could not do what was asked.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum StoreError {
-    #[error("the pixel store in {directory} is in use by another process: stop that process, then try again")]
+    #[error("the pixel store in {directory} is in use by another process: stop that process, then retry")]
     Locked { directory: String },
     #[error(
-        "the site key does not belong to the pixel store in {directory}: put back the key that was in use when the \
-         store was created"
+        "the site key does not match the pixel store in {directory}: restore the key that the store was created with"
     )]
     WrongKey { directory: String },
     #[error(
-        "{directory} holds packs and no readable KEY file, so the site key can't be checked: put the file KEY back \
-         from a backup"
+        "cannot check the site key: {directory} contains packs but no readable KEY file; restore the KEY file from a \
+         backup"
     )]
     KeyFileMissing { directory: String },
-    #[error("pack {pack} is of a newer format: run the version of this program that wrote it, or a newer one")]
+    #[error("pack {pack} has a newer format: run the program version that wrote it, or a later one")]
     NewerFormat { pack: u64 },
     #[error(
-        "the disk is nearly full, new objects are refused: {} MB are free and {} MB are kept in reserve; free space or \
+        "the disk is nearly full, so new objects are refused: {} MB are free and {} MB are reserved; free space or \
          enlarge the disk",
         .free_bytes / 1_000_000,
         .limit_bytes / 1_000_000
@@ -42,39 +41,41 @@ pub enum StoreError {
     EnvelopeTooLarge { bytes: u64, bytes_max: u64 },
     #[error("object of {bytes} bytes exceeds the limit of {bytes_max}: read or write it as a stream")]
     ObjectTooLarge { bytes: u64, bytes_max: u64 },
-    #[error("no object {hash} here")]
+    #[error("object {hash} not found")]
     NotFound { hash: ObjectHash },
-    #[error("bytes {offset}..{end} are outside of the object's {object_bytes}")]
+    #[error("byte range {offset}..{end} is outside the object ({object_bytes} bytes)")]
     OutOfRange { offset: u64, end: u64, object_bytes: u64 },
     #[error("{damage}: restore the object from a copy")]
     Damaged { damage: Damage },
-    #[error("the group hashes do not make up {hash}: ask another holder")]
+    #[error("the group hashes do not match {hash}: try another holder")]
     GroupsMismatch { hash: ObjectHash },
-    #[error("group {index} of {hash} is not what its hash says: fetch it again")]
+    #[error("group {index} of {hash} does not match its hash: fetch it again")]
     GroupMismatch { hash: ObjectHash, index: u64 },
     #[error("{missing} groups of {hash} have not arrived yet")]
     Incomplete { hash: ObjectHash, missing: u64 },
-    #[error("another transfer is receiving {hash} already")]
+    #[error("another transfer is already receiving {hash}")]
     PartialInUse { hash: ObjectHash },
     #[error(
-        "partial objects would fill {needed_bytes} bytes, {limit_bytes} are allowed: finish or abandon running transfers"
+        "partial objects would take {needed_bytes} bytes, the limit is {limit_bytes}: finish or cancel running \
+         transfers"
     )]
     PartialsFull { needed_bytes: u64, limit_bytes: u64 },
-    #[error("pack {pack} can't be compacted yet: it is being written, or the catalogue has not taken all of it in")]
+    #[error("cannot compact pack {pack} yet: it is being written or is not fully catalogued")]
     PackInUse { pack: u64 },
-    #[error("the work was broken off")]
+    #[error("the operation was cancelled")]
     BrokenOff,
-    #[error("the system gives no random numbers")]
+    #[error("the system random number generator failed")]
     NoRandomness,
     #[error(transparent)]
     Engine(#[from] EngineError),
     #[error("{action} failed: check the disk and the directory's permissions ({detail})")]
     Io { action: String, detail: String },
     #[error(
-        "what was written did not reach the disk: check the disk; the node stops, since nothing may go on from there ({detail})"
+        "failed to sync written data to disk: check the disk; the node is stopping because it cannot continue safely \
+         ({detail})"
     )]
     SyncFailed { detail: String },
-    #[error("the pixel store stopped after a failed write and must be opened again by a new process ({cause})")]
+    #[error("the pixel store stopped after a failed write; restart the process to reopen it ({cause})")]
     Dead { cause: String },
 }
 
@@ -93,17 +94,17 @@ pub struct Damage {
 pub enum DamageKind {
     #[error("unreadable record header")]
     Header,
-    #[error("the body can't be read or is not what its hash says")]
+    #[error("the body is unreadable or does not match its hash")]
     Body,
-    #[error("the group hashes can't be read or do not make up the hash")]
+    #[error("the group hashes are unreadable or do not match the object hash")]
     Groups,
-    #[error("the envelope can't be read")]
+    #[error("the envelope is unreadable")]
     Envelope,
-    #[error("the file ends inside of the record")]
+    #[error("the file ends in the middle of the record")]
     CutShort,
     #[error("the pack's header is unreadable")]
     PackHeader,
-    #[error("the pack is missing, can't be opened, or is shorter than what was known to be in it")]
+    #[error("the pack is missing, cannot be opened, or is truncated")]
     PackShortened,
 }
 

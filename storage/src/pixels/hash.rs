@@ -46,7 +46,7 @@ pub struct ObjectHash {
 pub enum ParseHashError {
     #[error("hash algorithm {algorithm} is not known to this version")]
     UnknownAlgorithm { algorithm: u8 },
-    #[error("an object hash reads `blake3:` and 64 hexadecimal digits")]
+    #[error("an object hash must be `blake3:` followed by 64 hexadecimal digits")]
     Malformed,
 }
 

@@ -136,7 +136,7 @@ impl Streaming {
         let name = random_bytes::<16>().ok_or(StoreError::NoRandomness)?;
         let path = store.core.directory.join(INCOMING).join(format!("{}.pack", hex::encode(name)));
         let opened = OpenOptions::new().read(true).write(true).create_new(true).open(&path);
-        let file = opened.map_err(|error| StoreError::io("beginning a large object", &path, &error))?;
+        let file = opened.map_err(|error| StoreError::io("creating a large object", &path, &error))?;
         let key = store.core.keys.record_key(&header.salt);
         let position = (PACK_HEADER_BYTES + HEADER_BYTES) as u64;
         Ok(Self {

@@ -128,7 +128,7 @@ impl Packs {
         match std::fs::metadata(&path) {
             Ok(metadata) => Ok(metadata.len()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
-            Err(error) => Err(StoreError::io("looking at a pack", &path, &error)),
+            Err(error) => Err(StoreError::io("reading a pack's metadata", &path, &error)),
         }
     }
 

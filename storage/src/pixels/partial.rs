@@ -339,7 +339,7 @@ impl Partial {
         }
         self.sync_file(&self.body)?;
         let written = self.progress.write_all_at(&entries, state.progress_bytes);
-        written.map_err(|error| StoreError::io("noting progress", &self.directory, &error))?;
+        written.map_err(|error| StoreError::io("recording progress", &self.directory, &error))?;
         self.sync_file(&self.progress)?;
         state.progress_bytes += entries.len() as u64;
         state.unsynced.clear();

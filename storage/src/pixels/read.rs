@@ -224,7 +224,7 @@ impl Seek for ObjectReader {
             SeekFrom::End(offset) => self.object_bytes().checked_add_signed(offset),
             SeekFrom::Current(offset) => self.position.checked_add_signed(offset),
         };
-        let before = || io::Error::new(io::ErrorKind::InvalidInput, "seek before the object's beginning");
+        let before = || io::Error::new(io::ErrorKind::InvalidInput, "seek before the start of the object");
         self.position = target.ok_or_else(before)?;
         Ok(self.position)
     }

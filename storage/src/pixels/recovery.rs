@@ -310,7 +310,7 @@ impl<'a> Scan<'a> {
     fn cut(&mut self, pack: u64, at: u64, file_bytes: u64) -> Result<(), StoreError> {
         let file = self.core.packs.open_for_append(pack)?;
         let cut = file.set_len(at).and_then(|()| file.sync_all());
-        cut.map_err(|error| StoreError::io("cutting off an unfinished record", &self.core.packs.path(pack), &error))?;
+        cut.map_err(|error| StoreError::io("truncating an incomplete record", &self.core.packs.path(pack), &error))?;
         self.report.cut_bytes += file_bytes - at;
         Ok(())
     }
