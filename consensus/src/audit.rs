@@ -31,15 +31,15 @@ const NAMED_MAX: usize = 8;
 pub enum AuditFault {
     #[error("entry {index} is missing")]
     Missing { index: u64 },
-    #[error("entry {index} is no leaf of a ledger")]
+    #[error("entry {index} is not a valid ledger leaf")]
     NotALeaf { index: u64 },
-    #[error("entry {index} is not the one that the ledger's tree holds")]
+    #[error("entry {index} does not match the ledger's Merkle tree")]
     Leaf { index: u64 },
-    #[error("the sealed body of entry {index} is not the one that the entry names")]
+    #[error("the sealed body of entry {index} does not match the hash in the entry")]
     SealedBody { index: u64 },
-    #[error("the ledger's tree contradicts itself at level {level}, node {node}")]
+    #[error("the ledger's Merkle tree is inconsistent at level {level}, node {node}")]
     Tree { level: u8, node: u64 },
-    #[error("the ledger's tree does not lead to the root of its {size} entries")]
+    #[error("the ledger's Merkle tree does not match the root of its {size} entries")]
     Root { size: u64 },
     #[error("the state differs from its digest in {count} of {BUCKETS} buckets: {}", numbers(first))]
     State { count: usize, first: Vec<BucketNumber> },

@@ -203,22 +203,23 @@ pub enum CosignResult {
 /// Why a signer does not sign what it agrees with.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum CosignRefusal {
-    #[error("the checkpoint is of another federation")]
+    #[error("the checkpoint belongs to another federation")]
     Federation,
-    #[error("this node signs for epoch {} now", signing.0)]
+    #[error("this node now signs for epoch {}", signing.0)]
     Epoch { signing: Epoch },
     #[error("this node is not in the core of that epoch")]
     NotInCore,
-    #[error("the asking node is neither the leader nor is the leader silent")]
+    #[error("the requesting node is not the leader, and the leader is still responding")]
     NotProposer,
-    #[error("this node signed that size before and has applied {} since; it is not dated anew", applied.0)]
+    #[error("this node already signed that size and is now at size {}; it will not renew the timestamp", applied.0)]
     Superseded { applied: LedgerSize },
     #[error("this node's clock is {behind_ms} ms behind its last signature; check its time source")]
     Clock { behind_ms: u64 },
     #[error(transparent)]
     Guard(GuardRefusal),
     #[error(
-        "this node's clock is {ahead_ms} ms ahead of what confirms it; set it, or start this node again if it is right"
+        "this node's clock is {ahead_ms} ms ahead of its confirmed time; set the clock, or restart this node if the \
+         clock is correct"
     )]
     ClockAhead { ahead_ms: u64 },
 }
@@ -226,11 +227,11 @@ pub enum CosignRefusal {
 /// Why a cosignature was not counted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplyFault {
-    #[error("it is signed by another key than the member's")]
+    #[error("the cosignature was not made with the member's key")]
     Signer,
     #[error(transparent)]
     Cosignature(CosignatureError),
-    #[error("it is dated {time_seconds} s, more than 5 s from this node's clock")]
+    #[error("the cosignature's timestamp ({time_seconds} s) is more than 5 s from this node's clock")]
     Clock { time_seconds: u64 },
 }
 

@@ -60,7 +60,7 @@ pub struct Checkpoint {
 pub enum CheckpointError {
     #[error("the checkpoint has {0} bytes, at most 256 are accepted")]
     TooLong(usize),
-    #[error("a checkpoint has five lines, each ended by a newline")]
+    #[error("a checkpoint must have five lines, each ending in a newline")]
     Lines,
     #[error("the first line must be tessera/ and the federation's 64 hexadecimal digits")]
     Origin,

@@ -62,13 +62,15 @@ impl Anchor {
 /// Why there is no trusted time now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClockError {
-    #[error("this machine's clock is {behind_ms} ms behind what the federation certified: set the clock")]
+    #[error("this machine's clock is {behind_ms} ms behind the federation's certified time: set the clock")]
     Behind { behind_ms: u64 },
     #[error(
-        "the newest certified time lies {ahead_ms} ms ahead of this machine's clock: set the clock, or wait for the core"
+        "the latest certified time is {ahead_ms} ms ahead of this machine's clock: set the clock, or wait for the core"
     )]
     FromTheFuture { ahead_ms: u64 },
-    #[error("nothing was certified since this node started, so how old its state is can't be known: wait for the core")]
+    #[error(
+        "nothing has been certified since this node started, so the age of its state is unknown: wait for the core"
+    )]
     Unconfirmed,
 }
 

@@ -194,9 +194,9 @@ fn keyed_hash(key: &[u8; 32], bytes: &[u8]) -> Hash {
 /// Why bytes are not a digest's buckets.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BucketError {
-    #[error("bucket {0:?} is given twice")]
+    #[error("bucket {0:?} appears twice")]
     Twice(BucketNumber),
-    #[error("a bucket has 2048 bytes, bucket {bucket:?} has {got}")]
+    #[error("a bucket must have 2048 bytes, bucket {bucket:?} has {got}")]
     Length { bucket: BucketNumber, got: usize },
 }
 

@@ -63,11 +63,11 @@ struct EvidenceWire {
 /// Why something is no evidence.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EvidenceError {
-    #[error("the two are not of this federation, or not of one epoch, or not of one place in a stream")]
+    #[error("the two messages are not from this federation, the same epoch or the same stream position")]
     Unrelated,
-    #[error("an honest node may have signed both")]
+    #[error("the two messages do not conflict: an honest node could have signed both")]
     Compatible,
-    #[error("one of the two does not carry the node's signature")]
+    #[error("one of the two messages is not signed by the node")]
     NotSigned,
     #[error(transparent)]
     Cosignature(#[from] CosignatureError),

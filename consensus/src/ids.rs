@@ -168,7 +168,10 @@ impl TryFrom<String> for SiteId {
         if (2..=32).contains(&text.len()) && ends && text.bytes().all(allowed) {
             Ok(Self(text))
         } else {
-            Err(IdError::Malformed { expected: "a site of 2 to 32 characters a-z, 0-9, -, no - at an end", got: text })
+            Err(IdError::Malformed {
+                expected: "a site ID of 2 to 32 characters from a-z, 0-9 and -, with no - at either end",
+                got: text,
+            })
         }
     }
 }

@@ -56,9 +56,9 @@ pub enum KeyError {
     UnknownAlgorithm(u8),
     #[error("the key is not a valid public key")]
     Malformed,
-    #[error("a signature has 64 bytes, this one {0}")]
+    #[error("a signature must have 64 bytes, found {0}")]
     SignatureLength(usize),
-    #[error("the signature does not belong to these bytes and this key")]
+    #[error("the signature is not valid for this data and key")]
     BadSignature,
 }
 

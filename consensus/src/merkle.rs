@@ -65,9 +65,9 @@ pub enum ProveError<E> {
     NotInTree { index: u64, size: u64 },
     #[error("a tree of {to} leaves does not extend one of {from}")]
     NotAnExtension { from: u64, to: u64 },
-    #[error("a tree has at most 2^62 leaves, this one {0}")]
+    #[error("a tree can have at most 2^62 leaves, found {0}")]
     TooLarge(u64),
-    #[error("a node of the tree could not be read")]
+    #[error("cannot read a Merkle tree node")]
     Store(#[source] E),
 }
 
@@ -78,15 +78,15 @@ pub enum VerifyError {
     NotInTree { index: u64, size: u64 },
     #[error("a tree of {to} leaves does not extend one of {from}")]
     NotAnExtension { from: u64, to: u64 },
-    #[error("a tree has at most 2^62 leaves, this one {0}")]
+    #[error("a tree can have at most 2^62 leaves, found {0}")]
     TooLarge(u64),
-    #[error("the proof has {0} hashes, which does not fit these sizes")]
+    #[error("the proof has {0} hashes, which is wrong for these tree sizes")]
     ProofLength(usize),
-    #[error("the tree is hashed with SHA-256; the proof or a root is not")]
+    #[error("the proof or a root does not use SHA-256, the tree's hash algorithm")]
     Algorithm,
-    #[error("the proof does not lead to the smaller tree's root")]
+    #[error("the proof does not match the smaller tree's root")]
     OldRoot,
-    #[error("the proof does not lead to the root")]
+    #[error("the proof does not match the root")]
     Root,
 }
 
@@ -174,7 +174,7 @@ impl TryFrom<FrontierWire> for Frontier {
     type Error = &'static str;
     fn try_from(wire: FrontierWire) -> Result<Self, Self::Error> {
         if wire.size > TREE_LEAVES_MAX || wire.peaks.len() != wire.size.count_ones() as usize {
-            return Err("the frontier's peaks do not fit its size");
+            return Err("the frontier's peaks do not match its size");
         }
         if !all_sha256(&wire.peaks) {
             return Err("the frontier's peaks are not SHA-256");

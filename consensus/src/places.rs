@@ -20,9 +20,9 @@ pub struct Places<K: Ord + Copy = IpAddr> {
 /// Why there is no place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Full {
-    #[error("all {0} places are taken")]
+    #[error("all {0} slots are in use")]
     InAll(usize),
-    #[error("it has {0} places already")]
+    #[error("the client already uses {0} slots")]
     OfOne(usize),
 }
 

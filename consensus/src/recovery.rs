@@ -99,25 +99,30 @@ pub struct Decided {
 pub enum RecoveryError {
     #[error(transparent)]
     Decode(#[from] DecodeError),
-    #[error("it ends epoch {}, the core is in epoch {}", got.0, core.0)]
+    #[error("it ends epoch {}, but the core is in epoch {}", got.0, core.0)]
     Epoch { got: Epoch, core: Epoch },
     #[error("{0:?} is not in the core of that epoch")]
     NotInCore(NodeId),
     #[error("the statement of {0:?} is not signed by its checkpoint key: {1}")]
     Signature(NodeId, KeyError),
-    #[error("{0:?} states twice; each core node makes one statement")]
+    #[error("there are two statements from {0:?}; each core node makes only one")]
     Twice(NodeId),
     #[error("{got} core nodes made statements, {needed} are needed")]
     TooFew { got: usize, needed: usize },
     #[error("{0:?} and {1:?} name different next cores; agree on one, and make the statements again")]
     OtherNext(NodeId, NodeId),
-    #[error("the next core can't be: {0}")]
+    #[error("the next core is invalid: {0}")]
     Core(#[from] CoreError),
-    #[error("the certificate in the statement of {0:?} is none: {1}")]
+    #[error("the certificate in the statement of {0:?} is invalid: {1}")]
     Certificate(NodeId, CertificateError),
-    #[error("the statement of {0:?} carries signatures of others where only its own may be, or of nobody in the core")]
+    #[error(
+        "the statement of {0:?} carries signatures from outside the core, or other nodes' signatures where only its \
+         own is allowed"
+    )]
     OthersSignatures(NodeId),
-    #[error("two different ledgers of {0} entries are certified: more of the core lied than it withstands")]
+    #[error(
+        "two different ledgers of {0} entries are certified: more core nodes equivocated than the core can tolerate"
+    )]
     TwoHistories(u64),
 }
 

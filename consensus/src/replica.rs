@@ -98,37 +98,38 @@ pub enum ReplicaError {
     #[error("this directory holds the ledger of {found}, not of {expected}; use another directory")]
     OtherFederation { found: FederationId, expected: FederationId },
     #[error(
-        "another version of this program wrote this ledger (its format is {found}, here it is {}): run that version, or found \
-         the federation anew; keep this directory until then",
+        "this ledger was written by another version of this program (format {found}, expected {}): run that version, \
+         or found a new federation; keep this directory until then",
         FORMAT
     )]
     OtherFormat { found: u32 },
     #[error(
-        "the ledger's own records contradict one another at {what}: restore the directory or start from an empty one"
+        "the ledger is corrupt (inconsistent records: {what}): restore the directory from a backup or start from an \
+         empty one"
     )]
     Corrupt { what: &'static str },
-    #[error("entries from {from} do not follow this ledger of {have} entries")]
+    #[error("cannot append entries from {from} to this ledger of {have} entries")]
     NotNext { from: u64, have: u64 },
     #[error(
-        "this node's state differs from the certified one at size {size}: it stops applying; keep the directory \
-         for examination and start from an empty one"
+        "this node's state differs from the certified state at size {size}, so it has stopped applying entries; keep \
+         the directory for investigation and start from an empty one"
     )]
     Diverged { size: u64 },
     #[error("the checkpoint is not certified by this federation's core: {0}")]
     Certificate(#[from] CertificateError),
     #[error("the checkpoint is not a signed note: {0}")]
     Note(#[from] NoteError),
-    #[error("no proof: {why}")]
+    #[error("cannot build the proof: {why}")]
     Proof { why: String },
-    #[error("entry {} is not kept here: members that keep everything have it", .index.0)]
+    #[error("entry {} is not stored on this node; members with an archive replica have it", .index.0)]
     Elsewhere { index: LedgerIndex },
-    #[error("the ledger's own recovery does not hold: {0}")]
+    #[error("the recovery decision in the ledger is invalid: {0}")]
     Recovery(#[from] RecoveryError),
-    #[error("another replica writes this ledger")]
+    #[error("another replica is the writer of this ledger")]
     NotTheWriter,
     #[error(
-        "the federation's protocol is version {active}, and this program knows {known}: replace it with a newer one. Until then \
-         nothing new is applied here"
+        "the federation uses protocol version {active}, but this program supports only up to {known}: upgrade it. \
+         Until then this node applies no new entries"
     )]
     NewerProtocol { active: u32, known: u32 },
 }

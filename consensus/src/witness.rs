@@ -28,15 +28,15 @@ use crate::wire::v1::NodeKeys;
 /// Why a node does not sign. The order is the wire order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum WitnessRefusal {
-    #[error("its ledger has not come so far yet")]
+    #[error("its ledger has not reached this checkpoint yet")]
     NotYet,
-    #[error("its ledger is another one")]
+    #[error("its ledger differs from this checkpoint")]
     OtherHistory,
-    #[error("no quorum of the core has signed this")]
+    #[error("the checkpoint is not signed by a quorum of the core")]
     NotCertified,
-    #[error("it was in the core that signs this")]
+    #[error("it was in the core that certifies this checkpoint")]
     OfTheCore,
-    #[error("its keys have changed since")]
+    #[error("its keys have changed since this checkpoint")]
     OtherKeys,
 }
 
@@ -87,11 +87,11 @@ fn keys_at(record: &NodeRecord, size: LedgerSize) -> &NodeKeys {
 /// Why a witness's cosignature does not count. The last says least about who signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum WitnessFault {
-    #[error("the signature is false")]
+    #[error("the signature is invalid")]
     False,
     #[error("it is suspended or was removed")]
     NotActive,
-    #[error("it signed with a key that it had given up")]
+    #[error("it signed with a retired key")]
     EarlierKey,
     #[error("it signed with a key that is not its own")]
     OtherKey,

@@ -51,13 +51,13 @@ pub struct Core {
 /// Why members do not make a core.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CoreError {
-    #[error("a core has 1 to 7 members, this one {0}")]
+    #[error("a core must have 1 to 7 members, found {0}")]
     Size(usize),
     #[error("{0:?} is in the core twice")]
     Node(NodeId),
     #[error("{0:?} signs for two members of the core; each needs its own key")]
     Key(PublicKey),
-    #[error("two members named {0} have keys of the same key id; one of them needs a new key")]
+    #[error("two members named {0} have keys with the same key ID; one of them needs a new key")]
     KeyId(SignerName),
 }
 
@@ -157,13 +157,13 @@ struct Certified {
 /// Why a signed checkpoint is no certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
-    #[error("the checkpoint is of {got:?}, not of {expected:?}")]
+    #[error("the checkpoint belongs to {got:?}, expected {expected:?}")]
     Federation { expected: FederationId, got: FederationId },
-    #[error("the checkpoint is of epoch {}, this core is of epoch {}", got.0, expected.0)]
+    #[error("the checkpoint is for epoch {}, but this core is in epoch {}", got.0, expected.0)]
     Epoch { expected: Epoch, got: Epoch },
-    #[error("a cosignature that claims to come from the core is false: {0}")]
+    #[error("a cosignature attributed to the core is invalid: {0}")]
     Cosignature(#[from] CosignatureError),
-    #[error("{valid} members of the core signed, {needed} are needed")]
+    #[error("{valid} core nodes signed, {needed} are needed")]
     TooFew { valid: usize, needed: usize },
 }
 

@@ -34,15 +34,15 @@ struct GuardRecord {
 /// Why a signer must not sign.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum GuardRefusal {
-    #[error("the checkpoint is of another federation than those signed before")]
+    #[error("the checkpoint belongs to a different federation than those signed earlier")]
     Federation,
-    #[error("epoch {} is over: epoch {} was signed", asked.0, signed.0)]
+    #[error("epoch {} has ended: this node already signed in epoch {}", asked.0, signed.0)]
     Epoch { signed: Epoch, asked: Epoch },
-    #[error("size {} was signed, {} is smaller", signed.0, asked.0)]
+    #[error("size {} was already signed; cannot sign the smaller size {}", signed.0, asked.0)]
     Shrinks { signed: LedgerSize, asked: LedgerSize },
-    #[error("size {} was signed with another root or digest", .0.0)]
+    #[error("size {} was already signed with a different root or digest", .0.0)]
     OtherHistory(LedgerSize),
-    #[error("this size was signed at {signed} s, not before {asked} s")]
+    #[error("the last signature is dated {signed} s; the requested time {asked} s is not later")]
     Time { signed: u64, asked: u64 },
 }
 

@@ -110,17 +110,17 @@ pub struct Cosignature {
 /// Why a line is not a cosignature, or a cosignature not valid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CosignatureError {
-    #[error("a signer's name has 1 to 64 of a-z, 0-9, - and .")]
+    #[error("a signer name must be 1 to 64 characters from a-z, 0-9, - and .")]
     Name,
-    #[error("a signature line is an em dash, a name, and base64, parted by single spaces")]
+    #[error("a signature line must be an em dash, a name and base64, separated by single spaces")]
     Line,
-    #[error("a cosignature/v1 has 76 bytes, this one {0}")]
+    #[error("a cosignature/v1 must have 76 bytes, found {0}")]
     Length(usize),
-    #[error("a cosignature's time is below 2^63 seconds")]
+    #[error("a cosignature's timestamp must be below 2^63 seconds")]
     Time,
-    #[error("the cosignature names key {got:?} of {name}, which signs with {expected:?}")]
+    #[error("the cosignature names key {got:?}, but {name} signs with {expected:?}")]
     KeyId { name: SignerName, expected: KeyId, got: KeyId },
-    #[error("the cosignature of {name} does not belong to this checkpoint and time")]
+    #[error("the cosignature of {name} is not valid for this checkpoint and timestamp")]
     Signature { name: SignerName, source: KeyError },
 }
 
@@ -234,17 +234,17 @@ pub struct SignedCheckpoint {
 pub enum NoteError {
     #[error("the note has {0} bytes, at most 16384 are accepted")]
     TooLong(usize),
-    #[error("a note is a text, an empty line, and signature lines, each ended by a newline")]
+    #[error("a note must consist of text, an empty line and signature lines, each ending in a newline")]
     Shape,
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
     #[error(transparent)]
     Cosignature(#[from] CosignatureError),
-    #[error("a note has 1 to 64 cosignatures, this one {0}")]
+    #[error("a note must have 1 to 64 cosignatures, found {0}")]
     Count(usize),
-    #[error("{0} signs twice")]
+    #[error("the note has two signatures from {0}")]
     SignsTwice(SignerName),
-    #[error("the signature lines are not in order of name and key id")]
+    #[error("the signature lines are not sorted by name and key ID")]
     Order,
 }
 

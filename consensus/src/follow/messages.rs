@@ -117,39 +117,39 @@ pub enum FollowError {
     Checkpoint(#[from] CertificateError),
     #[error("checkpoint: {0}")]
     Note(#[from] NoteError),
-    #[error("a checkpoint note of {0} bytes; at most 65536 are accepted")]
+    #[error("the checkpoint note has {0} bytes, at most 65536 are accepted")]
     NoteTooLong(usize),
     #[error(transparent)]
     Garbled(#[from] DecodeError),
-    #[error("entries from {got}, asked were those from {asked}")]
+    #[error("received entries from {got}, but requested entries from {asked}")]
     OtherRange { asked: u64, got: u64 },
-    #[error("{got} entries, more than the {limit} that were asked for")]
+    #[error("received {got} entries, more than the {limit} requested")]
     TooMany { got: usize, limit: usize },
-    #[error("entry {index} is no leaf of a ledger")]
+    #[error("entry {index} is not a valid ledger leaf")]
     NotALeaf { index: u64 },
-    #[error("the sealed body of entry {index} is not the one that the entry names")]
+    #[error("the sealed body of entry {index} does not match the hash in the entry")]
     OtherSealedBody { index: u64 },
-    #[error("the entries {from} to {last}, or their proof, are not those of the certified ledger of {target} entries")]
+    #[error("entries {from} to {last}, or their proof, do not match the certified ledger of {target} entries")]
     NotCertified { from: u64, last: u64, target: u64 },
-    #[error("entry {index} of an answer that was refused is not the certified ledger's")]
+    #[error("entry {index} of a rejected response does not match the certified ledger")]
     OtherEntry { index: u64 },
-    #[error("the proof that came with the entries {from} to {last} was wrong, the entries themselves were right")]
+    #[error("the proof for entries {from} to {last} was invalid, although the entries were correct")]
     OtherProof { from: u64, last: u64 },
-    #[error("a snapshot that does not lead to its own checkpoint")]
+    #[error("the snapshot does not match its own checkpoint")]
     OtherSnapshot,
-    #[error("bucket {bucket} of a snapshot is not the certified one")]
+    #[error("snapshot bucket {bucket} does not match the certified state")]
     OtherState { bucket: u16 },
-    #[error("an answer that was not asked for")]
+    #[error("unsolicited response")]
     Unasked,
-    #[error("an answer to another question")]
+    #[error("the response does not match the request")]
     OtherQuestion,
-    #[error("the checkpoint belongs to an epoch that is over; ignored")]
+    #[error("the checkpoint belongs to an earlier epoch; ignored")]
     EarlierEpoch,
-    #[error("the checkpoint belongs to an epoch that has not begun here")]
+    #[error("the checkpoint belongs to an epoch that this node has not started")]
     LaterEpoch,
-    #[error("what was given as the beginning of a new epoch is none: {0}")]
+    #[error("invalid proof of a new epoch: {0}")]
     Recovery(#[from] RecoveryError),
-    #[error("the checkpoint is signed by somebody outside the core too, whose signatures nobody passes on; ignored")]
+    #[error("the checkpoint also has a signature from outside the core, and those are never forwarded; ignored")]
     ForeignSigner,
 }
 

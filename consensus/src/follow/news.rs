@@ -90,9 +90,9 @@ impl News {
     /// Reads and proves what a peer sent. Everything but [`FollowError::EarlierEpoch`], [`FollowError::LaterEpoch`] and
     /// [`FollowError::ForeignSigner`] is the peer's fault: it had to look at it before it passed it on.
     pub fn read(bytes: &[u8], core: &Core, federation: FederationId) -> Result<Self, FollowError> {
-        let wire: NewsWire = decode("news", bytes, NEWS_BYTES_MAX)?;
+        let wire: NewsWire = decode("checkpoint announcement", bytes, NEWS_BYTES_MAX)?;
         if wire.version != VERSION {
-            return Err(DecodeError::UnknownVersion { what: "news", got: wire.version }.into());
+            return Err(DecodeError::UnknownVersion { what: "checkpoint announcement", got: wire.version }.into());
         }
         let certificate = read_note(&wire.note, core, federation)?;
         if certificate.note() != wire.note {

@@ -119,7 +119,7 @@ impl GrpcTransport {
         let unreachable = |reason: String| TransportError::Unreachable { peer: peer.name.clone(), reason };
         if bytes.len() > MESSAGE_BYTES_MAX {
             // It would end the stream, and all calls on it.
-            let reason = format!("a call of {} bytes is larger than a core node takes", bytes.len());
+            let reason = format!("a request of {} bytes exceeds a core node's size limit", bytes.len());
             return Err(TransportError::Refused { peer: peer.name.clone(), reason });
         }
         let purpose = Purpose { submits: call == Call::Raft(Method::Submit), is_large: bytes.len() > SMALL_BYTES_MAX };
@@ -166,7 +166,7 @@ impl GrpcTransport {
 
 #[derive(Debug, thiserror::Error)]
 enum DialError {
-    #[error("its address is not one: {0}")]
+    #[error("invalid address: {0}")]
     Address(#[from] tonic::transport::Error),
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -220,7 +220,7 @@ impl Dialler {
     async fn dial(self) -> io::Result<TokioIo<TlsStream<TcpStream>>> {
         let dialled = lock(&self.pauses).dial(Instant::now());
         dialled.map_err(|left| {
-            io::Error::other(format!("{} did not answer, or hung up; next attempt in {left:?}", self.address))
+            io::Error::other(format!("{} did not respond or closed the connection; retrying in {left:?}", self.address))
         })?;
         let stream = TcpStream::connect(&*self.address).await?;
         stream.set_nodelay(true)?;

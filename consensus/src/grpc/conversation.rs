@@ -87,7 +87,7 @@ impl Conversation {
 
     /// `Err`: why the stream ended before there was an answer.
     pub async fn ask(&self, call: Call, body: Vec<u8>, patience: Duration) -> Result<Outcome, String> {
-        let why = || self.asked.open().ended.clone().unwrap_or_else(|| "the call got lost".into());
+        let why = || self.asked.open().ended.clone().unwrap_or_else(|| "the request was lost".into());
         let begun = Instant::now();
         // Given back when the answer comes, whether or not anybody waits for it then.
         self.asked.places.acquire().await.map_err(|_| why())?.forget();
@@ -149,7 +149,7 @@ async fn carry(
                             drop(waiting.answered.send(outcome));
                         }
                     }
-                    Ok(None) => break "the other side ended the connection".to_owned(),
+                    Ok(None) => break "the peer closed the connection".to_owned(),
                     Err(status) => break reason(&status),
                 }
             }

@@ -33,14 +33,14 @@ impl Reach {
     pub fn note<T>(&self, peer: &CoreNode, outcome: &Result<T, TransportError>) {
         match outcome {
             Err(error @ (TransportError::Unreachable { .. } | TransportError::Timeout { .. })) => {
-                tracing::debug!(peer = %peer.name, %error, "a call to a core node");
+                tracing::debug!(peer = %peer.name, %error, "request to a core node failed");
                 if self.silent(peer.node, Instant::now()) {
-                    tracing::warn!(peer = %peer.name, %error, "a core node is lost; it is tried until it is back");
+                    tracing::warn!(peer = %peer.name, %error, "core node unreachable; retrying until it responds");
                 }
             }
             Ok(_) | Err(TransportError::Refused { .. }) => {
                 if let Some(silent) = self.answered(peer.node, Instant::now()) {
-                    tracing::info!(peer = %peer.name, silent_s = silent.as_secs(), "a core node is back");
+                    tracing::info!(peer = %peer.name, silent_s = silent.as_secs(), "core node reachable again");
                 }
             }
         }

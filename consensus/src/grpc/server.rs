@@ -66,16 +66,16 @@ const STRANGERS_SAID_EVERY: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ServiceError {
     /// The caller's bytes or their meaning.
-    #[error("not acceptable: {0}")]
+    #[error("invalid request: {0}")]
     Invalid(String),
     /// The caller may not have it.
-    #[error("not allowed: {0}")]
+    #[error("permission denied: {0}")]
     Denied(String),
     /// Too much at once, or over a budget.
-    #[error("too much: {0}")]
+    #[error("resource exhausted: {0}")]
     Exhausted(String),
     /// Not now.
-    #[error("not available: {0}")]
+    #[error("unavailable: {0}")]
     Unavailable(String),
 }
 
@@ -148,7 +148,7 @@ async fn accept(listener: TcpListener, identity: &Identity, services: Services) 
         let (stream, address) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "cannot take a connection");
+                tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -169,7 +169,7 @@ async fn accept(listener: TcpListener, identity: &Identity, services: Services) 
             match connected {
                 Ok(Ok((stream, key, _of_node))) => converse(stream, Handlers { key, services }).await,
                 Ok(Err(error)) => strangers.refused(address, &error),
-                Err(_) => strangers.refused(address, &"the handshake took too long"),
+                Err(_) => strangers.refused(address, &"the handshake timed out"),
             }
             drop(place);
         });
@@ -206,7 +206,7 @@ async fn converse(stream: TlsStream<TcpStream>, handlers: Handlers) {
         .serve_connection(TokioIo::new(stream), TowerToHyperService::new(service))
         .await;
     if let Err(error) = served {
-        tracing::debug!(%error, "a connection of the core's network ended");
+        tracing::debug!(%error, "core network connection closed");
     }
 }
 
@@ -225,7 +225,10 @@ impl Strangers {
         let mut unsaid = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         unsaid.refused += 1;
         if unsaid.last.is_none_or(|last| last.elapsed() >= STRANGERS_SAID_EVERY) {
-            tracing::warn!(%address, %why, refused = unsaid.refused, "refused a stranger on the core's network");
+            tracing::warn!(
+                %address, %why, refused = unsaid.refused,
+                "refused an unauthenticated connection to the core network"
+            );
             *unsaid = Unsaid { last: Some(Instant::now()), refused: 0 };
         }
     }
@@ -266,14 +269,17 @@ impl Services {
         let served = if only_waits { Ok(served.await) } else { AbortOnDropHandle::new(tokio::spawn(served)).await };
         let served = match served {
             Ok(Ok(served)) => served,
-            Ok(Err(_)) => Err(ServiceError::Unavailable("it took too long".into())),
-            Err(_) => Err(ServiceError::Unavailable("it failed".into())),
+            Ok(Err(_)) => Err(ServiceError::Unavailable("the request timed out".into())),
+            Err(_) => Err(ServiceError::Unavailable("the request handler failed".into())),
         };
         let outcome = served.map_or_else(
             |error| {
                 // Raft's part has said so.
                 if matches!(error, ServiceError::Invalid(_)) && !says_itself {
-                    tracing::warn!(peer = ?allowed.get(&key).map(|peer| peer.node), why = %error, "refused what a core node sent");
+                    tracing::warn!(
+                        peer = ?allowed.get(&key).map(|peer| peer.node), why = %error,
+                        "refused a request from a core node"
+                    );
                 }
                 let passes = matches!(error, ServiceError::Unavailable(_));
                 Outcome::Refusal(proto::Refusal { reason: error.to_string(), passes })
@@ -292,7 +298,7 @@ impl Services {
             return Err(ServiceError::Invalid(why));
         }
         let method =
-            Call::of(call.method()).ok_or_else(|| ServiceError::Invalid("a call of a later version".into()))?;
+            Call::of(call.method()).ok_or_else(|| ServiceError::Invalid("the request needs a newer version".into()))?;
         match (method, peer.seat, call.body) {
             (Call::Raft(method), Some(sender), body) => Ok(self.raft.serve(sender, method, body).await?),
             (Call::Raft(Method::Submit), None, body) => {

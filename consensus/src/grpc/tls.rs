@@ -64,9 +64,9 @@ impl Allowed {
 /// Why this node's own certificate or configuration could not be made.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    #[error("the transport certificate could not be made: {0}")]
+    #[error("cannot create the transport certificate: {0}")]
     Certificate(#[from] rcgen::Error),
-    #[error("TLS could not be set up: {0}")]
+    #[error("cannot set up TLS: {0}")]
     Config(#[from] Error),
 }
 
@@ -156,7 +156,7 @@ impl Pinned {
 }
 
 fn no_tls12() -> Result<HandshakeSignatureValid, Error> {
-    Err(Error::General("TLS 1.2 is not spoken here".into()))
+    Err(Error::General("TLS 1.2 is not supported".into()))
 }
 
 impl ServerCertVerifier for Pinned {

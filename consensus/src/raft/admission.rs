@@ -34,38 +34,41 @@ pub const SNAPSHOT_AHEAD_MAX: u64 = 1 << 20;
 /// Why an AppendEntries, or the rest of one, was not taken into the log.
 #[derive(Debug, thiserror::Error)]
 pub enum AdmissionError {
-    #[error("{sender} sent what only {named} may send")]
+    #[error("{sender} sent a message that only {named} may send")]
     NotTheSender { sender: RaftId, named: RaftId },
-    #[error("the leader's term is {ahead} beyond all that elections can have reached")]
+    #[error("the leader's term is {ahead} above the highest that elections could have reached")]
     TermJump { ahead: u64 },
     #[error(
-        "this core node confirmed entry {confirmed} to the leader and now has {have:?}: its directory was put back \
-         from an older copy; rejoin as a learner"
+        "this core node acknowledged entry {confirmed} to the leader but now has {have:?}: its directory was restored \
+         from an older backup; rejoin as a learner"
     )]
     RolledBack { confirmed: u64, have: Option<u64> },
-    #[error("entry {index} differs from the one that is committed here")]
+    #[error("entry {index} differs from the entry committed on this node")]
     ContradictsCommitted { index: u64 },
-    #[error("the newest batch before entry {index} is not known here; follow the ledger further")]
+    #[error("the last batch before entry {index} is unknown to this node; it must catch up with the ledger first")]
     TipUnknown { index: u64 },
     #[error("the batch at {index} is malformed: {source}")]
     Malformed { index: u64, source: DecodeError },
-    #[error("the batch at {index} names {named} as its previous one; it is {newest}")]
+    #[error("the batch at {index} names {named} as its predecessor, expected {newest}")]
     NotChained { index: u64, named: Hash, newest: Hash },
-    #[error("the batch at {index} was proposed by {proposer}, its leader is {leader:?}")]
+    #[error("the batch at {index} was proposed by {proposer}, but its leader is {leader:?}")]
     ForgedProposer { index: u64, proposer: NodeId, leader: Option<NodeId> },
-    #[error("the batch at {index} is {by_ms} ms older than the one before it")]
+    #[error("the batch at {index} is {by_ms} ms older than the previous batch")]
     TimeGoesBack { index: u64, by_ms: u64 },
-    #[error("the batch at {index} says {batch:?}, the clock here {here:?}: compare both clocks with a time server")]
+    #[error(
+        "the batch at {index} has timestamp {batch:?}, but this node's clock reads {here:?}: compare both clocks with \
+         a time server"
+    )]
     ClockSkew { index: u64, batch: UnixMillis, here: UnixMillis },
-    #[error("command {position} of the batch at {index} is not acceptable: {refusal:?}")]
+    #[error("command {position} of the batch at {index} is invalid: {refusal:?}")]
     Command { index: u64, position: usize, refusal: Refusal },
-    #[error("the membership at {index} is not that of the ledger: seat {seat} belongs to {owner:?}")]
+    #[error("the membership at {index} does not match the ledger: Raft ID {seat} belongs to {owner:?}")]
     ForeignMembership { index: u64, seat: RaftId, owner: Option<NodeId> },
-    #[error("the membership at {index} is not that of the ledger: only the seats {voters:?} would vote")]
+    #[error("the membership at {index} does not match the ledger: only {voters:?} would be voters")]
     OtherVoters { index: u64, voters: BTreeSet<RaftId> },
     #[error(transparent)]
     Log(#[from] LogError),
-    #[error("the ledger could not be read: {0}")]
+    #[error("cannot read the ledger: {0}")]
     Ledger(String),
 }
 
@@ -310,34 +313,34 @@ fn check_membership(index: u64, membership: &Membership, around: &dyn Circumstan
 /// is compared with what this node itself has applied.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotRefusal {
-    #[error("{sender} sent what only {named} may send")]
+    #[error("{sender} sent a message that only {named} may send")]
     NotTheSender { sender: RaftId, named: RaftId },
-    #[error("the leader's term is {ahead} beyond all that elections can have reached")]
+    #[error("the leader's term is {ahead} above the highest that elections could have reached")]
     TermJump { ahead: u64 },
-    #[error("the snapshot has no position in the log")]
+    #[error("the snapshot has no log position")]
     NoPosition,
-    #[error("the snapshot at {at} contradicts entry {committed}, which is committed here")]
+    #[error("the snapshot at {at} conflicts with entry {committed}, which is committed on this node")]
     ContradictsCommitted { at: LogId, committed: LogId },
     #[error(
-        "the snapshot stands at {wanted} ledger entries, this node at {have}: it takes over as soon as it has followed \
-         the ledger to there"
+        "the snapshot is at {wanted} ledger entries and this node at {have}: it will be installed once this node has \
+         caught up"
     )]
     NotReached { wanted: u64, have: u64 },
-    #[error("the log here goes on behind what is applied; the leader's entries decide about the rest first")]
+    #[error("this node's log has unapplied entries; the leader's entries must confirm or replace them first")]
     NotApplied,
-    #[error("the snapshot says that the ledger's root at {size} entries is {theirs}; here it is {ours}")]
+    #[error("the snapshot's ledger root at {size} entries is {theirs}, but this node has {ours}")]
     Root { size: u64, theirs: Hash, ours: Hash },
-    #[error("the snapshot says that the state's digest at {size} entries is {theirs}; here it is {ours}")]
+    #[error("the snapshot's state digest at {size} entries is {theirs}, but this node has {ours}")]
     Digest { size: u64, theirs: Hash, ours: Hash },
-    #[error("the snapshot says that the newest batch at {size} entries is {theirs}; here it is {ours}")]
+    #[error("the snapshot's latest batch at {size} entries is {theirs}, but this node has {ours}")]
     Tip { size: u64, theirs: Hash, ours: Hash },
-    #[error("the snapshot is {ahead} log entries ahead of this node, at the same entries of the ledger")]
+    #[error("the snapshot is {ahead} log entries ahead of this node at the same ledger size")]
     TooFarAhead { ahead: u64 },
-    #[error("the snapshot's membership is not that of the ledger: seat {seat} belongs to {owner:?}")]
+    #[error("the snapshot's membership does not match the ledger: Raft ID {seat} belongs to {owner:?}")]
     ForeignMembership { seat: RaftId, owner: Option<NodeId> },
-    #[error("the snapshot's membership is not that of the ledger: only the seats {voters:?} would vote")]
+    #[error("the snapshot's membership does not match the ledger: only {voters:?} would be voters")]
     OtherVoters { voters: BTreeSet<RaftId> },
-    #[error("the ledger could not be read: {0}")]
+    #[error("cannot read the ledger: {0}")]
     Ledger(String),
 }
 

@@ -301,24 +301,24 @@ fn a_snapshot_that_says_anything_else_than_this_nodes_own_ledger_is_refused_and_
     let cases: [(&str, Change); 14] = [
         ("", |_, _, _| {}),
         ("", |call, _, _| call.last = Some(id(3, 1, 1 + SNAPSHOT_AHEAD_MAX))),
-        ("the leader's term is 7 beyond", |call, _, _| {
+        ("the leader's term is 7 above", |call, _, _| {
             call.vote = Vote::new_committed(NOW.0 + CLOCK_SKEW_MS_MAX + 7, RaftId(1))
         }),
-        ("1 sent what only 2 may", |call, _, _| call.vote = Vote::new_committed(3, RaftId(2))),
-        ("no position", |call, _, _| call.last = None),
-        ("contradicts entry", |call, _, _| call.last = Some(id(3, 2, 0))),
-        ("ledger's root at 0", |call, _, _| call.reference.root = Hash::sha256(&[b"other"])),
-        ("state's digest at 0", |call, _, _| call.reference.digest = Hash::blake3(&[b"other"])),
-        ("newest batch at 0", |call, _, _| call.reference.tip.hash = Hash::blake3(&[b"other"])),
-        ("stands at 7 ledger entries, this node at 0", |call, _, _| call.reference.size.0 = 7),
+        ("1 sent a message that only 2 may", |call, _, _| call.vote = Vote::new_committed(3, RaftId(2))),
+        ("no log position", |call, _, _| call.last = None),
+        ("conflicts with entry", |call, _, _| call.last = Some(id(3, 2, 0))),
+        ("ledger root at 0", |call, _, _| call.reference.root = Hash::sha256(&[b"other"])),
+        ("state digest at 0", |call, _, _| call.reference.digest = Hash::blake3(&[b"other"])),
+        ("latest batch at 0", |call, _, _| call.reference.tip.hash = Hash::blake3(&[b"other"])),
+        ("is at 7 ledger entries and this node at 0", |call, _, _| call.reference.size.0 = 7),
         ("1048577 log entries ahead", |call, _, _| call.last = Some(id(3, 1, 2 + SNAPSHOT_AHEAD_MAX))),
-        ("seat 1 belongs to", |call, around, _| {
+        ("Raft ID 1 belongs to", |call, around, _| {
             call.membership = StoredMembership::new(Some(id(3, 1, 0)), membership(around, 3, &[1, 2, 3]));
         }),
-        ("only the seats {RaftId(1)} would vote", |call, around, _| {
+        ("only {RaftId(1)} would be voters", |call, around, _| {
             call.membership = StoredMembership::new(Some(id(3, 1, 0)), membership(around, 0, &[1]));
         }),
-        ("goes on behind what is applied", |_, _, here| here.applied = Some(id(3, 1, 0))),
+        ("has unapplied entries", |_, _, here| here.applied = Some(id(3, 1, 0))),
     ];
     for (number, (expected, change)) in cases.into_iter().enumerate() {
         let mut around = Around::new();

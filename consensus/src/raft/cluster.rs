@@ -98,24 +98,27 @@ pub enum StartError {
     #[error(transparent)]
     StateMachine(#[from] StateMachineError),
     #[error(
-        "the Raft log ends at {log:?}, the ledger was applied up to {applied}: the Raft directory was lost or put \
-         back from a copy; this core node may not vote with it"
+        "the Raft log ends at {log:?}, but the ledger was applied up to {applied}: the Raft directory was lost or \
+         restored from backup, so this core node cannot vote with it"
     )]
     LogBehindLedger { log: Option<LogId>, applied: LogId },
     #[error(
-        "the ledger was applied up to {applied:?}, the Raft log begins behind {purged}: the ledger was put back from a \
-         copy; this core node may not vote with it"
+        "the ledger was applied up to {applied:?}, but the Raft log starts after {purged}: the ledger was restored \
+         from backup, so this core node cannot vote with it"
     )]
     LedgerBehindLog { applied: Option<LogId>, purged: LogId },
-    #[error("the ledger's core cannot be read: {0}")]
+    #[error("cannot read the core membership from the ledger: {0}")]
     Ledger(#[from] ReplicaError),
-    #[error("seat {0} is not one of the ledger's core")]
+    #[error("Raft ID {0} is not in the ledger's core")]
     NotInCore(RaftId),
-    #[error("this node only followed into epoch {0:?}, or left its Raft log: it has no part in that")]
+    #[error(
+        "this node cannot take part in Raft in epoch {0:?}: it entered the epoch as an ordinary member or abandoned \
+         its Raft log"
+    )]
     NoPart(Epoch),
-    #[error("Raft's timing is not usable: {0}")]
+    #[error("invalid Raft timing configuration: {0}")]
     Timing(String),
-    #[error("Raft did not start: {0}")]
+    #[error("cannot start Raft: {0}")]
     Raft(String),
 }
 
@@ -324,7 +327,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
             .and_then(|bytes| receipts_from_bytes(&bytes).map_err(|error| error.to_string()));
         match results {
             Ok(results) if results.len() == count => results,
-            Ok(_) => same(SubmitError::Unreachable(format!("{} answered with other commands", peer.name))),
+            Ok(_) => same(SubmitError::Unreachable(format!("{} responded for different commands", peer.name))),
             Err(reason) => same(SubmitError::Unreachable(reason)),
         }
     }
@@ -385,7 +388,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
         while standing.changed().await.is_ok() {}
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.running_state.as_ref().err().map_or_else(|| "Raft has ended".into(), ToString::to_string)
+        metrics.running_state.as_ref().err().map_or_else(|| "Raft has stopped".into(), ToString::to_string)
     }
 
     /// openraft's own handle, for waiting and metrics.
@@ -476,7 +479,7 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
             }
             let is_stuck = synced.1.elapsed() > DISK_SILENT_MAX;
             if is_stuck != self.book.is_stuck() {
-                tracing::error!(is_stuck, "whether this core node's disk makes anything durable has changed");
+                tracing::error!(is_stuck, "this core node's disk stalled or recovered");
                 self.book.stick(is_stuck);
                 self.raft.runtime_config().elect(!is_stuck);
             }
@@ -488,7 +491,7 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
                 without_room = if leads { 1 } else { without_room + 1 };
                 self.raft.runtime_config().elect(without_room.is_multiple_of(STANDS_EVERY));
                 if leads {
-                    self.give_way("its ledger has no room", self.raft.voter_ids()).await;
+                    self.give_way("its ledger disk is full", self.raft.voter_ids()).await;
                 }
                 continue;
             }
@@ -500,7 +503,7 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
                 Err(_) => TypeConfig::<Rt>::now(),
             };
             if heard.elapsed() > MAJORITY_SILENT_MAX {
-                self.give_way("a majority does not answer it", self.raft.voter_ids()).await;
+                self.give_way("a majority is not responding", self.raft.voter_ids()).await;
                 continue;
             }
             let (now, committed) = ((self.clock)(), self.log.committed());
@@ -540,18 +543,18 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
         if node_id != self.seat {
             return;
         }
-        tracing::error!(%other, why, "this core node steps down");
+        tracing::error!(%other, why, "this core node is stepping down as leader");
         let mut request = VoteRequest::new(Vote::new(term + 1, other), self.log.last_log_id());
         request.leadership_transfer = true;
         if let Err(error) = self.raft.vote(request).await {
-            tracing::warn!(%error, "could not step down");
+            tracing::warn!(%error, "failed to step down as leader");
         }
     }
 
     /// Gives way to one of those who refuse.
     async fn step_down(&self, refusing: BTreeSet<RaftId>, aged: bool) {
         let words = self.book.clock_refusals().into_values().next().unwrap_or_default();
-        self.give_way(&format!("its batches are refused because of their time: {words}"), refusing).await;
+        self.give_way(&format!("its batches are refused because of their timestamps: {words}"), refusing).await;
         self.book.forget_clock_refusals();
         if !aged {
             self.raft.runtime_config().elect(false);

@@ -32,19 +32,19 @@ use crate::wire::v1::Submission;
 pub enum InboundError {
     #[error(transparent)]
     Decode(#[from] DecodeError),
-    #[error("{sender} sent what only {named} may send")]
+    #[error("{sender} sent a message that only {named} may send")]
     NotTheSender { sender: RaftId, named: RaftId },
-    #[error("a candidate's term is {ahead} beyond all that elections can have reached")]
+    #[error("a candidate's term is {ahead} above the highest that elections could have reached")]
     TermJump { ahead: u64 },
     #[error(transparent)]
     Snapshot(#[from] SnapshotRefusal),
-    #[error("this node takes no part until there is room on its disk")]
+    #[error("this node's disk is full; it takes no part in Raft until space is freed")]
     Waits,
-    #[error("{0} messages of this core node wait for the disk here already")]
+    #[error("{0} messages from that core node are already waiting for this node's disk")]
     Busy(usize),
-    #[error("this node's Raft has stopped: {0}")]
+    #[error("Raft has stopped on this node: {0}")]
     Stopped(String),
-    #[error("this is not a call of Raft")]
+    #[error("not a Raft request")]
     OtherMethod,
 }
 
@@ -169,9 +169,9 @@ impl<Rt: AsyncRuntime> Inbound<Rt> {
         self.book.heard(sender, self.judge.now());
         let answer = self.answer(sender, method, body).await;
         if let Err(why @ (InboundError::Waits | InboundError::Busy(_))) = &answer {
-            tracing::debug!(%sender, ?method, %why, "not answered");
+            tracing::debug!(%sender, ?method, %why, "Raft request not served");
         } else if let Err(error) = &answer {
-            tracing::warn!(%sender, ?method, %error, "refused what a core node sent");
+            tracing::warn!(%sender, ?method, %error, "refused a request from a core node");
         }
         answer
     }
@@ -209,12 +209,12 @@ impl<Rt: AsyncRuntime> Inbound<Rt> {
         let_others_run().await;
         let probe = match verdict {
             Verdict::Refuse(why) => {
-                tracing::warn!(leader = %sender, %why, "refused a leader's entries");
+                tracing::warn!(leader = %sender, %why, "refused entries from the leader");
                 return Ok(AppendReply::Refused(why.notice()));
             }
             Verdict::Take => None,
             Verdict::TakeFirst { count, why } => {
-                tracing::info!(leader = %sender, %why, count, "took only the first of a leader's entries");
+                tracing::info!(leader = %sender, %why, count, "accepted only a prefix of the leader's entries");
                 append.entries.truncate(count);
                 let partial = append.entries.last().map(|entry| entry.log_id);
                 Some(AppendReply::Partial(partial.map(Into::into)))
@@ -267,7 +267,7 @@ impl<Rt: AsyncRuntime> Inbound<Rt> {
         let request = TransferLeaderRequest::new(transfer.from, transfer.to, transfer.last);
         // A target that is not ready says so in its own log; the leader's lease decides what happens next.
         if let Err(reason) = self.raft.handle_transfer_leader(request).await.map_err(stopped)? {
-            tracing::info!(leader = %sender, %reason, "cannot take over the leadership now");
+            tracing::info!(leader = %sender, %reason, "cannot accept the leadership transfer now");
         }
         Ok(Vec::new())
     }

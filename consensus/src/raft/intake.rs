@@ -41,24 +41,24 @@ pub struct CommandReceipt {
 /// Why a command has no receipt. What to do is part of each.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum SubmitError {
-    #[error("this core node does not lead; {leader:?} does: submit there")]
+    #[error("this core node is not the leader; submit to {leader:?}")]
     NotLeader { leader: Option<RaftId> },
-    #[error("not acceptable: {0:?}")]
+    #[error("command refused: {0:?}")]
     Refused(Refusal),
-    #[error("malformed: {0}")]
+    #[error("malformed command: {0}")]
     Malformed(String),
-    #[error("the number was used for another command ({applied}): open a new incarnation")]
+    #[error("the sequence number was already used for another command ({applied}): open a new incarnation")]
     Conflict { applied: Hash },
-    #[error("too much waits already: send it again later")]
+    #[error("too many commands are pending: retry later")]
     Overloaded,
-    #[error("the leader changed; whether the command was taken is not known: send it again, it applies once")]
+    #[error("the leader changed and the command's outcome is unknown: submit it again; it is applied only once")]
     LeaderChanged,
     #[error("the core cannot be reached: {0}")]
     Unreachable(String),
     #[error("this core node has stopped: {0}")]
     Stopped(String),
     #[error(
-        "this core node leads and does not know yet whether its clock is right: send it again. If that goes on, compare the core \
+        "the leader has not yet confirmed that its clock is correct: retry. If this persists, compare the core \
          machines' clocks with a time server"
     )]
     ClockUnsure,

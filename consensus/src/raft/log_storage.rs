@@ -80,7 +80,7 @@ impl LogStore {
             match written.as_ref().err().and_then(&full) {
                 Some(error @ EngineError::DiskFull { .. }) => {
                     if !std::mem::replace(&mut waited, true) {
-                        tracing::warn!(%error, "this core node takes no part in Raft until there is room");
+                        tracing::warn!(%error, "disk full: this core node takes no part in Raft until space is freed");
                     }
                     self.note_waiting(what, Some(error.to_string()));
                 }

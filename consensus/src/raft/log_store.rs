@@ -62,18 +62,18 @@ impl Tip {
 pub enum LogError {
     #[error(transparent)]
     Engine(#[from] EngineError),
-    #[error("the Raft log holds bytes that this version cannot read at {place}: {source}")]
+    #[error("this version cannot decode the Raft log at {place}: {source}")]
     Decode { place: String, source: DecodeError },
-    #[error("the Raft log has a hole: entry {expected} is missing, {found} follows; rejoin as a learner")]
+    #[error("the Raft log has a gap: entry {expected} is missing and the next is {found}; rejoin as a learner")]
     Hole { expected: u64, found: u64 },
     #[error(
-        "this core node's log came back shorter than what it had confirmed ({found:?}, confirmed {confirmed:?}): it \
-         may not vote with it"
+        "this core node's Raft log has lost acknowledged entries (found {found:?}, acknowledged {confirmed:?}), so \
+         the node cannot vote with it"
     )]
     LogShorterThanDurable { found: DurableMark, confirmed: DurableMark },
-    #[error("batch at {index} names {named} as its previous one, the log's newest is {newest}")]
+    #[error("the batch at {index} names {named} as its predecessor, but the log's latest batch is {newest}")]
     BrokenChain { index: u64, named: Hash, newest: Hash },
-    #[error("the watermark beside the Raft log could not be read or written: {0}")]
+    #[error("cannot read or write the Raft log's watermark: {0}")]
     Watermark(#[source] io::Error),
     #[error("the Raft log's engine was closed before the write was durable")]
     Closed,
@@ -176,7 +176,7 @@ fn entry_from(key: &[u8], value: &[u8]) -> Result<LogEntry, LogError> {
     let place = || format!("entry {}", data_encoding::HEXLOWER.encode(key));
     let entry = WireEntry::entry_from_bytes(value).map_err(|source| LogError::Decode { place: place(), source })?;
     if key != log_key(entry.log_id.index) {
-        let why = "the entry lies under another index";
+        let why = "the entry is stored under the wrong index";
         return Err(LogError::Decode { place: place(), source: DecodeError::Invalid { what: "log entry", why } });
     }
     Ok(entry)

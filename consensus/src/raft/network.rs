@@ -50,9 +50,9 @@ pub enum Method {
 pub enum TransportError {
     #[error("no connection to {peer}: {reason}")]
     Unreachable { peer: String, reason: String },
-    #[error("{peer} did not answer within {after:?}")]
+    #[error("{peer} did not respond within {after:?}")]
     Timeout { peer: String, after: Duration },
-    #[error("{peer} refused the call: {reason}")]
+    #[error("{peer} refused the request: {reason}")]
     Refused { peer: String, reason: String },
 }
 
@@ -238,8 +238,8 @@ impl<T: Transport> Network<T> {
     /// as given to nobody: openraft would take this node for a candidate, which neither leads nor lets others lead.
     fn higher_vote<Rt: AsyncRuntime>(&self, theirs: Vote, ours: Vote) -> Result<Vote, RPCError<TypeConfig<Rt>>> {
         if let Some(ahead) = term_jump(theirs, (self.clock)()) {
-            tracing::warn!(peer = %self.node.name, ahead, "a core node tells of a term that no election can have reached");
-            let why = format!("a term that is {ahead} beyond all that elections can have reached");
+            tracing::warn!(peer = %self.node.name, ahead, "a core node reported an impossibly high term");
+            let why = format!("the term is {ahead} above the highest that elections could have reached");
             return Err(RPCError::Network(NetworkError::from_string(why)));
         }
         let is_for_me = theirs.leader_id.node_id == self.me && theirs > ours;
@@ -274,7 +274,7 @@ impl<Rt: AsyncRuntime, T: Transport> RaftNetworkV2<TypeConfig<Rt>> for Network<T
     ) -> Result<AppendEntriesResponse<TypeConfig<Rt>>, RPCError<TypeConfig<Rt>>> {
         if self.book.is_stuck() {
             // So that the others elect one whose disk works: heartbeats alone would hold them.
-            let why = std::io::Error::other("this node's disk does not answer");
+            let why = std::io::Error::other("this node's disk is not responding");
             return Err(RPCError::Unreachable(Unreachable::new(&why)));
         }
         let vote = rpc.vote;
@@ -302,14 +302,16 @@ impl<Rt: AsyncRuntime, T: Transport> RaftNetworkV2<TypeConfig<Rt>> for Network<T
                 let id = id.map(LogId::from);
                 // A peer cannot have taken what was not sent.
                 if id > last || id < append.previous {
-                    return Err(RPCError::Network(NetworkError::from_string("the peer confirmed what was not sent")));
+                    return Err(RPCError::Network(NetworkError::from_string(
+                        "the peer acknowledged entries that were not sent",
+                    )));
                 }
                 self.book.confirm(self.target, vote, id);
                 Ok(AppendEntriesResponse::PartialSuccess(id))
             }
-            AppendReply::Conflict if append.previous.is_none() => {
-                Err(RPCError::Network(NetworkError::from_string("the peer contradicts the log's beginning")))
-            }
+            AppendReply::Conflict if append.previous.is_none() => Err(RPCError::Network(NetworkError::from_string(
+                "the peer reported a conflict at the start of the log",
+            ))),
             AppendReply::Conflict => Ok(AppendEntriesResponse::Conflict),
             AppendReply::HigherVote(higher) => {
                 let higher = higher.try_into().map_err(Self::malformed)?;

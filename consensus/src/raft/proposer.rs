@@ -176,10 +176,10 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
                 Err(error) => {
                     self.give_up(&error);
                     if matches!(error, SubmitError::Stopped(_)) {
-                        tracing::info!(%error, "nothing is proposed any more");
+                        tracing::info!(%error, "proposer stopped");
                         return;
                     }
-                    tracing::warn!(%error, "proposals given back");
+                    tracing::warn!(%error, "proposals failed and were returned to their submitters");
                 }
             }
         }
@@ -279,7 +279,7 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
                 (self.leadership, self.tip) = (Some(leader), self.log.tip());
             }
             let Some(tip) = self.tip else {
-                return Err(SubmitError::Stopped("the newest batch of the log is not known here".into()));
+                return Err(SubmitError::Stopped("the log's latest batch is unknown to this node".into()));
             };
             let now = (self.dates)().ok_or(SubmitError::ClockUnsure)?;
             let Some(proposed) = self.intake.propose(tip, now, self.me) else { return Ok(()) };
@@ -309,7 +309,7 @@ impl<Rt: AsyncRuntime> Proposer<Rt> {
                 Ok(())
             }
             Err(error) => {
-                tracing::info!(%error, "a batch was not committed under this leadership");
+                tracing::info!(%error, "a batch was not committed during this leader's term");
                 Err(SubmitError::LeaderChanged)
             }
         }

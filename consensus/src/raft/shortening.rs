@@ -69,7 +69,7 @@ impl<Rt: AsyncRuntime> Shortening<Rt> {
             }
             waited = Duration::ZERO;
             if let Err(error) = self.shorten().await {
-                tracing::warn!(%error, "the Raft log is not shortened");
+                tracing::warn!(%error, "failed to purge the Raft log");
             }
         }
     }

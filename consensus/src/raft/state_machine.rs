@@ -66,14 +66,14 @@ pub enum StateMachineError {
     Replica(#[from] ReplicaError),
     #[error(transparent)]
     Engine(#[from] EngineError),
-    #[error("the stored Raft position cannot be read: {0}")]
+    #[error("cannot read the stored Raft position: {0}")]
     Position(#[from] DecodeError),
     #[error(
-        "the snapshot stands at {wanted} ledger entries, this node at {have}: it takes over as soon as it has \
-         followed the ledger to there"
+        "the snapshot is at {wanted} ledger entries and this node at {have}: it will be installed once this node has \
+         caught up"
     )]
     NotReached { wanted: u64, have: u64 },
-    #[error("the ledger here differs from the snapshot's at {size} entries: keep the directory for examination")]
+    #[error("this node's ledger differs from the snapshot at {size} entries: keep the directory for investigation")]
     Differs { size: u64 },
 }
 

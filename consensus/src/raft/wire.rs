@@ -90,7 +90,7 @@ impl TryFrom<WireVote> for Vote {
     type Error = DecodeError;
     fn try_from(vote: WireVote) -> Result<Self, DecodeError> {
         if vote.term > TERM_MAX {
-            return Err(DecodeError::Invalid { what: "vote", why: "the term is beyond any that elections can reach" });
+            return Err(DecodeError::Invalid { what: "vote", why: "the term is higher than elections can reach" });
         }
         let leader_id = LeaderId { term: vote.term, node_id: RaftId(vote.leader) };
         Ok(Vote { leader_id, committed: vote.committed })
@@ -123,7 +123,7 @@ impl TryFrom<WireMembership> for Membership {
     fn try_from(wire: WireMembership) -> Result<Self, DecodeError> {
         let invalid = |why| DecodeError::Invalid { what: "membership", why };
         if wire.nodes.len() > SEATS_MAX {
-            return Err(invalid("it has more seats than a core can have"));
+            return Err(invalid("it has more members than a core can have"));
         }
         if wire.configs.is_empty() && wire.nodes.is_empty() {
             return Ok(Membership::default());
@@ -162,7 +162,7 @@ enum WirePayload {
 fn check_positions(what: &'static str, ids: impl IntoIterator<Item = Option<LogId>>) -> Result<(), DecodeError> {
     let beyond = |id: LogId| id.index > INDEX_MAX || id.leader_id.term > TERM_MAX;
     if ids.into_iter().flatten().any(beyond) {
-        return Err(DecodeError::Invalid { what, why: "a position is beyond any that a log can reach" });
+        return Err(DecodeError::Invalid { what, why: "a log position is out of range" });
     }
     Ok(())
 }
@@ -275,7 +275,7 @@ impl Append {
     fn validate(&self) -> Result<(), DecodeError> {
         let invalid = |why| Err(DecodeError::Invalid { what: "AppendEntries", why });
         if !self.vote.committed {
-            return invalid("only a leader sends it");
+            return invalid("only a leader may send it");
         }
         if self.entries.len() > APPEND_ENTRIES_MAX {
             return invalid("it has more entries than one message may carry");
@@ -287,7 +287,7 @@ impl Append {
                 return invalid("its entries are not consecutive");
             }
             if leader.is_some_and(|leader| id.leader_id < leader) {
-                return invalid("its entries go back to an earlier leader");
+                return invalid("an entry has an earlier leader than the entry before it");
             }
             next = id.index.checked_add(1);
             leader = Some(id.leader_id);
@@ -344,7 +344,10 @@ impl VoteCall {
         let wire: WireVoteCall = from_bytes("vote request", bytes, SMALL_BYTES_MAX)?;
         let vote: Vote = wire.vote.try_into()?;
         if vote.committed {
-            return Err(DecodeError::Invalid { what: "vote request", why: "a candidate's vote is not yet granted" });
+            return Err(DecodeError::Invalid {
+                what: "vote request",
+                why: "a candidate's vote must not be marked as granted",
+            });
         }
         let last = wire.last.map(Into::into);
         check_positions("vote request", [last])?;
@@ -464,7 +467,7 @@ impl SnapshotCall {
         let last: Option<LogId> = wire.last.map(Into::into);
         let beyond = last.is_some_and(|id| id.leader_id > vote.leader_id);
         if !vote.committed || last.is_none() || beyond {
-            return Err(DecodeError::Invalid { what: "snapshot reference", why: "no leader can have made it" });
+            return Err(DecodeError::Invalid { what: "snapshot reference", why: "no leader could have created it" });
         }
         let membership: StoredMembership = wire.membership.try_into()?;
         check_positions("snapshot reference", [last, *membership.log_id()])?;

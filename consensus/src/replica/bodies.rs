@@ -84,7 +84,7 @@ pub(super) fn index_of(key: &[u8]) -> Result<LedgerIndex, ReplicaError> {
 
 /// A row of [`LACKING`].
 fn lacks(row: &[u8]) -> Result<(SealedName, Option<UnixMillis>), ReplicaError> {
-    Ok(decode("lacking body", row, 64)?)
+    Ok(decode("missing-body record", row, 64)?)
 }
 
 /// Whether an entry's sealed body is erased, by an entry or by its age.

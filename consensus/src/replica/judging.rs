@@ -23,7 +23,7 @@ pub enum CheckError {
     Decode(#[from] DecodeError),
     #[error("refused: {0:?}")]
     Refused(Refusal),
-    #[error("the number was used for another command, {applied} at {index:?}: open a new incarnation")]
+    #[error("the sequence number was already used for another command, {applied} at {index:?}: open a new incarnation")]
     Conflict { index: LedgerIndex, applied: Hash },
     #[error("already in the ledger at {index:?}")]
     AlreadyApplied { index: LedgerIndex, outcome: Outcome },

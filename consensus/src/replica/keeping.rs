@@ -59,7 +59,7 @@ pub struct Kept {
 
 impl Kept {
     pub(super) fn load(view: &dyn View) -> Result<Self, ReplicaError> {
-        Ok(view.get(META, META_KEPT)?.map_or(Ok(Self::default()), |bytes| decode("what is kept", &bytes, 64))?)
+        Ok(view.get(META, META_KEPT)?.map_or(Ok(Self::default()), |bytes| decode("retention state", &bytes, 64))?)
     }
 
     /// What is kept when this and that is given up.

@@ -64,7 +64,7 @@ impl KeptDigest {
         let sums = StateDigest::from_buckets(buckets).map_err(|_| corrupt())?;
         let mut this = Self::of(sums, logged_max);
         for (key, record) in view.scan(DIGEST_LOG, &[], None, usize::MAX)? {
-            let deltas = decode("digest's changes", &record, RECORD_BYTES_MAX)?;
+            let deltas = decode("digest deltas", &record, RECORD_BYTES_MAX)?;
             this.next = u64::from_be_bytes(key.try_into().map_err(|_| corrupt())?);
             this.follow(Prepared { deltas, brings_buckets: false });
         }

@@ -172,7 +172,7 @@ impl Replica {
 
     /// Where the command with this number ended up.
     pub fn placed(&self, stream: &Stream, sequence: Sequence) -> Result<Option<Placed>, ReplicaError> {
-        let corrupt = || ReplicaError::Corrupt { what: "places in streams" };
+        let corrupt = || ReplicaError::Corrupt { what: "stream positions" };
         for (row, _) in self.engine.scan_prefix(STREAMS, &places(stream, sequence), usize::MAX)? {
             let index = LedgerIndex(u64::from_be_bytes(*row.last_chunk().ok_or_else(corrupt)?));
             if !self.size().contains(index) {

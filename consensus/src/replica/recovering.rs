@@ -42,30 +42,30 @@ struct Was {
 /// Why a replica does not begin the new epoch.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum BeginError {
-    #[error("the decision is none for this ledger: {0}")]
+    #[error("the recovery decision is not valid for this ledger: {0}")]
     Recovery(#[from] RecoveryError),
     #[error(transparent)]
     Replica(#[from] ReplicaError),
     #[error(
-        "the entries that the decision brings along are not the certified ones: whoever made it must make it anew, at another \
-         core node"
+        "the entries included in the recovery decision are not the certified ones: create the decision again on \
+         another core node"
     )]
     OtherEntries,
-    #[error("epoch {0} began here with another decision: compare its number with the other operators'")]
+    #[error("this node started epoch {0} with a different decision: compare the decision ID with the other operators")]
     Other(u32),
     #[error(
-        "this node knew {have} entries to be certified, the decision goes on from {base}: what this ledger has beyond is \
-         void. Remove the ledger directory; the node then follows anew"
+        "this node has {have} certified entries, but the recovery decision continues from {base}, so the later \
+         entries are void. Remove the ledger directory; the node will then resynchronise"
     )]
     Void { have: u64, base: u64 },
     #[error(
-        "this node's ledger has {have} entries, and the decision brings along those from {from} on: it was too far behind \
-         when the new epoch began"
+        "this node's ledger has {have} entries, but the recovery decision only includes entries from {from}: the node \
+         was too far behind when the new epoch began"
     )]
     Behind { have: u64, from: u64 },
     #[error(
-        "this node's own entries or state up to {size} are not what was certified. Keep a copy of the ledger directory for \
-         examination and remove it; the node then follows anew, as a member"
+        "this node's entries or state up to {size} differ from what was certified. Keep a copy of the ledger \
+         directory for investigation and remove the directory; the node will then resynchronise as a member"
     )]
     Differs { size: u64 },
 }

@@ -21,9 +21,9 @@ const ROOM_BYTES: usize = 256;
 pub enum DecodeError {
     #[error("{what}: {got} bytes, at most {limit} are accepted")]
     TooLong { what: &'static str, got: usize, limit: usize },
-    #[error("{what}: the bytes are not of this format")]
+    #[error("{what}: malformed data")]
     Malformed { what: &'static str },
-    #[error("{what}: the bytes are not in canonical form")]
+    #[error("{what}: the encoding is not canonical")]
     NotCanonical { what: &'static str },
     #[error("{what}: format version {got} is not known to this node; upgrade it")]
     UnknownVersion { what: &'static str, got: u8 },

@@ -116,19 +116,19 @@ impl JoinCommand {
         let name_ok = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-' || b == b'.';
         check_version("join command", self.version)?;
         if self.name.is_empty() || self.name.len() > 64 || !self.name.bytes().all(name_ok) {
-            return invalid("the name must be 1 to 64 of a-z, 0-9, - and .");
+            return invalid("the name must be 1 to 64 characters from a-z, 0-9, - and .");
         }
         if self.sites.is_empty() || self.sites.len() > SITES_PER_NODE_MAX {
-            return invalid("a node speaks for 1 to 64 sites");
+            return invalid("a node must represent 1 to 64 sites");
         }
         if self.sites.iter().any(|s| s.legal_name.is_empty() || s.legal_name.len() > 128) {
-            return invalid("a site's legal name has 1 to 128 bytes");
+            return invalid("a site's legal name must have 1 to 128 bytes");
         }
         if self.peer_addresses.len() > 16 || self.peer_addresses.iter().any(|a| a.len() > ADDRESS_BYTES_MAX) {
-            return invalid("at most 16 addresses of at most 256 bytes");
+            return invalid("at most 16 addresses of at most 256 bytes each are allowed");
         }
         if (self.role == Role::Core) != self.core_address.is_some() {
-            return invalid("a core node, and only a core node, states its core address");
+            return invalid("a core node must have a core address, and other nodes must not");
         }
         Ok(())
     }
@@ -172,13 +172,13 @@ pub enum JoinError {
     Decode(#[from] DecodeError),
     #[error("the join command is not signed by the keys that it declares: {0}")]
     Signature(#[from] KeyError),
-    #[error("nothing can be sealed to {0:?}: the sealing key is an X25519 key")]
+    #[error("cannot seal to {0:?}: the sealing key must be an X25519 key")]
     SealingKey(PublicKey),
     #[error("the genesis names {0:?} twice")]
     Duplicate(NodeId),
     #[error("key {0:?} is declared for two uses or by two nodes; each use needs its own key")]
     SharedKey(PublicKey),
-    #[error("a core has 1, 3, 4 or 7 nodes, this one {0}")]
+    #[error("a core must have 1, 3, 4 or 7 nodes, found {0}")]
     CoreSize(usize),
 }
 
@@ -221,7 +221,7 @@ impl Genesis {
     pub fn verify(&self) -> Result<(), JoinError> {
         check_version("genesis", self.version)?;
         if self.name.len() > 128 {
-            return Err(DecodeError::Invalid { what: "genesis", why: "the name has at most 128 bytes" }.into());
+            return Err(DecodeError::Invalid { what: "genesis", why: "the name must have at most 128 bytes" }.into());
         }
         let mut nodes = std::collections::BTreeSet::new();
         let mut keys = std::collections::BTreeSet::new();
@@ -355,7 +355,10 @@ impl Submission {
                 Err(DecodeError::TooLong { what: "sealed body", got: body.len(), limit })
             }
             (Some(hash), Some(body)) if sealed_name(body) == *hash => Ok(()),
-            _ => Err(DecodeError::Invalid { what: "command", why: "the sealed body is not the one that it names" }),
+            _ => Err(DecodeError::Invalid {
+                what: "command",
+                why: "the sealed body does not match the hash in the command",
+            }),
         }
     }
 
@@ -407,7 +410,7 @@ impl Batch {
     pub fn validate(&self) -> Result<(), DecodeError> {
         check_version("batch", self.version)?;
         if self.submissions.is_empty() || self.submissions.len() > BATCH_COMMANDS_MAX {
-            return Err(DecodeError::Invalid { what: "batch", why: "a batch has 1 to 1024 commands" });
+            return Err(DecodeError::Invalid { what: "batch", why: "a batch must have 1 to 1024 commands" });
         }
         self.submissions.iter().try_for_each(Submission::validate)
     }

@@ -80,11 +80,11 @@ fn every_wrong_byte_is_found_and_its_place_is_named() {
     let node = |level: u8, number: u64| [&[level][..], &number.to_be_bytes()].concat();
 
     let cases: [(&str, Table, Vec<u8>); 6] = [
-        ("entry 3 is not the one that the ledger's tree holds", LEDGER, key(3)),
-        ("entry 599 is not the one that the ledger's tree holds", LEDGER, key(599)),
-        ("entry 300 is not the one that the ledger's tree holds", MERKLE, node(0, 300)),
-        ("the ledger's tree contradicts itself at level 3, node 5", MERKLE, node(3, 5)),
-        ("the sealed body of entry 7 is not the one that the entry names", SEALED, key(SEALED_ENTRY)),
+        ("entry 3 does not match the ledger's Merkle tree", LEDGER, key(3)),
+        ("entry 599 does not match the ledger's Merkle tree", LEDGER, key(599)),
+        ("entry 300 does not match the ledger's Merkle tree", MERKLE, node(0, 300)),
+        ("the ledger's Merkle tree is inconsistent at level 3, node 5", MERKLE, node(3, 5)),
+        ("the sealed body of entry 7 does not match the hash in the entry", SEALED, key(SEALED_ENTRY)),
         ("the state differs from its digest in 1 of 1024 buckets: 17", DIGEST, 17u16.to_be_bytes().to_vec()),
     ];
     for (expected, table, key) in cases {

@@ -233,7 +233,7 @@ fn bodies_that_a_peer_holds_back_come_from_another_within_seconds() {
     }
     assert_eq!(bodies(&replica), [0, 1], "what is erased does not come back");
     assert_eq!(replica.lacking(LedgerIndex(0), 10).expect("readable"), []);
-    let blamed = (liar, "the sealed body of entry 0 is not the one that the entry names".to_owned());
+    let blamed = (liar, "the sealed body of entry 0 does not match the hash in the entry".to_owned());
     assert_eq!(refused, [blamed]);
 }
 

@@ -448,14 +448,14 @@ fn every_tampered_answer_is_refused_and_named() {
     type Tamper = fn(&mut FollowReply);
     let world = World::new();
     let cases: [(&str, Tamper, &str); 6] = [
-        ("a byte of an entry", |r| on_entries(r, |entries, _| entries[7].leaf[60] ^= 1), "not those of the certified"),
-        ("entries swapped", |r| on_entries(r, |entries, _| entries.swap(1, 2)), "not those of the certified"),
-        ("an entry left out", |r| on_entries(r, |entries, _| drop(entries.remove(3))), "not those of the certified"),
-        ("a byte of the proof", |r| on_entries(r, |_, proof| flip(proof)), "not those of the certified"),
+        ("a byte of an entry", |r| on_entries(r, |entries, _| entries[7].leaf[60] ^= 1), "do not match the certified"),
+        ("entries swapped", |r| on_entries(r, |entries, _| entries.swap(1, 2)), "do not match the certified"),
+        ("an entry left out", |r| on_entries(r, |entries, _| drop(entries.remove(3))), "do not match the certified"),
+        ("a byte of the proof", |r| on_entries(r, |_, proof| flip(proof)), "do not match the certified"),
         (
             "a foreign sealed body",
             |r| on_entries(r, |entries, _| entries[0].sealed = Some(b"x".to_vec())),
-            "the sealed body of entry 0 is not the one",
+            "the sealed body of entry 0 does not match",
         ),
         (
             "a byte of the checkpoint",

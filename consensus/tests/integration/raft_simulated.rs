@@ -597,7 +597,10 @@ fn a_lying_leader_cannot_rewrite_what_a_node_applied_before_its_power_failed() {
         let rewrites = Append { vote, previous, entries: Vec::new(), commit: None, confirmed: None, everyone: None };
         let reply = node.serve(seat, Method::Append, &rewrites.to_bytes()).await.expect("an answer");
         let reply = AppendReply::from_bytes(&reply).expect("a reply");
-        assert!(matches!(&reply, AppendReply::Refused(why) if why.reason.contains("committed here")), "{reply:?}");
+        assert!(
+            matches!(&reply, AppendReply::Refused(why) if why.reason.contains("committed on this node")),
+            "{reply:?}"
+        );
         federation.cut(victim, false);
         federation.commit(victim, 5, b"after").await;
         federation.all_reach(&ALL, 6).await;

@@ -170,8 +170,8 @@ fn a_bundle_comes_back_from_anybody_and_proves_itself() {
             why.to_string()
         }
     };
-    assert!(refused(&|reply| first(reply, |entry| entry.leaf = vec![1])).contains("is no leaf"));
-    assert!(refused(&|reply| first(reply, |entry| entry.sealed = Some(vec![1]))).contains("is not the one"));
+    assert!(refused(&|reply| first(reply, |entry| entry.leaf = vec![1])).contains("is not a valid ledger leaf"));
+    assert!(refused(&|reply| first(reply, |entry| entry.sealed = Some(vec![1]))).contains("does not match the hash"));
     let doubled = refused(&|reply| {
         if let FollowReply::History { entries, .. } = reply {
             entries.extend(entries.clone());
@@ -180,7 +180,7 @@ fn a_bundle_comes_back_from_anybody_and_proves_itself() {
     assert!(doubled.contains("more than the"), "{doubled}");
     let another = refused(&|reply| *reply = serve(&archive, &Bundle::new(3).request()).expect("readable"));
     assert!(another.contains("entries 512 to 767"), "{another}");
-    assert!(refused(&|reply| *reply = FollowReply::EndOf(None)).contains("another question"));
+    assert!(refused(&|reply| *reply = FollowReply::EndOf(None)).contains("does not match the request"));
     assert!(fetch(2, &light, &light, |_| {}).expect("no fault").is_none(), "one that has given it up too");
 
     // Of the whole bundle only what was asked for stays, and that with its sealed body: who would be asked for it alone learns more.

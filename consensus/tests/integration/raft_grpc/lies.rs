@@ -144,9 +144,9 @@ async fn forged_entries_of_a_core_node_are_refused_and_named() {
         ("UnknownOrigin", |batch| {
             batch.submissions[0].command.body.stream.node = NodeId::new(Hash::blake3(&[b"nobody"]));
         }),
-        ("as its previous one; it is", |batch| batch.previous = flip(&batch.previous)),
+        ("as its predecessor, expected", |batch| batch.previous = flip(&batch.previous)),
         ("compare both clocks with a time server", |batch| batch.time = batch.time.plus_ms(10_000)),
-        ("ms older than the one before it", |batch| batch.time.0 -= 10_000),
+        ("ms older than the previous batch", |batch| batch.time.0 -= 10_000),
         ("was proposed by", |batch| batch.proposer = batch.submissions[0].command.body.stream.node),
         ("is malformed", |batch| batch.submissions.clear()),
     ];
@@ -160,17 +160,17 @@ async fn forged_entries_of_a_core_node_are_refused_and_named() {
     let mut others_vote = trial.append(EntryPayload::Blank);
     others_vote.vote = Vote::new_committed(others_vote.vote.leader_id.term, trial.federation.world.seat(trial.victim));
     others_vote.entries.clear();
-    refuses(&trial, &others_vote, "sent what only").await;
+    refuses(&trial, &others_vote, "sent a message that only").await;
     let mut absurd_term = trial.append(EntryPayload::Blank);
     absurd_term.vote = Vote::new_committed(1 << 61, trial.liar_seat());
-    refuses(&trial, &absurd_term, "beyond all that elections").await;
+    refuses(&trial, &absurd_term, "above the highest that elections").await;
     let alone = trial.membership(&[trial.liar_seat().0]);
-    refuses(&trial, &trial.append(EntryPayload::Membership(alone)), "would vote").await;
+    refuses(&trial, &trial.append(EntryPayload::Membership(alone)), "would be voters").await;
     let mut past = trial.append(EntryPayload::Blank);
     let before = past.previous.expect("entries are there").index - 1;
     past.previous = Some(LogId { leader_id: LeaderId { term: 0, node_id: trial.liar_seat() }, index: before });
     past.entries[0].log_id.index = before + 1;
-    refuses(&trial, &past, "differs from the one that is committed here").await;
+    refuses(&trial, &past, "differs from the entry committed on this node").await;
     trial.ends_well().await;
 }
 
@@ -186,23 +186,23 @@ async fn refuses(trial: &Trial, append: &Append, expected: &str) {
 async fn a_tampered_snapshot_reference_is_not_installed_and_its_fault_is_named() {
     type Change = fn(&mut SnapshotCall, &Trial);
     let cases: [(&str, Change); 10] = [
-        ("the ledger's root at 3 entries", |call, _| call.reference.root = flip(&call.reference.root)),
-        ("the state's digest at 3 entries", |call, _| call.reference.digest = flip(&call.reference.digest)),
-        ("the newest batch at 3 entries", |call, _| call.reference.tip.hash = flip(&call.reference.tip.hash)),
-        ("stands at 4 ledger entries, this node at 3", |call, _| call.reference.size = LedgerSize(4)),
-        ("stands at 2 ledger entries, this node at 3", |call, _| call.reference.size = LedgerSize(2)),
-        ("would vote", |call, trial| {
+        ("ledger root at 3 entries", |call, _| call.reference.root = flip(&call.reference.root)),
+        ("state digest at 3 entries", |call, _| call.reference.digest = flip(&call.reference.digest)),
+        ("latest batch at 3 entries", |call, _| call.reference.tip.hash = flip(&call.reference.tip.hash)),
+        ("is at 4 ledger entries and this node at 3", |call, _| call.reference.size = LedgerSize(4)),
+        ("is at 2 ledger entries and this node at 3", |call, _| call.reference.size = LedgerSize(2)),
+        ("would be voters", |call, trial| {
             call.membership = StoredMembership::new(call.last, trial.membership(&[trial.liar_seat().0]));
         }),
         ("log entries ahead", |call, _| call.last = call.last.map(|id| LogId { index: 1 << 40, ..id })),
-        ("beyond any that a log can reach", |call, _| {
+        ("a log position is out of range", |call, _| {
             call.last = call.last.map(|id| LogId { index: u64::MAX, ..id });
         }),
-        ("sent what only", |call, trial| {
+        ("sent a message that only", |call, trial| {
             let seat = trial.federation.world.seat(trial.victim);
             call.vote = Vote::new_committed(call.vote.leader_id.term + 1, seat);
         }),
-        ("beyond all that elections", |call, trial| call.vote = Vote::new_committed(1 << 61, trial.liar_seat())),
+        ("above the highest that elections", |call, trial| call.vote = Vote::new_committed(1 << 61, trial.liar_seat())),
     ];
     let trial = Trial::begin().await;
     let before = trial.here();
@@ -288,7 +288,10 @@ async fn a_peer_that_tells_of_an_absurd_term_does_not_use_up_all_terms() {
         match answer {
             Ok(response) => assert!(believed && response.vote.leader_id.term == term, "term {term}"),
             Err(RPCError::Network(error)) => {
-                assert!(!believed && error.to_string().contains("beyond all that elections"), "term {term}: {error}");
+                assert!(
+                    !believed && error.to_string().contains("above the highest that elections"),
+                    "term {term}: {error}"
+                );
             }
             Err(other) => panic!("term {term}: {other:?}"),
         }
