@@ -37,7 +37,7 @@ pub struct PatientCode(Zeroizing<[u8; CODE_BYTES]>);
 
 /// Why a text is not a code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a patient's code has 16 letters and digits, such as ABCD-EFGH-JKMN-PQRS")]
+#[error("a patient code must be 16 letters and digits, such as ABCD-EFGH-JKMN-PQRS")]
 pub struct PatientCodeError;
 
 impl PatientCode {

@@ -36,12 +36,13 @@ const IDENTIFIERS_MAX: usize = 256;
 /// Something of the patient's was not read by this node: it may be a denial.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unread {
-    #[error("the patient's consents could not all be read: {0:?}")]
+    #[error("cannot read all of the patient's consents: {0:?}")]
     Record(Problem),
-    #[error("the patient has more than {IDENTIFIERS_MAX} numbers here: take back links that are wrong")]
+    #[error("the patient has more than {IDENTIFIERS_MAX} identifiers at this site: remove incorrect links")]
     Numbers,
     #[error(
-        "this hospital has linked the patient to a number that its crosswalk does not have: read its rows in again"
+        "this hospital has linked the patient to an identifier that is missing from its crosswalk: import the \
+         crosswalk rows again"
     )]
     Unknown,
 }

@@ -522,7 +522,8 @@ impl Walk<'_> {
     }
 
     fn entry(&self, index: LedgerIndex) -> Result<(Leaf, Option<Vec<u8>>), ReplicaError> {
-        let entry = self.moment.entry(index)?.ok_or(ReplicaError::Corrupt { what: "an entry that the state names" })?;
+        let entry =
+            self.moment.entry(index)?.ok_or(ReplicaError::Corrupt { what: "an entry referenced by the state" })?;
         Ok((Leaf::from_bytes(&entry.leaf)?, entry.sealed))
     }
 }

@@ -8,7 +8,7 @@ use tessera_consensus::{Hash, NodeId, SiteId, UnixMillis};
 
 /// Why a text is not a random identifier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a {what} has 32 hexadecimal digits")]
+#[error("a {what} ID must be 32 hexadecimal digits")]
 pub struct RandomIdError {
     what: &'static str,
 }

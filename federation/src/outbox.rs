@@ -54,9 +54,9 @@ const ENTRY_BYTES_MAX: usize = PUBLIC_BYTES_MAX + SEALED_BYTES_MAX + MATTER_BYTE
 /// Why the outbox could not take or give a command.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum OutboxError {
-    #[error("the outbox is full ({waiting} commands wait for the core): registration waits until it drains")]
+    #[error("the outbox is full ({waiting} commands are pending): registration is paused until it drains")]
     Full { waiting: u64 },
-    #[error("the command can't be sent: {what} has {got} bytes, at most {limit} are allowed")]
+    #[error("cannot submit the command: {what} has {got} bytes, at most {limit} are allowed")]
     TooLong { what: &'static str, got: usize, limit: usize },
     #[error(transparent)]
     Engine(#[from] EngineError),
@@ -201,7 +201,7 @@ impl Outbox {
         entropy: u32,
     ) -> Result<Self, OutboxError> {
         let places: Places = match engine.get(OUTBOX, &places_key(federation))? {
-            Some(bytes) => decode("outbox places", &bytes, 256)?,
+            Some(bytes) => decode("outbox positions", &bytes, 256)?,
             None => Places::default(),
         };
         let begin = |held: &Held| Progress { told: held.first, ..Progress::default() };
@@ -528,7 +528,7 @@ fn check(draft: &Draft) -> Result<(), OutboxError> {
     for (what, got, limit) in [
         ("the public part", draft.public.len(), PUBLIC_BYTES_MAX),
         ("the sealed body", sealed, SEALED_BYTES_MAX),
-        ("the matter", draft.matter.len(), MATTER_BYTES_MAX),
+        ("the command context", draft.matter.len(), MATTER_BYTES_MAX),
     ] {
         if got > limit {
             return Err(OutboxError::TooLong { what, got, limit });

@@ -25,7 +25,7 @@ pub struct BudgetUse {
 
 /// The day's budget is used up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the node's budget of {allowed} elements a day is used up ({used} used); ask again after {resets_at:?}")]
+#[error("the node's daily budget of {allowed} elements is exhausted ({used} used); retry after {resets_at:?}")]
 pub struct OverBudget {
     pub allowed: u64,
     pub used: u64,

@@ -18,11 +18,11 @@ use crate::wire::v1::{HpkeSealed, HpkeSuite};
 /// Why something could not be sealed to a node or opened by it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EnvelopeError {
-    #[error("{0:?} is not a sealing key (X25519) that can be sealed to")]
+    #[error("{0:?} is not a usable sealing key (X25519)")]
     Recipient(PublicKey),
-    #[error("the body is sealed to {sealed_to:?}, this node's sealing key is {own:?}")]
+    #[error("the body is sealed to {sealed_to:?}, but this node's sealing key is {own:?}")]
     OtherRecipient { sealed_to: PublicKey, own: PublicKey },
-    #[error("the body does not open: it was changed, or belongs elsewhere")]
+    #[error("cannot decrypt the sealed body: it was modified or belongs to another context")]
     NotOurs,
 }
 

@@ -91,7 +91,7 @@ impl<'a> Binding<'a> {
 /// Why a sealed body could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    #[error("the body does not open with this key: it was changed, or belongs to another record or key")]
+    #[error("cannot decrypt the sealed body with this key: it was modified or belongs to another record or key")]
     NotOurs,
     #[error(transparent)]
     Decode(#[from] DecodeError),

@@ -29,21 +29,21 @@ const KEY_INFO: &[u8] = b"tessera/v1/index";
 /// Why a blind evaluation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BlindError {
-    #[error("{got} inputs, 1 to {BLIND_BATCH_MAX} fit one request: ask in several")]
+    #[error("a request must have 1 to {BLIND_BATCH_MAX} inputs, found {got}: split it into several requests")]
     Batch { got: usize },
     #[error("element {0} of the message is not valid")]
     Element(usize),
-    #[error("{got} elements came back for {asked}")]
+    #[error("received {got} elements, expected {asked}")]
     Count { asked: usize, got: usize },
-    #[error("the proof does not belong to the federation's key: the evaluator is broken or lies")]
+    #[error("the proof does not match the federation's key: the evaluator is faulty or dishonest")]
     Proof,
     #[error("the federation's parameters are not valid: {0}")]
     Parameters(&'static str),
-    #[error("the federation has no index key of {0}, or has none yet")]
+    #[error("the federation has no index key for {0}, or has none yet")]
     NoSuchYear(u16),
     #[error("this node has no share of the index key; only core nodes do")]
     NoShare,
-    #[error("the share of the index key cannot be opened: {0}")]
+    #[error("cannot decrypt the share of the index key: {0}")]
     Share(EnvelopeError),
 }
 
@@ -309,7 +309,7 @@ impl OwnShare {
         let seeds = seeds_in(node, sealing, &sealed)?;
         let keys = OprfKeys::from_seeds(genesis.founding_year, &seeds);
         if keys.public() != genesis.oprf.public_keys {
-            return Err(BlindError::Parameters("the share does not fit the index's public keys"));
+            return Err(BlindError::Parameters("the share does not match the index's public keys"));
         }
         Ok(Self { keys, sealed })
     }

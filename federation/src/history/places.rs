@@ -28,8 +28,9 @@ pub enum PlaceError {
     Replica(#[from] ReplicaError),
     /// Nobody would read what lies behind.
     #[error(
-        "{site} can't write of this patient this year: it wrote {CHAIN_MAX} records of the kind already, or others took \
-         {PLACES_MAX} places of its chain or of the sites that have something, and more are not read"
+        "{site} cannot write more records for this patient this year: it has already written {CHAIN_MAX} of this \
+         kind, or others have taken {PLACES_MAX} index slots in its chain or in the patient's site list, and later \
+         slots are not read"
     )]
     ChainFull { site: SiteId },
 }

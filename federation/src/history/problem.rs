@@ -44,26 +44,26 @@ pub enum Cause {
     #[error("{0}")]
     Unread(Unread),
     /// By who wrote it, or because it was as old as records are kept.
-    #[error("it is erased")]
+    #[error("it was erased")]
     Erased,
-    #[error("{fault}; node {} wrote it so, and it counts for nothing", .author.short())]
+    #[error("{fault}; node {} wrote this invalid record, and it is ignored", .author.short())]
     Author { author: NodeId, fault: AuthorFault },
 }
 
 /// Why something was not read here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unread {
-    #[error("its content has not come to this node")]
+    #[error("its content has not reached this node")]
     BodyMissing,
-    #[error("this node keeps no old entries, and no member that has this one could be reached")]
+    #[error("this node prunes old entries, and no member that has this entry could be reached")]
     Elsewhere,
     #[error("this node's copy of it is damaged")]
     Damaged,
-    #[error("it amends a record that could not be read here")]
+    #[error("it amends a record that this node could not read")]
     Amended,
     /// `most`: who took most of its places.
     #[error(
-        "there are more records of one kind than are read; {}",
+        "the number of records of one kind exceeds the read limit; {}",
         .most.as_ref().map_or_else(String::new, |node| format!("node {} wrote most of them", node.short()))
     )]
     ChainTooLong { most: Option<NodeId> },
@@ -72,15 +72,15 @@ pub enum Unread {
 /// What an author wrote that is no record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AuthorFault {
-    #[error("it is in the name of {0}, for which its author does not speak")]
+    #[error("it was written on behalf of {0}, which its author does not represent")]
     ForeignSite(SiteId),
-    #[error("a command of another kind took the place")]
+    #[error("a command of another kind occupies the index slot")]
     OtherKind,
     #[error("{0}")]
     Unreadable(OpenError),
-    #[error("the site that it announces has no valid name")]
+    #[error("the site that it announces has an invalid name")]
     NoSite,
-    #[error("its sealed {0} is not the public one")]
+    #[error("its sealed {0} does not match the public one")]
     Contradiction(&'static str),
     #[error("it amends a record that it does not belong to")]
     AmendsAnother,
@@ -89,7 +89,7 @@ pub enum AuthorFault {
 /// Puts a fault down to the author of an entry, once it is proved that the author committed to what lies here; without
 /// that proof this replica's copy is damaged.
 pub(super) fn blame(moment: &Moment, index: LedgerIndex, fault: AuthorFault) -> Result<Cause, ReplicaError> {
-    let missing = ReplicaError::Corrupt { what: "an entry that the state names" };
+    let missing = ReplicaError::Corrupt { what: "an entry referenced by the state" };
     let entry = moment.entry(index)?.ok_or(missing)?;
     let command = Leaf::from_bytes(&entry.leaf)?.command;
     let author = command.body.stream.node;

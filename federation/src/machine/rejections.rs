@@ -29,38 +29,41 @@ pub const NO_PLACE_LEFT: Rejection = Rejection(u16::MAX);
 
 /// All numbers that the machine gives, and the writer's own, with what they mean in plain words.
 const SENTENCES: [(Rejection, &str); 20] = [
-    (Rejection::UNKNOWN_KIND, "the kind is not known to the ledger's protocol version"),
-    (Rejection::MALFORMED, "the public part is not well-formed, or the sealed body that the kind needs is missing"),
-    (Rejection::NOT_ACTIVE, "the kind is not active in this federation yet"),
+    (Rejection::UNKNOWN_KIND, "the command kind is unknown in the ledger's protocol version"),
+    (Rejection::MALFORMED, "the public part is malformed, or a required sealed body is missing"),
+    (Rejection::NOT_ACTIVE, "the command kind is not active in this federation yet"),
     (Rejection::NO_SUCH_NODE, "the federation has no such node"),
-    (Rejection::NO_CHANGE, "it is so already, this node has approved it before, or the node was removed for good"),
-    (Rejection::TAKEN, "another node of the federation has that name or one of those keys"),
-    (Rejection::CORE_NODE, "it concerns a node of the core, which has to change first"),
+    (
+        Rejection::NO_CHANGE,
+        "the change is already in effect, this node has already approved it, or the node was permanently removed",
+    ),
+    (Rejection::TAKEN, "another node in the federation already has that name or one of those keys"),
+    (Rejection::CORE_NODE, "this concerns a core node; change the core first"),
     (
         Rejection::NO_CORE_NODE,
-        "a node that is to be in the core can't be: it only reads, is suspended, or is named twice",
+        "a proposed core node is not eligible: it is an observer, is suspended, or is listed twice",
     ),
     (
         Rejection::NOT_KNOWN,
-        "the programs of a core node, or of more than a tenth of the others, do not know that protocol version yet",
+        "a core node, or more than a tenth of the other nodes, does not support that protocol version yet",
     ),
-    (Rejection::NO_EVIDENCE, "what it brings does not show that the node broke its word"),
-    (TAG_TAKEN, "the tag is taken; the next one of the chain is to be used"),
-    (PRESENCE_TAKEN, "the presence is taken; the next one is to be used"),
-    (NO_SUCH_RECORD, "the record that it refers to is not in the ledger"),
-    (NOT_YOURS, "what it refers to belongs to another node, or this node does not speak for the site"),
-    (ENDED_BEFORE, "what it refers to was superseded, undone or revoked before"),
-    (ID_TAKEN, "the random id is in use"),
-    (RECEIPT_TAKEN, "this side's receipt is in the ledger already"),
-    (WITHDRAWN, "the examination is withdrawn, which is final; register it again to show it again"),
-    (WITH_ITSELF, "all parties are sites of one node, which goes on with itself anyway"),
-    (NO_PLACE_LEFT, "its place was taken, and no place is left this year that other hospitals would read"),
+    (Rejection::NO_EVIDENCE, "the evidence does not prove equivocation by the node"),
+    (TAG_TAKEN, "the tag is already in use; use the next one in the chain"),
+    (PRESENCE_TAKEN, "the presence tag is already in use; use the next one"),
+    (NO_SUCH_RECORD, "the referenced record is not in the ledger"),
+    (NOT_YOURS, "the referenced record belongs to another node, or this node does not represent the site"),
+    (ENDED_BEFORE, "the referenced record was already superseded, undone or revoked"),
+    (ID_TAKEN, "the random ID is already in use"),
+    (RECEIPT_TAKEN, "this side's receipt is already in the ledger"),
+    (WITHDRAWN, "the study is permanently withdrawn; register it again to make it visible"),
+    (WITH_ITSELF, "all parties are sites of the same node, so they need no contract"),
+    (NO_PLACE_LEFT, "its index slot was taken, and no slot that other hospitals would read is left this year"),
 ];
 
 /// In plain words, for logs and people.
 pub fn sentence(rejection: Rejection) -> &'static str {
     let known = SENTENCES.iter().find(|(number, _)| *number == rejection);
-    known.map_or("a reason that this version does not know", |(_, sentence)| sentence)
+    known.map_or("a reason unknown to this version", |(_, sentence)| sentence)
 }
 
 #[cfg(test)]
@@ -73,6 +76,6 @@ mod tests {
         let sentences: std::collections::BTreeSet<&str> = SENTENCES.iter().map(|(_, sentence)| *sentence).collect();
         assert_eq!((numbers.len(), sentences.len()), (SENTENCES.len(), SENTENCES.len()));
         assert!(sentence(WITHDRAWN).contains("withdrawn"));
-        assert_eq!(sentence(Rejection(999)), "a reason that this version does not know");
+        assert_eq!(sentence(Rejection(999)), "a reason unknown to this version");
     }
 }

@@ -170,7 +170,7 @@ impl Announcements {
     pub async fn exchange(self: Arc<Self>, control: Control, neighbour: PeerId) {
         match streams::open_for(control, neighbour, PROTOCOL).await {
             Ok(stream) => self.talk(neighbour, stream).await,
-            Err(error) => tracing::debug!(%neighbour, %error, "no exchange of relays"),
+            Err(error) => tracing::debug!(%neighbour, %error, "cannot exchange relay announcements"),
         }
     }
 
@@ -181,7 +181,7 @@ impl Announcements {
             let hearing = tokio::spawn(async move {
                 match streams::greet(stream).await {
                     Ok(stream) => announcements.talk(neighbour, stream).await,
-                    Err(error) => tracing::debug!(%neighbour, %error, "a stream broke before it was greeted"),
+                    Err(error) => tracing::debug!(%neighbour, %error, "stream failed before the handshake"),
                 }
             });
             let mut book = self.book();
@@ -198,7 +198,7 @@ impl Announcements {
         let (read, write) = stream.split();
         let (telling, hearing) = (Box::pin(self.tell(write)), Box::pin(self.listen(read)));
         let (Either::Left((ended, _)) | Either::Right((ended, _))) = select(telling, hearing).await;
-        tracing::debug!(%neighbour, ?ended, "the exchange of relays has ended");
+        tracing::debug!(%neighbour, ?ended, "relay announcement exchange ended");
     }
 
     async fn tell(&self, mut to: impl AsyncWrite + Unpin) -> io::Result<()> {
@@ -224,13 +224,13 @@ impl Announcements {
             from.read_exact(&mut length).await?;
             let length = usize::from(u16::from_be_bytes(length));
             if length > BYTES_MAX {
-                return Err(wrong(format!("an announcement of {length} bytes, at most {BYTES_MAX} are accepted")));
+                return Err(wrong(format!("the announcement has {length} bytes, at most {BYTES_MAX} are accepted")));
             }
             let mut bytes = vec![0; length];
             from.read_exact(&mut bytes).await?;
-            let said = decode("announcement of relays", &bytes, BYTES_MAX).map_err(|error| wrong(error.to_string()))?;
+            let said = decode("relay announcement", &bytes, BYTES_MAX).map_err(|error| wrong(error.to_string()))?;
             if !self.hear(said) {
-                return Err(wrong("an announcement that nobody signed".into()));
+                return Err(wrong("the announcement has no valid signature".into()));
             }
             tokio::time::sleep(BREATH).await;
         }

@@ -139,7 +139,7 @@ fn transport(
     match dns::tokio::Transport::system(tcp()) {
         Ok(inner) => secured(circuits.or_transport(Proxied { inner, proxy }), keypair),
         Err(error) => {
-            tracing::warn!(%error, "host names cannot be resolved here; only numeric addresses are dialled");
+            tracing::warn!(%error, "cannot resolve host names; only numeric addresses will be dialled");
             secured(circuits.or_transport(Proxied { inner: tcp(), proxy }), keypair)
         }
     }

@@ -53,7 +53,7 @@ fn cut_short<E: Envelope>(error: io::Error, have: usize, length: usize) -> io::E
     if error.kind() != io::ErrorKind::UnexpectedEof {
         return error;
     }
-    let why = format!("{}: it ended within {have} to {} of its {length} bytes", E::WHAT, length.min(have + STEP_BYTES));
+    let why = format!("{}: truncated after {have} to {} of its {length} bytes", E::WHAT, length.min(have + STEP_BYTES));
     io::Error::new(io::ErrorKind::UnexpectedEof, why)
 }
 

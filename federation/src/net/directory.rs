@@ -121,7 +121,7 @@ pub fn resolve(
         for text in member.addresses.iter().chain(extra.get(node).into_iter().flatten()) {
             match text.parse::<Multiaddr>() {
                 Ok(address) => addresses.push(address),
-                Err(error) => tracing::warn!(%node, address = %text, %error, "not a multiaddress; left out"),
+                Err(error) => tracing::warn!(%node, address = %text, %error, "ignoring an invalid multiaddress"),
             }
         }
         resolved.push((*node, peer, addresses));

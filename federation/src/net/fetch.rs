@@ -58,7 +58,7 @@ pub struct Fetch {
 /// Fetches once over `stream`.
 pub async fn fetch(stream: PeerStream, fetch: Fetch) -> Result<Summary, Failure> {
     if stream.node() != fetch.intent.holder {
-        return Err(Failure::Breach("the stream leads to another node"));
+        return Err(Failure::Breach("the stream is connected to a different node"));
     }
     let Fetch { me, intent, sink, now } = fetch;
     let session = RequesterSession::open(now(), me, intent);
@@ -86,9 +86,9 @@ pub async fn fetch_through(
             Err(NetError::Ended) => return Err(Failure::Cancelled),
             Err(NetError::Silent(_)) => Failure::TimedOut(Awaited::Greeting),
             Err(NetError::Unreachable(why)) => Failure::Unreachable(why),
-            Err(NetError::NotConnected(_)) => Failure::Unreachable("there is no way to it at the moment".into()),
+            Err(NetError::NotConnected(_)) => Failure::Unreachable("there is currently no route to it".into()),
             Err(error) => {
-                tracing::debug!(%error, "no stream to the holder");
+                tracing::debug!(%error, "cannot open a stream to the holder");
                 Failure::Broken
             }
         };
@@ -184,7 +184,7 @@ impl Fetching {
     /// Runs a job in the lane and hands its result to the machine.
     fn in_order(&mut self, job: impl FnOnce() -> Result<Option<RequesterInput>, String> + Send + 'static) {
         if self.pump.in_order(move || told(job())).is_err() {
-            self.outcome = Some(Err(Failure::Sink("more waits for the disk than is allowed".into())));
+            self.outcome = Some(Err(Failure::Sink("too many writes are waiting for the disk".into())));
         }
     }
 }

@@ -28,32 +28,32 @@ pub enum StartError {
     Address { address: String },
     #[error("cannot listen on {address}: {why}")]
     Listen { address: String, why: String },
-    #[error("the encrypted transport cannot be set up: {0}")]
+    #[error("cannot set up the encrypted transport: {0}")]
     Transport(String),
-    #[error("gossip cannot be set up: {0}")]
+    #[error("cannot set up gossip: {0}")]
     Gossip(String),
 }
 
 /// Why an order to the network failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NetError {
-    #[error("it is not connected")]
+    #[error("the peer is not connected")]
     NotConnected(NodeId),
-    #[error("it can't be reached: {0}")]
+    #[error("the peer cannot be reached: {0}")]
     Unreachable(String),
-    #[error("the peer did not answer: {0}")]
+    #[error("the peer did not respond: {0}")]
     NoReply(String),
-    #[error("the peer's answer is no message of the protocol: {0}")]
+    #[error("the peer's response is malformed: {0}")]
     Garbage(String),
-    #[error("the peer did not take the stream: {0}")]
+    #[error("the peer did not accept the stream: {0}")]
     Stream(String),
-    #[error("the peer does not speak that protocol: {0}")]
+    #[error("the peer does not support that protocol: {0}")]
     Unknown(String),
-    #[error("the peer did not take the stream in {0} s")]
+    #[error("the peer did not accept the stream within {0} s")]
     Silent(u64),
-    #[error("a gossip message of {got} bytes, at most {limit} are sent")]
+    #[error("the gossip message has {got} bytes, the limit is {limit}")]
     TooLong { got: usize, limit: usize },
-    #[error("the network has ended")]
+    #[error("the network has shut down")]
     Ended,
 }
 

@@ -31,13 +31,13 @@ const ANSWER_TIME: Duration = Duration::from_secs(15);
 /// Why a proxy's settings can't be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProxyError {
-    #[error("{0:?} is no place of a proxy; write for example proxy.hospital.example:3128")]
+    #[error("{0:?} is not a valid proxy address; write for example proxy.hospital.example:3128")]
     Place(String),
-    #[error("a login belongs into a file of its own (proxy_login_file), not before the proxy's name")]
+    #[error("the proxy address must not contain a login; put the login in a separate file (proxy_login_file)")]
     LoginInPlace,
-    #[error("{0:?} names nothing that could be reached without the proxy; write a host, .a.domain, or 10.0.0.0/8")]
+    #[error("{0:?} is not a valid proxy exception; write a host, .a.domain, or 10.0.0.0/8")]
     Direct(String),
-    #[error("a proxy's login is one line, user:password")]
+    #[error("the proxy login must be one line, user:password")]
     Login,
 }
 
@@ -118,10 +118,9 @@ impl Proxy {
     pub async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
         let place = &self.0.place;
         let connected = tokio::time::timeout(ANSWER_TIME, self.tunnel(host, port)).await;
-        let connected =
-            connected.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer")));
+        let connected = connected.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "timed out")));
         connected.map_err(|error| {
-            io::Error::new(error.kind(), format!("the proxy {place}, on the way to {host}:{port}: {error}"))
+            io::Error::new(error.kind(), format!("cannot connect through the proxy {place} to {host}:{port}: {error}"))
         })
     }
 
@@ -138,10 +137,13 @@ impl Proxy {
         match (words.next(), words.next()) {
             (Some("HTTP/1.1" | "HTTP/1.0"), Some(code)) if code.len() == 3 && code.starts_with('2') => Ok(stream),
             // 401 is what tinyproxy says instead.
-            (Some("HTTP/1.1" | "HTTP/1.0"), Some("407" | "401")) => {
-                Err(io::Error::new(io::ErrorKind::PermissionDenied, "it asks for a login, or for another one"))
+            (Some("HTTP/1.1" | "HTTP/1.0"), Some("407" | "401")) => Err(io::Error::new(
+                io::ErrorKind::PermissionDenied,
+                "the proxy requires a login, or rejected the one given",
+            )),
+            _ => {
+                Err(io::Error::other(format!("the proxy refused: {:?}", status.chars().take(100).collect::<String>())))
             }
-            _ => Err(io::Error::other(format!("it refuses: {:?}", status.chars().take(100).collect::<String>()))),
         }
     }
 }
@@ -151,7 +153,7 @@ async fn read_head(stream: &mut TcpStream) -> io::Result<String> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         if head.len() == HEAD_BYTES_MAX {
-            return Err(io::Error::other("its answer has no end"));
+            return Err(io::Error::other("the proxy's response header is too long"));
         }
         head.push(stream.read_u8().await?);
     }
@@ -302,15 +304,15 @@ mod tests {
     #[tokio::test]
     async fn a_proxy_that_refuses_or_says_nonsense_is_named_with_its_answer() {
         for (answer, says) in [
-            (b"HTTP/1.1 403 Forbidden\r\n\r\n".to_vec(), "it refuses: \"HTTP/1.1 403 Forbidden\""),
-            (b"HTTP/1.1 407 Who are you\r\n\r\n".to_vec(), "asks for a login"),
-            (b"SSH-2.0-x\r\n\r\n".to_vec(), "it refuses"),
+            (b"HTTP/1.1 403 Forbidden\r\n\r\n".to_vec(), "the proxy refused: \"HTTP/1.1 403 Forbidden\""),
+            (b"HTTP/1.1 407 Who are you\r\n\r\n".to_vec(), "requires a login"),
+            (b"SSH-2.0-x\r\n\r\n".to_vec(), "the proxy refused"),
             (b"HTTP/1.1 200".to_vec(), "the proxy 127.0.0.1"),
-            (vec![b'x'; 2 * HEAD_BYTES_MAX], "has no end"),
+            (vec![b'x'; 2 * HEAD_BYTES_MAX], "header is too long"),
         ] {
             let (connected, _) = asks(answer, None).await;
             let error = connected.expect_err("no tunnel").to_string();
-            assert!(error.contains(says) && error.contains("on the way to fd00::7:443"), "{error}");
+            assert!(error.contains(says) && error.contains(" to fd00::7:443"), "{error}");
         }
     }
 }

@@ -86,15 +86,15 @@ const PEER_ID_BYTES: usize = 38;
 /// What a relay answers, in one byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("it has no room for another circuit")]
+    #[error("the relay has reached its circuit limit")]
     Full,
-    #[error("one of both has all the circuits that it may have there")]
+    #[error("one of the two nodes has reached its circuit limit at the relay")]
     Share,
-    #[error("the member has no line to it")]
+    #[error("the member is not connected to the relay")]
     Away,
-    #[error("the member did not take the call")]
+    #[error("the member did not accept the relayed connection")]
     Silent,
-    #[error("its answer is not known here; one node needs an upgrade")]
+    #[error("unknown response from the relay; one of the nodes needs an upgrade")]
     Unknown,
 }
 
@@ -123,13 +123,13 @@ impl Refusal {
 /// Why a relay does not do what it was asked.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AskError {
-    #[error("it is no relay")]
+    #[error("the node is not a relay")]
     NoRelay,
     #[error(transparent)]
     Refused(#[from] Refusal),
     #[error("{0}")]
     Net(#[from] NetError),
-    #[error("it fell silent: {0}")]
+    #[error("the relay stopped responding: {0}")]
     Broken(String),
 }
 
@@ -206,9 +206,9 @@ pub struct Relay {
 enum Broken {
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("it has carried all that one circuit may")]
+    #[error("the circuit reached its data limit")]
     Used,
-    #[error("it has lasted as long as it may")]
+    #[error("the circuit reached its time limit")]
     Late,
 }
 
@@ -237,7 +237,7 @@ impl Relay {
             tokio::spawn(async move {
                 let relay = Arc::clone(&own.relay);
                 if let Err(error) = relay.answer(peer, stream, (place, own)).await {
-                    tracing::debug!(%peer, %error, "what a member asked of this relay broke off");
+                    tracing::debug!(%peer, %error, "a member's relay request was interrupted");
                 }
             });
         }
@@ -271,14 +271,14 @@ impl Relay {
                     let bytes = circuit.carried.load(Ordering::Relaxed);
                     match ended {
                         Err(error @ (Broken::Used | Broken::Late)) => {
-                            tracing::info!(caller = %peer, %called, bytes, %error, "a circuit was ended");
+                            tracing::info!(caller = %peer, %called, bytes, %error, "relay circuit terminated");
                         }
-                        ended => tracing::debug!(caller = %peer, %called, bytes, ?ended, "a circuit has ended"),
+                        ended => tracing::debug!(caller = %peer, %called, bytes, ?ended, "relay circuit closed"),
                     }
                     Ok(())
                 }
                 Err(refusal) => {
-                    tracing::debug!(caller = %peer, %called, %refusal, "no circuit");
+                    tracing::debug!(caller = %peer, %called, %refusal, "relay circuit refused");
                     say(&mut stream, refusal.code()).await
                 }
             },
@@ -318,9 +318,9 @@ async fn read_asked(stream: &mut Stream) -> io::Result<Option<PeerId>> {
         CALL => {
             let mut called = [0; PEER_ID_BYTES];
             stream.read_exact(&mut called).await?;
-            PeerId::from_bytes(&called).map(Some).map_err(|_| unknown("it calls nobody"))
+            PeerId::from_bytes(&called).map(Some).map_err(|_| unknown("the relay request has an invalid destination"))
         }
-        _ => Err(unknown("it asks what is not known here")),
+        _ => Err(unknown("unknown relay request")),
     }
 }
 

@@ -88,7 +88,7 @@ impl Reservations {
             let Ok(place) = place else { return };
             let begun = Instant::now();
             let ended = self.wait_at(relay).await;
-            tracing::info!(?relay, ?ended, "no place at this relay");
+            tracing::info!(?relay, ?ended, "no reservation at this relay");
             drop(place);
             self.state().insert(relay, ended);
             pause = if begun.elapsed() > LASTING { PAUSE_MIN } else { (pause * 2).min(PAUSE_MAX) };
@@ -103,19 +103,19 @@ impl Reservations {
     /// Returns when the place is lost, or there is none, and why.
     async fn wait_at(&self, relay: NodeId) -> Reservation {
         let Some(peer) = self.directory.peer(&relay) else {
-            return Reservation::Failed("it is no active member".into());
+            return Reservation::Failed("it is not an active member".into());
         };
         match relay::wait(self.control.clone(), peer).await {
             Ok(mut stream) => {
-                tracing::info!(?relay, "others reach this node through this relay");
+                tracing::info!(?relay, "this node is reachable through the relay");
                 self.state().insert(relay, Reservation::Held);
                 // It says nothing more; what comes is the end.
                 let mut more = [0];
                 tokio::select! {
-                    ended = stream.read(&mut more) => tracing::debug!(?relay, ?ended, "the relay has gone"),
-                    () = self.directory.lost(&peer) => tracing::debug!(?relay, "the relay is lost"),
+                    ended = stream.read(&mut more) => tracing::debug!(?relay, ?ended, "relay reservation ended"),
+                    () = self.directory.lost(&peer) => tracing::debug!(?relay, "lost the connection to the relay"),
                 }
-                Reservation::Failed("the line to it broke".into())
+                Reservation::Failed("the connection to it was lost".into())
             }
             Err(AskError::NoRelay) => Reservation::NoRelay,
             Err(error) => Reservation::Failed(error.to_string()),

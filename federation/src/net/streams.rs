@@ -52,13 +52,13 @@ pub async fn accept(mut incoming: IncomingStreams, directory: Arc<Directory>, ev
         let Some(events) = events.upgrade() else { break };
         let Some(node) = directory.node(&peer) else { continue };
         let Ok(room) = events.try_reserve_owned() else {
-            tracing::debug!(?node, "no room for another stream");
+            tracing::debug!(?node, "stream limit reached");
             continue;
         };
         tokio::spawn(async move {
             match greet(stream).await {
                 Ok(stream) => drop(room.send(NetEvent::Stream(PeerStream { node, stream }))),
-                Err(error) => tracing::debug!(?node, %error, "a stream broke before it was greeted"),
+                Err(error) => tracing::debug!(?node, %error, "stream failed before the handshake"),
             }
         });
     }
@@ -109,7 +109,7 @@ async fn open_once(
     let mut greeting = [0];
     stream.read_exact(&mut greeting).await?;
     if greeting != [GREETING] {
-        let why = "an unknown greeting; one node needs an upgrade";
+        let why = "unknown handshake; one of the nodes needs an upgrade";
         return Err(io::Error::new(io::ErrorKind::InvalidData, why).into());
     }
     Ok(stream)

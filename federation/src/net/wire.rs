@@ -109,7 +109,7 @@ impl PeerReply {
 }
 
 impl Envelope for PeerRequest {
-    const WHAT: &'static str = "request of a peer";
+    const WHAT: &'static str = "peer request";
     const BYTES_MAX: usize = REQUEST_BYTES_MAX;
 
     fn validate(&self) -> Result<(), DecodeError> {
@@ -122,14 +122,14 @@ impl Envelope for PeerRequest {
 }
 
 impl Envelope for PeerReply {
-    const WHAT: &'static str = "reply of a peer";
+    const WHAT: &'static str = "peer reply";
     const BYTES_MAX: usize = REPLY_BYTES_MAX;
 
     fn validate(&self) -> Result<(), DecodeError> {
         let invalid = |why| Err(DecodeError::Invalid { what: Self::WHAT, why });
         match self {
             PeerReply::Follow(FollowReply::Checkpoint { note: Some(note) }) if note.len() > follow::NOTE_BYTES_MAX => {
-                invalid("a checkpoint's note of more than 65536 bytes")
+                invalid("the checkpoint note has more than 65536 bytes")
             }
             PeerReply::Blind(answer) => answer.validate(),
             PeerReply::IndexKey(share) => share.validate(),

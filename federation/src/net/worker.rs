@@ -169,7 +169,7 @@ async fn listen(swarm: &mut Swarm<Behaviour>, addresses: &[String]) -> Result<Ve
             Ok(SwarmEvent::ListenerClosed { reason: Err(error), .. }) => return Err(failed(error.to_string())),
             Ok(SwarmEvent::ListenerError { error, .. }) => return Err(failed(error.to_string())),
             Ok(_) => {}
-            Err(_) => return Err(failed("no address within ten seconds".into())),
+            Err(_) => return Err(failed("no listening address after ten seconds".into())),
         }
     }
     Ok(listening)
@@ -210,7 +210,7 @@ impl Worker {
             let condition = PeerCondition::DisconnectedAndNotDialing;
             let options = DialOpts::peer_id(peer).condition(condition).addresses(addresses).build();
             if let Err(error) = self.swarm.dial(options) {
-                tracing::debug!(%peer, %error, "not dialled");
+                tracing::debug!(%peer, %error, "failed to dial");
                 self.dialer.failed(&peer, self.now_ms());
             }
         }
@@ -231,7 +231,7 @@ impl Worker {
             }
             Command::Publish { bytes } => {
                 if let Err(error) = self.swarm.behaviour_mut().gossip.publish(self.topic.clone(), bytes) {
-                    tracing::debug!(%error, "not gossiped");
+                    tracing::debug!(%error, "failed to publish gossip");
                 }
             }
             Command::SetMembers { members, done } => {
@@ -300,7 +300,7 @@ impl Worker {
             }
             SwarmEvent::ConnectionClosed { peer_id, connection_id, num_established, cause, .. } => {
                 if self.relayed.remove(&connection_id).is_some() {
-                    tracing::debug!(peer = %peer_id, ?cause, "a connection through a relay has ended");
+                    tracing::debug!(peer = %peer_id, ?cause, "relayed connection closed");
                 }
                 if num_established == 0 {
                     self.peer_down(peer_id);
@@ -369,11 +369,11 @@ impl Worker {
     fn take_gossip(&mut self, from: PeerId, message: gossipsub::MessageId, bytes: Vec<u8>) {
         let Some(node) = self.directory.node(&from) else { return };
         if self.floods.is_flooding(from, self.now_ms()) {
-            tracing::warn!(?node, "a member gossips more than there can be; it is not listened to for a minute");
+            tracing::warn!(?node, "a member exceeded the gossip rate limit; ignoring its gossip for a minute");
             self.swarm.behaviour_mut().gossip.blacklist_peer(&from);
         }
         let Ok(place) = Arc::clone(&self.gossip_places).try_acquire_owned() else {
-            return tracing::debug!(?node, "too much gossip waits; a message goes no further");
+            return tracing::debug!(?node, "gossip queue full; dropping a message");
         };
         let verdict = GossipVerdict { message, from, answers: self.answers.clone(), _place: place };
         self.emit(NetEvent::Gossip { from: node, bytes, verdict });
@@ -422,7 +422,7 @@ impl Worker {
         let Some(from) = self.directory.node(&peer) else { return };
         if self.late.is_empty() {
             let told = self.events.try_send(NetEvent::Garbage { from, why });
-            tracing::debug!(%peer, told = told.is_ok(), "a peer sent garbage");
+            tracing::debug!(%peer, told = told.is_ok(), "a peer sent a malformed message");
         }
     }
 

@@ -18,9 +18,9 @@ use super::{DISCLOSURE_EVERY_MS, DISCLOSURES_AT_ONCE, SESSIONS_MAX, SESSIONS_PER
 /// No place is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Busy {
-    #[error("this node serves {SESSIONS_MAX} retrievals already")]
+    #[error("this node is already serving {SESSIONS_MAX} retrievals")]
     All,
-    #[error("{0:?} has {SESSIONS_PER_PEER_MAX} retrievals open already")]
+    #[error("{0:?} already has {SESSIONS_PER_PEER_MAX} retrievals open")]
     Peer(NodeId),
 }
 

@@ -31,7 +31,7 @@ impl TryFrom<Frame<ToRequester>> for Arrival {
             Frame::Data { object, group, bytes } => Ok(Self::Data { object, group, bytes }),
             Frame::Control(ToRequester::Hashes { object, hashes }) => Ok(Self::Hashes { object, hashes }),
             Frame::Control(ToRequester::Unavailable { object, code }) => Ok(Self::Unavailable { object, code }),
-            Frame::Control(_) => Err("a message out of turn"),
+            Frame::Control(_) => Err("an unexpected message"),
         }
     }
 }
@@ -205,16 +205,16 @@ impl Transfer {
 
     fn find(&mut self, number: u32) -> Result<&mut Fetching, Failure> {
         let found = self.objects.binary_search_by_key(&number, |object| object.place.object);
-        found.map(|index| &mut self.objects[index]).map_err(|_| Failure::Breach("an object that was not asked for"))
+        found.map(|index| &mut self.objects[index]).map_err(|_| Failure::Breach("an object that was not requested"))
     }
 
     fn take_hashes(&mut self, number: u32, bytes: &[u8], out: &mut Outputs) -> Result<(), Failure> {
         let object = self.find(number)?;
         let Progress::Fetching(groups) = &mut object.progress else {
-            return Err(Failure::Breach("group hashes that were not asked for"));
+            return Err(Failure::Breach("group hashes that were not requested"));
         };
         if groups.hashes.is_some() {
-            return Err(Failure::Breach("group hashes that were not asked for"));
+            return Err(Failure::Breach("group hashes that were not requested"));
         }
         let (list, rest) = bytes.as_chunks::<32>();
         let place = &object.place;
@@ -230,7 +230,7 @@ impl Transfer {
     fn take_data(&mut self, number: u32, group: u32, bytes: Vec<u8>, out: &mut Outputs) -> Result<(), Failure> {
         let object = self.find(number)?;
         let place = &object.place;
-        let unasked = Failure::Breach("a group that was not asked for");
+        let unasked = Failure::Breach("a group that was not requested");
         let Progress::Fetching(groups) = &mut object.progress else { return Err(unasked) };
         if !groups.asked.remove(&group) {
             return Err(unasked);
@@ -258,7 +258,7 @@ impl Transfer {
                 Ok(())
             }
             Progress::Missing(_) => Ok(()),
-            _ => Err(Failure::Breach("an object that was not asked for")),
+            _ => Err(Failure::Breach("an object that was not requested")),
         }
     }
 

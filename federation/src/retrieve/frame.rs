@@ -26,9 +26,9 @@ const KIND_OFFER: u8 = 3;
 pub enum FrameError {
     #[error("frame kind {0} is not known to this version")]
     UnknownKind(u8),
-    #[error("a frame of {got} bytes, at most {limit} are accepted here")]
+    #[error("the frame has {got} bytes, at most {limit} are accepted")]
     TooLong { got: usize, limit: usize },
-    #[error("a frame that announced {announced} bytes has {got}")]
+    #[error("the frame declares {announced} bytes but has {got}")]
     WrongLength { announced: usize, got: usize },
     #[error(transparent)]
     Decode(#[from] DecodeError),

@@ -180,7 +180,7 @@ impl HolderSession {
 
     fn take_frame(&mut self, now: UnixMillis, frame: Frame<ToHolder>, view: &dyn HolderView, out: &mut Outputs) {
         let Frame::Control(message) = frame else {
-            return self.end(Outcome::Breach("a requester sends no data"), out);
+            return self.end(Outcome::Breach("a data frame from the requester"), out);
         };
         match (message, &mut self.phase) {
             (_, Phase::Ended) => {}
@@ -193,7 +193,7 @@ impl HolderSession {
             },
             (ToHolder::Done(receipt), Phase::Serving(_)) => self.finish(now, *receipt, view, out),
             (ToHolder::Stop { code }, _) => self.end(Outcome::Stopped(code), out),
-            _ => self.end(Outcome::Breach("a message out of turn"), out),
+            _ => self.end(Outcome::Breach("an unexpected message"), out),
         }
     }
 
@@ -400,7 +400,7 @@ impl HolderSession {
         let other = &theirs.receipt;
         let same = Receipt { by: Party::Requester, bytes: other.bytes, time: other.time, ..mine.clone() };
         if theirs.verify(&record.command_key).is_err() || same != *other || !serving.admits(other) {
-            return self.end(Outcome::Breach("a receipt for something else"), out);
+            return self.end(Outcome::Breach("a receipt that does not match the retrieval"), out);
         }
         let mine = Box::new(mine.sign(&self.me.command_key));
         if serving.awaited > 0 {

@@ -105,10 +105,10 @@ impl Message for ToHolder {
         let invalid = |why| Err(DecodeError::Invalid { what: Self::WHAT, why });
         match self {
             ToHolder::Request { note: Some(note), .. } if note.len() > NOTE_BYTES_MAX => {
-                invalid("the checkpoint's note has more than 65536 bytes")
+                invalid("the checkpoint note has more than 65536 bytes")
             }
             ToHolder::Request { signed, .. } => signed.validate(),
-            ToHolder::Want(wants) if wants.len() > WANTS_MAX => invalid("more than 256 runs in one message"),
+            ToHolder::Want(wants) if wants.len() > WANTS_MAX => invalid("more than 256 ranges in one message"),
             _ => Ok(()),
         }
     }

@@ -171,23 +171,23 @@ pub struct Summary {
 pub enum Failure {
     #[error("the holder refused: {}", .0.refusal)]
     Refused(Box<SignedRefusal>),
-    #[error("the manifest is not the one that the ledger commits to ({commitment}); tell the holder's operator")]
+    #[error("the manifest does not match the ledger's commitment ({commitment}); tell the holder's operator")]
     WrongManifest { commitment: Hash },
-    #[error("object {sop_instance}: its group hashes do not lead to {hash}; tell the holder's operator")]
+    #[error("object {sop_instance}: its group hashes do not match {hash}; tell the holder's operator")]
     WrongHashes { sop_instance: Uid, hash: Hash },
-    #[error("object {sop_instance} ({hash}): group {group} has a wrong byte; tell the holder's operator")]
+    #[error("object {sop_instance} ({hash}): group {group} does not match its hash; tell the holder's operator")]
     WrongGroup { sop_instance: Uid, hash: Hash, group: u32 },
-    #[error("the holder broke the protocol: {0}; tell the holder's operator")]
+    #[error("the holder violated the protocol: {0}; tell the holder's operator")]
     Breach(&'static str),
-    #[error("what the holder sent is no message of the protocol: {0}; tell the holder's operator")]
+    #[error("the holder sent a malformed message: {0}; tell the holder's operator")]
     Garbage(FrameError),
-    #[error("the holder did not answer in time ({0}); ask again later, and what has arrived is not sent twice")]
+    #[error("timed out waiting for the holder ({0}); retry later to resume the transfer")]
     TimedOut(Awaited),
-    #[error("the connection to the holder broke; ask again later, and what has arrived is not sent twice")]
+    #[error("the connection to the holder was lost; retry later to resume the transfer")]
     Broken,
-    #[error("the holder can't be reached: {0}; ask again later, and what has arrived is not sent twice")]
+    #[error("the holder cannot be reached: {0}; retry later to resume the transfer")]
     Unreachable(String),
-    #[error("the images could not be kept here: {0}")]
+    #[error("cannot store the images on this node: {0}")]
     Sink(String),
     #[error("cancelled")]
     Cancelled,
@@ -391,7 +391,7 @@ impl RequesterSession {
                 self.finish_if_done(now, out);
                 Ok(())
             }
-            _ => Err(Failure::Breach("a message out of turn")),
+            _ => Err(Failure::Breach("an unexpected message")),
         }
     }
 
@@ -540,7 +540,7 @@ impl RequesterSession {
         let (mine, other) = (&summary.receipt.receipt, &theirs.receipt);
         let same = Receipt { by: Party::Holder, bytes: other.bytes, time: other.time, ..mine.clone() };
         if same != *other || theirs.verify(&self.intent.holder_key).is_err() {
-            return Err(Failure::Breach("a receipt for something else"));
+            return Err(Failure::Breach("a receipt that does not match the retrieval"));
         }
         let summary = Summary { holder_receipt: Some(theirs), ..(**summary).clone() };
         self.end(Ok(summary), out);

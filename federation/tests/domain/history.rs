@@ -246,17 +246,18 @@ fn a_key_holder_cannot_speak_for_another_site() {
 
     let history = scene.look_up(&key);
     assert_eq!(shown(&history), ["hospital-b 1.1 released", "hospital-b 2.1 released"]);
-    let by_c =
-        |fault: &str| format!("{fault}; node {} wrote it so, and it counts for nothing", scene.world.node(C).short());
+    let by_c = |fault: &str| {
+        format!("{fault}; node {} wrote this invalid record, and it is ignored", scene.world.node(C).short())
+    };
     let mut whys = whys(&history);
     whys.sort_unstable();
     assert_eq!(
         whys,
         [
             by_c("it amends a record that it does not belong to"),
-            by_c("it is in the name of hospital-a, for which its author does not speak"),
-            by_c("it is in the name of hospital-b, for which its author does not speak"),
-            by_c("its sealed site is not the public one"),
+            by_c("it was written on behalf of hospital-a, which its author does not represent"),
+            by_c("it was written on behalf of hospital-b, which its author does not represent"),
+            by_c("its sealed site does not match the public one"),
         ]
     );
     assert!(history.problems.iter().all(|problem| !problem.may_hide_something()));

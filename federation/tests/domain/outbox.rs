@@ -248,7 +248,7 @@ fn what_cannot_be_sent_or_kept_is_refused_when_it_comes() {
     };
     assert_eq!(refused(Draft { public: vec![0; 32 * 1024 + 1], ..consent(1) }), "the public part");
     assert_eq!(refused(Draft { sealed: Some(vec![0; 1024 * 1024 + 1]), ..consent(1) }), "the sealed body");
-    assert_eq!(refused(Draft { matter: vec![0; MATTER_BYTES_MAX + 1], ..consent(1) }), "the matter");
+    assert_eq!(refused(Draft { matter: vec![0; MATTER_BYTES_MAX + 1], ..consent(1) }), "the command context");
     assert_eq!(scene.outbox.waiting(), 0);
 }
 

@@ -206,7 +206,7 @@ fn on_offer(change: impl Fn(&mut Manifest, &mut [u8; 16]) + Send + 'static) -> L
 type Case = (&'static str, Failure, Lie);
 
 fn unasked() -> Failure {
-    Failure::Breach("a group that was not asked for")
+    Failure::Breach("a group that was not requested")
 }
 
 /// A flipped byte in one group of the first object.
@@ -320,7 +320,7 @@ fn on_receipt(change: impl Fn(&mut Receipt) + Send + 'static) -> Lie {
 }
 
 fn other_lies() -> Vec<Case> {
-    let receipt = || Failure::Breach("a receipt for something else");
+    let receipt = || Failure::Breach("a receipt that does not match the retrieval");
     let lost: Lie = Box::new(|frame| {
         let is_data = matches!(frame, Frame::Data { .. });
         let unavailable = ToRequester::Unavailable { object: 9, code: UnavailableCode::DAMAGED };
@@ -330,7 +330,7 @@ fn other_lies() -> Vec<Case> {
     let others = on_receipt(|receipt| receipt.transcript = Hash::blake3(&[b"others"]));
     let false_signature = on_receipt(|receipt| receipt.time = receipt.time.plus_ms(1));
     vec![
-        ("an object that is not there is said to be lost", Failure::Breach("an object that was not asked for"), lost),
+        ("an object that is not there is said to be lost", Failure::Breach("an object that was not requested"), lost),
         ("the receipt for other objects", receipt(), others),
         ("the receipt with a false signature", receipt(), false_signature),
     ]
@@ -370,12 +370,12 @@ async fn every_lie_of_a_holder_is_named_and_what_was_right_is_resumed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn frames_beyond_their_bounds_are_named_and_cost_no_memory() {
     let raw: [(&str, Vec<u8>); 5] = [
-        ("a frame of 4294967295 bytes, at most", vec![2, 0xff, 0xff, 0xff, 0xff]),
-        ("a frame of 1048577 bytes, at most 1048576", vec![2, 0, 0x10, 0, 1]),
+        ("the frame has 4294967295 bytes, at most", vec![2, 0xff, 0xff, 0xff, 0xff]),
+        ("the frame has 1048577 bytes, at most 1048576", vec![2, 0, 0x10, 0, 1]),
         ("frame kind 9 is not known", vec![9, 0, 0, 0, 0]),
-        ("the bytes are not of this format", vec![1, 0, 0, 0, 2, 0xff, 0xff]),
+        ("malformed data", vec![1, 0, 0, 0, 2, 0xff, 0xff]),
         // Reasons without end in a refusal that is no refusal.
-        ("the bytes are not of this format", [&[1, 0, 0, 0, 3][..], &[1, 0xff, 0xff]].concat()),
+        ("malformed data", [&[1, 0, 0, 0, 3][..], &[1, 0xff, 0xff]].concat()),
     ];
     for (expected, bytes) in raw {
         let mut sent = false;

@@ -478,13 +478,13 @@ async fn garbage_in_a_request_is_named_with_its_sender_and_ends_nothing_else() {
     north.admit(&[&south, &rude]).await;
     let (mut control, peer) = rude::connect(&rude, &north).await;
     let garbage: [(&[u8], Option<&str>); 7] = [
-        (&[0xff; 4], Some("request of a peer: 4294967295 bytes, at most")),
+        (&[0xff; 4], Some("peer request: 4294967295 bytes, at most")),
         (&[0, 0, 0, 2, 9, 9], Some("format version 9 is not known")),
-        (&[0, 0, 0, 3, 1, 0, 7], Some("the bytes are not of this format")),
+        (&[0, 0, 0, 3, 1, 0, 7], Some("malformed data")),
         // A million submissions, and none of them; the same behind a length that says so.
-        (&[0, 0, 0, 5, 1, 1, 0xc0, 0x84, 0x3d], Some("the bytes are not of this format")),
-        (&[0, 0, 0, 9, 1, 0, 1, 0x87, 0x00, 0xac, 0x02, 5, 1], Some("the bytes are not in canonical form")),
-        (&[0, 0, 0, 0], Some("the bytes are not of this format")),
+        (&[0, 0, 0, 5, 1, 1, 0xc0, 0x84, 0x3d], Some("malformed data")),
+        (&[0, 0, 0, 9, 1, 0, 1, 0x87, 0x00, 0xac, 0x02, 5, 1], Some("the encoding is not canonical")),
+        (&[0, 0, 0, 0], Some("malformed data")),
         // What is cut off may be the line's doing, and is nobody's fault.
         (&[0, 0, 1, 0, 1, 0], None),
     ];
@@ -525,14 +525,14 @@ async fn garbage_in_an_answer_is_told_from_a_line_that_broke() {
     let long_note = PeerReply::Follow(FollowReply::Checkpoint { note: Some("x".repeat(70_000)) }).to_bytes();
     let cases: Vec<(Vec<u8>, Result<(), &str>)> = vec![
         (framed(&honest), Ok(())),
-        (vec![0xff; 4], Err("Garbage: reply of a peer: 4294967295 bytes, at most")),
-        (framed(&[7, 0, 0, 0]), Err("Garbage: reply of a peer: format version 7 is not known")),
-        (framed(&[1, 9]), Err("Garbage: reply of a peer: the bytes are not of this format")),
-        (framed(&long_note), Err("Garbage: reply of a peer: a checkpoint's note of more than 65536 bytes")),
+        (vec![0xff; 4], Err("Garbage: peer reply: 4294967295 bytes, at most")),
+        (framed(&[7, 0, 0, 0]), Err("Garbage: peer reply: format version 7 is not known")),
+        (framed(&[1, 9]), Err("Garbage: peer reply: malformed data")),
+        (framed(&long_note), Err("Garbage: peer reply: the checkpoint note has more than 65536 bytes")),
         // Entries in number beyond all bounds, and none of them there.
-        (framed(&[1, 0, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]), Err("Garbage: reply of a peer: the bytes are not")),
+        (framed(&[1, 0, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]), Err("Garbage: peer reply: malformed data")),
         // Announced and not sent; said to be short, and not blamed on the peer.
-        ([&[0, 0, 1, 0][..], &honest].concat(), Err("NoReply: reply of a peer: it ended within 0 to 256 of its 256")),
+        ([&[0, 0, 1, 0][..], &honest].concat(), Err("NoReply: peer reply: truncated after 0 to 256 of its 256")),
         (Vec::new(), Err("NoReply: ")),
     ];
     rude::answer_with(control, cases.iter().map(|(bytes, _)| bytes.clone()).collect());

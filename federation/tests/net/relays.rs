@@ -140,7 +140,7 @@ async fn a_budget_that_is_used_up_is_named_and_a_transfer_goes_on_over_the_next_
     })
     .await;
     let relay = relay.me.node.short();
-    assert_eq!(said, format!("it can't be reached: by the relay {relay}: it has no room for another circuit"));
+    assert_eq!(said, format!("the peer cannot be reached: via relay {relay}: the relay has reached its circuit limit"));
 }
 
 fn holder_peer() -> tessera_federation::net::Peer {

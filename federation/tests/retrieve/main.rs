@@ -286,8 +286,8 @@ fn a_wrong_byte_is_named_and_ends_the_session() {
         }
     };
     let table: [(Lie, &str); 4] = [
-        (flip_manifest, "the manifest is not the one that the ledger commits to"),
-        (flip_hashes, "object 1.2.3.1.101: its group hashes do not lead to blake3:"),
+        (flip_manifest, "the manifest does not match the ledger's commitment"),
+        (flip_hashes, "object 1.2.3.1.101: its group hashes do not match blake3:"),
         (flip_data, "object 1.2.3.1.101 (blake3:"),
         (shorten, "object 1.2.3.1.100 (blake3:"),
     ];
@@ -538,7 +538,7 @@ fn breaches_end_the_session() {
     let mut world = World::new(&[10]);
     let mut session = world.open();
     session.holder_input(&mut world, HolderInput::Received(Frame::Control(want(0, 0, 1))));
-    assert_eq!(session.ended.holder, Some(Outcome::Breach("a message out of turn")));
+    assert_eq!(session.ended.holder, Some(Outcome::Breach("an unexpected message")));
     session.requester_input(&mut world, RequesterInput::Garbage(FrameError::UnknownKind(9)));
     assert!(matches!(session.ended.requester, Some(Err(Failure::Garbage(FrameError::UnknownKind(9))))));
 }

@@ -33,7 +33,7 @@ impl Worker {
             for relay in relays.iter().filter_map(circuits::relay_of) {
                 let condition = PeerCondition::DisconnectedAndNotDialing;
                 let dialled = self.swarm.dial(DialOpts::peer_id(relay).condition(condition).build());
-                tracing::trace!(%relay, ?dialled, "a relay on the way");
+                tracing::trace!(%relay, ?dialled, "dialling a relay");
             }
             let options = DialOpts::peer_id(peer).condition(PeerCondition::Disconnected).addresses(relays);
             self.dial_visit(peer, options.override_dial_concurrency_factor(RELAYS_ASKED).build());
@@ -103,7 +103,7 @@ impl Worker {
         };
         let attempt = |(address, error): &(Multiaddr, TransportError<io::Error>)| match circuits::relay_of(address) {
             Some(relay) => match self.directory.node(&relay) {
-                Some(relay) => format!("by the relay {}: {}", relay.short(), cause(error)),
+                Some(relay) => format!("via relay {}: {}", relay.short(), cause(error)),
                 None => cause(error),
             },
             None => format!("{address}: {}", cause(error)),
@@ -172,7 +172,7 @@ impl Worker {
         } else if endpoint.is_listener() {
             // Where it can be dialled, if at all, the behaviour knows.
             let back = self.swarm.dial(DialOpts::peer_id(peer).condition(PeerCondition::NotDialing).build());
-            tracing::debug!(%peer, ?back, "called through a relay");
+            tracing::debug!(%peer, ?back, "incoming connection through a relay");
             self.visitors.reached(&peer);
         } else if self.config.listen.is_empty() {
             self.visitors.reached(&peer);

@@ -185,7 +185,9 @@ impl SignedRequest {
             return invalid(what, "the encounter has more than 64 bytes");
         }
         match &request.break_glass {
-            Some(glass) if glass.reason.trim().is_empty() => invalid(what, "break-glass needs a reason in words"),
+            Some(glass) if glass.reason.trim().is_empty() => {
+                invalid(what, "break-glass access requires a written reason")
+            }
             Some(glass) if glass.reason.len() > REASON_BYTES_MAX => {
                 invalid(what, "the reason has more than 1024 bytes")
             }
@@ -221,22 +223,23 @@ impl RefusalCode {
     /// What happened and what may help, for people.
     pub const fn advice(self) -> &'static str {
         match self.0 {
-            1 => "the requesting node is no active member of the federation",
+            1 => "the requesting node is not an active member of the federation",
             2 => "the request was not signed by the requesting node's command key",
-            3 => "the request was made for another session; ask again",
-            4 => "the request speaks for a node or site that did not send it",
-            5 => "the holder has not yet reached the ledger that the requester has seen; ask again shortly",
-            6 => "holder and requester have seen different ledgers; tell the operators of both",
+            3 => "the request was made for another session; retry",
+            4 => "the request names a node or site that did not send it",
+            5 => "the holder's ledger has not caught up with the requester's yet; retry shortly",
+            6 => "the holder and the requester have conflicting ledgers; tell the operators of both",
             7 => {
-                "the holder is cut off from the core and its knowledge is too old to decide; ask again when it is back"
+                "the holder is cut off from the core and its ledger is too stale to decide; retry when it has \
+                 reconnected"
             }
             8 => "the holder's clock cannot be trusted until it hears from the core",
             9 => "the rules or the patient's consent do not allow it",
-            10 => "the holder has no such examination in this version",
-            11 => "the holder serves as many retrievals as it can; ask again shortly",
-            12 => "the holder could not record the disclosure; its operator must look",
+            10 => "the holder does not have this version of the study",
+            11 => "the holder has reached its limit of concurrent retrievals; retry shortly",
+            12 => "the holder could not record the disclosure; its operator must investigate",
             13 => "the holder could not read the request; one of the two nodes needs an upgrade",
-            _ => "refused for a reason that this version does not know; upgrade this node",
+            _ => "refused for a reason unknown to this version; upgrade this node",
         }
     }
 
@@ -398,7 +401,7 @@ impl Reading {
     pub fn validate(readings: &[Self]) -> Result<(), DecodeError> {
         let long = |reading: &Self| reading.character_set.len() > CHARACTER_SET_BYTES_MAX;
         if readings.len() > READINGS_MAX || readings.iter().any(long) {
-            return invalid("offer", "it has more than 256 readings, or one of more than 128 bytes");
+            return invalid("offer", "it has more than 256 character-set overrides, or one of more than 128 bytes");
         }
         Ok(())
     }
@@ -429,9 +432,9 @@ impl UnavailableCode {
     pub const fn advice(self) -> &'static str {
         match self.0 {
             1 => "declared by an archive behind the holder and not yet read from it",
-            2 => "damaged or lost at the holder; its operator must look",
-            3 => "larger than this version transfers",
-            _ => "not available for a reason that this version does not know",
+            2 => "damaged or lost at the holder; its operator must investigate",
+            3 => "too large for this version to transfer",
+            _ => "unavailable for a reason unknown to this version",
         }
     }
 }

@@ -134,17 +134,17 @@ impl Format for AmendmentDetails {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if self.change.named() > AMENDMENT_OBJECTS_MAX {
-            return Self::invalid("an amendment names at most 256 objects or attributes");
+            return Self::invalid("an amendment may name at most 256 objects or attributes");
         }
         match &self.change {
             AmendmentChange::Demographics { attributes } if !attributes.is_sorted_by(|a, b| a < b) => {
-                Self::invalid("attributes are sorted and none stands twice")
+                Self::invalid("attributes must be sorted and unique")
             }
             AmendmentChange::Reject { objects: RejectedObjects::Some(objects), .. }
             | AmendmentChange::Split { objects, .. }
                 if objects.is_empty() || !objects.is_sorted_by(|a, b| a < b) =>
             {
-                Self::invalid("objects are named, sorted and none stands twice")
+                Self::invalid("objects must be listed, sorted and unique")
             }
             _ => Ok(()),
         }

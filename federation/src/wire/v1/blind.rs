@@ -50,11 +50,11 @@ impl Format for BlindRequest {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if !self.years.is_sorted_by(|a, b| a.year < b.year) || self.years.iter().any(|year| year.elements.is_empty()) {
-            return Self::invalid("years ascend, none twice and none without an element");
+            return Self::invalid("years must be ascending and unique, each with at least one element");
         }
         match self.elements() {
             1..=BLIND_BATCH_MAX => Ok(()),
-            _ => Self::invalid("a request has 1 to 64 elements"),
+            _ => Self::invalid("a request must have 1 to 64 elements"),
         }
     }
 }
@@ -83,7 +83,7 @@ impl Format for BlindReply {
         check_version(Self::WHAT, self.version)?;
         match self.years.iter().map(|year| year.elements.len()).sum() {
             1..=BLIND_BATCH_MAX => Ok(()),
-            _ => Self::invalid("a reply has 1 to 64 elements"),
+            _ => Self::invalid("a reply must have 1 to 64 elements"),
         }
     }
 }

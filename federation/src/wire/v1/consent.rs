@@ -82,7 +82,7 @@ impl Format for ConsentDetails {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if self.evidence != self.proof.class() {
-            return Self::invalid("the evidence class is not that of the proof");
+            return Self::invalid("the evidence class does not match the proof");
         }
         Ok(())
     }

@@ -54,7 +54,7 @@ impl Format for DisclosurePublic {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if self.holder == self.requester {
-            return Self::invalid("a disclosure is between two sites");
+            return Self::invalid("a disclosure must be between two different sites");
         }
         Ok(())
     }
@@ -92,11 +92,11 @@ impl Format for DisclosureDetails {
         check_version(Self::WHAT, self.version)?;
         let basis = &self.basis;
         if basis.consents.len() > BASIS_MAX || basis.rules.len() > BASIS_MAX {
-            return Self::invalid("a decision names at most 32 consents and 32 rules");
+            return Self::invalid("a decision may name at most 32 consents and 32 rules");
         }
         let names = basis.rules.iter().chain(&basis.encounter);
         if names.into_iter().any(|name| !short(name, NAME_BYTES_MAX)) {
-            return Self::invalid("a rule's name and an encounter's number have 1 to 128 bytes");
+            return Self::invalid("a rule name and an encounter ID must have 1 to 128 bytes");
         }
         Ok(())
     }
@@ -187,7 +187,7 @@ impl Format for BreakGlassDetails {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if !short(&self.reason, REASON_BYTES_MAX) || self.records.len() > BASIS_MAX {
-            return Self::invalid("a reason of 1 to 2048 bytes and at most 32 records");
+            return Self::invalid("expected a reason of 1 to 2048 bytes and at most 32 records");
         }
         Ok(())
     }
@@ -241,7 +241,7 @@ impl Format for RecognitionDetails {
         check_version(Self::WHAT, self.version)?;
         let reason_ok = self.reason.as_ref().is_none_or(|reason| short(reason, REASON_BYTES_MAX));
         if !short(&self.item, NAME_BYTES_MAX) || !reason_ok {
-            return Self::invalid("an item of 1 to 128 bytes and a reason of 1 to 2048");
+            return Self::invalid("expected an item of 1 to 128 bytes and a reason of 1 to 2048 bytes");
         }
         Ok(())
     }

@@ -101,27 +101,27 @@ impl Format for DomainGenesis {
             return Self::invalid("a threshold above 1 needs a newer version of this program");
         }
         if self.oprf.public_keys.len() != INDEX_YEARS {
-            return Self::invalid("a founding makes the index keys of 32 years");
+            return Self::invalid("there must be index keys for 32 years");
         }
         if self.oprf_shares.is_empty() || self.oprf_shares.len() > SHARES_MAX {
-            return Self::invalid("1 to 16 shares of the index key");
+            return Self::invalid("there must be 1 to 16 shares of the index key");
         }
         if !self.oprf_shares.is_sorted_by(|a, b| a.node < b.node) {
-            return Self::invalid("shares are sorted by node, none twice");
+            return Self::invalid("shares must be sorted by node and unique");
         }
         self.oprf_shares.iter().try_for_each(|share| share.share.validate())?;
         if !(2000..=9999).contains(&self.founding_year) {
-            return Self::invalid("the founding year has four digits, from 2000");
+            return Self::invalid("the founding year must have four digits and be 2000 or later");
         }
         if self.freshness_limit_ms == 0 {
-            return Self::invalid("the freshness limit is above zero");
+            return Self::invalid("the freshness limit must be above zero");
         }
         if self.records_kept_ms < self.freshness_limit_ms {
-            return Self::invalid("records are kept for longer than the freshness limit");
+            return Self::invalid("records must be kept for longer than the freshness limit");
         }
         match &self.rule_base {
             Some(rules) if rules.name.len() > NAME_BYTES_MAX => {
-                Self::invalid("a rule base's name has at most 128 bytes")
+                Self::invalid("a rule base name must have at most 128 bytes")
             }
             _ => Ok(()),
         }

@@ -88,16 +88,16 @@ impl Format for ContractPublic {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if !(2..=PARTIES_MAX).contains(&self.parties.len()) || !self.parties.is_sorted_by(|a, b| a < b) {
-            return Self::invalid("a contract has 2 to 64 parties, sorted and none twice");
+            return Self::invalid("a contract must have 2 to 64 parties, sorted and unique");
         }
         if self.not_before > self.not_after {
             return Self::invalid("the contract ends before it begins");
         }
         if self.freshness_limit_ms > CONTRACT_FRESHNESS_MS_MAX {
-            return Self::invalid("nobody goes on for more than 14 days on what was known before");
+            return Self::invalid("a contract's freshness limit must be at most 14 days");
         }
         if !(1..=PURPOSES_MAX).contains(&self.purposes.len()) || !self.purposes.is_sorted_by(|a, b| a < b) {
-            return Self::invalid("a contract names 1 to 32 purposes, sorted and none twice");
+            return Self::invalid("a contract must name 1 to 32 purposes, sorted and unique");
         }
         Ok(())
     }
@@ -120,7 +120,7 @@ impl Format for ExpertPublic {
 
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
-        if self.keywords.len() > KEYWORDS_MAX { Self::invalid("an expert has at most 3 keywords") } else { Ok(()) }
+        if self.keywords.len() > KEYWORDS_MAX { Self::invalid("an expert may have at most 3 keywords") } else { Ok(()) }
     }
 }
 

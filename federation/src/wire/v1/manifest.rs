@@ -116,14 +116,14 @@ impl Format for Manifest {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if self.revision == 0 {
-            return Self::invalid("revisions count from 1");
+            return Self::invalid("revisions start at 1");
         }
         if self.objects.is_empty() || self.objects.len() > MANIFEST_OBJECTS_MAX {
-            return Self::invalid("a manifest has 1 to 65536 objects");
+            return Self::invalid("a manifest must have 1 to 65536 objects");
         }
         let place = |object: &ManifestObject| (object.series_uid.clone(), object.sop_instance.clone());
         if !self.objects.is_sorted_by(|a, b| place(a) < place(b)) {
-            return Self::invalid("objects stand in the order of series and SOP instance, none twice");
+            return Self::invalid("objects must be sorted by series and SOP instance, and unique");
         }
         Ok(())
     }

@@ -69,7 +69,7 @@ impl Format for StudySealed {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if self.for_regulators.len() > REGULATORS_MAX {
-            return Self::invalid("statistics are sealed to at most 8 regulators");
+            return Self::invalid("statistics may be sealed to at most 8 regulators");
         }
         self.for_regulators.iter().try_for_each(HpkeSealed::validate)?;
         self.for_patient.validate()
@@ -118,18 +118,18 @@ impl Format for StudyDetails {
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
         if self.revision == 0 {
-            return Self::invalid("revisions count from 1");
+            return Self::invalid("revisions start at 1");
         }
         if (self.visibility == VisibilityClass::Open) != self.shown.is_some() {
-            return Self::invalid("an open record shows its details, and only an open one");
+            return Self::invalid("an open record must include its details, and other records must not");
         }
         let Some(shown) = &self.shown else { return Ok(()) };
         if shown.modalities.len() > MODALITIES_MAX || !shown.modalities.is_sorted_by(|a, b| a < b) {
-            return Self::invalid("at most 16 modalities, sorted and none twice");
+            return Self::invalid("expected at most 16 modalities, sorted and unique");
         }
         match &shown.item {
             Some(item) if item.is_empty() || item.len() > CODE_BYTES_MAX => {
-                Self::invalid("an item's code has 1 to 64 bytes")
+                Self::invalid("an item code must have 1 to 64 bytes")
             }
             _ => Ok(()),
         }
@@ -176,16 +176,16 @@ impl Format for StudyStatistics {
         check_version(Self::WHAT, self.version)?;
         let (year, month) = (self.month / 100, self.month % 100);
         if !(1000..=9999).contains(&year) || !(1..=12).contains(&month) {
-            return Self::invalid("the month is written yyyymm");
+            return Self::invalid("the month must be written as yyyymm");
         }
         if self.modalities.len() > MODALITIES_MAX || !self.modalities.is_sorted_by(|a, b| a < b) {
-            return Self::invalid("at most 16 modalities, sorted and none twice");
+            return Self::invalid("expected at most 16 modalities, sorted and unique");
         }
         if self.device.as_ref().is_some_and(|device| device.len() > CODE_BYTES_MAX) {
-            return Self::invalid("a device's name has at most 64 bytes");
+            return Self::invalid("a device name must have at most 64 bytes");
         }
         if self.marks.len() > MARKS_MAX || !self.marks.is_sorted_by(|a, b| a < b) {
-            return Self::invalid("at most 16 marks, sorted and none twice");
+            return Self::invalid("expected at most 16 marks, sorted and unique");
         }
         Ok(())
     }
