@@ -15,59 +15,59 @@ use tessera_simnet::scenario::{Scenario, Span, size};
 /// Hospitals that follow, where nothing else is said.
 const MEMBERS: u16 = 4;
 
-/// The shipped code of a federation on simulated time, network and disks.
+/// Runs a federation's production code with simulated time, network and disks.
 #[derive(Parser)]
 #[command(version)]
 pub struct Arguments {
-    /// The seed: it decides everything, and replays exactly.
+    /// Random seed; the same seed reproduces the run exactly.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// How many seeds to run, counting up from the first, on all processors.
+    /// Number of consecutive seeds to run, starting at --seed, on all processors.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
-    /// Run seeds on all processors until this time is over: 90s, 30m, 8h.
+    /// Run seeds on all processors for this long, for example 90s, 30m, 8h.
     #[arg(long, value_name = "TIME", conflicts_with = "seeds")]
     campaign: Option<Span>,
-    /// Core hospitals: 1, 3, 4 or 7.
+    /// Number of core hospitals: 1, 3, 4 or 7.
     #[arg(long, default_value_t = 4)]
     core: u16,
-    /// All hospitals, those of the core included [default: the core and 4 that follow].
+    /// Total number of hospitals, including the core [default: the core plus 4 members].
     #[arg(long)]
     sites: Option<u16>,
-    /// Hospitals that follow: another way to say how many sites there are.
+    /// Number of member hospitals outside the core; an alternative to --sites.
     #[arg(long, conflicts_with = "sites")]
     members: Option<u16>,
-    /// Simulated hours in which faults come.
+    /// Simulated hours during which faults are injected.
     #[arg(long, default_value_t = 0)]
     hours: u64,
-    /// Simulated minutes, on top of the hours [default: 1 without hours].
+    /// Simulated minutes, added to --hours [default: 1 without --hours].
     #[arg(long)]
     minutes: Option<u64>,
-    /// What breaks.
+    /// Faults to inject.
     #[arg(long, value_enum, default_value_t = Faults::Swarm)]
     faults: Faults,
-    /// All lines are of this kind [default: each seed draws].
+    /// Profile for all network links [default: chosen by the seed].
     #[arg(long, value_enum)]
     lines: Option<Profile>,
-    /// Run what this file says (simnet/scenarios has some); sizes, times and faults are its own.
+    /// Run a scenario file, which sets the sizes, times and faults (examples are in simnet/scenarios).
     #[arg(long, value_name = "FILE", conflicts_with_all = ["core", "sites", "members", "hours", "minutes", "faults", "lines"])]
     scenario: Option<PathBuf>,
     /// Run each seed twice and compare the event hashes.
     #[arg(long)]
     pub twice: bool,
-    /// Put a fault into the world that the checks must find.
+    /// Inject a deliberate bug that the checks must detect.
     #[arg(long, value_enum)]
     mutation: Option<Mutation>,
-    /// Put one such fault after another into the world, and say within how many seeds each is found.
+    /// Inject each mutation in turn and report how many seeds it takes to detect it.
     #[arg(long, conflicts_with_all = ["seeds", "campaign", "scenario", "mutation"])]
     pub trials: bool,
-    /// Write a page about the run of one seed, for people: HTML, nothing else needed.
+    /// Write a self-contained HTML report for a single seed.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "campaign"])]
     pub report: Option<PathBuf>,
-    /// Write what hospitals asked of the core and were told, as JSON lines for porcupine.
+    /// Write the hospitals' requests to the core and its responses as JSON lines for Porcupine.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "campaign"])]
     pub history: Option<PathBuf>,
-    /// Print only one line for each seed, as is done for several.
+    /// Print only one line per seed, as when running several seeds.
     #[arg(long)]
     pub quiet: bool,
 }
@@ -78,17 +78,17 @@ enum Faults {
     Swarm,
     /// Three core nodes and a member; one crash between write and sync, one partition.
     FirstPage,
-    /// The same federation; syncs that fail, and full disks.
+    /// The same federation as first-page, with failed syncs and full disks.
     FailingDisks,
     /// A holder is cut off with an old consent, and its clock is set back.
     CutOffHolder,
-    /// Two of four core nodes lie.
+    /// Two of four core nodes are Byzantine.
     LyingCore,
-    /// Members are put back from old backups.
+    /// Members are restored from old backups.
     OldCopies,
-    /// As the first page, under load over long lines.
+    /// Like first-page, under load over high-latency links.
     WideArea,
-    /// Nothing.
+    /// No faults.
     None,
 }
 
@@ -99,7 +99,7 @@ enum Profile {
     Fibre,
     /// Leased lines of 10 Mbit/s.
     County,
-    /// A core on leased lines, and all others behind a satellite.
+    /// A core on leased lines, and all other hospitals on satellite links.
     Satellite,
 }
 
@@ -128,7 +128,7 @@ impl Arguments {
     /// Reads the scenario; says why when there can be no run.
     pub fn plans(&self) -> Result<Plans, String> {
         let members = match self.sites {
-            Some(sites) => sites.checked_sub(self.core).ok_or(format!("{sites} sites are fewer than the core has"))?,
+            Some(sites) => sites.checked_sub(self.core).ok_or(format!("--sites {sites} is less than the core size"))?,
             None => self.members.unwrap_or(MEMBERS),
         };
         let size = size(self.core, members).map_err(|error| error.to_string())?;
@@ -239,8 +239,8 @@ mod tests {
     #[test]
     fn what_cannot_be_is_refused_with_a_reason() {
         for (words, why) in [
-            ("simnet --core 7 --sites 5", "fewer than the core"),
-            ("simnet --core 5", "a core has 1, 3, 4 or 7 hospitals"),
+            ("simnet --core 7 --sites 5", "less than the core size"),
+            ("simnet --core 5", "a core must have 1, 3, 4 or 7 hospitals"),
             ("simnet --members 65535", "65539 hospitals"),
             ("simnet --seeds 0", "0 is not in 1.."),
             ("simnet --campaign 30", "write 1500ms, 20s, 3m or 1h"),

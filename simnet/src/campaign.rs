@@ -136,7 +136,11 @@ impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let faults: Vec<&'static str> = kinds().map(|kind| kind.name).collect();
         let short = |name: &'static str| name.trim_start_matches(FAULT);
-        writeln!(f, "seeds of {} that met a fault, and together with another one by its number:", self.seeds)?;
+        writeln!(
+            f,
+            "seeds (of {}) that covered each fault and each pair of faults (columns are fault numbers):",
+            self.seeds
+        )?;
         let numbers: String = (1..=faults.len()).map(|number| format!("{number:>6}")).collect();
         writeln!(f, "{:27}{numbers}", "")?;
         for (at, fault) in faults.iter().enumerate() {
@@ -149,10 +153,10 @@ impl fmt::Display for Coverage {
         let never = pairs.filter(|(one, other)| met(one) && met(other) && self.pair(one, other) == 0);
         let never: Vec<String> = never.map(|(one, other)| format!("{} with {}", short(one), short(other))).collect();
         let never = if never.is_empty() { "none".into() } else { never.join(", ") };
-        writeln!(f, "met, but never together: {never}")?;
+        writeln!(f, "covered, but never together: {never}")?;
         let others = self.met.iter().filter(|(name, _)| !name.starts_with(FAULT));
         let others: Vec<String> = others.map(|(name, seeds)| format!("{name} {seeds}")).collect();
-        write!(f, "seeds that met: {}", others.join(", "))
+        write!(f, "seeds per event: {}", others.join(", "))
     }
 }
 
@@ -178,9 +182,9 @@ mod tests {
         assert_eq!((coverage.pair(freeze, full), coverage.pair(full, freeze)), (2, 2));
         assert_eq!((coverage.pair(freeze, cut), coverage.pair(cut, full)), (0, 1));
         let text = coverage.to_string();
-        let never = text.lines().find(|line| line.starts_with("met, but never together")).expect("a line");
+        let never = text.lines().find(|line| line.starts_with("covered, but never together")).expect("a line");
         assert!(never.contains("freeze with partition") && !never.contains("freeze with full disk"), "{never}");
-        assert!(text.ends_with("seeds that met: packet lost 1"), "{text}");
+        assert!(text.ends_with("seeds per event: packet lost 1"), "{text}");
     }
 
     #[test]

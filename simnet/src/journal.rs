@@ -84,22 +84,23 @@ impl Promise {
     /// What it says to people; a new one is listed in [`Promise::ALL`] too.
     pub const fn meaning(self) -> &'static str {
         match self {
-            Self::NothingLost => "What was answered with success is never lost, and ends in the certified ledger.",
-            Self::OneHistory => "All have the same history, in which each registration counts once and in its order.",
-            Self::OneOrder => "What hospitals were told of their registrations has one order that explains all of it.",
+            Self::NothingLost => "Acknowledged data is never lost and ends up in the certified ledger.",
+            Self::OneHistory => "All nodes have the same history, with each registration applied once and in order.",
+            Self::OneOrder => "A single order of registrations explains every response that hospitals received.",
             Self::NothingForged => {
-                "Only what a quorum of the core has signed is believed, and nobody signs two histories."
+                "Nodes trust only what a quorum of the core has signed, and no node signs two histories."
             }
             Self::HolderDecides => {
-                "No image leaves a hospital that did not decide so itself, on fresh knowledge, and write it down before."
+                "No image leaves a hospital until that hospital has authorised it on fresh state and recorded the \
+                 disclosure."
             }
-            Self::RevocationBites => "What a patient took back opens nothing any more once the told time has passed.",
-            Self::CutOffNotShutDown => "A hospital without a line goes on taking images in and showing what it has.",
-            Self::NobodyHoldsTheList => "What all hospitals hold names no patient and no examination.",
-            Self::WhatWasSent => "Images arrive as they were made, whoever sends them and wherever the line breaks.",
-            Self::Bounded => "Whoever floods a hospital with questions takes no more than its share of the room there.",
-            Self::Liveness => "When nothing is broken any more, all work that waited is done soon.",
-            Self::NoPanic => "No program stumbles over a state that it holds to be impossible.",
+            Self::RevocationBites => "A revoked consent authorises nothing once the stated time has passed.",
+            Self::CutOffNotShutDown => "A disconnected hospital continues to ingest images and to show those it has.",
+            Self::NobodyHoldsTheList => "The replicated data identifies no patient and no study.",
+            Self::WhatWasSent => "Images arrive unmodified, whoever sends them and wherever the connection breaks.",
+            Self::Bounded => "A peer that floods a hospital with requests gets no more than its share of resources.",
+            Self::Liveness => "Once all faults have ended, all pending work completes promptly.",
+            Self::NoPanic => "No node panics on a state that it considers impossible.",
         }
     }
 }
@@ -107,15 +108,15 @@ impl Promise {
 impl fmt::Display for Promise {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NothingLost => "P1 no lost examination",
+            Self::NothingLost => "P1 no lost study",
             Self::OneHistory => "P2 one history",
             Self::OneOrder => "P2 one history, linearizable",
-            Self::NothingForged => "P3 nobody can forge",
+            Self::NothingForged => "P3 no forgery",
             Self::HolderDecides => "P4 the holder decides",
-            Self::RevocationBites => "P5 revocation bites",
-            Self::CutOffNotShutDown => "P6 cut off, not shut down",
-            Self::NobodyHoldsTheList => "P7 nobody holds the list",
-            Self::WhatWasSent => "P8 what arrives is what was sent",
+            Self::RevocationBites => "P5 revocation takes effect",
+            Self::CutOffNotShutDown => "P6 offline operation",
+            Self::NobodyHoldsTheList => "P7 no patient list",
+            Self::WhatWasSent => "P8 transfer integrity",
             Self::Bounded => "bounded memory and queues",
             Self::Liveness => "liveness",
             Self::NoPanic => "no panic",

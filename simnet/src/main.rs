@@ -46,10 +46,10 @@ fn main() -> ExitCode {
         if is_one { run_one(&arguments, &plans) } else { Ok(run_many(&arguments, &plans)) }
     });
     let memory_mb = memory_mb();
-    println!("memory at the most: {memory_mb} MB");
+    println!("peak memory: {memory_mb} MB");
     match held {
         Ok(true) if memory_mb > MEMORY_MB_MAX => {
-            println!("that is more than the {MEMORY_MB_MAX} MB that any run may take");
+            println!("peak memory exceeds the limit of {MEMORY_MB_MAX} MB per run");
             ExitCode::FAILURE
         }
         Ok(true) => ExitCode::SUCCESS,
@@ -74,7 +74,7 @@ fn try_mutations() -> bool {
         let name = mutation.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned());
         match find(mutation, plan) {
             Some((seed, broken)) => {
-                println!("{name}: found in seed {seed}, breaks {broken}");
+                println!("{name}: found in seed {seed}, violates {broken}");
                 broken == promise
             }
             None => {
@@ -92,20 +92,20 @@ fn run_one(arguments: &Arguments, plans: &Plans) -> Result<bool, String> {
     if !arguments.quiet {
         ran.report.record.story.iter().for_each(|line| println!("{line}"));
         let counters = ran.report.record.counters.iter().map(|(name, count)| format!("{count} {name}"));
-        println!("met: {}", counters.collect::<Vec<_>>().join(", "));
+        println!("covered: {}", counters.collect::<Vec<_>>().join(", "));
         println!("{}", ran.report.measured);
     }
     println!("{}", ran.lines);
     // What breaks a promise ends there, and shows no more.
     let missing = plans.missing(|name| !ran.held || ran.report.record.counters.contains_key(name));
-    missing.iter().for_each(|name| println!("NEVER MET, though the scenario is about it: {name}"));
+    missing.iter().for_each(|name| println!("NOT COVERED, but required by the scenario: {name}"));
     let shortest = (!ran.report.passed()).then(|| tell_shortest(ran.report.clone()));
     if let Some(file) = &arguments.report {
         let about = plans.scenario.as_ref().map(|scenario| scenario.about.trim());
         let command = arguments.command(arguments.seed);
         let page = Page { report: &ran.report, shortest: shortest.as_ref(), about, command: &command };
         std::fs::write(file, page.to_string()).map_err(|error| format!("{}: {error}", file.display()))?;
-        println!("the page is {}", file.display());
+        println!("report written to {}", file.display());
     }
     if let Some(file) = &arguments.history {
         export::write(&ran.report.asked, file).map_err(|error| format!("{}: {error}", file.display()))?;
@@ -149,10 +149,10 @@ fn run_many(arguments: &Arguments, plans: &Plans) -> bool {
     if arguments.is_swarm() && plans.can_meet_all() {
         match coverage.is_long() {
             true => missing.extend(coverage.missing().into_iter().map(str::to_owned)),
-            false => println!("whether all was met that should be is judged from {SEEDS_THAT_MEET_ALL} seeds on"),
+            false => println!("coverage is only checked with {SEEDS_THAT_MEET_ALL} or more seeds"),
         }
     }
-    missing.iter().for_each(|name| println!("NEVER MET, though these seeds should: {name}"));
+    missing.iter().for_each(|name| println!("NOT COVERED, but required for these seeds: {name}"));
     failed.extend(panicked);
     println!("{} seeds failed {failed:?}", failed.len());
     failed.is_empty() && missing.is_empty()
@@ -173,7 +173,7 @@ impl Ran {
         let mut lines = verdict(&report, begun.elapsed());
         let differs = arguments.twice && run(&plan) != report;
         if differs {
-            lines += "\n  the second run differs: something outside the seed decided";
+            lines += "\n  the second run differs: the simulation is not deterministic";
         }
         let held = report.passed() && !differs;
         if !held {
@@ -185,7 +185,7 @@ impl Ran {
 }
 
 fn verdict(report: &Report, took: Duration) -> String {
-    let verdict = if report.passed() { "every promise held" } else { "BROKEN" };
+    let verdict = if report.passed() { "all guarantees held" } else { "BROKEN" };
     let seconds = report.simulated_ms as f64 / 1000.0;
     format!(
         "seed {}: {verdict} in {seconds:.1} simulated seconds ({:.0} times real time), {} events, event hash {}",
@@ -199,7 +199,7 @@ fn verdict(report: &Report, took: Duration) -> String {
 fn tell_shortest(failed: Report) -> Report {
     let faults = failed.plan.faults.len();
     let shortest = shrink(failed);
-    println!("  with {} of its {faults} faults it fails like this:", shortest.plan.faults.len());
+    println!("  shortest failing trace, with {} of {faults} faults:", shortest.plan.faults.len());
     shortest.record.story.iter().for_each(|line| println!("  {line}"));
     shortest
 }

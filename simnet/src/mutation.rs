@@ -13,74 +13,73 @@ pub const SEEDS_MAX: u64 = 6;
 /// What is wrong in the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Mutation {
-    /// The disk under the Raft log says *durable* at once.
+    /// The Raft log's disk reports writes as durable before they are synced.
     AcknowledgeBeforeFsync,
-    /// The disk under the records of the hospitals that follow does.
+    /// Members' disks report writes as durable before they are synced.
     SuccessBeforeFsync,
-    /// A sync that failed counts as done.
+    /// A failed sync is treated as successful.
     IgnoreFailedSync,
     /// A core node sends cosignatures without waiting for the guard record.
     SignBeforeGuard,
-    /// It waits for the record of a new size, but not when it dates the same size anew.
+    /// A core node waits for the guard record for a new size, but not for a new timestamp on the same size.
     DateBeforeGuard,
-    /// Signers put the date that the proposer wants.
+    /// Signers use the proposer's timestamp.
     DatedByProposer,
-    /// Those that follow believe the signatures of half the core.
+    /// Members accept signatures from only half of the core.
     QuorumOfHalf,
-    /// One core node's machine forgets an entry.
+    /// One core node's state machine drops an entry.
     ForgetfulMachine,
-    /// Core nodes say of every command that the ledger took that it had its effect.
+    /// Core nodes report every command in the ledger as successfully applied.
     PresumeApplied,
-    /// After an old copy was put back, an origin numbers its commands as the life before did.
+    /// After a restore from backup, an origin reuses the sequence numbers of its previous run.
     ReuseSequence,
-    /// An origin takes a matter for done when it is committed, not when it is certified.
+    /// An origin treats a work item as done when it is committed, not when it is certified.
     DoneAtCommit,
-    /// Holders decide however old their knowledge is.
+    /// Holders decide on stale state.
     DecideOnStaleState,
-    /// They measure its age by the wall clock alone.
+    /// Holders measure the age of their state by the wall clock alone.
     FreshnessFromWallClock,
-    /// The lease by which they read their own state, the greatest age of what they know, runs by a clock that drifts: it loses
-    /// a tenth of its time.
+    /// Holders time their read lease (the freshness limit) with a clock that runs 10% slow.
     LeaseUnderDrift,
-    /// They send before the disclosure is written down.
+    /// Holders send images before the disclosure is recorded.
     DiscloseAfterFirstByte,
-    /// They believe every requester for whom it says that it asks.
+    /// Holders do not check on whose behalf a requester claims to act.
     ClaimsNotChecked,
-    /// They show what was withdrawn.
+    /// Holders disclose withdrawn studies.
     ShowWithdrawn,
-    /// Nobody tells running transfers that something changed.
+    /// Running transfers are not notified of state changes.
     TransfersNotTold,
-    /// Who hears nothing from the core takes no images in.
+    /// A node that is cut off from the core stops ingesting images.
     StopsWhenCutOff,
-    /// What is for the regulators alone lies in the ledger in clear.
+    /// Data meant only for regulators is stored in the ledger unencrypted.
     SealsNothing,
-    /// A requester's disk gives other bytes back than it got.
+    /// A requester's disk returns different bytes than were written.
     KeepsOtherBytes,
-    /// The core takes commands whoever signed them.
+    /// The core accepts commands regardless of who signed them.
     SignatureNotChecked,
-    /// The core's operators begin a new epoch behind an old certificate.
+    /// The core's operators start a new epoch from an outdated certificate.
     RecoverFromOldNote,
-    /// Hospitals take for a patient's key whatever a core node answers.
+    /// Hospitals accept a patient's key from a core node without checking the proof.
     ProofNotChecked,
-    /// Holders decide though the requester has seen more of the ledger than they have.
+    /// Holders decide even when their ledger is behind the requester's.
     IgnoresWhatOthersSaw,
-    /// Nodes let everybody wait who asks for entries that they lack.
+    /// Nodes queue unlimited requests for entries that they do not have yet.
     EverybodyWaits,
     /// Leaders tell the others that every core node has all entries.
     ForgetsWhoIsAway,
-    /// A core node goes on in the old core when the others have handed over to the next one.
+    /// A core node stays in the old core after the others have handed over to the next one.
     ClingsToItsSeat,
-    /// Whoever takes a state as a whole keeps what it has refused.
+    /// A node that installs a snapshot keeps data that it rejected.
     KeepsWhatItRefused,
-    /// A core node's disk goes on giving sealed bodies that were erased.
+    /// A core node's disk still returns sealed bodies that were erased.
     KeepsWhatIsErased,
-    /// A hospital whose keys have changed goes on signing with the ones before.
+    /// A hospital keeps signing with its old keys after a key rotation.
     GoesOnWithOldKeys,
-    /// Holders hear whoever was a member once, though it is suspended.
+    /// Holders accept requests from any former member, even a suspended one.
     HearsStrangers,
-    /// A core node that was started again has forgotten what others had asked for.
+    /// A restarted core node forgets how much of their budgets other nodes have used.
     ForgetsBudgets,
-    /// Holders decide by rows of the crosswalk that their hospitals have taken back.
+    /// Holders decide using crosswalk rows that their hospitals have removed.
     GoesByOldLinks,
 }
 

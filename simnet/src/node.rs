@@ -81,7 +81,7 @@ pub enum BootError {
     Core(#[from] StartError),
     #[error(transparent)]
     Outbox(#[from] OutboxError),
-    #[error("the signing guard cannot be read: {0}")]
+    #[error("cannot read the signing guard: {0}")]
     Guard(#[from] DecodeError),
     #[error(transparent)]
     Engine(#[from] EngineError),

@@ -70,7 +70,7 @@ impl fmt::Display for Times {
         let [median, most, all] = [500, 990, 1000].map(|of_1000| self.within(of_1000));
         match (median, most, all) {
             (Some(median), Some(most), Some(all)) => {
-                write!(f, "median {median} ms, 99 of 100 within {most} ms, all within {all} ms ({} times)", self.count)
+                write!(f, "median {median} ms, p99 {most} ms, max {all} ms ({} samples)", self.count)
             }
             _ => f.write_str("never"),
         }
@@ -98,12 +98,12 @@ pub struct Measured {
 
 impl fmt::Display for Measured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "taken by the core:          {}", self.taken)?;
+        writeln!(f, "accepted by the core:       {}", self.taken)?;
         writeln!(f, "certified:                  {}", self.certified)?;
-        writeln!(f, "certified, what is urgent:  {}", self.urgent_certified)?;
-        writeln!(f, "at each hospital:           {}", self.arrived)?;
-        writeln!(f, "at each, what is urgent:    {}", self.urgent_arrived)?;
-        writeln!(f, "age of what hospitals know: {}", self.age)?;
+        writeln!(f, "certified (urgent):         {}", self.urgent_certified)?;
+        writeln!(f, "applied at each hospital:   {}", self.arrived)?;
+        writeln!(f, "applied at each (urgent):   {}", self.urgent_arrived)?;
+        writeln!(f, "latest certificate's age:   {}", self.age)?;
         write!(f, "sent by the core:           {} kB", self.core_bytes / 1000)
     }
 }

@@ -68,22 +68,21 @@ impl Page<'_> {
                 let nodes = record.recording.samples.last().map(|last| last.nodes.iter().flatten());
                 let entries = nodes.and_then(|nodes| nodes.map(|node| node.entries).max()).unwrap_or_default();
                 let text = format!(
-                    "In {time} of simulated time {hospitals} went through {faults}. Afterwards all held the same certified \
-                     ledger of {entries} entries: nothing was lost, and nothing counted twice."
+                    "In {time} of simulated time, {hospitals} experienced {faults}. Afterwards all held the same \
+                     certified ledger of {entries} entries: nothing was lost or applied twice."
                 );
-                ("good", "Every promise held".to_owned(), text)
+                ("good", "All guarantees held".to_owned(), text)
             }
             Some(Breach { at_ms, promise, what }) => {
                 let (time, what) = (spoken(*at_ms), shortened(what));
-                let text =
-                    format!("{time} after the beginning, with {hospitals}: {what}. The run was stopped after that.");
-                ("bad", format!("A promise was broken: {promise}"), text)
+                let text = format!("{time} into the run, with {hospitals}: {what}. The run was then stopped.");
+                ("bad", format!("Guarantee violated: {promise}"), text)
             }
         };
         writeln!(f, "<section class=\"verdict {class}\"><h1>{}</h1><p>{}</p>", escaped(&title), escaped(&text))?;
         if let Some(mutation) = plan.mutation {
             let name = mutation.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
-            writeln!(f, "<p>This world has a fault on purpose ({name}), to prove that the checks notice.</p>")?;
+            writeln!(f, "<p>This run contains a deliberate bug ({name}) to show that the checks detect it.</p>")?;
         }
         writeln!(f, "</section>")
     }
@@ -98,16 +97,13 @@ impl Page<'_> {
         let faults = faults.filter_map(|(name, count)| Some(format!("{} {count}", name.strip_prefix("fault: ")?)));
         let faults = faults.collect::<Vec<_>>().join(", ");
         let rows = [
-            (
-                "decide together",
-                format!("{}, the core: hosts 1 to {}", counted(plan.size.core.into(), "hospital"), plan.size.core),
-            ),
-            ("follow them", counted(plan.size.members.into(), "hospital")),
-            ("lines in the core", line(plan.lines.core)),
-            ("all other lines", line(plan.lines.members)),
-            ("who has another line", counted(plan.lines.others.len() as u64, "hospital")),
-            ("work", format!("each hospital registers {} examinations and notices", plan.commands)),
-            ("faults that hit somebody", if faults.is_empty() { "none".into() } else { faults }),
+            ("core", format!("{}: hosts 1 to {}", counted(plan.size.core.into(), "hospital"), plan.size.core)),
+            ("members", counted(plan.size.members.into(), "hospital")),
+            ("core links", line(plan.lines.core)),
+            ("other links", line(plan.lines.members)),
+            ("with a different link", counted(plan.lines.others.len() as u64, "hospital")),
+            ("workload", format!("each hospital registers {} studies and notices", plan.commands)),
+            ("faults injected", if faults.is_empty() { "none".into() } else { faults }),
         ];
         let rows = rows.map(|(name, value)| format!("<dt>{name}</dt><dd>{}</dd>\n", escaped(&value)));
         writeln!(f, "<dl>\n{}</dl>\n</section>", rows.concat())
@@ -117,11 +113,11 @@ impl Page<'_> {
         let Report { plan, record, simulated_ms, .. } = self.report;
         let broken_ms = self.breach().map(|breach| breach.at_ms);
         let mut key = Sort::ALL.map(|sort| (sort.class(), sort.name())).to_vec();
-        key.extend(broken_ms.map(|_| ("broken", "a promise broke")));
+        key.extend(broken_ms.map(|_| ("broken", "guarantee violated")));
         let key = key.into_iter().map(|(class, name)| format!("<li class=\"{class}\"><i></i>{name}</li>"));
         writeln!(
             f,
-            "<section class=\"wide\"><h2>What went wrong, and how far all had come</h2>\n<ul class=\"key\">{}</ul>\n\
+            "<section class=\"wide\"><h2>Faults and ledger progress</h2>\n<ul class=\"key\">{}</ul>\n\
              <div class=\"scroll\">{}</div>\n</section>",
             key.collect::<String>(),
             chart::timeline(plan.size, &record.recording, *simulated_ms, broken_ms)
@@ -129,12 +125,12 @@ impl Page<'_> {
     }
 
     fn promises(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "<section><h2>Promises that were checked</h2>\n<table>")?;
+        writeln!(f, "<section><h2>Guarantees checked</h2>\n<table>")?;
         for promise in Promise::ALL {
             let broken = self.report.record.breaches.iter().filter(|breach| breach.promise == promise);
             let broken: Vec<&Breach> = broken.collect();
             let (class, outcome) = match (broken.first(), self.breach()) {
-                (None, None) if !promise.was_tested(&self.report.record) => ("soft", "not put to the test".to_owned()),
+                (None, None) if !promise.was_tested(&self.report.record) => ("soft", "not exercised".to_owned()),
                 (None, None) => ("good", "held".to_owned()),
                 // The checks of the end were not made.
                 (None, Some(_)) => ("soft", "held until the run was stopped".to_owned()),
@@ -149,18 +145,18 @@ impl Page<'_> {
     fn stories(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(shortest) = self.shortest {
             let faults = (shortest.plan.faults.len(), self.report.plan.faults.len());
-            let title = format!("The shortest story that still fails, with {} of its {} faults", faults.0, faults.1);
+            let title = format!("Shortest failing trace, with {} of {} faults", faults.0, faults.1);
             story(f, &title, &shortest.record.story)?;
         }
-        story(f, "The whole story", &self.report.record.story)
+        story(f, "Full trace", &self.report.record.story)
     }
 
     fn replay(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (record, command) = (&self.report.record, escaped(self.command));
         writeln!(
             f,
-            "<section><h2>To run the same again</h2>\n<pre>{command}</pre>\n<p class=\"soft\">It must end with the same hash \
-             over all {} events: <code>{}</code></p>\n</section>",
+            "<section><h2>Reproduce this run</h2>\n<pre>{command}</pre>\n<p class=\"soft\">The run must produce \
+             the same hash over all {} events: <code>{}</code></p>\n</section>",
             record.events, record.hash
         )
     }
@@ -168,8 +164,8 @@ impl Page<'_> {
 
 /// What broke a promise first.
 fn outcome_of(breach: &Breach, others: usize) -> String {
-    let others = if others > 0 { format!(" ({others} more in the story)") } else { String::new() };
-    format!("broken after {}: {}{others}", spoken(breach.at_ms), escaped(&shortened(&breach.what)))
+    let others = if others > 0 { format!(" ({others} more in the trace)") } else { String::new() };
+    format!("violated after {}: {}{others}", spoken(breach.at_ms), escaped(&shortened(&breach.what)))
 }
 
 /// Engineers find it whole in the story.
@@ -186,7 +182,7 @@ fn story(f: &mut fmt::Formatter<'_>, title: &str, lines: &[String]) -> fmt::Resu
     let left_out = if lines.len() > STORY_LINES_MAX { half..lines.len() - half } else { 0..0 };
     for (at, text) in lines.iter().enumerate() {
         if at == left_out.start && !left_out.is_empty() {
-            writeln!(f, "<li class=\"soft\"><b></b>{} lines are left out here</li>", left_out.len())?;
+            writeln!(f, "<li class=\"soft\"><b></b>{} lines omitted</li>", left_out.len())?;
         }
         if !left_out.contains(&at) {
             let (time, what) = text.trim_start().split_once("  ").unwrap_or(("", text));
@@ -275,11 +271,11 @@ mod tests {
         }
         assert!(page.len() < 200_000, "{} bytes", page.len());
         for text in [
-            "Every promise held",
+            "All guarantees held",
             "200 hospitals",
             "that lost power",
             "disclosures refused: 60",
-            "600 lines are left out",
+            "600 lines omitted",
             "A &lt;county&gt;.",
         ] {
             assert!(page.contains(text), "{text}");
@@ -292,9 +288,9 @@ mod tests {
         let page = page(&report(vec![breach]));
         assert_nests(&page);
         for text in [
-            "A promise was broken: P2 one history",
-            "1 min 1 s after the beginning, with 200 hospitals: host 1",
-            "broken after 1 min 1 s: host 1 and host 2 differ",
+            "Guarantee violated: P2 one history",
+            "1 min 1 s into the run, with 200 hospitals: host 1",
+            "violated after 1 min 1 s: host 1 and host 2 differ",
         ] {
             assert!(page.contains(text), "{text}");
         }

@@ -28,17 +28,19 @@ const HOSPITALS_MAX: u32 = 10_000;
 pub enum ScenarioError {
     #[error("{0}")]
     Toml(#[from] toml::de::Error),
-    #[error("core = {0}: a core has 1, 3, 4 or 7 hospitals")]
+    #[error("core = {0}: a core must have 1, 3, 4 or 7 hospitals")]
     Core(u16),
-    #[error("{0} hospitals: a simulation has {HOSPITALS_MAX} at most")]
+    #[error("{0} hospitals: a simulation supports at most {HOSPITALS_MAX}")]
     Many(u32),
-    #[error("{matters} matters are too many for that time: each hospital takes some {PAUSE_MS_MIN} ms for one")]
+    #[error(
+        "matters = {matters} is too many for that duration: a hospital needs about {PAUSE_MS_MIN} ms per work item"
+    )]
     Pace { matters: u32 },
-    #[error("{0} is no host of this scenario")]
+    #[error("{0} is not a host in this scenario")]
     Nobody(String),
-    #[error("an event names nobody whom it happens to")]
+    #[error("an event does not name any host")]
     NobodyNamed,
-    #[error("patient {0} has no images there: each hospital has eight patients, which it shares with its neighbours")]
+    #[error("patient {0} has no images at that hospital: each hospital has eight patients, shared with its neighbours")]
     NoPatient(u16),
 }
 
@@ -179,9 +181,9 @@ impl FromStr for Span {
             "s" => 1_000,
             "m" => 60_000,
             "h" => 3_600_000,
-            _ => return Err(format!("{text:?} is no time; write 1500ms, 20s, 3m or 1h")),
+            _ => return Err(format!("{text:?} is not a duration; write 1500ms, 20s, 3m or 1h")),
         };
-        let no_time = || format!("{text:?} is no time");
+        let no_time = || format!("{text:?} is not a duration");
         let count: u64 = text[..digits].parse().map_err(|_| no_time())?;
         count.checked_mul(unit_ms).map(Self).ok_or_else(no_time)
     }
@@ -199,13 +201,13 @@ enum Named {
 impl FromStr for Named {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        let number = |digits: &str| digits.parse().map_err(|_| format!("{text:?} has no number"));
+        let number = |digits: &str| digits.parse().map_err(|_| format!("{text:?} has no valid host number"));
         match text.split_once(' ') {
             None if text == "leader" => Ok(Self::Leader),
             Some(("another", "core hospital")) => Ok(Self::Another),
             Some(("core", digits)) => Ok(Self::Core(number(digits)?)),
             Some(("member", digits)) => Ok(Self::Member(number(digits)?)),
-            _ => Err(format!("{text:?} is nobody; write leader, another core hospital, core 2 or member 1")),
+            _ => Err(format!("{text:?} is not a host; write leader, another core hospital, core 2 or member 1")),
         }
     }
 }
@@ -418,7 +420,9 @@ impl File {
     fn host(&self, named: &Named) -> Result<Host, ScenarioError> {
         match self.who(named)? {
             Who::Host(host) => Ok(host),
-            Who::Leader | Who::Other => Err(ScenarioError::Nobody("who leads, where people go,".into())),
+            Who::Leader | Who::Other => {
+                Err(ScenarioError::Nobody("a role such as leader, where a patient needs a specific hospital,".into()))
+            }
         }
     }
 
@@ -478,10 +482,10 @@ mod tests {
     #[test]
     fn what_nobody_can_mean_is_refused_with_a_reason() {
         for (lines, why) in [
-            ("what = \"freeze\"\nwho = [\"member 3\"]", "member 3 is no host"),
-            ("what = \"freeze\"\nwho = [\"core 5\"]", "core 5 is no host"),
-            ("what = \"freeze\"\nwho = [\"everybody\"]", "is nobody"),
-            ("what = \"freeze\"\nwho = []", "names nobody"),
+            ("what = \"freeze\"\nwho = [\"member 3\"]", "member 3 is not a host"),
+            ("what = \"freeze\"\nwho = [\"core 5\"]", "core 5 is not a host"),
+            ("what = \"freeze\"\nwho = [\"everybody\"]", "is not a host;"),
+            ("what = \"freeze\"\nwho = []", "does not name any host"),
             ("what = \"earthquake\"\nwho = [\"leader\"]", "unknown variant `earthquake`"),
             ("what = \"slow-disk\"\nwho = [\"leader\"]", "missing field `factor`"),
         ] {
@@ -489,10 +493,10 @@ mod tests {
             assert!(refused.contains(why), "{lines}: {refused}");
         }
         for (text, why) in [
-            (HEAD.replace("core = 4", "core = 2"), "a core has 1, 3, 4 or 7"),
+            (HEAD.replace("core = 4", "core = 2"), "a core must have 1, 3, 4 or 7"),
             (HEAD.replace("members = 2", "members = 65535"), "65539 hospitals"),
-            (HEAD.replace("matters = 4", "matters = 40000"), "too many for that time"),
-            (HEAD.replace("20s", "20"), "is no time"),
+            (HEAD.replace("matters = 4", "matters = 40000"), "too many for that duration"),
+            (HEAD.replace("20s", "20"), "is not a duration"),
             (format!("{HEAD}pace = 3\n"), "unknown field `pace`"),
         ] {
             let refused = Scenario::parse(&text).expect_err(why).to_string();

@@ -65,22 +65,22 @@ impl Trouble {
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Down => "without power",
+            Self::Down => "power loss",
             Self::Stopped => "stopped",
             Self::CutOff => "cut off",
-            Self::NotHeard => "not heard",
-            Self::OnlyDials => "only dials out",
-            Self::LineCut => "a line cut",
+            Self::NotHeard => "outbound traffic lost",
+            Self::OnlyDials => "outbound connections only",
+            Self::LineCut => "one link down",
             Self::Suspended => "suspended",
-            Self::DiskFails => "disk fails",
+            Self::DiskFails => "disk failure",
             Self::DiskFull => "disk full",
             Self::DiskSlow => "disk slow",
             Self::ClockWrong => "clock wrong",
             Self::ClockDrifts => "clock drifts",
             Self::Lies => "lies",
-            Self::Floods => "floods the others",
-            Self::Errs => "software errs",
-            Self::BadLines => "bad lines",
+            Self::Floods => "flooding peers",
+            Self::Errs => "software fault",
+            Self::BadLines => "unreliable links",
         })
     }
 }

@@ -78,8 +78,8 @@ impl Chart<'_> {
 
     fn lines_of_all(&mut self) {
         let Some(periods) = self.recording.troubles.get(&(Trouble::BadLines, None)) else { return };
-        self.name("all lines", "host");
-        self.bars(&[(Trouble::BadLines, periods.clone())], "all lines");
+        self.name("all links", "host");
+        self.bars(&[(Trouble::BadLines, periods.clone())], "all links");
         self.rule();
     }
 
@@ -190,10 +190,10 @@ impl Chart<'_> {
             self.recording.samples.iter().map(|sample| (sample.at_ms, pick(&ages(&sample.nodes)))).collect()
         };
         let curves = [
-            Curve { name: "the worst", class: "worst", points: curve(|ages| ages.last().copied()) },
-            Curve { name: "the median", class: "usual", points: curve(|ages| ages.get(ages.len() / 2).copied()) },
+            Curve { name: "worst", class: "worst", points: curve(|ages| ages.last().copied()) },
+            Curve { name: "median", class: "usual", points: curve(|ages| ages.get(ages.len() / 2).copied()) },
         ];
-        self.curves("how far others lag", "newest certificate's age", &curves, spoken);
+        self.curves("replication lag", "latest certificate's age", &curves, spoken);
     }
 
     /// How many entries the ledgers had.
@@ -204,10 +204,10 @@ impl Chart<'_> {
             self.recording.samples.iter().map(|sample| (sample.at_ms, sizes(&sample.nodes))).collect()
         };
         let curves = [
-            Curve { name: "the shortest", class: "worst", points: curve(|sizes| sizes.min()) },
-            Curve { name: "the longest", class: "usual", points: curve(|sizes| sizes.max()) },
+            Curve { name: "shortest", class: "worst", points: curve(|sizes| sizes.min()) },
+            Curve { name: "longest", class: "usual", points: curve(|sizes| sizes.max()) },
         ];
-        self.curves("entries in the ledgers", "", &curves, |count| count.to_string());
+        self.curves("ledger entries", "", &curves, |count| count.to_string());
     }
 
     fn curves(&mut self, name: &str, more: &str, curves: &[Curve], label: fn(u64) -> String) {
@@ -287,11 +287,11 @@ impl Chart<'_> {
         let unit = if self.shows_hours() { "hours:minutes" } else { "minutes:seconds" };
         let broken = broken_ms.map(|ms| {
             let x = self.x(ms);
-            format!("<g class=\"broken\"><title>a promise broke</title><path d=\"M{x:.1} 16V{bottom:.1}\"/></g>")
+            format!("<g class=\"broken\"><title>guarantee violated</title><path d=\"M{x:.1} 16V{bottom:.1}\"/></g>")
         });
         format!(
-            "<svg viewBox=\"0 0 {WIDTH} {:.0}\" role=\"img\" aria-label=\"What was wrong with whom, and how far all had come\">\
-             <text class=\"soft\" x=\"0\" y=\"12\">{unit}</text>{axis}{}{}</svg>",
+            "<svg viewBox=\"0 0 {WIDTH} {:.0}\" role=\"img\" aria-label=\"Faults per host and ledger progress over \
+             time\"><text class=\"soft\" x=\"0\" y=\"12\">{unit}</text>{axis}{}{}</svg>",
             bottom + 20.0,
             self.svg,
             broken.unwrap_or_default()

@@ -53,19 +53,19 @@ impl Sort {
     /// For the legend, and for the lanes of many.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Power => "without power",
+            Self::Power => "power loss",
             Self::Disk => "disk full, slow or failing",
             Self::Clock => "clock wrong",
             Self::Process => "stopped",
             Self::Line => "cut off",
-            Self::Word => "lies or errs",
+            Self::Word => "Byzantine or faulty",
         }
     }
 
     const fn those_hit(self) -> &'static str {
         match self {
             Self::Power => "lost power",
-            Self::Disk => "had trouble with disks",
+            Self::Disk => "had disk faults",
             Self::Clock => "had a wrong clock",
             Self::Process => "were stopped",
             Self::Line => "were cut off",
@@ -110,7 +110,7 @@ pub fn lanes(size: Size, recording: &Recording) -> Vec<Lane> {
         lanes.extend(groups.into_iter().map(|(worst, hosts)| match &hosts[..] {
             [one] => alone((*one, members[one].clone())),
             _ => Lane {
-                name: format!("{} that {}", hosts.len(), worst.map_or("nothing hit", Sort::those_hit)),
+                name: format!("{} that {}", hosts.len(), worst.map_or("had no faults", Sort::those_hit)),
                 fate: worst.is_none().then(Vec::new),
                 hosts,
             },
@@ -186,7 +186,7 @@ mod tests {
     fn where_each_has_its_own_story_the_worst_of_it_decides() {
         let mut troubles: Vec<_> = (5..25).map(|host| (Trouble::CutOff, host, u64::from(host))).collect();
         troubles.extend([(Trouble::Down, 6, 1), (Trouble::DiskFull, 7, 2)]);
-        let expected = [("host 6", 1), ("host 7", 1), ("18 that were cut off", 18), ("10 that nothing hit", 10)];
+        let expected = [("host 6", 1), ("host 7", 1), ("18 that were cut off", 18), ("10 that had no faults", 10)];
         assert_eq!(named(30, &troubles), expected.map(|(name, count)| (name.to_owned(), count)));
     }
 }
