@@ -5,36 +5,47 @@
 
 mod consent;
 mod federation;
+mod help;
 mod ledger;
 mod node;
 mod patients;
+#[cfg(test)]
+mod reference;
 mod tools;
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, FromArgMatches, Parser, Subcommand};
 
 pub use consent::{Consent, Contract};
 pub use federation::{Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
+pub use help::command;
 pub use ledger::{Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDecide, RecoveryStatement, Verify};
 pub use node::{Init, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
 pub use tools::{Bench, Demo, Phantom};
 
+const AFTER_HELP: &str = "\
+    Try everything on this machine:\n  \
+    tessera demo\n\n\
+    Run a single hospital:\n  \
+    tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A'\n  \
+    tessera node --dir /srv/tessera\n\n\
+    Create a federation (each site writes a ticket, one runs `found`, each joins):\n  \
+    tessera ticket --dir /srv/tessera --role core --out county-a.ticket\n  \
+    tessera found --name 'County alliance' --out genesis *.ticket\n  \
+    tessera join --dir /srv/tessera genesis\n\n\
+    Commands locate the node by --dir or TESSERA_DIR; most need it to be running.\n\
+    TESSERA_LOG sets the log filter, for example TESSERA_LOG=debug.\n\
+    Run `tessera COMMAND --help` for the details of a command.";
+
 #[derive(Parser)]
 #[command(
     name = "tessera",
     version,
-    about = "A federated medical imaging index: every hospital keeps its own images, and finds what the others have of a patient",
-    after_help = "Everything at once, on this machine:\n  tessera demo\n\n\
-                  A single hospital:\n  tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A'\n  \
-                  tessera node --dir /srv/tessera\n\n\
-                  A federation: each site writes a ticket, one founds it from all tickets, each joins with the genesis \
-                  file:\n  tessera ticket --dir /srv/tessera --role core --out county-a.ticket\n  \
-                  tessera found --name 'County alliance' --out genesis *.ticket\n  \
-                  tessera join --dir /srv/tessera genesis\n\n\
-                  Commands find their node by --dir or TESSERA_DIR; most need it to be running.",
+    about = "A federated medical imaging index: hospitals keep their own images and find a patient's studies elsewhere",
+    after_help = AFTER_HELP,
     disable_help_subcommand = true
 )]
 pub struct Cli {
@@ -42,93 +53,100 @@ pub struct Cli {
     pub command: Command,
 }
 
+/// Parses the process's arguments. Prints help, the version or a usage error and exits where clap would.
+pub fn parse() -> Cli {
+    let mut command = command();
+    let matches = command.get_matches_mut();
+    Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
+}
+
 /// How a patient is named on the command line.
-const PATIENT: &str = "The patient: resident:NUMBER, hospital:ISSUER/NUMBER, passport:COUNTRY/NUMBER, \
-                       insurance:REGION/NUMBER, household:, officer:, hk-macau:, taiwan:, foreign-resident:, \
-                       birth-certificate:NUMBER";
-const PURPOSE: &str = "What for: treatment, recognition, consultation, emergency, quality-review, research, insurance, \
-                       patient-access, legal";
+const PATIENT: &str = "Patient identifier: resident:NUMBER, hospital:ISSUER/NUMBER, passport:COUNTRY/NUMBER, \
+                       insurance:REGION/NUMBER, or KIND:NUMBER where KIND is household, officer, hk-macau, taiwan, \
+                       foreign-resident or birth-certificate";
+const PURPOSE: &str = "Purpose of use: treatment, recognition, consultation, emergency, quality-review, research, \
+                       insurance, patient-access or legal";
 
 /// The node's directory.
 #[derive(Args, Clone)]
 pub struct Dir {
-    /// The node's directory, as `init` made it
+    /// The node's directory, as created by `tessera init`
     #[arg(long, short, env = "TESSERA_DIR", default_value = "tessera-node", value_name = "DIR")]
     pub dir: PathBuf,
 }
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Create a node: keys, configuration, and a federation of one
+    /// Create a node: keys, configuration and a single-node federation
     Init(Init),
     /// Run the node until Ctrl-C or SIGTERM
     Node(Node),
-    /// Print the configuration in force, defaults included
+    /// Print the effective configuration, including defaults
     Config(Dir),
-    /// What the running node does: federation, ledger, freshness, archive
+    /// Show the state of the running node: federation, ledger, freshness, archive
     Status(Status),
-    /// What keeps this node from working (keys, ports, clock, names, the way to the others), and what to do about it
+    /// Diagnose problems with keys, disk space, clock, ports, DNS and connectivity
     Doctor(Status),
-    /// Take DICOM files and directories into the archive
+    /// Import DICOM files and directories into the archive
     Import(Import),
-    /// Say which hospital numbers are whose: extend the crosswalk to resident numbers and other identifiers
+    /// Map hospital patient IDs to resident ID numbers and other identifiers
     Crosswalk(Crosswalk),
-    /// All examinations of a patient, at all sites
+    /// List a patient's studies at all sites
     History(History),
-    /// Who looked a patient up at this node, and whether that record is whole
+    /// Show who looked up a patient at this node, and verify the lookup log
     Lookups(Lookups),
-    /// Fetch an examination from the site that holds it
+    /// Fetch a study from the site that holds it
     Fetch(Fetch),
-    /// Take an examination of this hospital out of the federation's ledger for good
+    /// Permanently erase one of this hospital's studies from the ledger
     Erase(Erase),
     /// Record, revoke and list a patient's consents
     #[command(subcommand)]
     Consent(Consent),
-    /// Standing contracts: what hospitals go on with while they are cut off from the others
+    /// Manage contracts that keep sharing available while the core is unreachable
     #[command(subcommand)]
     Contract(Contract),
-    /// What was put aside: list it, look at it, release it into the archive, discard it
+    /// List, inspect, release or discard quarantined objects
     Quarantine(Quarantine),
-    /// Write this node's ticket, with which a founder takes it into a federation
+    /// Write this node's ticket, which the founder needs to create a federation
     Ticket(Ticket),
-    /// Found a federation from its nodes' tickets
+    /// Create a federation from its nodes' tickets
     Found(Found),
-    /// Take part in the federation that a genesis file describes, or in one that goes on already: by its invitation
+    /// Join a federation with its genesis file or an invitation
     Join(Join),
-    /// Write the invitation with which another hospital joins this node's federation
+    /// Write an invitation for another hospital to join this node's federation
     Invite(Invite),
-    /// Who belongs to the federation, and what waits to be approved
+    /// List the members of the federation and the pending proposals
     Members(Status),
-    /// Approve a change of the membership: the ticket of a node that wants to join, or a proposal
+    /// Approve the ticket of a joining node, or a proposal
     Approve(Approve),
-    /// Propose or approve that a node is not heard until it is resumed
+    /// Propose or approve suspending a node until it is resumed
     Suspend(NodeNamed),
-    /// Propose or approve that a suspended node is heard again
+    /// Propose or approve resuming a suspended node
     Resume(NodeNamed),
-    /// Propose or approve that a node leaves the federation for good
+    /// Propose or approve permanently removing a node
     Remove(NodeNamed),
-    /// Propose or approve how much a node may write in a day, as a multiple of what is usual
+    /// Propose or approve a node's daily write quota
     Quota(Quota),
-    /// Propose or approve that entries are applied by the next version of the protocol, once the hospitals' programs know it
+    /// Propose or approve activating the next protocol version
     Protocol(Protocol),
-    /// Propose or approve that a hospital comes into the core, or gets a new seat there; begin at that hospital
+    /// Propose or approve adding a node to the core, or making it a voter again
     Promote(Promote),
-    /// Propose or approve that a hospital leaves the core; it goes on as a member
+    /// Propose or approve removing a node from the core; it remains a member
     Demote(NodeNamed),
-    /// Give the node other signing keys; it stays the same node
+    /// Replace the node's signing keys; its node ID stays the same
     RotateKeys(Dir),
-    /// Write the ledger as files that anybody can check, this program or another reader of transparency logs
+    /// Export the certified ledger as transparency log files
     Export(Export),
-    /// Check an exported ledger: every entry, and that the core signed what comes out; no node is needed
+    /// Verify an exported ledger's entries and signatures, without a node
     Verify(Verify),
-    /// Begin a new epoch when the core can't certify any more: a decision of its operators, with the nodes stopped
+    /// Start a new epoch when the core can no longer certify (nodes must be stopped)
     #[command(subcommand)]
     Recovery(Recovery),
-    /// Generate realistic examinations of generated patients
+    /// Generate realistic studies of synthetic patients
     Phantom(Phantom),
-    /// Three hospitals and a regulator on this machine, and the whole story
+    /// Run a guided demo with three hospitals and a regulator on this machine
     Demo(Demo),
-    /// Measure, side by side with a peer where there is one
+    /// Run benchmarks, against a comparable system where there is one
     #[command(subcommand)]
     Bench(Bench),
 }

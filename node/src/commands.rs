@@ -106,14 +106,14 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     say!("federation  {} {}", status.federation, status.federation_id);
     say!("ledger      {} entries, {} certified", status.ledger_size, status.certified_size);
     if status.kept_from > 0 {
-        say!("kept        entries from {} on; older ones come from others when they are needed", status.kept_from);
+        say!("kept        entries from {} on; older entries are fetched from other nodes on demand", status.kept_from);
     }
     say!("as of       {}", status.certified_at.as_deref().unwrap_or("not certified yet"));
     say!("freshness   {}", status.freshness_ms.map_or("unknown".into(), |ms| format!("{:.1} s", ms as f64 / 1e3)));
     say!("state       {}", status.state_digest);
     say!("archive     {} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6);
-    say!("copies      {} studies of other sites", status.copies);
-    say!("in work     {} studies in reception, {} commands on their way", status.receiving, status.outbox_pending);
+    say!("copies      {} working copies from other sites", status.copies);
+    say!("in progress {} studies being received, {} commands pending", status.receiving, status.outbox_pending);
     for peer in &status.peers {
         let state = if peer.connected { "connected" } else { "not connected" };
         let sites: Vec<String> =
@@ -122,18 +122,18 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     }
     for relay in &status.relays {
         let state = match relay.state.as_str() {
-            "held" => "others reach this node through it",
-            "spare" => "takes over when another fails",
+            "held" => "active: other nodes reach this node through it",
+            "spare" => "standby: used if another relay fails",
             _ => relay.why.as_str(),
         };
         say!("relay       {:<20} {state}", relay.name);
     }
     if let Some(carried) = &status.carried {
-        say!("carries     {} connections, for {} members that wait here", carried.circuits, carried.members);
+        say!("relaying    {} connections for {} members", carried.circuits, carried.members);
     }
     for volume in &status.volumes {
         say!(
-            "volume      {} {:<28} {:>7} examinations, {:>9} objects, {:>10.1} MB",
+            "volume      {} {:<28} {:>7} studies, {:>9} objects, {:>10.1} MB",
             volume.month,
             volume.site_name,
             volume.examinations,
@@ -153,10 +153,10 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
     let request = ImportCall { paths: paths.collect::<anyhow::Result<_>>()? };
     let done: ImportDone = call(&socket(&options.dir), "/import", &request, bar()).await?;
     for (path, why) in &done.refused {
-        say::error(&format!("not taken: {}: {why}", path.display()));
+        say::error(&format!("not imported: {}: {why}", path.display()));
     }
     say!(
-        "{} objects stored, {} known already, {} variants, {} quarantined, {} files not taken ({:.1} MB looked at)",
+        "{} objects stored, {} already present, {} variants, {} quarantined, {} files not imported ({:.1} MB read)",
         done.stored,
         done.known_already,
         done.variants,
@@ -165,9 +165,9 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
         done.bytes as f64 / 1e6
     );
     if let Some(why) = &done.no_room {
-        anyhow::bail!("{} files were left out: {why}. Import the same paths again then", done.without_room);
+        anyhow::bail!("{} files were skipped: {why}. Then import the same paths again", done.without_room);
     }
-    anyhow::ensure!(done.refused.is_empty(), "{} files were not taken; the reasons stand above", done.refused.len());
+    anyhow::ensure!(done.refused.is_empty(), "{} files were not imported; see the reasons above", done.refused.len());
     Ok(())
 }
 
@@ -181,16 +181,16 @@ async fn crosswalk(options: cli::Crosswalk) -> anyhow::Result<()> {
             say::error(&format!("line {}: {why}", before + line));
         }
         for (line, why) in &done.doubtful {
-            say::error(&format!("line {}: taken, but look at the number again: {why}", before + line));
+            say::error(&format!("line {}: accepted, but check the identifier: {why}", before + line));
         }
         before += part.lines().count() as u64;
         all.add(&done);
     }
     let CrosswalkDone { rows, new, linked_patients, removed, refused, .. } = all;
     match options.remove {
-        true => say!("{rows} rows, {removed} taken back, {} not taken back", refused.len()),
+        true => say!("{rows} rows, {removed} removed, {} not removed", refused.len()),
         false => {
-            say!("{rows} rows, {new} new, {linked_patients} patients linked, {} not taken", refused.len());
+            say!("{rows} rows, {new} new, {linked_patients} patients linked, {} rejected", refused.len());
         }
     }
     Ok(())
@@ -218,8 +218,12 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         return json(&done);
     }
     match done.studies.len() {
-        0 => say!("{}: none under this number, as of {}", done.patient, done.as_of.as_deref().unwrap_or("never")),
-        count => say!("{}: {count} examinations, as of {}", done.patient, done.as_of.as_deref().unwrap_or("never")),
+        0 => say!(
+            "{}: no studies found under this identifier, as of {}",
+            done.patient,
+            done.as_of.as_deref().unwrap_or("never")
+        ),
+        count => say!("{}: {count} studies, as of {}", done.patient, done.as_of.as_deref().unwrap_or("never")),
     }
     if done.names_disagree {
         say!("attention: {}", crate::control::wire::NAMES_DISAGREE);
@@ -228,7 +232,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         let place = if study.here {
             " (here)"
         } else if study.copy_here {
-            " (copy here)"
+            " (working copy here)"
         } else {
             ""
         };
@@ -266,15 +270,15 @@ async fn lookups(options: cli::Lookups) -> anyhow::Result<()> {
         say!("{}: looked up here {} times", done.patient, done.lookups.len());
     }
     for lookup in &done.lookups {
-        let user = if lookup.user.is_empty() { "nobody named" } else { &lookup.user };
-        say!("{}  {:<10} by {user}: {} examinations found", lookup.time, lookup.occasion, lookup.studies);
+        let user = if lookup.user.is_empty() { "an unnamed user" } else { &lookup.user };
+        say!("{}  {:<10} by {user}: {} studies found", lookup.time, lookup.occasion, lookup.studies);
     }
     if done.more {
-        say!("older ones are not shown");
+        say!("older lookups are not shown");
     }
-    let all = if done.warnings.is_empty() { "all" } else { "NOT all are here; the" };
+    let all = if done.warnings.is_empty() { "all" } else { "the log is INCOMPLETE; the" };
     say!(
-        "{all} {} lookups of this node are as they were written down; the ledger confirms those of {} days",
+        "{all} {} lookups recorded at this node are unmodified; the ledger confirms the lookups of {} days",
         done.checked,
         done.days_confirmed
     );
@@ -293,7 +297,7 @@ async fn fetch(options: cli::Fetch) -> anyhow::Result<()> {
     }
     let seconds = done.elapsed_ms.max(1) as f64 / 1e3;
     say!(
-        "{} objects, {:.1} MB in {seconds:.2} s from {}, all verified ({:.1} MB were here already)",
+        "{} objects, {:.1} MB in {seconds:.2} s from {}, all verified ({:.1} MB already present)",
         done.objects,
         done.bytes as f64 / 1e6,
         done.holder,
@@ -308,8 +312,8 @@ async fn erase(options: cli::Erase) -> anyhow::Result<()> {
     let request = EraseCall { study: options.study, reason: options.reason, by };
     let done: EraseDone = call(&socket(&options.dir), "/erase", &request, ignore).await?;
     say!(
-        "This hospital gives the examination to nobody any more. What it had registered of it ({} records) is erased at every \
-         hospital as soon as the ledger reaches them. The images stay in this hospital's own archive.",
+        "This hospital no longer discloses the study. Its registration ({} records) is erased at every hospital as \
+         soon as the ledger reaches it. The images remain in this hospital's archive.",
         done.records
     );
     Ok(())
@@ -322,8 +326,8 @@ async fn consent(options: Consent) -> anyhow::Result<()> {
             let done: ConsentCode = call(&socket(&dir), "/consent/code", &request, ignore).await?;
             say!("{}", done.code);
             say!(
-                "It confirms one grant to {} for {}, until {} at the latest. To be used within {} days. Hand it to the \
-                 patient only.",
+                "It confirms one grant to {} for {}, until {} at the latest. It must be used within {} days. Give it \
+                 only to the patient.",
                 done.to_site,
                 done.purpose,
                 done.until,
@@ -349,7 +353,7 @@ async fn consent(options: Consent) -> anyhow::Result<()> {
             for c in shown {
                 say!("{}  {} to {} for {}", c.consent, c.decision, c.to_site, c.purposes.join(", "));
                 if !c.studies.is_empty() {
-                    say!("    only for examination {}", c.studies.join(", "));
+                    say!("    only for study {}", c.studies.join(", "));
                 }
                 say!(
                     "    recorded by {} on {}, {}, until {}",
@@ -389,7 +393,7 @@ async fn contract(options: Contract) -> anyhow::Result<()> {
     };
     for c in shown {
         say!("{}  {}: {}", c.contract, c.between.join(", "), c.state);
-        say!("    for {}, {} hours without the core, until {}", c.purposes.join(", "), c.hours, c.until);
+        say!("    for {}, {} hours without contact with the core, until {}", c.purposes.join(", "), c.hours, c.until);
     }
     Ok(())
 }
@@ -401,25 +405,27 @@ fn told(what: &str, done: &ConsentDone) {
 fn state(done: &ConsentDone) -> String {
     match (done.ledger_index, done.certified) {
         (Some(index), true) => format!("certified as entry {index}"),
-        (Some(index), false) => format!("in the ledger as entry {index}, not certified yet: it does not count before"),
-        (None, _) => "kept here, waiting for the ledger; `tessera consent list` shows what becomes of it".into(),
+        (Some(index), false) => {
+            format!("in the ledger as entry {index}, not certified yet; it takes effect once certified")
+        }
+        (None, _) => "pending in the outbox; check its state with `tessera consent list`".into(),
     }
 }
 
 fn revoked(done: &ConsentDone) {
     if done.denied {
         told("revocation of the denial", done);
-        say!("what it forbade may be allowed again, at each hospital that has this entry, once it is certified");
+        say!("once this entry is certified, each hospital that has it may again allow the access that was denied");
         return;
     }
-    say!("consent {}: this hospital sends nothing on it any more", done.consent);
+    say!("consent {}: this hospital no longer discloses anything under it", done.consent);
     match &done.denial {
-        Some(denial) => say!("denial {denial} of the same, which every hospital obeys: {}", state(done)),
+        Some(denial) => say!("denial {denial} with the same scope, binding on every hospital: {}", state(done)),
         None if done.undone.is_empty() => told("revocation of", done),
         None => {}
     }
     if let (Some(recorded), Some(effective)) = (&done.recorded_at, &done.effective_at_latest) {
-        say!("recorded {recorded}; effective at the latest {effective}, also where a hospital can't be reached");
+        say!("recorded {recorded}; effective at the latest {effective}, even at hospitals that cannot be reached");
     }
     done.undone.iter().for_each(|undone| say!("not done: {undone}"));
 }
@@ -431,5 +437,5 @@ fn own_name() -> anyhow::Result<String> {
     let name =
         users.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|fields| fields.get(2) == Some(&&*uid));
     let name = name.map(|fields| fields[0].to_owned());
-    name.context("say in whose name with --user: this machine has no name for you")
+    name.context("cannot determine your login name from /etc/passwd; specify --user")
 }

@@ -3,6 +3,8 @@
 //!
 //! `validate()` turns the file's words into checked values; the rest of the program never sees a string that was
 //! not checked here. Units stand last in the names.
+//!
+//! The doc comments of the fields are user documentation: `docs/reference/configuration.md` is generated from them.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -20,7 +22,7 @@ use crate::dicom::charset::CharacterSets;
 /// Why a configuration was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    #[error("{path}: {source}; run `tessera init` to create a node, or name its directory with --dir")]
+    #[error("cannot read {path}: {source}; run `tessera init` to create a node, or specify its directory with --dir")]
     Read { path: PathBuf, source: std::io::Error },
     #[error("{path}: {message}")]
     Parse { path: PathBuf, message: String },
@@ -37,24 +39,32 @@ const CARRIED_RATE_LEAST: u64 = 16_000;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// The node's name in the federation: `a-z 0-9 - .`, at most 64.
+    /// The node's name in the federation: at most 64 characters from `a-z`, `0-9`, `-` and `.`.
     pub name: String,
-    /// The legal bodies that this node speaks for; the first is the default.
+    /// The legal entities that this node represents. At least one is required; the first is the default.
     pub site: Vec<SiteConfig>,
+    /// The DICOM service (DIMSE).
     #[serde(default)]
     pub dicom: DicomConfig,
+    /// DICOMweb, the console and the viewer.
     #[serde(default)]
     pub http: HttpConfig,
+    /// Connections to the other nodes of the federation.
     #[serde(default)]
     pub peer: PeerConfig,
+    /// Connections between core nodes.
     #[serde(default)]
     pub core: CoreConfig,
+    /// The local image archive.
     #[serde(default)]
     pub archive: ArchiveConfig,
+    /// Retention of the local ledger replica.
     #[serde(default)]
     pub ledger: LedgerConfig,
+    /// Access rules, consent codes and working copies.
     #[serde(default)]
     pub policy: PolicyConfig,
+    /// Users. They do not sign in, so the node asserts their role on the operator's authority.
     #[serde(default)]
     pub people: PeopleConfig,
 }
@@ -62,13 +72,13 @@ pub struct Config {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SiteConfig {
-    /// 2 to 32 of `a-z 0-9 -`.
+    /// Site ID: 2 to 32 characters from `a-z`, `0-9` and `-`.
     pub id: SiteId,
-    /// What clinicians read.
+    /// The site's name as shown to clinicians.
     pub legal_name: String,
-    /// The issuer under which this site's own patient numbers are known (0010,0021).
+    /// Issuer of Patient ID (0010,0021) of the site's own patient IDs.
     pub issuer: String,
-    /// The called AE title that belongs to this site; empty: any.
+    /// The called AE title that selects this site. Objects sent to any other accepted title go to the first site.
     #[serde(default)]
     pub ae_title: String,
 }
@@ -76,21 +86,24 @@ pub struct SiteConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DicomConfig {
-    /// Where modalities and workstations connect; absent: no DICOM service.
+    /// Listen address for modalities and workstations. If unset, the DICOM service is disabled.
     pub listen: Option<SocketAddr>,
+    /// The node's AE title: at most 16 printable ASCII characters.
     pub ae_title: String,
-    /// Associations at one time; the next is rejected as "local limit exceeded".
+    /// Maximum number of concurrent associations (1 to 4096). Further ones are rejected with "local limit exceeded".
     pub associations_max: usize,
-    /// The same for one remote address, so that a device gone wrong leaves places to the others. Devices behind one
-    /// translated address share them.
+    /// Maximum number of concurrent associations per remote address, so that a faulty device cannot lock out the
+    /// others. Devices behind one NAT address share this limit.
     pub associations_per_address_max: usize,
-    /// Devices whose images are indexed. What others send is kept, quarantined, never indexed.
+    /// Registered senders: the devices whose images are indexed. Both AE title and address must match. Objects from
+    /// other senders are quarantined and not indexed.
     // An empty list is not written: `sender = []` would stand in the way of the tables that operators append.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sender: Vec<SenderConfig>,
-    /// Index what anybody sends: for trials only.
+    /// Index objects from any sender. For trials only.
     pub accept_unknown_senders: bool,
-    /// What senders that are not on the list may have quarantined, in bytes; beyond it they are refused.
+    /// Maximum total size of quarantined objects from unregistered senders, in bytes. Beyond it their objects are
+    /// refused.
     pub unlisted_senders_bytes_max: u64,
 }
 
@@ -112,9 +125,12 @@ impl Default for DicomConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SenderConfig {
+    /// The device's calling AE title.
     pub ae_title: String,
+    /// The device's IP address.
     pub address: std::net::IpAddr,
-    /// The Specific Character Set (0008,0005) that the device really uses, whatever it says: `GB18030`, `GBK`, ...
+    /// The Specific Character Set (0008,0005) that the device actually uses, such as `GB18030` or `GBK`. Overrides what
+    /// the device declares.
     #[serde(default)]
     pub character_set: Option<String>,
 }
@@ -122,39 +138,42 @@ pub struct SenderConfig {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HttpConfig {
-    /// DICOMweb, pages and viewer; absent: none.
+    /// Listen address. If unset, HTTP is disabled. A non-loopback address requires `guarded_by_others`.
     pub listen: Option<SocketAddr>,
-    /// Further host names under which browsers and a proxy in front may open the pages.
+    /// Additional host names under which browsers or a reverse proxy may open the console.
     pub hosts: Vec<String>,
-    /// The pages show every name and image and have no sign-in of their own. Say `true` only where a proxy that signs
-    /// users in, or a firewall, stands before an address that other machines reach.
+    /// The console shows all names and images and has no authentication. Set this to `true` only if an authenticating
+    /// proxy or a firewall protects a listen address that other machines can reach.
     pub guarded_by_others: bool,
-    /// The directory of the prebuilt OHIF viewer (`dist` of the npm package `@ohif/app`); absent: no viewer.
+    /// Directory of the prebuilt OHIF viewer (`dist` of the npm package `@ohif/app`). If unset, no viewer is served.
     pub viewer: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeerConfig {
-    /// libp2p listen addresses, such as `/ip4/0.0.0.0/tcp/4400`; empty: this node only dials out.
+    /// libp2p listen addresses, such as `/ip4/0.0.0.0/tcp/4400`. If empty, the node only makes outbound connections.
     pub listen: Vec<String>,
-    /// Addresses at which others reach it, as its join command will state; empty: the listen addresses.
+    /// Addresses at which other nodes reach this one; they are written into its ticket. If empty, the listen addresses
+    /// are used.
     pub announce: Vec<String>,
-    /// The web proxy, where that is the only way out: `host:port`. It must allow HTTP CONNECT to the others' ports.
+    /// Web proxy for outbound connections, as `host:port`. It must allow HTTP CONNECT to the other nodes' ports.
     pub proxy: Option<String>,
-    /// A file with one line, `user:password`, where the proxy asks for a login.
+    /// File with one line, `user:password`, if the proxy requires authentication.
     pub proxy_login_file: Option<PathBuf>,
-    /// What is reached without it: hosts, domains (`.health.example`), networks (`10.0.0.0/8`).
+    /// Hosts, domains (`.health.example`) and networks (`10.0.0.0/8`) to reach without the proxy.
     pub proxy_not_for: Vec<String>,
-    /// Members, by name, through which others reach this node where nobody can dial it; the preferred one first.
+    /// Names of the members that relay for this node if it cannot accept inbound connections, in order of preference.
+    /// At most 8; two are used at a time.
     pub relays: Vec<String>,
-    /// Whether this node is such a relay: it carries, encrypted, what others can't send to each other directly.
+    /// Act as a relay: forward encrypted traffic between members that cannot connect directly. Requires `listen`.
     pub carries: bool,
-    /// Connections that it carries at a time; a quarter of them at most with one member.
+    /// Maximum number of concurrent relayed connections (1 to 16384). One member can use at most a quarter of them.
     pub carried_connections_max: usize,
-    /// What one of them may carry; whoever needs more goes on with the next.
+    /// Maximum bytes per relayed connection (at least 8 MiB). A larger transfer continues on a new connection.
     pub carried_bytes_max: u64,
-    /// Of all together, so that the node's own work has the rest of the line.
+    /// Total bandwidth of all relayed connections, in bytes per second (at least 16000). The rest of the link stays
+    /// available for the node's own traffic.
     pub carried_bytes_per_second: u64,
 }
 
@@ -189,20 +208,23 @@ impl PeerConfig {
     fn validate(&self) -> Result<(), ConfigError> {
         let invalid = |key, why: String| Err(ConfigError::Invalid { key, why });
         if self.relays.len() > RELAYS_MAX {
-            return invalid("peer.relays", format!("at most {RELAYS_MAX}; the node waits at two of them at a time"));
+            return invalid(
+                "peer.relays",
+                format!("at most {RELAYS_MAX} relays are allowed; the node uses two at a time"),
+            );
         }
         if self.carries && self.listen.is_empty() {
-            return invalid("peer.carries", "only a node that others can dial is a relay: it needs peer.listen".into());
+            return invalid("peer.carries", "a relay must accept inbound connections, so it needs peer.listen".into());
         }
         if !(1..=16_384).contains(&self.carried_connections_max) {
-            return invalid("peer.carried_connections_max", "between 1 and 16384".into());
+            return invalid("peer.carried_connections_max", "must be between 1 and 16384".into());
         }
         if self.carried_bytes_max < CARRIED_BYTES_LEAST {
-            let why = format!("{CARRIED_BYTES_LEAST} or more: with less no transfer gets on");
+            let why = format!("must be at least {CARRIED_BYTES_LEAST}, or transfers cannot make progress");
             return invalid("peer.carried_bytes_max", why);
         }
         if self.carried_bytes_per_second < CARRIED_RATE_LEAST {
-            return invalid("peer.carried_bytes_per_second", format!("{CARRIED_RATE_LEAST} or more"));
+            return invalid("peer.carried_bytes_per_second", format!("must be at least {CARRIED_RATE_LEAST}"));
         }
         Ok(())
     }
@@ -220,20 +242,21 @@ impl PeerConfig {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CoreConfig {
-    /// Where the other core nodes connect (gRPC, mutual TLS); absent: not a core node.
+    /// Listen address for the other core nodes (gRPC, mutual TLS). If unset, the node cannot be a core node.
     pub listen: Option<SocketAddr>,
-    /// `host:port` at which they reach it; absent: the listen address.
+    /// `host:port` at which the other core nodes reach this one. If unset, the listen address is used.
     pub announce: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ArchiveConfig {
-    /// A study is complete when nothing arrived for it for so long.
+    /// A study is complete after this many milliseconds without a new object (100 to 86400000).
     pub quiet_period_ms: u64,
-    /// New objects are refused when less than this is free on the disk.
+    /// New objects are refused when the disk has fewer free bytes than this.
     pub free_bytes_min: u64,
-    /// How often one pack is looked at, to give the space of what was given up back to the file system.
+    /// Interval between compaction steps, in milliseconds (at least 100). Each step checks one pack file and returns
+    /// the space of deleted objects to the file system.
     pub compaction_interval_ms: u64,
 }
 
@@ -246,10 +269,11 @@ impl Default for ArchiveConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LedgerConfig {
-    /// What this node keeps of it: `archive`, everything; `full`, the state and what proves it, or `light`, less of that, and
-    /// old entries come from others when they are needed. Core nodes and regulators keep everything.
+    /// How much of the ledger the node keeps. `archive`: everything. `full`: the state and the proofs of all entries.
+    /// `light`: the state and fewer proofs. `full` and `light` nodes fetch old entries from other nodes on demand. Core
+    /// nodes and observers always keep everything.
     pub replica: ReplicaRole,
-    /// So many of the newest entries are kept in any case.
+    /// Number of most recent entries that are always kept (at least 256).
     pub newest_entries: u64,
 }
 
@@ -262,11 +286,12 @@ impl Default for LedgerConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PolicyConfig {
-    /// The site's own rules (Cedar), in addition to the federation's: they can only tighten.
+    /// File with the site's own Cedar rules. They apply in addition to the federation's rules and can only restrict
+    /// access.
     pub site_rules: Option<PathBuf>,
-    /// Days for which a patient's code for confirming a consent stays good.
+    /// Days for which a patient's consent code can be redeemed. If unset, 7.
     pub patient_code_days: Option<u32>,
-    /// Hours for which a study that was fetched from another site stays here.
+    /// Hours for which a working copy of a study from another site is kept (1 to 8784).
     pub working_copy_hours: u32,
 }
 
@@ -280,8 +305,8 @@ impl Default for PolicyConfig {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeopleConfig {
-    /// The role of this node's users towards other sites: `physician`, `radiologist`, `nurse`, ... Absent: `service`,
-    /// a program that no person drives, for which the federation's rules open nothing.
+    /// Role asserted to other sites for this node's users: `physician`, `radiologist`, `nurse`, ... If unset, the role
+    /// is `service` (an unattended program), which the federation's rules grant no access.
     pub role: Option<String>,
 }
 
@@ -301,8 +326,8 @@ impl Config {
         for (key, host) in peers.chain(core) {
             ensure!(
                 !is_everywhere(&host),
-                "others would be told to reach this node at {host}, which is any address of their own machine: name the one by \
-                 which they do, as announce under [{key}] in the configuration"
+                "cannot announce the wildcard address {host}, because other nodes cannot connect to it: set announce \
+                 under [{key}] in the configuration to an address at which they reach this node"
             );
         }
         Ok(())
@@ -323,48 +348,52 @@ impl Config {
     pub fn validate(&self) -> Result<(), ConfigError> {
         let invalid = |key, why: &str| Err(ConfigError::Invalid { key, why: why.into() });
         if self.site.is_empty() {
-            return invalid("site", "a node speaks for at least one site");
+            return invalid("site", "at least one site is required");
         }
         if self.site.iter().any(|site| site.legal_name.is_empty() || site.issuer.is_empty()) {
-            return invalid("site", "each site needs a legal_name and the issuer of its patient numbers");
+            return invalid("site", "each site needs a legal_name and the issuer of its patient IDs");
         }
         let ae_ok = |ae: &str| ae.len() <= 16 && ae.bytes().all(|b| (0x20..0x7f).contains(&b) && b != b'\\');
         let titles = self.site.iter().map(|s| &s.ae_title).chain(self.dicom.sender.iter().map(|s| &s.ae_title));
         if titles.chain([&self.dicom.ae_title]).any(|title| !ae_ok(title)) {
-            return invalid("ae_title", "an AE title has at most 16 printable ASCII characters");
+            return invalid(
+                "ae_title",
+                "an AE title must have at most 16 printable ASCII characters, and no backslash",
+            );
         }
         if self.http.listen.is_some_and(|listen| !listen.ip().is_loopback()) && !self.http.guarded_by_others {
-            let why = "other machines would reach the pages, which show every name and image without sign-in: listen \
-                       on 127.0.0.1, or put a proxy that signs users in before it and set http.guarded_by_others";
+            let why = "other machines could reach the console, which shows all names and images without \
+                       authentication: listen on 127.0.0.1, or put an authenticating proxy in front of it and set \
+                       http.guarded_by_others";
             return invalid("http.listen", why);
         }
         let role_known = |role: &String| role.parse::<tessera_policy::Role>().is_ok();
         if !self.people.role.as_ref().is_none_or(role_known) {
-            return invalid("people.role", "no role; physician, radiologist, technologist, nurse, ...");
+            return invalid("people.role", "unknown role; use physician, radiologist, technologist, nurse, ...");
         }
         for sender in &self.dicom.sender {
             if let Some(Err(why)) = sender.character_set.as_deref().map(character_set) {
-                return invalid("dicom.sender.character_set", &format!("of {}: {why}", sender.ae_title));
+                return invalid("dicom.sender.character_set", &format!("sender {}: {why}", sender.ae_title));
             }
         }
         self.peer.validate()?;
         if !(100..=86_400_000).contains(&self.archive.quiet_period_ms) {
-            return invalid("archive.quiet_period_ms", "between 100 (a trial) and 86400000 (a day)");
+            return invalid("archive.quiet_period_ms", "must be between 100 (for trials) and 86400000 (one day)");
         }
         if self.archive.compaction_interval_ms < 100 {
-            return invalid("archive.compaction_interval_ms", "100 (a trial) or more");
+            return invalid("archive.compaction_interval_ms", "must be at least 100");
         }
         if self.ledger.newest_entries < BUNDLE {
-            return invalid("ledger.newest_entries", "256 (a trial) or more");
+            return invalid("ledger.newest_entries", "must be at least 256");
         }
         if !(1..=8_784).contains(&self.policy.working_copy_hours) {
-            return invalid("policy.working_copy_hours", "between 1 and 8784 (a year)");
+            return invalid("policy.working_copy_hours", "must be between 1 and 8784 (one year)");
         }
         if self.dicom.associations_max == 0 || self.dicom.associations_max > 4096 {
-            return invalid("dicom.associations_max", "between 1 and 4096");
+            return invalid("dicom.associations_max", "must be between 1 and 4096");
         }
         if self.dicom.associations_per_address_max == 0 {
-            return invalid("dicom.associations_per_address_max", "1 or more");
+            return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
         Ok(())
     }
@@ -387,7 +416,7 @@ pub fn is_everywhere(host: &str) -> bool {
 /// The sets that a sender's setting names. An empty word would mean ASCII, which no setting is needed for.
 pub fn character_set(setting: &str) -> Result<CharacterSets, String> {
     if setting.trim().is_empty() {
-        return Err("it is empty; leave the line out where the device's own declaration is right".into());
+        return Err("the value is empty; remove the key if the device declares its character set correctly".into());
     }
     CharacterSets::parse(setting).map_err(|error| error.to_string())
 }
@@ -421,12 +450,15 @@ mod tests {
             (format!("{MINIMAL}[people]\nrole = 'radiologist'\n"), None),
             (format!("{MINIMAL}{}", sender("GB18030")), None),
             (format!("{MINIMAL}{}", sender(r"\ISO 2022 IR 58")), None),
-            (format!("{MINIMAL}{}", sender("GB18O30")), Some("dicom.sender.character_set: of CT1: 'GB18O30' is no")),
-            (format!("{MINIMAL}{}", sender(" ")), Some("of CT1: it is empty")),
+            (
+                format!("{MINIMAL}{}", sender("GB18O30")),
+                Some("dicom.sender.character_set: sender CT1: unknown DICOM character set 'GB18O30'"),
+            ),
+            (format!("{MINIMAL}{}", sender(" ")), Some("sender CT1: the value is empty")),
             (format!("{MINIMAL}[policy]\nworking_copy_hours = 0\n"), Some("working_copy_hours")),
             (format!("{MINIMAL}[ledger]\nreplica = 'light'\n"), None),
             (format!("{MINIMAL}[ledger]\nnewest_entries = 255\n"), Some("ledger.newest_entries")),
-            (MINIMAL.replace("county-a", "County A"), Some("site of 2 to 32")),
+            (MINIMAL.replace("county-a", "County A"), Some("site ID of 2 to 32")),
             (MINIMAL.replace("issuer = 'CA'", "issuer = ''"), Some("issuer")),
         ];
         for (text, expected) in cases {

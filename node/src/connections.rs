@@ -37,7 +37,7 @@ impl TurnedAway {
             *untold += 1;
             return;
         }
-        tracing::warn!(gateway = self.gateway, %peer, %why, others_before = *untold, "a peer was turned away");
+        tracing::warn!(gateway = self.gateway, %peer, %why, others_before = *untold, "connection limit reached");
         (*untold, *told) = (0, Some(Instant::now()));
     }
 }
@@ -48,13 +48,13 @@ pub fn allow_open_files() {
     let mut limit = getrlimit(Resource::Nofile);
     limit.current = limit.maximum;
     if let Err(error) = setrlimit(Resource::Nofile, limit) {
-        tracing::warn!(%error, "the limit of open files could not be raised");
+        tracing::warn!(%error, "failed to raise the open file limit");
     }
     if let Some(allowed) = getrlimit(Resource::Nofile).current.filter(|allowed| *allowed < OPEN_FILES_WANTED) {
         tracing::warn!(
             allowed,
             wanted = OPEN_FILES_WANTED,
-            "this system allows few open files: raise LimitNOFILE of the service, or ulimit -n"
+            "the open file limit is low: raise LimitNOFILE in the service unit, or ulimit -n"
         );
     }
 }

@@ -65,12 +65,18 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
         say::json(&checks)?;
     } else {
         for Check { check, finding, says } in &checks {
-            let mark = if *finding == Finding::Good { "good" } else { "LOOK" };
-            say!("{mark}  {check:<14} {says}");
+            let mark = match finding {
+                Finding::Good => "ok",
+                Finding::Attention => "WARN",
+                Finding::Wrong => "FAIL",
+            };
+            // `room` is a released JSON value.
+            let check = if *check == "room" { "disk" } else { check };
+            say!("{mark:<4}  {check:<14} {says}");
         }
     }
     let wrong = checks.iter().filter(|check| check.finding == Finding::Wrong).count();
-    ensure!(wrong == 0, "{wrong} of {} checks found what keeps this node from working", checks.len());
+    ensure!(wrong == 0, "{wrong} of {} checks failed", checks.len());
     Ok(())
 }
 
@@ -97,18 +103,18 @@ async fn examine(home: &Home) -> Vec<Check> {
     checks.extend(places(&config).into_iter().map(|(key, place)| (key, place, status.is_some())).map(listens));
     let others = match status {
         Some(Ok(status)) => {
-            checks.push(found("node", Finding::Good, "it runs, and answers"));
+            checks.push(found("node", Finding::Good, "running and responding"));
             checks.extend(status.relays.into_iter().map(relay));
             checks.extend(status.warnings.into_iter().map(|warning| found("node", Finding::Attention, warning)));
             status.peers.into_iter().filter(|peer| peer.name != own.join.name).collect()
         }
         Some(Err(why)) => {
-            let says = format!("it runs, and does not say how it is: {why}. See its log, and start it again");
+            let says = format!("running, but the status request failed: {why}. Check its log and restart it");
             checks.push(found("node", Finding::Wrong, says));
             others_at_founding(&genesis, &own)
         }
         None => {
-            let says = "it does not run: `tessera node` starts it. Its standing in the federation is known then";
+            let says = "not running: start it with `tessera node`, then run this again to check its membership status";
             checks.push(found("node", Finding::Attention, says));
             others_at_founding(&genesis, &own)
         }
@@ -128,7 +134,7 @@ async fn ask(socket: &Path) -> Option<Result<StatusDone, String>> {
         Ok(Ok(status)) => Some(Ok(status)),
         Ok(Err(error)) if error.downcast_ref().is_some_and(is_absent) => None,
         Ok(Err(error)) => Some(Err(format!("{error:#}"))),
-        Err(_) => Some(Err(format!("it was silent for {} s", STATUS_TIME.as_secs()))),
+        Err(_) => Some(Err(format!("timed out after {} s", STATUS_TIME.as_secs()))),
     }
 }
 
@@ -138,11 +144,11 @@ fn keys_of(keys: &Secrets, own: &SignedJoin) -> Check {
     let is_stated = here.map(|key| [stated.command, stated.checkpoint, stated.transport].contains(&key));
     let has_changed = is_stated == [false; 3] && SealingKey::from_seed(&keys.sealing).public() == stated.sealing;
     match is_stated {
-        [true, true, true] => found("keys", Finding::Good, "they are those with which this node joined"),
-        _ if has_changed => found("keys", Finding::Good, "they have changed since this node joined"),
+        [true, true, true] => found("keys", Finding::Good, "the keys match those with which this node joined"),
+        _ if has_changed => found("keys", Finding::Good, "the keys were rotated after this node joined"),
         _ => {
-            let says = "they are not those by which the federation knows this node: put back secrets.json, \
-                        core/checkpoint.key and federation/join from one and the same backup, or join anew";
+            let says = "the keys do not match those registered in the federation: restore secrets.json, \
+                        core/checkpoint.key and federation/join from the same backup, or run `tessera join --anew`";
             found("keys", Finding::Wrong, says)
         }
     }
@@ -154,12 +160,12 @@ fn room(home: &Home, least: u64) -> Check {
     match rustix::fs::statvfs(&at) {
         Ok(disk) => {
             let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-            let says = format!("{:.1} GB are free for images", free as f64 / 1e9);
+            let says = format!("{:.1} GB free for images", free as f64 / 1e9);
             match free >= least {
                 true => found("room", Finding::Good, says),
                 false => {
                     let says = format!(
-                        "{says}, less than the {:.1} GB below which nothing is taken in: make room, or lower [archive] \
+                        "{says}, below the {:.1} GB required to accept new images: free up space, or lower [archive] \
                          free_bytes_min",
                         least as f64 / 1e9
                     );
@@ -177,11 +183,11 @@ fn clock(home: &Home) -> Check {
     let newest = [home.database(), home.join_command(), home.config()].iter().filter_map(|path| written(path)).max();
     let ahead = newest.and_then(|newest| newest.duration_since(SystemTime::now()).ok());
     match ahead.filter(|ahead| *ahead > CLOCK_SKEW) {
-        None => found("clock", Finding::Good, "it is not behind what this node has written"),
+        None => found("clock", Finding::Good, "not behind the node's last write"),
         Some(ahead) => {
             let says = format!(
-                "this machine's clock is at least {} s behind the time at which the node last wrote: set it, and have it kept \
-                 by a time server (chrony)",
+                "the system clock is at least {} s behind the node's last write: correct it, and synchronise it with \
+                 a time server (chrony)",
                 ahead.as_secs()
             );
             found("clock", Finding::Wrong, says)
@@ -216,31 +222,34 @@ fn place_of(address: &str) -> Option<Place> {
 fn listens((key, (host, port), runs): (&'static str, Place, bool)) -> Check {
     let at = format!("{key} {host}:{port}");
     if port == 0 {
-        return found("port", Finding::Good, format!("{at}: any that is free"));
+        return found("port", Finding::Good, format!("{at}: any free port"));
     }
     let taken = TcpListener::bind((host.as_str(), port));
     match (taken.map_err(|error| error.kind()), runs) {
         (Ok(_), false) => found("port", Finding::Good, format!("{at} is free")),
-        (Err(ErrorKind::AddrInUse), true) => found("port", Finding::Good, format!("{at} is in use, as it should be")),
+        (Err(ErrorKind::AddrInUse), true) => found("port", Finding::Good, format!("{at} is in use, as expected")),
         (Ok(_), true) if key == CORE_LISTEN => {
-            found("port", Finding::Good, format!("{at} is free: the node opens it while it is in the core"))
+            found("port", Finding::Good, format!("{at} is free: the node listens on it only while it is in the core"))
         }
-        (Ok(_), true) => {
-            found("port", Finding::Wrong, format!("{at}: nobody listens there although the node runs; see its log"))
-        }
+        (Ok(_), true) => found(
+            "port",
+            Finding::Wrong,
+            format!("{at}: nothing is listening although the node is running; see its log"),
+        ),
         (Err(ErrorKind::AddrInUse), false) => {
             let says = format!(
-                "{at} is taken by another program, which `ss -ltnp 'sport = :{port}'` names: end that, or change {key}"
+                "{at} is in use by another program: find it with `ss -ltnp 'sport = :{port}'` and stop it, or change \
+                 {key}"
             );
             found("port", Finding::Wrong, says)
         }
         (Err(ErrorKind::PermissionDenied), true) => {
-            found("port", Finding::Good, format!("{at} is for the node to open"))
+            found("port", Finding::Good, format!("{at} is a privileged port, which this user cannot check"))
         }
         (Err(ErrorKind::PermissionDenied), false) => {
             let says = format!(
-                "{at}: ports below 1024 need a right: AmbientCapabilities=CAP_NET_BIND_SERVICE in the service's unit, or another \
-                 port"
+                "{at}: ports below 1024 require privileges: set AmbientCapabilities=CAP_NET_BIND_SERVICE in the \
+                 service unit, or use another port"
             );
             found("port", Finding::Wrong, says)
         }
@@ -255,8 +264,8 @@ fn listens((key, (host, port), runs): (&'static str, Place, bool)) -> Check {
 fn relay(relay: RelayShown) -> Check {
     let RelayShown { name, state, why } = relay;
     match state.as_str() {
-        "held" => found("relay", Finding::Good, format!("others reach this node through {name}")),
-        "spare" => found("relay", Finding::Good, format!("{name} takes over when another fails")),
+        "held" => found("relay", Finding::Good, format!("other nodes reach this node through {name}")),
+        "spare" => found("relay", Finding::Good, format!("{name} is on standby in case another relay fails")),
         _ => found("relay", Finding::Attention, format!("{name}: {why}")),
     }
 }
@@ -266,8 +275,8 @@ fn needs_relays(config: &Config, others: &[PeerShown]) -> Option<Check> {
     let hidden = others.iter().filter(|other| other.addresses.is_empty() && other.role != "observer").count();
     (hidden > 0 && config.peer.listen.is_empty() && config.peer.relays.is_empty()).then(|| {
         let says = format!(
-            "nobody can connect to this node, nor to {hidden} others, so these can't fetch from it: name hospitals that carry for \
-             it as relays under [peer]"
+            "neither this node nor {hidden} others accept inbound connections, so they cannot fetch from it: set \
+             relays under [peer] to hospitals that relay for this node"
         );
         found("relay", Finding::Attention, says)
     })
@@ -301,19 +310,19 @@ async fn network(others: Vec<PeerShown>, proxy: Option<Proxy>) -> Vec<Check> {
         answers.into_iter().filter_map(|(name, answer)| Some((name, answer.err()?))).collect();
     unreachable.sort();
     let reached = connected + count - unreachable.len();
-    let summary = format!("of {all} others {connected} are connected, and {} more can be reached", reached - connected);
+    let summary = format!("{all} other nodes: {connected} connected, {} more reachable", reached - connected);
     let alone = reached == 0 && !unreachable.is_empty();
     let finding = if alone { Finding::Wrong } else { Finding::Good };
-    let mut checks = vec![found("network", finding, if all == 0 { "there are no others yet".into() } else { summary })];
+    let mut checks = vec![found("network", finding, if all == 0 { "no other nodes yet".into() } else { summary })];
     let left = unreachable.len().saturating_sub(NAMED_MAX);
     let named = unreachable.into_iter().take(NAMED_MAX);
     checks.extend(named.map(|(name, why)| found("network", Finding::Attention, format!("{name}: {why}"))));
     if left > 0 {
-        checks.push(found("network", Finding::Attention, format!("{left} more can't be reached")));
+        checks.push(found("network", Finding::Attention, format!("{left} more nodes are unreachable")));
     }
     if alone && proxy.is_none() && ["https_proxy", "HTTPS_PROXY"].iter().any(|name| std::env::var_os(name).is_some()) {
-        let says = "this machine reaches the outside by a proxy: name it to the node as proxy under [peer], or ask for outgoing \
-                    TCP connections to the addresses above";
+        let says = "this machine uses a web proxy: set proxy under [peer], or have outbound TCP connections to the \
+                    addresses above allowed";
         checks.push(found("proxy", Finding::Attention, says));
     }
     checks
@@ -333,20 +342,22 @@ async fn reach(addresses: &[String], proxy: Option<&Proxy>) -> Result<(), String
 
 async fn dial(address: &str, proxy: Option<&Proxy>) -> Result<(), String> {
     let place = place_of(address).filter(|(host, _)| !is_everywhere(host));
-    let (host, port) = place.ok_or_else(|| format!("{address} is no address that can be dialled"))?;
+    let (host, port) = place.ok_or_else(|| format!("{address} is not a dialable address"))?;
     if let Some(proxy) = proxy.filter(|proxy| proxy.leads_to(&host)) {
         return proxy.connect(&host, port).await.map(drop).map_err(|error| error.to_string());
     }
     let found = match timeout(ANSWER_TIME, lookup_host((host.as_str(), port))).await {
-        Err(_) => return Err(format!("no name server answers when asked for {host}: see /etc/resolv.conf")),
-        Ok(Err(error)) => return Err(format!("the name {host} is not known here ({error}): see /etc/resolv.conf")),
+        Err(_) => return Err(format!("DNS lookup of {host} timed out: check /etc/resolv.conf")),
+        Ok(Err(error)) => return Err(format!("cannot resolve {host} ({error}): check /etc/resolv.conf")),
         Ok(Ok(found)) => found.collect::<Vec<_>>(),
     };
     match timeout(ANSWER_TIME, TcpStream::connect(&found[..])).await {
         Ok(Ok(_)) => Ok(()),
-        Err(_) => Err(format!("{host}:{port} does not answer: it is off, or a firewall lets nothing out to that port")),
+        Err(_) => {
+            Err(format!("connection to {host}:{port} timed out: the host is down, or a firewall blocks that port"))
+        }
         Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
-            Err(format!("nothing listens at {host}:{port}: that node does not run, or has moved"))
+            Err(format!("connection to {host}:{port} refused: that node is not running, or its address has changed"))
         }
         Ok(Err(error)) => Err(format!("{host}:{port}: {error}")),
     }
@@ -440,8 +451,8 @@ mod tests {
             None,
         );
         let some = some.await;
-        assert_eq!(some[0].says, "of 4 others 1 are connected, and 1 more can be reached");
-        assert!(some[1].says.starts_with("b: nothing listens at 127.0.0.1:1"), "{some:?}");
+        assert_eq!(some[0].says, "4 other nodes: 1 connected, 1 more reachable");
+        assert!(some[1].says.starts_with("b: connection to 127.0.0.1:1 refused"), "{some:?}");
         assert_eq!((some.len(), some[0].finding), (2, Finding::Good));
         let none = network(vec![other("b", &[closed], false)], None).await;
         assert_eq!(none[0].finding, Finding::Wrong, "{none:?}");

@@ -63,10 +63,10 @@ pub fn node_until_we_end(program: &std::path::Path, dir: &std::path::Path) -> Co
 
 /// Makes the end of `parent`, which started this process, a SIGTERM to it.
 pub fn end_with(parent: u32) -> anyhow::Result<()> {
-    set_parent_process_death_signal(Some(Signal::TERM)).context("asking to end with the parent process")?;
+    set_parent_process_death_signal(Some(Signal::TERM)).context("cannot set the parent-death signal")?;
     // It may have ended before the kernel was asked.
     let now = getppid().map(|parent| parent.as_raw_pid());
-    anyhow::ensure!(now == i32::try_from(parent).ok(), "the process that started this node has ended already");
+    anyhow::ensure!(now == i32::try_from(parent).ok(), "the parent process has already exited");
     Ok(())
 }
 

@@ -38,7 +38,7 @@ pub fn init(options: cli::Init) -> anyhow::Result<()> {
     let socket = std::path::absolute(home.socket())?;
     ensure!(
         socket.as_os_str().len() <= SOCKET_PATH_BYTES_MAX,
-        "{} is too long for a socket's path, which has {SOCKET_PATH_BYTES_MAX} bytes at the most: choose a shorter --dir",
+        "the socket path {} is too long (at most {SOCKET_PATH_BYTES_MAX} bytes): choose a shorter --dir",
         socket.display()
     );
     let config = configuration(&options)?;
@@ -52,8 +52,8 @@ pub fn init(options: cli::Init) -> anyhow::Result<()> {
     say!("Created node {} ({:?}) in {}", config.name, ticket.node_id(), options.dir.dir.display());
     say!("Start it:           tessera node --dir {}", options.dir.dir.display());
     say!("Send images to:     {} (AE title {})", options.dicom, options.ae_title);
-    say!("Look at them:       http://{}/", options.http);
-    say!("List your devices in {} under [[dicom.sender]].", home.config().display());
+    say!("Open the console:   http://{}/", options.http);
+    say!("Register your devices in {} under [[dicom.sender]].", home.config().display());
     Ok(())
 }
 
@@ -138,7 +138,8 @@ pub fn found(options: cli::Found) -> anyhow::Result<()> {
     let mut tickets = Vec::new();
     for path in &options.tickets {
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
-        tickets.push(SignedJoin::from_bytes(&bytes).with_context(|| format!("{}: no ticket", path.display()))?);
+        tickets
+            .push(SignedJoin::from_bytes(&bytes).with_context(|| format!("{}: not a valid ticket", path.display()))?);
     }
     one_node_a_site(&tickets)?;
     let records_kept_ms = u64::from(options.records_kept_years) * YEAR_MS;
@@ -147,7 +148,10 @@ pub fn found(options: cli::Found) -> anyhow::Result<()> {
     hand_out(&options.out, &genesis.to_bytes(), false)?;
     say!("Federation {}", genesis.federation_id());
     print_members(&genesis);
-    say!("Hand {} to every node's operator; each compares this number after `tessera join`.", options.out.display());
+    say!(
+        "Send {} to every node's operator; each compares this federation ID after `tessera join`.",
+        options.out.display()
+    );
     Ok(())
 }
 
@@ -187,8 +191,8 @@ fn one_node_a_site(joins: &[SignedJoin]) -> anyhow::Result<()> {
         for site in &join.sites {
             if let Some(other) = spoken_for.insert(&site.id, &join.name) {
                 bail!(
-                    "the tickets of {other} and of {} both name the site {}: a node of a site could read and revoke in its \
-                     name. Ask both operators, and found with the right one",
+                    "the tickets of {other} and {} both name the site {}: either node could read and revoke on that \
+                     site's behalf. Ask both operators, then run `tessera found` with only the correct ticket",
                     join.name,
                     site.id
                 );
@@ -203,7 +207,7 @@ fn print_members(genesis: &Genesis) {
     for SignedJoin { join, .. } in &genesis.joins {
         let role = format!("{:?}", join.role).to_lowercase();
         let sites: Vec<String> = join.sites.iter().map(|site| format!("{} ({})", site.id, site.legal_name)).collect();
-        say!("  {:<8} {:<16} speaks for {}", role, join.name, sites.join(", "));
+        say!("  {:<8} {:<16} acts for {}", role, join.name, sites.join(", "));
     }
 }
 
@@ -217,7 +221,8 @@ pub fn join(options: cli::Join) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     let secrets = home.load_secrets()?;
     let bytes = std::fs::read(&options.genesis).with_context(|| options.genesis.display().to_string())?;
-    let genesis = Genesis::from_bytes(&bytes).with_context(|| format!("{}: no genesis", options.genesis.display()))?;
+    let genesis = Genesis::from_bytes(&bytes)
+        .with_context(|| format!("{}: not a valid genesis file or invitation", options.genesis.display()))?;
     // What this node is there already, if it runs the command again.
     let before = installed(&home).ok().filter(|(_, of)| *of == genesis).map(|(own, _)| own);
     let own = genesis.joins.iter().find(|signed| signed.join.keys.command == secrets.command.public());
@@ -234,16 +239,16 @@ pub fn join(options: cli::Join) -> anyhow::Result<()> {
     say!("Joined {} as {:?}", genesis.name, own.join.role);
     say!("Federation {}", genesis.federation_id());
     print_members(&genesis);
-    say!("Compare this number with the founder's, and these names with those you know, before you start the node.");
+    say!("Before you start the node, compare this federation ID with the founder's and check the names above.");
     if invited {
-        say!("This node's number is {}: the operators compare it when they approve.", own.node_id().short());
+        say!("This node's ID is {}: the operators compare it when they approve.", own.node_id().short());
         let ticket = options.ticket.unwrap_or_else(|| format!("{}.ticket", own.join.name).into());
         hand_out(&ticket, &own.to_bytes(), true)?;
         say!(
-            "Hand {} to whoever invited you: the core's operators approve it with `tessera approve`.",
+            "Send {} to the hospital that invited you: the core's operators approve it with `tessera approve`.",
             ticket.display()
         );
-        say!("The node may be started before: it goes on alone until it is let in.");
+        say!("You can start the node now: it works standalone until it is admitted.");
     }
     Ok(())
 }
@@ -267,13 +272,14 @@ pub fn invite(options: cli::Invite) -> anyhow::Result<()> {
     let (_, genesis) = installed(&home)?;
     ensure!(
         genesis.joins.len() > 1,
-        "this hospital is a federation of its own: found one with others (`tessera ticket`, `found`, `join`)"
+        "cannot invite to a single-node federation: first create one with other hospitals (`tessera ticket`, `found`, \
+         `join`)"
     );
     hand_out(&options.out, &genesis.to_bytes(), true)?;
     say!("Invitation to {} in {}", genesis.name, options.out.display());
     say!("Federation {}", genesis.federation_id());
     say!("The other hospital runs: tessera join {}", options.out.display());
-    say!("Read the federation's number out to its operator, and approve the ticket that you get: tessera approve FILE");
+    say!("Read the federation ID out to its operator, then approve the ticket you receive: tessera approve FILE");
     Ok(())
 }
 
@@ -287,7 +293,7 @@ fn install(home: &Home, own: &SignedJoin, genesis: &Genesis) -> anyhow::Result<(
 /// The node's own join command and its federation.
 pub fn installed(home: &Home) -> anyhow::Result<(SignedJoin, Genesis)> {
     // Two files: a crash may have come between them.
-    ensure!(!home.joining().try_exists()?, "joining a federation was not finished here. Run `tessera join` again");
+    ensure!(!home.joining().try_exists()?, "an earlier `tessera join` was interrupted. Run `tessera join` again");
     let read = |path: &Path| std::fs::read(path).with_context(|| path.display().to_string());
     let own = SignedJoin::from_bytes(&read(&home.join_command())?)?;
     let genesis = Genesis::from_bytes(&read(&home.genesis())?)?;

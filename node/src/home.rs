@@ -31,24 +31,24 @@ use zeroize::Zeroizing;
 pub enum HomeError {
     #[error("{path}: {source}")]
     Io { path: PathBuf, source: std::io::Error },
-    #[error("{0} already holds a node; choose another directory")]
+    #[error("{0} already contains a node; choose another directory")]
     Exists(PathBuf),
-    #[error("{0} holds a node that was not made to its end: run `tessera init` again")]
+    #[error("{0} contains an incompletely initialised node: run `tessera init` again")]
     Unfinished(PathBuf),
-    #[error("another `tessera init` is at work: it holds {0}")]
+    #[error("another `tessera init` is running and has locked {0}")]
     BeingMade(PathBuf),
-    #[error("{0} is there already, and what it is may be in use; name another file, or remove it")]
+    #[error("{0} already exists and may be in use; choose another file, or remove it")]
     InTheWay(PathBuf),
     #[error("{path} is damaged ({why}); restore it from a backup")]
     Damaged { path: PathBuf, why: String },
     #[error(
-        "everybody on this machine may read {path} (mode {mode:03o}), and who has its keys is this node. If nobody has read \
-         it: chmod 600 {path}. Otherwise this node needs a new identity"
+        "{path} is accessible to all users of this machine (mode {mode:03o}), and its keys let anyone impersonate \
+         this node. If nobody has read it, run chmod 600 {path}. Otherwise this node needs a new identity"
     )]
     Exposed { path: PathBuf, mode: u32 },
     #[error(
-        "{0} is missing. A core node restored from a backup comes back under a new identity: \
-         its core directory is never part of a backup"
+        "{0} is missing. A core node restored from a backup without its core directory must rejoin under a new \
+         identity"
     )]
     NoCheckpointKey(PathBuf),
 }
@@ -192,7 +192,7 @@ impl Home {
             return Err(HomeError::Exposed { path: path.to_owned(), mode: of_file });
         }
         if of_file & 0o060 != 0 && lets_in & 0o010 != 0 {
-            tracing::warn!(path = %path.display(), "a group may read this node's keys");
+            tracing::warn!(path = %path.display(), "this node's keys are accessible to a group");
         }
         Ok(())
     }
@@ -363,7 +363,7 @@ impl From<&Secrets> for SecretsFile {
 impl SecretsFile {
     fn into_secrets(self, checkpoint: [u8; 32]) -> Result<Secrets, String> {
         if self.version != 1 {
-            return Err(format!("version {} is not known to this program", self.version));
+            return Err(format!("unsupported version {}", self.version));
         }
         let seed = |text: &str| -> Result<[u8; 32], String> {
             hex::decode(text)

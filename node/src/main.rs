@@ -26,7 +26,6 @@ use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::Parser;
 
 /// The system's took a tenth of a busy core node's time.
 #[global_allocator]
@@ -37,7 +36,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const LOG_FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error";
 
 fn main() -> ExitCode {
-    let cli = cli::Cli::parse();
+    let cli = cli::parse();
     let filter =
         tracing_subscriber::EnvFilter::try_from_env("TESSERA_LOG").unwrap_or_else(|_| LOG_FILTER_DEFAULT.into());
     tracing_subscriber::fmt()

@@ -57,16 +57,16 @@ pub async fn run(options: cli::Node) -> anyhow::Result<()> {
     let mut running = tokio::select! {
         running = start(Home::new(&options.dir.dir)) => running?,
         signal = ending.asked() => {
-            tracing::info!(signal, "the node ends before it has started");
+            tracing::info!(signal, "shutting down before startup completed");
             return Ok(());
         }
     };
     let ended = tokio::select! {
         signal = ending.asked() => {
-            tracing::info!(signal, "the node ends");
+            tracing::info!(signal, "shutting down");
             Ok(())
         }
-        ended = running.tasks.join_next() => ended.context("no task")?.context("a task of the node panicked")?,
+        ended = running.tasks.join_next() => ended.context("no task is running")?.context("a node task panicked")?,
     };
     running.end().await;
     if ended.as_ref().is_err_and(|error| error.is::<BeginAnew>()) {
@@ -77,7 +77,7 @@ pub async fn run(options: cli::Node) -> anyhow::Result<()> {
 
 /// In the place of this process: for the service manager it is the same. Returns only when that can't be.
 fn begin_anew() -> anyhow::Error {
-    tracing::info!("the node begins anew");
+    tracing::info!("restarting the node");
     let program = std::env::current_exe();
     let failed = program.map(|program| Command::new(program).args(std::env::args_os().skip(1)).exec());
     anyhow::Error::new(BeginAnew).context(failed.unwrap_or_else(|error| error))
@@ -95,13 +95,13 @@ impl Running {
     async fn end(self) {
         self.stop.cancel();
         if let Err(error) = self.member.keep_floor() {
-            tracing::warn!(error = format!("{error:#}"), "the clock's floor could not be kept");
+            tracing::warn!(error = format!("{error:#}"), "failed to save the clock's lower bound");
         }
         let Some(gateway) = self.gateway else { return };
         match tokio::time::timeout(ASSOCIATIONS_END_MAX, gateway).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(%error, "the DICOM gateway did not end well"),
-            Err(_) => tracing::warn!("an association did not end in {ASSOCIATIONS_END_MAX:?}; it is cut off"),
+            Ok(Err(error)) => tracing::error!(%error, "the DICOM gateway did not shut down cleanly"),
+            Err(_) => tracing::warn!("an association did not close within {ASSOCIATIONS_END_MAX:?}; dropping it"),
         }
     }
 }
@@ -127,22 +127,24 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let mut tasks = JoinSet::new();
     let part = core::settle(&member).await?;
     let keeping = member.clone();
-    tasks.spawn(async move { core::keep(keeping, part).await.context("this node's part in the core") });
+    tasks.spawn(async move { core::keep(keeping, part).await.context("the core task failed") });
     let (inputs, receiver) = mpsc::channel(following::INPUTS_MAX);
     member.set_follower(inputs.clone());
     let answering = member::peers::start(&member, inputs.clone()).await?;
     tasks.spawn(async move {
         answering.await;
-        bail!("this node's network has ended")
+        bail!("the peer network stopped")
     });
     let admitting = member.clone();
-    tasks.spawn(async move { membership::keep(admitting).await.context("who belongs to the federation") });
+    tasks.spawn(async move { membership::keep(admitting).await.context("the membership task failed") });
     tasks.spawn(rotation::take_next_keys(member.clone()));
     let (following, sending) = (member.clone(), member.clone());
-    tasks.spawn(async move { following::follow(following, inputs, receiver).await.context("following the ledger") });
-    tasks.spawn(async move { following::send(sending).await.context("the outbox") });
+    tasks.spawn(
+        async move { following::follow(following, inputs, receiver).await.context("ledger replication failed") },
+    );
+    tasks.spawn(async move { following::send(sending).await.context("the outbox task failed") });
     let writing_again = member.clone();
-    tasks.spawn(async move { again::write_again(writing_again).await.context("what is written again") });
+    tasks.spawn(async move { again::write_again(writing_again).await.context("the retry task failed") });
     tasks.spawn(watch_disks(member.clone()));
     tokio::spawn(following::register(member.clone()));
     if member.role == Role::Observer {
@@ -154,7 +156,8 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tokio::spawn(scrubbing::name_damages(archive.clone()));
     tasks.spawn(member::audit::audit(member.clone()));
     let keeping = member.clone();
-    tasks.spawn(async move { member::keeping::keep_to_role(keeping).await.context("what is kept of the ledger") });
+    tasks
+        .spawn(async move { member::keeping::keep_to_role(keeping).await.context("the ledger retention task failed") });
     tokio::spawn(member::clock::keep(member.clone()));
     let stop = CancellationToken::new();
     tokio::spawn(archive::space::give_back(archive.clone(), stop.clone()));
@@ -169,8 +172,8 @@ async fn start(home: Home) -> anyhow::Result<Running> {
 async fn watch_disks(member: Arc<Member>) -> anyhow::Result<()> {
     loop {
         tokio::time::sleep(DISK_CHECK).await;
-        member.archive.check_alive().context("the archive's disk")?;
-        member.replica.engine().get(tessera_consensus::replica::TABLES[0], b"").context("the ledger's disk")?;
+        member.archive.check_alive().context("archive storage failed")?;
+        member.replica.engine().get(tessera_consensus::replica::TABLES[0], b"").context("ledger storage failed")?;
     }
 }
 
@@ -180,7 +183,8 @@ async fn start_dicom(
     stop: CancellationToken,
 ) -> anyhow::Result<Option<JoinHandle<()>>> {
     let Some(listen) = config.dicom.listen else { return Ok(None) };
-    let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[dicom] listen {listen}"))?;
+    let listener =
+        tokio::net::TcpListener::bind(listen).await.with_context(|| format!("cannot bind [dicom] listen {listen}"))?;
     let own = config.site.iter().map(|site| site.ae_title.as_str()).filter(|title| !title.is_empty());
     let titles = own.chain([config.dicom.ae_title.as_str()]).map(AeTitle::parse).collect::<Result<_, _>>()?;
     let scp = ScpConfig {

@@ -92,7 +92,7 @@ impl Stopped {
         let secrets = home.load_secrets()?;
         let (own, genesis) = installed(&home)?;
         let archive = RocksEngine::open(&home.database(), &archive::TABLES, EngineOptions::default());
-        let archive = Arc::new(archive.context("the node's database can't be opened: stop the node first")?);
+        let archive = Arc::new(archive.context("cannot open the node's database: stop the node first")?);
         let replica = open_ledger(&home, genesis)?;
         Ok(Self { home, secrets, own, replica, archive })
     }
@@ -114,7 +114,9 @@ fn names(core: &Core) -> String {
 fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     let Stopped { home, secrets, own, replica, archive } = Stopped::open(&options.dir.dir)?;
     let (node, federation) = (own.node_id(), replica.federation());
-    let certified = replica.certificate().context("nothing was ever certified: found the federation anew")?;
+    let certified = replica
+        .certificate()
+        .context("nothing was ever certified, so there is nothing to recover: create a new federation")?;
     // An epoch that began and has certified nothing is given up too.
     let (ends, present, begun) =
         (certified.checkpoint().epoch, replica.core()?.epoch(), kernel::core(replica.view())?.epoch);
@@ -124,14 +126,14 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     let vault = Vault::new(&secrets.site, federation);
     for (epoch, directory) in [(ends, &of_ended), (present, &of_present)] {
         if let Some(why) = forgotten(&*archive, &vault, epoch, directory)? {
-            bail!("this node does not know what it signed, so it can state nothing: {why}");
+            bail!("cannot write a statement, because this node has no reliable record of what it signed: {why}");
         }
     }
     let next: Vec<_> =
         core.members().iter().filter(|member| !is_named(&options.without, member.name.as_str())).collect();
     ensure!(
         next.len() + options.without.len() == core.members().len(),
-        "--without names a node that is not in the core: {}",
+        "--without names a node that is not in the core; the core is: {}",
         names(&core)
     );
     let next = next.into_iter().map(|member| member.node).collect();
@@ -150,11 +152,11 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     replace(&path, &ended.to_bytes(), 0o600)?;
     hand_out(&options.out, &statement.to_bytes(), true)?;
     say!(
-        "This node signs nothing more in epoch {}. It knows {} entries to be certified.",
+        "This node has stopped signing in epoch {}. It knows {} entries to be certified.",
         core.epoch().0,
         size(&certified)
     );
-    say!("Statement in {}: give it to whoever makes the decision (`tessera recovery decide`).", options.out.display());
+    say!("Statement in {}: send it to the operator who runs `tessera recovery decide`.", options.out.display());
     Ok(())
 }
 
@@ -175,7 +177,7 @@ fn decide(options: cli::RecoveryDecide) -> anyhow::Result<()> {
     let Stopped { replica, .. } = Stopped::open(&options.dir.dir)?;
     let statements = options.statements.iter().map(|path| {
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
-        SignedStatement::from_bytes(&bytes).with_context(|| format!("{}: no statement", path.display()))
+        SignedStatement::from_bytes(&bytes).with_context(|| format!("{}: not a valid statement", path.display()))
     });
     let recovery = Recovery::new(statements.collect::<anyhow::Result<_>>()?);
     let core = ended_core(&replica, &recovery)?;
@@ -184,14 +186,14 @@ fn decide(options: cli::RecoveryDecide) -> anyhow::Result<()> {
     let decision = Decision::new(recovery, before, entries);
     hand_out(&options.out, &decision.to_bytes(), false)?;
     tell(&replica, &decision, &core, &decided)?;
-    say!("Give {} to the operator of every core node: `tessera recovery begin`.", options.out.display());
+    say!("Send {} to the operator of every core node, who runs `tessera recovery begin`.", options.out.display());
     Ok(())
 }
 
 /// Those who signed in the epoch that it ends.
 fn ended_core(replica: &Replica, recovery: &Recovery) -> anyhow::Result<Core> {
-    let ends = recovery.ends().context("there is no statement")?;
-    replica.core_of(ends).with_context(|| format!("epoch {} has not begun here", ends.0))
+    let ends = recovery.ends().context("no statements were given")?;
+    replica.core_of(ends).with_context(|| format!("epoch {} has not started on this node", ends.0))
 }
 
 /// Those that a core node may lack which knows less to be certified, and the tree before them.
@@ -206,18 +208,20 @@ fn entries_before(
     let has_them = replica.size() >= base.size && replica.root_at(base.size)? == base.root;
     ensure!(
         has_them,
-        "this node's ledger does not have the {} entries that are certified: make the decision at the core node that knows most",
+        "this node's ledger does not have the {} certified entries: run `tessera recovery decide` on the most \
+         up-to-date core node",
         base.size.0
     );
     let (mut entries, mut bytes) = (Vec::new(), 0);
     while from.0 + (entries.len() as u64) < base.size.0 {
         let next = LedgerSize(from.0 + entries.len() as u64);
         let some = replica.entries(next, base.size, DECISION_BYTES_MAX / 4)?;
-        ensure!(!some.is_empty(), "the ledger lacks entry {}", next.0);
+        ensure!(!some.is_empty(), "entry {} is missing from the ledger", next.0);
         bytes += some.iter().map(LedgerEntry::bytes).sum::<usize>();
         ensure!(
             bytes < DECISION_BYTES_MAX / 2,
-            "the node that knows least is {} entries behind, too many for a decision to bring along: decide without its statement",
+            "the least up-to-date node is {} entries behind, too many to include in a decision: decide without its \
+             statement",
             base.size.0 - from.0
         );
         entries.extend(some);
@@ -229,7 +233,7 @@ fn tell(replica: &Replica, decision: &Decision, core: &Core, decided: &Decided) 
     let recovery = &decision.recovery;
     say!("Decision {}", recovery.hash());
     say!(
-        "  the ledger goes on from {} certified entries; what was committed behind them is void, and sent again",
+        "  the ledger resumes from {} certified entries; entries committed after them are discarded and resubmitted",
         size(&decided.base)
     );
     say!("  epoch {}, core: {}", decided.next.epoch().0, names(&decided.next));
@@ -239,19 +243,21 @@ fn tell(replica: &Replica, decision: &Decision, core: &Core, decided: &Decided) 
     }
     if recovery.may_miss_a_certificate(core, &decided.base) {
         say!(
-            "  Something newer may have been certified that none of these nodes heard of. All should have run for a minute, \
-             connected, before they were stopped; a node that knows more will say that its ledger is void."
+            "  Warning: a newer checkpoint may have been certified that none of these nodes received. All nodes \
+             should have run, connected, for a minute before they were stopped. A node with a newer checkpoint will \
+             report that its ledger conflicts with the new epoch."
         );
     }
     let present = replica.core_of(kernel::core(replica.view())?.epoch)?;
     if present.epoch() != core.epoch() && recovery.may_be_two(&present) {
         say!(
-            "  That core had handed over to {}. Should enough of them still work, two ledgers would be certified, for good: go on \
-             only when their nodes are stopped, and keep them so until they have this decision.",
+            "  Warning: that core had handed over to {}. If enough of those nodes are still running, two ledgers \
+             would be certified, irreversibly. Continue only when they are stopped, and keep them stopped until they \
+             have this decision.",
             names(&present)
         );
     }
-    say!("Compare the decision's number with the other operators' before you go on.");
+    say!("Compare the decision ID with the other operators before you continue.");
     Ok(())
 }
 
@@ -259,15 +265,15 @@ fn begin(options: cli::RecoveryBegin) -> anyhow::Result<()> {
     let Stopped { home, secrets, own, replica, archive } = Stopped::open(&options.dir.dir)?;
     let path = &options.decision;
     let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
-    let decision = Decision::from_bytes(&bytes).with_context(|| format!("{}: no decision", path.display()))?;
+    let decision = Decision::from_bytes(&bytes).with_context(|| format!("{}: not a valid decision", path.display()))?;
     let core = ended_core(&replica, &decision.recovery)?;
     let decided = decision.recovery.verify(&core, replica.federation());
-    let decided = decided.with_context(|| format!("{} is no decision for this ledger", path.display()))?;
+    let decided = decided.with_context(|| format!("{} is not a valid decision for this ledger", path.display()))?;
     tell(&replica, &decision, &core, &decided)?;
     keep(&home, replica.federation(), &decision)?;
     match carry_out(&home, &secrets, &own, &replica, &*archive)? {
-        None => say!("Epoch {} has begun here. Start the node.", replica.core()?.epoch().0),
-        Some(why) => say!("This node has given up its seat in the core: {why}. Start it: it goes on as a member."),
+        None => say!("Epoch {} has started on this node. Start the node.", replica.core()?.epoch().0),
+        Some(why) => say!("This node is no longer a voter in the core: {why}. Start it; it continues as a member."),
     }
     Ok(())
 }
@@ -290,7 +296,7 @@ pub fn finish(
     }
     let replica = open_ledger(home, genesis.clone())?;
     if let Some(why) = carry_out(home, secrets, own, &replica, archive)? {
-        tracing::error!(why, "this node has given up its seat in the core, and goes on as a member");
+        tracing::error!(why, "this node is no longer a voter in the core and continues as a member");
     }
     Ok(())
 }
@@ -302,7 +308,7 @@ pub fn give_in(replica: &Replica, archive: &dyn Engine, vault: &Vault) -> anyhow
         return Ok(false);
     }
     let why = "it was given other entries than those that the core certified";
-    tracing::error!(why, "this core node takes back what was not certified");
+    tracing::error!(why, "rolling back this core node's uncertified entries");
     // Nobody may start it as a core node again once its ledger is shorter than its Raft log says.
     let certified = replica.certificate().map(|certificate| certificate.checkpoint().epoch);
     for epoch in [Some(replica.core()?.epoch()), certified].into_iter().flatten() {
@@ -321,13 +327,15 @@ fn carry_out(
 ) -> anyhow::Result<Option<String>> {
     let federation = replica.federation();
     let waits = waiting(home, federation);
-    let decision = Decision::from_bytes(&std::fs::read(&waits)?).context("the decision that waits here")?;
+    let decision =
+        Decision::from_bytes(&std::fs::read(&waits)?).context("cannot parse the pending recovery decision")?;
     let (present, vault) = (replica.core()?.epoch(), Vault::new(&secrets.site, federation));
     let drop_it = || std::fs::remove_file(&waits).with_context(|| waits.display().to_string());
     // Where the ledger was removed it comes again from the others, who tell of the decision as well.
     let Ok(core) = ended_core(replica, &decision.recovery) else {
         tracing::warn!(
-            "a decision of the core's operators waits for a ledger that is not here yet: the others will tell of it"
+            "dropping a pending recovery decision for an epoch that the local ledger has not reached; peers will send \
+             it again"
         );
         drop_it()?;
         return Ok(None);
@@ -365,7 +373,7 @@ fn carry_out(
     }
     let lost = match begin_epoch(replica, &decision) {
         Ok(began) => {
-            tracing::warn!(epoch = began.epoch.0, size = began.size.0, "the core's operators began a new epoch");
+            tracing::warn!(epoch = began.epoch.0, size = began.size.0, "the core's operators started a new epoch");
             None
         }
         // It follows from what was certified here, as a member.

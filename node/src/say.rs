@@ -80,7 +80,7 @@ fn write(text: &str) {
     if error.kind() == ErrorKind::BrokenPipe {
         process::exit(CLOSED_PIPE);
     }
-    eprintln!("tessera: the output could not be written: {error}");
+    eprintln!("tessera: cannot write to standard output: {error}");
     process::exit(1);
 }
 

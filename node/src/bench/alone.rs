@@ -46,7 +46,7 @@ impl Alone {
         let dir = create(root, ports[0], ports[1]).await?;
         let log = File::create(dir.join("node.log"))?;
         let mut node = node_until_we_end(&std::env::current_exe()?, &dir);
-        let process = node.stdout(log.try_clone()?).stderr(log).spawn().context("starting a node")?;
+        let process = node.stdout(log.try_clone()?).stderr(log).spawn().context("cannot start a node")?;
         let mut alone = Self { dicom: ports[0], dir, process };
         alone.wait().await?;
         Ok(alone)

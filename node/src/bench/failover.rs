@@ -54,7 +54,7 @@ impl Client {
 }
 
 pub async fn run(kills: usize) -> anyhow::Result<()> {
-    ensure!(kills > 0, "ask for one kill or more");
+    ensure!(kills > 0, "--kills must be at least 1");
     let (root, origin) = (scratch()?, Origin::new(0));
     let mut federation = Federation::plan(root.path(), None)?.of_the_core();
     federation.found(root.path(), &[origin.ticket(root.path(), 0)?]).await?;
@@ -75,23 +75,22 @@ pub async fn run(kills: usize) -> anyhow::Result<()> {
         let is_back = |all: &[crate::control::wire::StatusDone]| {
             all.iter().all(|status| status.certified_size >= written && status.leader.is_some())
         };
-        federation.wait("the one that was killed is back", is_back).await?;
+        federation.wait("the killed node has caught up", is_back).await?;
     }
     gaps.sort_by(f64::total_cmp);
     let within = |share: usize| gaps[(gaps.len() * share / 100).min(gaps.len() - 1)];
     println!(
-        "the leader killed {kills} times: the next record taken within {:.0} ms in half of the cases, {:.0} ms in 99 of 100, \
-         {:.0} ms in all",
+        "leader killed {kills} times; time to the next committed record: p50 {:.0} ms, p99 {:.0} ms, max {:.0} ms",
         within(50),
         within(99),
         within(100)
     );
     for index in 0..cores {
         let status = federation.status(index).await?;
-        let studies = status.entries.iter().find(|(kind, _)| kind == "study").context("studies in the ledger")?.1;
-        ensure!(studies == client.next, "{} records were answered, {studies} are in the ledger", client.next);
+        let studies = status.entries.iter().find(|(kind, _)| kind == "study").context("the ledger has no studies")?.1;
+        ensure!(studies == client.next, "{} records were acknowledged, but {studies} are in the ledger", client.next);
     }
-    println!("{} records answered, each of them once in the ledger of each core hospital", client.next);
+    println!("{} records acknowledged, each exactly once in every core node's ledger", client.next);
     federation.stop().await;
     Ok(())
 }

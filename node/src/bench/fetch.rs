@@ -28,11 +28,14 @@ const LONG_FRAMES: u32 = 128;
 const LONG_BYTES: u64 = LONG_FRAMES as u64 * SLICE_BYTES;
 
 pub async fn run(megabytes: u32, rounds: u32) -> anyhow::Result<()> {
-    ensure!(rounds > 0, "ask for one round or more");
+    ensure!(rounds > 0, "--rounds must be at least 1");
     let bytes = u64::from(megabytes) * 1_000_000;
     let most = u64::from(SLICES_MAX) * SLICE_BYTES / 1_000_000;
     let slices = bytes / SLICE_BYTES;
-    ensure!((2..=u64::from(SLICES_MAX)).contains(&slices), "ask for 2 to {most} megabytes: one study of CT slices");
+    ensure!(
+        (2..=u64::from(SLICES_MAX)).contains(&slices),
+        "--megabytes must be between 2 and {most}, to fit one study of CT slices"
+    );
     let root = scratch()?;
     let mut federation = Federation::plan(root.path(), None)?;
     federation.found(root.path(), &[]).await?;
@@ -48,8 +51,8 @@ async fn measure(
     (slices, long): (u32, u32),
     rounds: u32,
 ) -> anyhow::Result<()> {
-    println!("nodes       three core hospitals and an observer, processes of this machine, TCP on loopback");
-    for shape in ["CT slices", "long objects"] {
+    println!("nodes       three core nodes and an observer, as local processes, TCP over loopback");
+    for shape in ["CT slices", "large objects"] {
         println!("\n{shape}");
         let mut rates = Vec::new();
         for round in 0..rounds {

@@ -87,7 +87,7 @@ impl Rates {
 }
 
 pub async fn run(objects: u32, rounds: u32) -> anyhow::Result<()> {
-    ensure!(rounds > 0, "ask for one round or more");
+    ensure!(rounds > 0, "--rounds must be at least 1");
     for program in ["storescu", "storescp"] {
         println!("{program:<11} {}", installed(program).await?);
     }
@@ -124,8 +124,8 @@ async fn installed(program: &str) -> anyhow::Result<String> {
     match Command::new(program).arg("--version").stdin(Stdio::null()).output().await {
         Ok(found) => Ok(String::from_utf8_lossy(&found.stdout).lines().next().unwrap_or_default().to_owned()),
         Err(error) => bail!(
-            "DCMTK's {program} could not be run ({error}). This benchmark measures beside DCMTK: install it with \
-             `apt-get install dcmtk` (Debian, Ubuntu) or your system's package of that name, and put it in the PATH"
+            "cannot run DCMTK's {program} ({error}). This benchmark compares against DCMTK: install it with `apt-get \
+             install dcmtk` (Debian, Ubuntu) or your system's package of that name, and add it to PATH"
         ),
     }
 }
@@ -140,7 +140,7 @@ async fn pass(receiver: Receiver, root: &Path, load: &Load) -> anyhow::Result<Du
     };
     std::fs::remove_dir_all(&root)?;
     let sent = load.study.files.len() as u64 + u64::from(WARM_UP_OBJECTS);
-    ensure!(stored == sent, "{sent} objects were sent and {stored} stored: this is no measurement");
+    ensure!(stored == sent, "invalid measurement: {sent} objects were sent, but {stored} were stored");
     Ok(elapsed)
 }
 
@@ -173,12 +173,17 @@ async fn storescp(directory: &Path, address: SocketAddr, tuned: bool) -> anyhow:
     }
     command.arg("-od").arg(directory).arg(address.port().to_string());
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    let mut process = command.spawn().context("starting storescp")?;
+    let mut process = command.spawn().context("cannot start storescp")?;
     let begun = Instant::now();
     while TcpStream::connect(address).await.is_err() {
         let ended = process.try_wait()?.is_some();
-        ensure!(!ended, "storescp ended at once; try it by hand: storescp {} {}", PEER.join(" "), address.port());
-        ensure!(begun.elapsed() < Duration::from_secs(LISTEN_SECONDS_MAX), "storescp does not listen");
+        ensure!(
+            !ended,
+            "storescp exited immediately; try running it manually: storescp {} {}",
+            PEER.join(" "),
+            address.port()
+        );
+        ensure!(begun.elapsed() < Duration::from_secs(LISTEN_SECONDS_MAX), "timed out waiting for storescp to listen");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     Ok(process)
@@ -199,7 +204,7 @@ async fn storescu(to: SocketAddr, folder: &Path) -> anyhow::Result<()> {
     let mut command = Command::new("storescu");
     command.args(SENDER).env_remove("TCP_NODELAY");
     command.arg(to.ip().to_string()).arg(to.port().to_string()).arg(folder);
-    let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await.context("starting storescu")?;
+    let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await.context("cannot start storescu")?;
     ensure!(output.status.success(), "storescu: {}", String::from_utf8_lossy(&output.stderr).trim());
     Ok(())
 }

@@ -50,17 +50,19 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
     for core in 0..CORE {
         federation.start(core)?;
     }
-    federation.wait("the core has certified all", |all| all.iter().all(|it| it.certified_size >= records)).await?;
+    federation
+        .wait("the core has certified all entries", |all| all.iter().all(|it| it.certified_size >= records))
+        .await?;
     println!(
         "\n{:<24} {:>10} {:>12} {:>10} {:>10}",
-        "the late node is", "arrives in", "entries/s", "memory", "on disk"
+        "new node's replica", "sync time", "entries/s", "memory", "on disk"
     );
     for (late, role) in LATE {
         arrive(&mut federation, late, role, records).await?;
     }
     println!(
         "{:<24} {:>34} {:>10}",
-        "a core node",
+        "core node",
         megabytes(federation.memory_peak(0)?),
         on_disk(&federation, 0).await?
     );
@@ -85,10 +87,14 @@ async fn arrive(federation: &mut Federation, late: usize, role: ReplicaRole, rec
             break status;
         }
         federation.check_running()?;
-        ensure!(begun.elapsed() < ARRIVES_WITHIN, "it has not arrived");
+        ensure!(begun.elapsed() < ARRIVES_WITHIN, "timed out waiting for the new node to catch up");
         tokio::time::sleep(LOOK_EVERY).await;
     };
-    ensure!(status.state_digest == expected, "it arrived at {}, not at {expected}", status.state_digest);
+    ensure!(
+        status.state_digest == expected,
+        "the new node's state digest is {}, expected {expected}",
+        status.state_digest
+    );
     let seconds = begun.elapsed().as_secs_f64();
     let (memory, disk) = (megabytes(federation.memory_peak(late)?), on_disk(federation, late).await?);
     let name = format!("{role:?}").to_lowercase();
@@ -115,7 +121,7 @@ fn print_tables(home: &Home, records: u64) -> anyhow::Result<()> {
     }
     sizes.sort_unstable_by(|one, other| other.cmp(one));
     let most = sizes.iter().filter(|(size, _)| *size > 0).map(|(size, table)| format!("{table} {size}"));
-    println!("  bytes a record: {}", most.collect::<Vec<_>>().join(", "));
+    println!("  bytes per record: {}", most.collect::<Vec<_>>().join(", "));
     Ok(())
 }
 
@@ -162,7 +168,7 @@ fn apply(ledger: &Path, home: &Path, records: u64) -> anyhow::Result<()> {
         let applied = fresh.apply_entries(fresh.size(), &entries)?;
         wait_durable(&**fresh.engine(), applied.ticket)?;
     }
-    println!("applied     {:.0} entries/s one after the other", until.0 as f64 / begun.elapsed().as_secs_f64());
+    println!("applied     {:.0} entries/s sequentially", until.0 as f64 / begun.elapsed().as_secs_f64());
     Ok(())
 }
 

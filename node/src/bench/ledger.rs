@@ -70,23 +70,29 @@ type Writers = Vec<Box<dyn Writer>>;
 /// Who writes where, and what is waited for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Pass {
+    /// etcd without TLS
     Etcd,
+    /// etcd with mutual TLS
     EtcdTls,
+    /// Tessera, until the record is committed
     Committed,
+    /// Tessera, with records batched as a hospital's node submits them
     Hospitals,
+    /// Tessera, until the record is certified
     Certified,
+    /// Tessera, 16 records per request
     Batches,
 }
 
 impl Pass {
     const fn name(self) -> &'static str {
         match self {
-            Self::Etcd => "etcd, bare",
+            Self::Etcd => "etcd, no TLS",
             Self::EtcdTls => "etcd, mutual TLS",
             Self::Committed => "tessera, committed",
             Self::Hospitals => "tessera, through hospitals",
             Self::Certified => "tessera, certified",
-            Self::Batches => "tessera, 16 at a time",
+            Self::Batches => "tessera, batches of 16",
         }
     }
 }
@@ -127,7 +133,7 @@ async fn measure(writers: Writers, time: Duration) -> anyhow::Result<Measured> {
         count += written;
         all.extend(times);
     }
-    ensure!(!all.is_empty(), "nothing was answered in {time:?}");
+    ensure!(!all.is_empty(), "no write completed in {time:?}");
     all.sort_by(f64::total_cmp);
     let (half_ms, most_ms) = (all[all.len() / 2], all[all.len() * 99 / 100]);
     Ok(Measured {
@@ -211,8 +217,10 @@ impl Line {
         let transport = GrpcTransport::new(Identity::new(&own.transport)?, Allowed::new(peers));
         let mut cores = Vec::new();
         for member in federation.members.iter().filter(|member| member.role == "core") {
-            let core =
-                genesis.core().find(|core| core.join.name == member.name).context("a core node of the genesis")?;
+            let core = genesis
+                .core()
+                .find(|core| core.join.name == member.name)
+                .context("a core node is missing from the genesis")?;
             let address = core.join.core_address.clone().unwrap_or_default();
             cores.push(CoreNode { node: core.node_id(), name: core.join.name.clone(), address });
         }
@@ -275,7 +283,7 @@ impl Writer for Person {
     async fn write(&mut self) -> anyhow::Result<u64> {
         let (taken, is_taken) = oneshot::channel();
         self.0.send(taken).await?;
-        is_taken.await.context("a hospital's node could not hand in a record")?;
+        is_taken.await.context("a hospital's node failed to submit a record")?;
         Ok(1)
     }
 }
@@ -286,7 +294,7 @@ async fn hand_in(mut registrar: Registrar, mut people: mpsc::Receiver<oneshot::S
     while people.recv_many(&mut waiting, CLIENTS_A_LINE).await > 0 {
         registrar.together = waiting.len();
         if let Err(error) = registrar.write().await {
-            return tracing::error!(error = format!("{error:#}"), "records were not taken");
+            return tracing::error!(error = format!("{error:#}"), "failed to submit records");
         }
         // Who is gone does not wait.
         waiting.drain(..).for_each(|taken| taken.send(()).unwrap_or_default());
@@ -323,8 +331,12 @@ impl Ours {
         let tickets = origins.iter().enumerate().map(|(number, origin)| origin.ticket(root, number));
         let mut federation = Federation::plan(root, None)?.of_the_core();
         federation.found(root, &tickets.collect::<anyhow::Result<Vec<_>>>()?).await?;
-        let leads = federation.status(0).await?.leader.context("the core has a leader")?;
-        let leader = federation.members.iter().position(|member| member.name == leads).context("a core node leads")?;
+        let leads = federation.status(0).await?.leader.context("the core has no leader")?;
+        let leader = federation
+            .members
+            .iter()
+            .position(|member| member.name == leads)
+            .context("the leader is not a known core node")?;
         let line = |_| Ok(Arc::new(Line::new(&federation)?));
         let lines = (0..clients.div_ceil(CLIENTS_A_LINE)).map(line).collect::<anyhow::Result<_>>()?;
         let certified = watch_certified(Home::new(&federation.members[leader].dir).socket());
@@ -384,9 +396,9 @@ fn made(root: &Path, name: &str) -> anyhow::Result<PathBuf> {
 
 /// `only`: all passes, where it names none.
 pub async fn run(clients: &[usize], seconds: u32, rounds: u32, only: &[Pass]) -> anyhow::Result<()> {
-    ensure!(rounds > 0 && seconds > 0, "ask for one round of one second or more");
+    ensure!(rounds > 0 && seconds > 0, "--rounds and --seconds must be at least 1");
     let Some(most) = clients.iter().max().filter(|most| (1..=1_000).contains(*most)) else {
-        bail!("ask for 1 to 1000 clients");
+        bail!("--clients must be between 1 and 1000");
     };
     let (root, time) = (scratch()?, Duration::from_secs(seconds.into()));
     let connections = most.div_ceil(CLIENTS_A_LINE);
@@ -420,13 +432,13 @@ fn print(measured: &BTreeMap<Pass, Vec<Measured>>) {
     for (pass, rounds) in measured {
         let of = |figure: fn(&Measured) -> f64| Spread::of(&rounds.iter().map(figure).collect::<Vec<_>>());
         print!("  {:<26} {:>8.0} /s", pass.name(), of(|round| round.rate));
-        for (peer, name) in [(Pass::Etcd, "bare etcd"), (Pass::EtcdTls, "etcd over TLS")] {
+        for (peer, name) in [(Pass::Etcd, "etcd without TLS"), (Pass::EtcdTls, "etcd over TLS")] {
             let Some(theirs) = measured.get(&peer) else { continue };
             let times: Vec<f64> = rounds.iter().zip(theirs).map(|(ours, theirs)| ours.rate / theirs.rate).collect();
             print!("   {:>5.2} times {name}", Spread::of(&times));
         }
         println!(
-            "   half within {:.2} ms, 99 of 100 within {:.1} ms   {:.0} µs of a processor each",
+            "   p50 {:.2} ms, p99 {:.1} ms   {:.0} µs CPU per record",
             of(|round| round.half_ms).median,
             of(|round| round.most_ms).median,
             of(|round| round.processor_us).median

@@ -29,7 +29,7 @@ pub async fn run(bench: Bench) -> anyhow::Result<()> {
     let mut ending = Ending::listen()?;
     tokio::select! {
         measured = measure(bench) => measured,
-        signal = ending.asked() => anyhow::bail!("ended by {signal} before everything was measured"),
+        signal = ending.asked() => anyhow::bail!("interrupted by {signal} before the benchmark finished"),
     }
 }
 

@@ -51,21 +51,21 @@ fn measure(node: &Path, records: u64) -> anyhow::Result<()> {
     let begun = Instant::now();
     for leaves in leaves.chunks(VERIFIED_TOGETHER.min(BATCH)) {
         let signed = leaves.iter().map(|leaf| leaf.command.signed(genesis.federation_id(), &own.join.keys.command));
-        ensure!(all_good(&signed.collect::<Vec<_>>()), "a signature is bad");
+        ensure!(all_good(&signed.collect::<Vec<_>>()), "invalid signature");
     }
     let signatures = begun.elapsed();
     let begun = Instant::now();
     let mut log = Frontier::new();
     entries.iter().for_each(|entry| drop(log.push(leaf_hash(&entry.leaf))));
-    ensure!(log.root() == expected.root, "another Merkle log came out");
+    ensure!(log.root() == expected.root, "the Merkle root differs from the expected one");
     let merkle = begun.elapsed();
     let (rules, digest) = by_rules(&genesis, &leaves, &expected.digest)?;
 
     let each = |time: Duration| time.as_secs_f64() * 1e6 / entries.len() as f64;
-    println!("\nwhole       {:.1} µs an entry, on one thread", each(whole));
+    println!("\ntotal       {:.1} µs per entry, on one thread", each(whole));
     let rest = whole.saturating_sub(signatures + merkle + rules + digest);
     for (part, time) in
-        [("signatures", signatures), ("rules", rules), ("digest", digest), ("Merkle log", merkle), ("the rest", rest)]
+        [("signatures", signatures), ("rules", rules), ("digest", digest), ("Merkle log", merkle), ("other", rest)]
     {
         println!("{part:<11} {:.1} µs, {:.0} %", each(time), 100.0 * time.as_secs_f64() / whole.as_secs_f64());
     }
@@ -129,6 +129,6 @@ fn by_rules(genesis: &Genesis, leaves: &[Leaf], expected: &Hash) -> anyhow::Resu
         }
         engine.submit(batch)?;
     }
-    ensure!(newest == *expected, "another state came out");
+    ensure!(newest == *expected, "the state digest differs from the expected one");
     Ok((rules, digest))
 }

@@ -40,7 +40,7 @@ const BATCHES_AHEAD: usize = 2;
 
 pub async fn run(records: u64) -> anyhow::Result<()> {
     let least = (MEASURED_PATIENTS * MEASURED_RECORDS) as u64;
-    ensure!(records >= least, "ask for {least} records or more: so many are the measured patients' own");
+    ensure!(records >= least, "--records must be at least {least}, the number of records of the measured patients");
     let root = scratch()?;
     let home = found(root.path()).await?;
     tokio::task::spawn_blocking(move || measure(&home, records)).await?
@@ -111,7 +111,7 @@ fn measure(node: &Path, records: u64) -> anyhow::Result<()> {
     let (_, genesis) = founding::installed(&home)?;
     let directory = home.ledger(genesis.federation_id());
     println!(
-        "on disk     {:.0} MB, {:.0} bytes a record",
+        "on disk     {:.0} MB, {:.0} bytes per record",
         size(&directory)? as f64 / 1e6,
         size(&directory)? as f64 / records as f64
     );
@@ -154,7 +154,7 @@ fn build(replica: &Replica, plan: Plan, records: u64) -> anyhow::Result<()> {
         let applied = replica.apply_batch(&batch?, Default::default())?;
         wait_durable(&**replica.engine(), applied.ticket)?;
         let refused = applied.outcomes.iter().find(|(_, outcome)| !ledger::is_applied(outcome));
-        ensure!(refused.is_none(), "the machine did not take a record: {refused:?}");
+        ensure!(refused.is_none(), "the state machine rejected a record: {refused:?}");
     }
     signer.join().map_err(|_| anyhow::anyhow!("the signing thread panicked"))?;
     ensure!(replica.size().0 == before + records, "the ledger has {} entries", replica.size().0);

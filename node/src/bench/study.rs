@@ -43,7 +43,7 @@ pub fn write_long(directory: &Path, seed: u64, objects: u32, frames: u32) -> any
 }
 
 fn write_frames(directory: &Path, seed: u64, slices: u32, frames: u32, folders: usize) -> anyhow::Result<Study> {
-    ensure!((2..=SLICES_MAX).contains(&slices), "a study for measurements has 2 to {SLICES_MAX} images");
+    ensure!((2..=SLICES_MAX).contains(&slices), "a benchmark study must have 2 to {SLICES_MAX} images");
     let spec = PhantomSpec { seed, issuers: vec![ISSUER.to_owned()], persons: 1, slices };
     let mut study =
         Study { files: Vec::new(), bytes: 0, patient: shared_patient(&spec), crosswalk: crosswalk_csv(&spec) };

@@ -4,26 +4,27 @@ use clap::Subcommand;
 
 use super::{Dir, PATIENT, PURPOSE};
 
-const ONE_STUDY: &str =
-    "Only this examination (Study Instance UID); needed for one that was made with another person's papers";
-const TO_SITE: &str = "The site that may see, by its identifier: in brackets in `tessera status`";
+const ONE_STUDY: &str = "Limit the consent to this study (Study Instance UID). Required for a study that was performed \
+                         under another person's identity documents";
+const TO_SITE: &str = "Site ID of the recipient (shown in parentheses by `tessera status`)";
 
 #[derive(Subcommand)]
 pub enum Contract {
-    /// Propose a contract; it holds once every other party has agreed to it
+    /// Propose a contract; it takes effect once every other party has agreed
+    #[command(after_help = "Example:\n  tessera contract propose --with county-b --hours 72")]
     Propose {
         #[command(flatten)]
         dir: Dir,
-        /// The other parties, by their identifiers: in brackets in `tessera status`
+        /// Site ID of another party (shown in parentheses by `tessera status`)
         #[arg(long, required = true, value_name = "SITE")]
         with: Vec<String>,
         #[arg(long = "purpose", default_value = "treatment", value_name = "PURPOSE", help = PURPOSE)]
         purposes: Vec<String>,
-        /// For how many hours the parties go on with each other while they hear nothing from the core; a revocation may take
-        /// as long to reach them
+        /// Hours for which the parties keep sharing without contact with the core (1 to 336). A revocation may take
+        /// this long to reach them
         #[arg(long, value_parser = clap::value_parser!(u32).range(1..=336))]
         hours: u32,
-        /// Days until it ends
+        /// Days until it expires (1 to 3660)
         #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3660))]
         days: u32,
     },
@@ -31,20 +32,21 @@ pub enum Contract {
     Agree {
         #[command(flatten)]
         dir: Dir,
-        /// Its number, as `tessera contract list` shows it
+        /// Contract ID, as shown by `tessera contract list`
         contract: String,
     },
-    /// End a contract; any party can
+    /// End a contract; any party can do so alone
     End {
         #[command(flatten)]
         dir: Dir,
+        /// Contract ID, as shown by `tessera contract list`
         contract: String,
     },
-    /// The contracts that name this hospital
+    /// List the contracts to which this hospital is a party
     List {
         #[command(flatten)]
         dir: Dir,
-        /// As JSON, for programs
+        /// Print JSON instead of text
         #[arg(long)]
         json: bool,
     },
@@ -52,9 +54,12 @@ pub enum Contract {
 
 #[derive(Subcommand)]
 pub enum Consent {
-    /// Make a code with which the patient confirms a consent at another hospital (at the site that holds the images)
+    /// Issue a one-time code with which the patient confirms a consent at another hospital
     ///
-    /// The code stands for what the patient agrees to now: one grant for that site and purpose, for at most that long.
+    /// Run this at the site that holds the images. The code covers what the patient agrees to now: one grant, to that
+    /// site, for that purpose, for at most that many days. It is printed on the first line.
+    #[command(after_help = "Example:\n  \
+        tessera consent code --id resident:11010519491231002X --to-site county-b --days 30")]
     Code {
         #[command(flatten)]
         dir: Dir,
@@ -66,13 +71,16 @@ pub enum Consent {
         purpose: String,
         #[arg(long, value_name = "UID", help = ONE_STUDY)]
         study: Option<String>,
-        /// Days until the grant ends, from its recording
+        /// Maximum duration of the grant in days, counted from when it is recorded (1 to 3660)
         #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=3660))]
         days: u32,
     },
-    /// Record that the patient allows a site to see the images
+    /// Record that the patient allows a site to access the images
     ///
-    /// With the code that the patient got from the holder it counts there. What a requester records alone opens nothing.
+    /// The holder honours the grant if it carries the code that the holder issued to the patient. A grant that the
+    /// requester records without a code authorises nothing.
+    #[command(after_help = "Example:\n  \
+        tessera consent grant --id resident:11010519491231002X --to-site county-b --patient-code CODE")]
     Grant {
         #[command(flatten)]
         dir: Dir,
@@ -84,30 +92,32 @@ pub enum Consent {
         purpose: String,
         #[arg(long, value_name = "UID", help = ONE_STUDY)]
         study: Option<String>,
-        /// The code that the patient got from the holder and confirms with
+        /// The code that the holder issued to the patient
         #[arg(long, value_name = "CODE")]
         patient_code: Option<String>,
-        /// Days until it ends
+        /// Days until it expires (1 to 3660)
         #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=3660))]
         days: u32,
     },
-    /// Take a consent back by its number: revoked where it was recorded, denied by this hospital elsewhere
+    /// Revoke a consent
+    ///
+    /// The site that recorded the consent writes a revocation. Any other site writes a denial with the same scope.
     Revoke {
         #[command(flatten)]
         dir: Dir,
-        /// The consent's number, as `tessera consent list` shows it
+        /// Consent ID, as shown by `tessera consent list`
         consent: String,
-        /// The patient, as elsewhere; needed when another hospital recorded it
+        /// Patient identifier, as for `tessera consent list`; required if another hospital recorded the consent
         #[arg(long, value_name = "KIND:NUMBER")]
         id: Option<String>,
     },
-    /// All consents of a patient
+    /// List a patient's consents
     List {
         #[command(flatten)]
         dir: Dir,
         #[arg(long, value_name = "KIND:NUMBER", help = PATIENT)]
         id: String,
-        /// As JSON, for programs
+        /// Print JSON instead of text
         #[arg(long)]
         json: bool,
     },

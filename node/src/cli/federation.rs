@@ -8,61 +8,70 @@ use super::Dir;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum RoleName {
-    /// Takes part in agreeing (Raft voter)
+    /// A hospital that takes part in consensus (Raft voter)
     Core,
-    /// A hospital that follows
+    /// A hospital that follows the ledger and submits commands
     Member,
-    /// Follows, and cannot write
+    /// Follows the ledger but cannot write, such as a regulator
     Observer,
 }
 
 #[derive(Args)]
+#[command(after_help = "\
+    Example:\n  \
+    tessera ticket --dir /srv/tessera --role core --out county-a.ticket")]
 pub struct Ticket {
     #[command(flatten)]
     pub dir: Dir,
-    /// What the node will be in the federation
+    /// The node's role in the federation
     #[arg(long, value_enum)]
     pub role: RoleName,
-    /// Where to write it
+    /// Output file
     #[arg(long, short, value_name = "FILE")]
     pub out: PathBuf,
 }
 
 #[derive(Args)]
-#[command(after_help = "The core has 1 (a trial), 3 (tolerates a crash, no liar), 4 or 7 nodes.\n\nExample:\n  \
-                        tessera found --name 'County alliance' --out genesis a.ticket b.ticket c.ticket regulator.ticket")]
+#[command(after_help = "\
+    The core has 1 node (for trials), 3 (tolerates a crash, but no malicious node), 4 or 7.\n\n\
+    Example:\n  \
+    tessera found --name 'County alliance' --out genesis a.ticket b.ticket c.ticket regulator.ticket")]
 pub struct Found {
     /// The federation's name
     #[arg(long)]
     pub name: String,
-    /// Where to write the genesis file
+    /// Output file for the genesis
     #[arg(long, short, value_name = "FILE")]
     pub out: PathBuf,
-    /// How old the newest certified checkpoint may be for a disclosure, in milliseconds
+    /// Maximum age of the latest certified checkpoint for a disclosure, in milliseconds
     #[arg(long, default_value_t = 600_000)]
     pub freshness_limit_ms: u64,
-    /// After how many years what is registered of an examination is erased everywhere
+    /// Years after which a study's records are erased on all nodes (1 to 200)
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=200))]
     pub records_kept_years: u16,
-    /// The nodes' tickets; those with the role core form the core, in this order
+    /// The nodes' tickets. Those with the core role form the core, in this order
     #[arg(required = true)]
     pub tickets: Vec<PathBuf>,
 }
 
 #[derive(Args)]
+#[command(after_help = "\
+    The command prints the federation ID. Compare it with the ID that the founder or the inviting\n\
+    hospital reads out to you.\n\n\
+    Example:\n  \
+    tessera join --dir /srv/tessera alliance.invitation")]
 pub struct Join {
     #[command(flatten)]
     pub dir: Dir,
-    /// The genesis file, or an invitation. The number of its federation is printed, to be compared with what the founder or
-    /// whoever invites reads out
+    /// Genesis file or invitation
     pub genesis: PathBuf,
-    /// With an invitation: only read, as a regulator does
+    /// With an invitation: join as a read-only observer, such as a regulator
     #[arg(long)]
     pub observer: bool,
-    /// As another node than before: this one was removed from the federation, and its hospital may come back
+    /// Join under a new node ID, so that a hospital whose node was removed can return
     #[arg(long)]
     pub anew: bool,
-    /// With an invitation: where to write the ticket that the core's operators approve [default: NAME.ticket]
+    /// With an invitation: output file for the ticket that the core's operators approve [default: NAME.ticket]
     #[arg(long, value_name = "FILE")]
     pub ticket: Option<PathBuf>,
 }
@@ -71,7 +80,7 @@ pub struct Join {
 pub struct Invite {
     #[command(flatten)]
     pub dir: Dir,
-    /// Where to write it
+    /// Output file
     #[arg(long, short, value_name = "FILE")]
     pub out: PathBuf,
 }
@@ -80,7 +89,7 @@ pub struct Invite {
 pub struct Approve {
     #[command(flatten)]
     pub dir: Dir,
-    /// The ticket's file, or the proposal's number as `tessera members` shows it
+    /// Ticket file, or proposal ID as shown by `tessera members`
     #[arg(value_name = "TICKET|PROPOSAL")]
     pub what: PathBuf,
 }
@@ -89,7 +98,7 @@ pub struct Approve {
 pub struct NodeNamed {
     #[command(flatten)]
     pub dir: Dir,
-    /// Its name, as `tessera members` shows it
+    /// Node name, as shown by `tessera members`
     pub node: String,
 }
 
@@ -97,9 +106,9 @@ pub struct NodeNamed {
 pub struct Quota {
     #[command(flatten)]
     pub dir: Dir,
-    /// Its name, as `tessera members` shows it
+    /// Node name, as shown by `tessera members`
     pub node: String,
-    /// So many times the usual quota: 1 for that itself
+    /// The quota as a multiple of the default quota; 1 restores the default
     #[arg(value_parser = clap::value_parser!(u16).range(1..))]
     pub times: u16,
 }

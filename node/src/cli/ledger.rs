@@ -7,55 +7,68 @@ use clap::{Args, Subcommand};
 use super::Dir;
 
 #[derive(Args)]
+#[command(after_help = "\
+    Upgrade the nodes first: every core node and nine in ten of the others must support the version.\n\n\
+    Example:\n  \
+    tessera protocol 2")]
 pub struct Protocol {
     #[command(flatten)]
     pub dir: Dir,
-    /// The one behind the present one, which `tessera members` shows
+    /// The version after the current one, which `tessera members` shows
     pub version: u32,
 }
 
 #[derive(Args)]
+#[command(after_help = "\
+    Run this first at the node being promoted, which needs core.listen in its configuration.\n\n\
+    Example:\n  \
+    tessera promote hospital-d --instead-of hospital-a")]
 pub struct Promote {
     #[command(flatten)]
     pub dir: Dir,
-    /// Its name, as `tessera members` shows it
+    /// Node name, as shown by `tessera members`
     pub node: String,
-    /// Who leaves the core for it
-    #[arg(long)]
+    /// Core node that it replaces
+    #[arg(long, value_name = "NODE")]
     pub instead_of: Option<String>,
 }
 
 #[derive(Args)]
-#[command(
-    after_help = "The files are those of C2SP tlog-tiles and tlog-checkpoint. They name no patient: entries are without \
-                        their sealed bodies. Exporting to the same directory again adds what is new."
-)]
+#[command(after_help = "\
+    The files follow C2SP tlog-tiles and tlog-checkpoint, so `tessera verify` and other transparency\n\
+    log clients can check them. They identify no patient: the sealed bodies of entries are left out.\n\
+    Exporting to the same directory again adds the new entries.\n\n\
+    Example:\n  \
+    tessera export --witnesses ledger")]
 pub struct Export {
     #[command(flatten)]
     pub dir: Dir,
-    /// The directory to write to
+    /// Output directory
     pub to: PathBuf,
-    /// Ask those who are not in the core to sign as witnesses that their ledgers have the same entries
+    /// Ask the nodes outside the core to cosign, as witnesses, that their ledgers have the same entries
     #[arg(long)]
     pub witnesses: bool,
 }
 
 #[derive(Args)]
+#[command(after_help = "\
+    Example:\n  \
+    tessera verify --witnesses-min 3 ledger")]
 pub struct Verify {
-    /// The directory that `tessera export` wrote
+    /// Directory written by `tessera export`
     pub exported: PathBuf,
-    /// Fail when fewer witnesses' signatures count
+    /// Fail if fewer hospitals outside the core have validly signed as witnesses
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     pub witnesses_min: usize,
 }
 
 #[derive(Subcommand)]
 pub enum Recovery {
-    /// On each core node: sign nothing more in this epoch, and say what is known
+    /// Step 1, on each core node: stop signing in this epoch and write a statement
     Statement(RecoveryStatement),
-    /// Once, from a quorum's statements: where the ledger goes on, and with which core
+    /// Step 2, once: decide from a quorum of statements where the ledger resumes, and with which core
     Decide(RecoveryDecide),
-    /// On each core node: take back what was not certified, and begin the new epoch
+    /// Step 3, on each core node: roll back uncertified entries and start the new epoch
     Begin(RecoveryBegin),
 }
 
@@ -63,13 +76,13 @@ pub enum Recovery {
 pub struct RecoveryStatement {
     #[command(flatten)]
     pub dir: Dir,
-    /// A core node, by its name, that is not to be in the next core; every statement must name the same
+    /// Name of a core node to leave out of the next core; all statements must name the same nodes
     #[arg(long, value_name = "NODE")]
     pub without: Vec<String>,
-    /// Why, for those who read the ledger later
+    /// Reason, recorded in the ledger
     #[arg(long)]
     pub reason: String,
-    /// Where to write the statement
+    /// Output file for the statement
     #[arg(long, value_name = "FILE")]
     pub out: PathBuf,
 }
@@ -78,10 +91,10 @@ pub struct RecoveryStatement {
 pub struct RecoveryDecide {
     #[command(flatten)]
     pub dir: Dir,
-    /// Where to write the decision
+    /// Output file for the decision
     #[arg(long, value_name = "FILE")]
     pub out: PathBuf,
-    /// The statements of more than two thirds of the core; of a core of three, two
+    /// Statement files from more than two thirds of the core (two in a core of three)
     #[arg(required = true, value_name = "STATEMENT")]
     pub statements: Vec<PathBuf>,
 }
@@ -90,6 +103,7 @@ pub struct RecoveryDecide {
 pub struct RecoveryBegin {
     #[command(flatten)]
     pub dir: Dir,
+    /// Decision file written by `tessera recovery decide`
     #[arg(value_name = "DECISION")]
     pub decision: PathBuf,
 }

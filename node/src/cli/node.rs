@@ -8,48 +8,52 @@ use clap::Args;
 use super::Dir;
 
 #[derive(Args)]
+#[command(after_help = "\
+    Example:\n  \
+    tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A'")]
 pub struct Init {
     #[command(flatten)]
     pub dir: Dir,
-    /// The site's identifier: 2 to 32 of a-z, 0-9, -
+    /// Site ID: 2 to 32 characters from a-z, 0-9 and -
     #[arg(long)]
     pub site: String,
-    /// The site's name as clinicians read it
+    /// The site's name as shown to clinicians
     #[arg(long)]
     pub legal_name: String,
-    /// The issuer of the site's own patient numbers [default: the site in capitals]
+    /// Issuer of the site's own patient IDs [default: the site ID in upper case]
     #[arg(long)]
     pub issuer: Option<String>,
-    /// The node's name in the federation [default: the site]
+    /// The node's name in the federation [default: the site ID]
     #[arg(long)]
     pub name: Option<String>,
-    /// Where modalities send images; 0.0.0.0:11112 to be reached from other machines
+    /// DICOM listen address; use 0.0.0.0:11112 to accept connections from other machines
     #[arg(long, default_value = "127.0.0.1:11112", value_name = "ADDRESS:PORT")]
     pub dicom: SocketAddr,
-    /// The DICOM AE title under which it is called
+    /// The node's DICOM AE title (the called AE title)
     #[arg(long, default_value = "TESSERA")]
     pub ae_title: String,
-    /// Index images of devices that are not on the list of senders (for trials)
+    /// Index images from devices that are not registered senders (for trials only)
     #[arg(long)]
     pub accept_unknown_senders: bool,
-    /// Where DICOMweb and the pages are served; they have no sign-in, so this machine only unless the configuration
-    /// says otherwise
+    /// Listen address for DICOMweb and the console. They have no authentication, so a non-loopback address requires
+    /// http.guarded_by_others in the configuration
     #[arg(long, default_value = "127.0.0.1:8042", value_name = "ADDRESS:PORT")]
     pub http: SocketAddr,
-    /// A libp2p address to listen on for other sites, such as /ip4/0.0.0.0/tcp/4400; none: this node only dials out
+    /// libp2p listen address for other sites, such as /ip4/0.0.0.0/tcp/4400. Without it the node only makes outbound
+    /// connections
     #[arg(long, value_name = "MULTIADDRESS")]
     pub peer: Vec<String>,
-    /// Where other core nodes connect; only for a node that is to be in a core
+    /// Listen address for other core nodes; only needed on a core node
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub core: Option<SocketAddr>,
-    /// The directory of the prebuilt OHIF viewer; none: no viewer
+    /// Directory of the prebuilt OHIF viewer. Without it no viewer is served
     #[arg(long, env = "TESSERA_VIEWER_DIR", value_name = "DIR")]
     pub viewer: Option<PathBuf>,
-    /// What this node's users are towards other hospitals: physician, radiologist, technologist, nurse, registrar,
-    /// quality-reviewer, researcher, ... Without it they ask as a service, for which the federation's rules open nothing
+    /// Role asserted to other hospitals for this node's users: physician, radiologist, technologist, nurse, registrar,
+    /// quality-reviewer, researcher, ... Without it the role is service, which the federation's rules grant no access
     #[arg(long, value_name = "ROLE")]
     pub users_role: Option<String>,
-    /// A study is complete when nothing arrived for it for so many milliseconds
+    /// A study is complete after this many milliseconds without a new object
     #[arg(long, default_value_t = 30_000, value_name = "MS")]
     pub quiet_period_ms: u64,
 }
@@ -58,7 +62,7 @@ pub struct Init {
 pub struct Node {
     #[command(flatten)]
     pub dir: Dir,
-    /// End when this process ends, which must be the one that starts the node
+    /// Exit when this process exits; it must be the parent of the node
     #[arg(long, value_name = "PID", hide = true)]
     pub until_parent_ends: Option<u32>,
 }
@@ -67,7 +71,7 @@ pub struct Node {
 pub struct Status {
     #[command(flatten)]
     pub dir: Dir,
-    /// As JSON, for programs
+    /// Print JSON instead of text
     #[arg(long)]
     pub json: bool,
 }

@@ -6,117 +6,119 @@ use clap::{Args, Subcommand};
 
 #[derive(Args)]
 pub struct Phantom {
-    /// The directory to write to
+    /// Output directory
     pub out: PathBuf,
-    /// The same seed makes the same files
+    /// Random seed; the same seed produces the same files
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Sites to make examinations for, by the issuer of their patient numbers
+    /// Patient ID issuer of a site to generate studies for
     #[arg(long, default_values_t = ["SITEA".to_owned(), "SITEB".to_owned(), "SITEC".to_owned()])]
     pub issuer: Vec<String>,
-    /// Patients, of all sites together
+    /// Total number of patients across all sites
     #[arg(long, default_value_t = 6)]
     pub patients: u32,
-    /// Slices of each CT series
+    /// Slices per CT series
     #[arg(long, default_value_t = 40)]
     pub slices: u32,
 }
 
 #[derive(Args)]
 pub struct Demo {
-    /// Also take the DICOM files of this directory
+    /// Also import the DICOM files in this directory
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
-    /// End after the story instead of staying until Ctrl-C; the exit code says whether every step came out as told
+    /// Exit after the last step instead of running until Ctrl-C; the exit code shows whether all steps passed
     #[arg(long)]
     pub once: bool,
-    /// Put the nodes' directories there, and keep them; it must be empty or not there [default: a temporary directory]
+    /// Create the nodes in this directory and keep them; it must be empty or not exist [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     pub keep: Option<PathBuf>,
-    /// The directory of the prebuilt OHIF viewer
+    /// Directory of the prebuilt OHIF viewer
     #[arg(long, env = "TESSERA_VIEWER_DIR", value_name = "DIR")]
     pub viewer: Option<PathBuf>,
 }
 
 #[derive(Subcommand)]
 pub enum Bench {
-    /// Objects a second from one and four storescu, beside DCMTK's storescp
+    /// Measure DICOM ingest from one and four storescu clients, against DCMTK's storescp
     Ingest {
-        /// CT slices of one pass
+        /// CT slices per pass
         #[arg(long, default_value_t = 400)]
         objects: u32,
-        /// How often everything is repeated
+        /// Number of rounds
         #[arg(long, default_value_t = 3)]
         rounds: u32,
     },
-    /// A known patient's history from a replica of many records
+    /// Measure history lookups for a known patient in a large ledger
     Query {
         /// Study records in the ledger
         #[arg(long, default_value_t = 1_000_000)]
         records: u64,
     },
-    /// How long a node takes that comes late and begins with nothing
+    /// Measure how long a new, empty node takes to catch up
     Join {
         /// Study records in the ledger
         #[arg(long, default_value_t = 1_000_000)]
         records: u64,
     },
-    /// What signatures, rules, digest and Merkle log cost of an entry
+    /// Measure the cost per entry of signatures, rules, state digest and Merkle log
     Parts {
-        /// Study records that are applied
+        /// Study records to apply
         #[arg(long, default_value_t = 100_000)]
         records: u64,
     },
-    /// Records a second that the core commits and certifies, beside an etcd of the same size
+    /// Measure commit and certification throughput, against an etcd cluster of the same size
     Ledger {
-        /// How many write at the same time
+        /// Numbers of concurrent clients, separated by commas
         #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64, 256])]
         clients: Vec<usize>,
-        /// Length of each pass
+        /// Duration of each pass in seconds
         #[arg(long, default_value_t = 5)]
         seconds: u32,
-        /// How often everything is repeated
+        /// Number of rounds
         #[arg(long, default_value_t = 3)]
         rounds: u32,
-        /// These passes alone, for a profile say
+        /// Run only these passes, separated by commas; useful for profiling
         #[arg(long, value_delimiter = ',')]
         only: Vec<crate::bench::Pass>,
     },
-    /// How long nothing can be written when the core hospital that leads is killed, again and again
+    /// Measure how long writes stall when the leader is killed
     Failover {
-        /// How often
+        /// Number of times to kill the leader
         #[arg(long, default_value_t = 50)]
         kills: usize,
     },
-    /// What following costs the core, and how soon the slowest follower has an entry, with more and more followers
+    /// Measure the core's outbound traffic and the replication delay as followers are added
     Followers {
-        /// How many follow: ten of them in processes of their own
+        /// Numbers of followers, separated by commas; ten of them run as separate processes
         #[arg(long, value_delimiter = ',', default_values_t = [10, 100, 1_000])]
         followers: Vec<usize>,
-        /// Entries that are written
+        /// Number of entries to write
         #[arg(long, default_value_t = 100)]
         entries: u32,
-        /// Time from one to the next
+        /// Interval between entries in milliseconds
         #[arg(long, default_value_t = 2_000, value_name = "MS")]
         every_ms: u32,
     },
-    /// Followers that share a process and a ledger; `followers` starts them
+    /// Run followers that share one process and one ledger; started by `bench followers`
     #[command(hide = true)]
     LightFollowers {
+        /// The federation's genesis file
         #[arg(long)]
         genesis: PathBuf,
-        /// Their transport keys, one a line
+        /// File with the followers' transport keys, one per line
         #[arg(long)]
         keys: PathBuf,
+        /// Exit when this process exits; it must be the parent
         #[arg(long, value_name = "PID")]
         until_parent_ends: u32,
     },
-    /// Fetch between two nodes on loopback
+    /// Measure fetch throughput between two nodes over loopback
     Fetch {
-        /// Size of each study that is fetched
+        /// Size of each study in megabytes
         #[arg(long, default_value_t = 500)]
         megabytes: u32,
-        /// How many studies are fetched of each shape
+        /// Number of studies to fetch of each kind (CT slices, large objects)
         #[arg(long, default_value_t = 3)]
         rounds: u32,
     },

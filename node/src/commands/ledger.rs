@@ -44,14 +44,14 @@ fn read(path: &Path, bytes_max: usize) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path).with_context(|| path.display().to_string())?;
     file.take(bytes_max as u64 + 1).read_to_end(&mut bytes).with_context(|| path.display().to_string())?;
-    ensure!(bytes.len() <= bytes_max, "{} is longer than such a file can be", path.display());
+    ensure!(bytes.len() <= bytes_max, "{} exceeds the maximum size of {bytes_max} bytes", path.display());
     Ok(bytes)
 }
 
 fn read_checkpoint(dir: &Path) -> anyhow::Result<SignedCheckpoint> {
     let path = dir.join(CHECKPOINT);
     let note = String::from_utf8(read(&path, CHECKPOINT_BYTES_MAX)?);
-    let note = note.with_context(|| format!("{} is no text", path.display()))?;
+    let note = note.with_context(|| format!("{} is not UTF-8 text", path.display()))?;
     SignedCheckpoint::parse(&note).with_context(|| path.display().to_string())
 }
 
@@ -59,20 +59,20 @@ pub async fn export(options: cli::Export) -> anyhow::Result<()> {
     let cli::Export { dir, to, witnesses } = options;
     let socket = socket(&dir);
     let note: String = call(&socket, "/checkpoint", &(), ignore).await?;
-    let newest = SignedCheckpoint::parse(&note).context("the node's checkpoint")?;
+    let newest = SignedCheckpoint::parse(&note).context("cannot parse the node's checkpoint")?;
     let newest = newest.checkpoint();
     let from = match to.join(CHECKPOINT).try_exists()? {
         true => {
             let earlier = read_checkpoint(&to)?;
             let earlier = earlier.checkpoint();
             let is_same = earlier.federation == newest.federation;
-            ensure!(is_same, "{} has the ledger of another federation; name another directory", to.display());
+            ensure!(is_same, "{} contains the ledger of another federation; choose another directory", to.display());
             let (had, has) = (earlier.size.0, newest.size.0);
             let is_newer = earlier.epoch <= newest.epoch;
-            ensure!(is_newer, "{} has a newer ledger than this node: let it catch up first", to.display());
+            ensure!(is_newer, "{} contains a newer ledger than this node's; let the node catch up first", to.display());
             // A recovery of the core may have made some of them void.
             let goes_on = earlier.epoch == newest.epoch;
-            ensure!(!goes_on || had <= has, "{} has {had} entries already, and this node only {has}", to.display());
+            ensure!(!goes_on || had <= has, "{} already has {had} entries, but this node has only {has}", to.display());
             if goes_on { earlier.size } else { LedgerSize(0) }
         }
         false => LedgerSize(0),
@@ -92,9 +92,9 @@ pub async fn export(options: cli::Export) -> anyhow::Result<()> {
     say!("{} entries in {}, {} of them new", newest.size.0, to.display(), newest.size.0 - from.0);
     if let Some(WitnessesDone { witnesses, asked, without, .. }) = &witnessed {
         say!("{witnesses} of {asked} members outside the core signed as witnesses");
-        without.iter().for_each(|member| say!("    {} did not: {}", member.name, member.why));
+        without.iter().for_each(|member| say!("    {} did not sign: {}", member.name, member.why));
     }
-    say!("Whoever has the directory checks it with: tessera verify {}", to.display());
+    say!("Verify the export with: tessera verify {}", to.display());
     Ok(())
 }
 
@@ -104,7 +104,7 @@ pub async fn verify(options: cli::Verify) -> anyhow::Result<()> {
 
 fn verify_files(dir: &Path, witnesses_min: usize) -> anyhow::Result<()> {
     let signed = read_checkpoint(dir)?;
-    let genesis = Genesis::from_bytes(&read(&dir.join(GENESIS), GENESIS_BYTES_MAX)?).context("the genesis")?;
+    let genesis = Genesis::from_bytes(&read(&dir.join(GENESIS), GENESIS_BYTES_MAX)?).context("invalid genesis file")?;
     let name = genesis.name.clone();
     let scratch = tempfile::tempdir()?;
     let engine = RocksEngine::open(scratch.path(), &replica::TABLES, EngineOptions::default())?;
@@ -113,7 +113,7 @@ fn verify_files(dir: &Path, witnesses_min: usize) -> anyhow::Result<()> {
     for tile in tiles(LedgerSize(0), size) {
         let path = dir.join(tile.path());
         let bytes = read(&path, TILE_BYTES_MAX)?;
-        let differs = || format!("{} is damaged, or was changed", path.display());
+        let differs = || format!("{} is damaged or was modified", path.display());
         match tile.level {
             Some(_) => ensure!(ledger.tile(&tile)? == bytes, differs()),
             None => {
@@ -122,26 +122,29 @@ fn verify_files(dir: &Path, witnesses_min: usize) -> anyhow::Result<()> {
             }
         }
     }
-    let core =
-        ledger.core_of(signed.checkpoint().epoch).context("the checkpoint's epoch has not begun in these entries")?;
+    let core = ledger
+        .core_of(signed.checkpoint().epoch)
+        .context("the checkpoint's epoch does not start within the exported entries")?;
     if let Some(end) = epochs::end(ledger.view(), signed.checkpoint().epoch)? {
         let is_last = end.handover() == Some(size);
-        ensure!(is_last, "the checkpoint is signed by a core whose time was over before these entries ended");
+        ensure!(is_last, "the checkpoint is signed by a core whose epoch ended before the last of these entries");
     }
-    let certificate = signed.verify(&core, ledger.federation()).context("the checkpoint")?;
+    let certificate = signed.verify(&core, ledger.federation()).context("cannot verify the checkpoint")?;
     let time = certificate.time();
     match ledger.certified(certificate) {
-        Err(ReplicaError::Diverged { .. }) => anyhow::bail!("these entries are not those that the core certified"),
+        Err(ReplicaError::Diverged { .. }) => {
+            anyhow::bail!("the exported entries differ from those that the core certified")
+        }
         taken => drop(taken?),
     }
-    say!("All {} entries are what the core of {name} certified, as of {}", size.0, rfc3339(time.0));
-    say!("The federation's number is {}: compare it with the one that its hospitals know", ledger.federation());
+    say!("All {} entries match what the core of {name} certified, as of {}", size.0, rfc3339(time.0));
+    say!("The federation's ID is {}: compare it with the ID known to its hospitals", ledger.federation());
     let witnesses = witnesses(ledger.view(), &core, &signed)?;
     witnesses.iter().for_each(show);
     let count = hospitals_outside(&core, ledger.view(), &witnesses)?;
     ensure!(
         count >= witnesses_min,
-        "{count} hospitals outside the core signed this, and {witnesses_min} are asked for"
+        "{count} hospitals outside the core signed as witnesses, but --witnesses-min requires {witnesses_min}"
     );
     Ok(())
 }
@@ -171,7 +174,7 @@ fn show(Witness { cosignature, node, verdict }: &Witness) {
         (Ok(()), Some(node)) => {
             let sites: Vec<&str> = node.join.join.sites.iter().map(|site| site.legal_name.as_str()).collect();
             let (time, id) = (rfc3339(cosignature.time().0), node.join.node_id());
-            say!("Witness {name} signed the same at {time}: {}, node {id}", sites.join(", "));
+            say!("Witness {name} signed this checkpoint at {time}: {}, node {id}", sites.join(", "));
         }
         (Err(why), _) => say!("A signature in the name of {name} does not count: {why}"),
         (Ok(()), None) => {}

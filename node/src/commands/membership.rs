@@ -22,10 +22,10 @@ pub async fn members(options: cli::Status) -> anyhow::Result<()> {
         member.convicted.iter().for_each(|what| say!("{:<20} {what}", ""));
     }
     say!("");
-    say!("protocol version {}; this program knows {}", done.protocol, done.known_protocol);
+    say!("protocol version {}; this program supports {}", done.protocol, done.known_protocol);
     if !done.proposals.is_empty() {
         say!("");
-        say!("to be approved:");
+        say!("pending proposals:");
     }
     done.proposals.iter().for_each(show);
     Ok(())
@@ -39,7 +39,7 @@ pub async fn rotate_keys(dir: &cli::Dir) -> anyhow::Result<()> {
 
 fn show(proposal: &ProposalShown) {
     say!("{}  {}", proposal.id, proposal.what);
-    say!("    approved by {}; waits for {}", proposal.approved_by.join(", "), proposal.waits_for.join(" and "));
+    say!("    approved by {}; waiting for {}", proposal.approved_by.join(", "), proposal.waits_for.join(" and "));
 }
 
 /// A ticket is a file, and a proposal's number names none.
@@ -61,7 +61,7 @@ pub async fn change(dir: &cli::Dir, wanted: MembershipCall) -> anyhow::Result<()
         None => say!("{}: done", done.what),
         Some(proposal) => {
             show(&proposal);
-            say!("The others approve it with: tessera approve {}", proposal.id);
+            say!("Other operators approve it with: tessera approve {}", proposal.id);
         }
     }
     Ok(())

@@ -17,6 +17,6 @@ pub fn run(options: cli::Phantom) -> anyhow::Result<()> {
     let PhantomSummary { objects, bytes } = written?;
     let mut stdout = std::io::stdout().lock();
     writeln!(stdout, "{objects} objects, {:.1} MB in {}", bytes as f64 / 1e6, out.display())?;
-    writeln!(stdout, "a patient who was at every hospital: {}", shared_patient(&spec))?;
+    writeln!(stdout, "a patient with studies at every hospital: {}", shared_patient(&spec))?;
     Ok(())
 }

@@ -41,15 +41,17 @@ async fn list(options: QuarantineList) -> anyhow::Result<()> {
         say!("{why}:");
         items.into_iter().for_each(line);
     }
-    say!("{} objects put aside{}", done.count, rest(done.count, done.items.len()));
+    say!("{} objects quarantined{}", done.count, rest(done.count, done.items.len()));
     if done.count > 0 {
-        say!("Look at one: tessera quarantine show ITEM. Into the archive: release; out of this list: discard.");
+        say!(
+            "Inspect an item with `tessera quarantine show ITEM`, then `release` it into the archive or `discard` it."
+        );
     }
     Ok(())
 }
 
 fn rest(count: u64, shown: usize) -> String {
-    if count > shown as u64 { format!("; the newest {shown} are shown, --limit shows more") } else { String::new() }
+    if count > shown as u64 { format!("; showing the newest {shown}, use --limit for more") } else { String::new() }
 }
 
 fn line(item: &QuarantineShown) {
@@ -89,7 +91,7 @@ async fn show(dir: cli::Dir, item: String, to: Option<std::path::PathBuf>, as_js
     let item = &done.item;
     let rows = [
         ("item", item.item.clone()),
-        ("put aside", item.why.clone()),
+        ("quarantined", item.why.clone()),
         ("received", format!("{} from {} (called {})", item.received, item.sender, done.called_ae)),
         ("patient", format!("{}  {}", item.patient, item.patient_name)),
         ("study", format!("{} {} {}", item.study_date, item.modality, item.description)),
@@ -133,7 +135,7 @@ async fn decide(options: Decide, release: bool) -> anyhow::Result<()> {
     } else {
         told(&done);
     }
-    anyhow::ensure!(done.refused.is_empty(), "{} items stay put aside; the reasons stand above", done.refused.len());
+    anyhow::ensure!(done.refused.is_empty(), "{} items remain quarantined; see the reasons above", done.refused.len());
     Ok(())
 }
 
@@ -143,11 +145,11 @@ fn count(found: &QuarantineListDone, title: &str) {
     let patients: BTreeSet<_> = found.items.iter().map(|item| &item.patient).collect();
     let mut reasons: BTreeMap<&str, u64> = BTreeMap::new();
     found.items.iter().for_each(|item| *reasons.entry(&item.why).or_default() += 1);
-    say!("{} objects of {title} are put aside", found.count);
-    say!("these {}: {} studies of {} patients", found.items.len(), studies.len(), patients.len());
+    say!("{} objects from {title} are quarantined", found.count);
+    say!("selected {}: {} studies of {} patients", found.items.len(), studies.len(), patients.len());
     reasons.iter().for_each(|(why, count)| say!("  {count}: {why}"));
     if found.count > found.items.len() as u64 {
-        say!("the newest {} at a time; say it again for the others", found.items.len());
+        say!("only the newest {} are processed at a time; repeat the command for the rest", found.items.len());
     }
 }
 
@@ -155,7 +157,7 @@ fn confirm(verb: &str, count: usize, yes: bool) -> anyhow::Result<()> {
     if yes {
         return Ok(());
     }
-    anyhow::ensure!(std::io::stdin().is_terminal(), "nothing was done; say --yes to {verb} these {count} objects");
+    anyhow::ensure!(std::io::stdin().is_terminal(), "nothing was done; pass --yes to {verb} these {count} objects");
     print!("{verb} these {count} objects? [y/N] ");
     std::io::stdout().flush()?;
     let mut answer = String::new();
@@ -167,9 +169,9 @@ fn confirm(verb: &str, count: usize, yes: bool) -> anyhow::Result<()> {
 fn told(done: &QuarantineDecideDone) {
     let lines = [
         (done.filed, "released into their studies"),
-        (done.known_already, "were in the archive already; they left the list"),
-        (done.variants, "became variants of objects that are in the archive"),
-        (done.replaced, "took the place of the object with their UID, which is kept; their studies get a new revision"),
+        (done.known_already, "were already in the archive and were removed from quarantine"),
+        (done.variants, "became variants of archived objects"),
+        (done.replaced, "replaced the object with the same UID, which is kept; their studies get a new revision"),
         (done.discarded, "discarded"),
     ];
     lines.iter().filter(|(count, _)| *count > 0).for_each(|(count, what)| say!("{count} {what}"));

@@ -31,8 +31,8 @@ pub async fn call<A: Serialize, R: DeserializeOwned>(
             ErrorKind::NotFound | ErrorKind::ConnectionRefused => {
                 "no node is running: start it with `tessera node --dir ...`"
             }
-            ErrorKind::PermissionDenied => "only the node's own user may ask it: run this as that user",
-            _ => "the node can't be asked",
+            ErrorKind::PermissionDenied => "permission denied: run this command as the user that runs the node",
+            _ => "cannot connect to the node",
         };
         anyhow::Error::from(error).context(format!("{}: {why}", socket.display()))
     })?;
@@ -47,22 +47,23 @@ pub async fn call<A: Serialize, R: DeserializeOwned>(
     let mut body = response.into_body();
     let mut buffer = Vec::new();
     while let Some(frame) = body.frame().await {
-        let broken = "the node ended before it had answered; what was asked may be done, and may be asked again";
+        let broken = "the node closed the connection before it answered; the request may have been carried out, and \
+                      can be retried";
         if let Some(data) = frame.context(broken)?.data_ref() {
             buffer.extend_from_slice(data);
         }
         while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = buffer.drain(..=end).collect();
-            match serde_json::from_slice(&line).context("the node's answer is not one that this program knows")? {
+            match serde_json::from_slice(&line).context("cannot parse the node's response")? {
                 Line::Progress(step) => progress(step),
                 Line::Done(value) => return Ok(serde_json::from_value(value)?),
                 Line::Error(message) => bail!(message),
             }
         }
         if buffer.len() > LINE_BYTES_MAX {
-            bail!("the node's answer is too long");
+            bail!("the node's response is too large");
         }
     }
     driver.abort();
-    bail!("the node ended its answer early (HTTP {status}); see its log")
+    bail!("the node's response is incomplete (HTTP {status}); see its log")
 }

@@ -141,8 +141,8 @@ pub struct HistoryDone {
 }
 
 /// What people are told when names disagree.
-pub const NAMES_DISAGREE: &str = "the names on the images that are here disagree: some of these examinations may be another \
-    person's, under a wrong number or by a wrong link";
+pub const NAMES_DISAGREE: &str = "the patient names on the local images disagree: some of these studies may belong to \
+                                  another person, because of a wrong identifier or a wrong link";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HistoryStudy {
@@ -180,8 +180,8 @@ pub struct HistoryStudy {
 impl HistoryStudy {
     /// By whose links it was reached, for people, with the number as they are to see it. `None`: by none.
     pub fn by_link(&self, under: &str) -> Option<String> {
-        let sites = self.linked_by.join(" and of ");
-        (!sites.is_empty()).then(|| format!("under {under}, by a link of {sites}"))
+        let sites = self.linked_by.join(" and ");
+        (!sites.is_empty()).then(|| format!("under {under}, linked by {sites}"))
     }
 }
 

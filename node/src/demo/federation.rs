@@ -171,15 +171,15 @@ impl Federation {
         let log = std::fs::OpenOptions::new().create(true).append(true).open(member.dir.join("node.log"))?;
         let mut command = node_until_we_end(&self.program, &member.dir);
         command.stdout(log.try_clone()?).stderr(log);
-        member.process = Some(command.spawn().context("starting a node")?);
+        member.process = Some(command.spawn().context("cannot start a node")?);
         Ok(())
     }
 
     /// The most memory that a running node's process has had, bytes.
     pub fn memory_peak(&self, index: usize) -> anyhow::Result<u64> {
-        let id = self.members[index].process.as_ref().and_then(Child::id).context("the node runs")?;
+        let id = self.members[index].process.as_ref().and_then(Child::id).context("the node is not running")?;
         let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).context("VmHWM in /proc")?;
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).context("VmHWM not found in /proc")?;
         Ok(peak.trim().trim_end_matches(" kB").parse::<u64>()? * 1024)
     }
 
@@ -216,7 +216,7 @@ impl Federation {
                 let log = std::fs::read_to_string(member.dir.join("node.log")).unwrap_or_default();
                 let lines: Vec<&str> = log.lines().collect();
                 let last = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n    ");
-                bail!("{} ended by itself ({status}). The end of its log:\n    {last}", member.name);
+                bail!("{} exited unexpectedly ({status}). Last lines of its log:\n    {last}", member.name);
             }
         }
         Ok(())
@@ -254,14 +254,14 @@ impl Federation {
                 return Ok(begun.elapsed());
             }
             if begun.elapsed() > Duration::from_secs(STEP_SECONDS_MAX) {
-                bail!("waited {STEP_SECONDS_MAX} s in vain until {what}; states: {all:#?}");
+                bail!("timed out after {STEP_SECONDS_MAX} s waiting until {what}; states: {all:#?}");
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
     pub fn print_addresses(&self) {
-        println!("\nPages:");
+        println!("\nConsoles:");
         for member in &self.members {
             println!("  {:<40} http://{}/", member.legal_name, member.http);
         }

@@ -35,7 +35,7 @@ impl Root {
         };
         std::fs::create_dir_all(&keep).with_context(|| keep.display().to_string())?;
         let is_empty = std::fs::read_dir(&keep).with_context(|| keep.display().to_string())?.next().is_none();
-        ensure!(is_empty, "{} is not empty; name another directory with --keep", keep.display());
+        ensure!(is_empty, "{} is not empty; choose another directory with --keep", keep.display());
         Ok(Self::Kept(keep))
     }
 
@@ -77,7 +77,7 @@ pub async fn run(options: cli::Demo) -> anyhow::Result<()> {
     federation.stop().await;
     match told {
         Told::Whole | Told::Ended { after_story: true, .. } => Ok(()),
-        Told::Ended { signal, .. } => Err(anyhow::anyhow!("the demo was ended by {signal} before its story was told")),
+        Told::Ended { signal, .. } => Err(anyhow::anyhow!("the demo was interrupted by {signal} before its last step")),
         Told::Failed(error) => {
             Err(error
                 .context(format!("the demo failed; the nodes and their logs are kept in {}", root.keep().display())))
@@ -116,8 +116,8 @@ fn check_room(directory: &Path, free: u64) -> anyhow::Result<()> {
     let (free_mb, needed_mb) = (free / 1_000_000, needed / 1_000_000);
     ensure!(
         free >= needed,
-        "only {free_mb} MB are free in {}, and the demo needs {needed_mb} MB, because hospitals refuse images when their \
-         disk is nearly full; name a directory on another disk with --keep or TMPDIR",
+        "only {free_mb} MB are free in {}, but the demo needs {needed_mb} MB, because nodes refuse images when their \
+         disk is nearly full; choose a directory on another disk with --keep or TMPDIR",
         directory.display()
     );
     Ok(())

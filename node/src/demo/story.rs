@@ -38,29 +38,29 @@ pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>)
     let mut steps = Steps(0);
     steps.title("Three hospitals agree on a ledger; a regulator follows it");
     introduce(federation).await?;
-    steps.title("Modalities send examinations over DICOM");
+    steps.title("Modalities send studies over DICOM");
     let phantom = send_examinations(federation, root, data).await?;
-    steps.title("Hospital numbers become identifiers: the crosswalk");
+    steps.title("The crosswalk maps hospital patient IDs to shared identifiers");
     crosswalk(federation, &phantom).await?;
-    steps.title("Hospital B asks for a patient's history, and sees Hospital A's examinations");
+    steps.title("Hospital B looks up a patient's history and sees Hospital A's studies");
     let (patient, study) = history(federation, &phantom).await?;
-    steps.title("B asks A for the images: refused, nobody allowed it");
+    steps.title("B requests the images from A: refused, because there is no consent");
     refused(federation, &patient, &study).await?;
-    steps.title("A grant that B records alone opens nothing");
+    steps.title("A grant that B records without the patient's code authorises nothing");
     lone_grant(federation, &patient, &study).await?;
-    steps.title("The patient confirms with the code that Hospital A gave; B records the grant");
+    steps.title("The patient confirms with the code issued by Hospital A; B records the grant");
     let (consent, code) = grant(federation, &patient).await?;
-    steps.title("B fetches the images, and checks every one against the ledger");
+    steps.title("B fetches the images and verifies each against the ledger");
     fetch(federation, &patient, &study, &root.join("fetched")).await?;
-    steps.title("The patient revokes; the used code opens nothing any more");
+    steps.title("The patient revokes the consent; the used code no longer authorises anything");
     revoke(federation, &patient, &study, &consent, &code).await?;
-    steps.title("The patient confirms again, and then takes it back at Hospital A, which did not record it");
+    steps.title("The patient consents again, then revokes at Hospital A, which did not record the consent");
     deny(federation, &patient, &study).await?;
-    steps.title("A late series makes a new revision; a resend changes nothing");
+    steps.title("A late series creates a new revision; a resend changes nothing");
     late_series(federation, &patient, &study, &phantom).await?;
-    steps.title("Hospital C is killed; the others go on");
+    steps.title("Hospital C is killed; the others keep working");
     outage(federation, &patient, &study, &phantom).await?;
-    steps.title("What the regulator sees: volumes, never who");
+    steps.title("The regulator sees volumes, but no patients");
     regulator(federation, &patient).await
 }
 
@@ -136,9 +136,9 @@ async fn send(federation: &Federation, index: usize, directory: &Path) -> anyhow
     let elapsed = begun.elapsed().as_secs_f64();
     let after = federation.status(index).await?;
     let (objects, bytes) = (after.objects - before.objects, after.bytes - before.bytes);
-    ensure!(objects > 0, "{} stored nothing of what was sent", member.name);
+    ensure!(objects > 0, "{} stored none of the objects sent", member.name);
     say(format!(
-        "{:<28} {objects} objects, {:.1} MB in {elapsed:.1} s: {:.0} objects/s, each durable before its success",
+        "{:<28} {objects} objects, {:.1} MB in {elapsed:.1} s: {:.0} objects/s, each durable before it is acknowledged",
         member.legal_name,
         bytes as f64 / 1e6,
         objects as f64 / elapsed
@@ -213,7 +213,7 @@ async fn history(federation: &Federation, phantom: &Phantom) -> anyhow::Result<(
     let history = ask_history(federation, B, &patient).await?;
     let elapsed = begun.elapsed();
     say(format!(
-        "{}: {} examinations, from the local replica, as of {} ({} ms old), answered in {:.1} ms",
+        "{}: {} studies, from the local replica, as of {} ({} ms old), answered in {:.1} ms",
         history.patient,
         history.studies.len(),
         history.as_of.clone().unwrap_or_default(),
@@ -222,8 +222,8 @@ async fn history(federation: &Federation, phantom: &Phantom) -> anyhow::Result<(
     ));
     show(&history);
     let elsewhere = history.studies.iter().filter(|study| study.site == "hospital-a").max_by_key(|study| study.objects);
-    let study = elsewhere.context("B's history shows nothing of Hospital A")?.clone();
-    ensure!(history.studies.iter().any(|study| study.here), "B's history does not show its own examination");
+    let study = elsewhere.context("B's history shows no study of Hospital A")?.clone();
+    ensure!(history.studies.iter().any(|study| study.here), "B's history does not show its own study");
     Ok((patient, study))
 }
 
@@ -246,7 +246,7 @@ async fn try_fetch(
 
 async fn must_refuse(federation: &Federation, patient: &str, study: &HistoryStudy) -> anyhow::Result<()> {
     match try_fetch(federation, patient, study, None).await {
-        Ok(_) => bail!("the fetch was allowed, though nothing allows it"),
+        Ok(_) => bail!("the fetch was allowed although no consent authorises it"),
         Err(error) => {
             let text = format!("{error:#}");
             ensure!(text.contains("refused"), "the fetch failed for another reason: {text}");
@@ -273,7 +273,7 @@ fn grant_call(patient: &str, patient_code: Option<String>) -> ConsentGrantCall {
 
 async fn lone_grant(federation: &mut Federation, patient: &str, study: &HistoryStudy) -> anyhow::Result<()> {
     let done: ConsentDone = federation.call(B, "/consent/grant", &grant_call(patient, None)).await?;
-    say(format!("B recorded {} without the patient's own proof", done.consent));
+    say(format!("B recorded {} without the patient's code", done.consent));
     settle(federation).await?;
     must_refuse(federation, patient, study).await
 }
@@ -304,13 +304,14 @@ async fn fetch(federation: &Federation, patient: &str, study: &HistoryStudy, to:
     ensure!(done.files.len() as u64 == done.objects, "{} files for {} objects", done.files.len(), done.objects);
     let seconds = done.elapsed_ms.max(1) as f64 / 1e3;
     say(format!(
-        "{} objects, {:.1} MB in {seconds:.2} s: {:.0} MB/s, every byte checked against the manifest that the ledger commits to",
+        "{} objects, {:.1} MB in {seconds:.2} s: {:.0} MB/s, every byte verified against the manifest hash in the \
+         ledger",
         done.objects,
         done.bytes as f64 / 1e6,
         done.bytes as f64 / 1e6 / seconds
     ));
-    say(format!("disclosure {} was written down by A before the first byte", done.disclosure));
-    ensure!(copy_is_open(federation, patient, study).await?, "the copy that was just fetched can't be opened at B");
+    say(format!("disclosure {} was recorded by A before it sent the first byte", done.disclosure));
+    ensure!(copy_is_open(federation, patient, study).await?, "B cannot open the working copy that it just fetched");
     Ok(())
 }
 
@@ -335,29 +336,38 @@ async fn revoke(
     settle(federation).await?;
     must_refuse(federation, patient, study).await?;
     say(format!(
-        "effective at Hospital A, which holds the images, {:.1} s after it was said",
+        "effective at Hospital A, which holds the images, {:.1} s after the request",
         begun.elapsed().as_secs_f64()
     ));
     let used = grant_call(patient, Some(code.to_owned()));
     let again: anyhow::Result<ConsentDone> = federation.call(B, "/consent/grant", &used).await;
-    let refused = again.err().context("Hospital B took the same code twice")?;
-    ensure!(format!("{refused:#}").contains("given in before"), "refused otherwise: {refused:#}");
-    say(format!("B does not take the same code again: {refused:#}"));
+    let refused = again.err().context("Hospital B accepted the same code twice")?;
+    ensure!(
+        format!("{refused:#}").contains("already redeemed"),
+        "the grant was refused for another reason: {refused:#}"
+    );
+    say(format!("B rejects the same code the second time: {refused:#}"));
     // Nor does it help to give it in elsewhere: the holder knows which consent spent it.
     let elsewhere: ConsentDone = federation.call(C, "/consent/grant", &used).await?;
-    say(format!("C records {} with it", elsewhere.consent));
+    say(format!("C records {} with the used code", elsewhere.consent));
     settle(federation).await?;
     must_refuse(federation, patient, study).await?;
-    ensure!(!copy_is_open(federation, patient, study).await?, "B still opens the copy that it fetched before");
-    say("the copy that B fetched before is closed");
+    ensure!(
+        !copy_is_open(federation, patient, study).await?,
+        "B can still open the working copy that it fetched earlier"
+    );
+    say("the working copy that B fetched earlier can no longer be opened");
     Ok(())
 }
 
 fn tell_bounds(done: &ConsentDone, begun: Instant) -> anyhow::Result<()> {
-    let (recorded, effective) =
-        done.recorded_at.as_ref().zip(done.effective_at_latest.as_ref()).context("no times were told")?;
+    let (recorded, effective) = done
+        .recorded_at
+        .as_ref()
+        .zip(done.effective_at_latest.as_ref())
+        .context("the response lacks the certification and effective times")?;
     say(format!("recorded (certified) after {:.1} s, at {recorded}", begun.elapsed().as_secs_f64()));
-    say(format!("effective at the latest {effective}, when even a hospital without a line has stopped by itself"));
+    say(format!("effective at the latest {effective}, by when even a disconnected hospital has stopped disclosing"));
     Ok(())
 }
 
@@ -370,7 +380,7 @@ async fn deny(federation: &mut Federation, patient: &str, study: &HistoryStudy) 
     let done: ConsentDone = federation.call(A, "/consent/revoke", &call).await?;
     let denial = done.denial.as_ref().context("Hospital A recorded no denial")?;
     ensure!(done.certified, "the denial was not certified in time");
-    say(format!("A refuses from this moment, and recorded the denial {denial}"));
+    say(format!("A refuses immediately, and has recorded denial {denial}"));
     tell_bounds(&done, begun)?;
     done.undone.iter().for_each(|undone| say(format!("not done: {undone}")));
     must_refuse(federation, patient, study).await?;
@@ -386,9 +396,12 @@ async fn late_series(
     send(federation, A, &phantom.late).await?;
     settle(federation).await?;
     let history = ask_history(federation, B, patient).await?;
-    let newer =
-        history.studies.iter().find(|found| found.record == study.record).context("the study left the history")?;
-    ensure!(newer.revision > study.revision, "the late series made no new revision");
+    let newer = history
+        .studies
+        .iter()
+        .find(|found| found.record == study.record)
+        .context("the study is missing from the history")?;
+    ensure!(newer.revision > study.revision, "the late series did not create a new revision");
     ensure!(newer.objects > study.objects, "the late series is not counted");
     say(format!("B now sees revision {} with {} objects", newer.revision, newer.objects));
     let before = federation.status(A).await?;
@@ -399,7 +412,7 @@ async fn late_series(
     let after = federation.status(A).await?;
     let counted = |status: &StatusDone| (status.objects, status.bytes, status.quarantined, status.certified_size);
     ensure!(counted(&before) == counted(&after), "the resend changed something: {before:?}, then {after:?}");
-    say("the modality sends the same series again: success to it, and nothing changed");
+    say("the modality resends the same series: it is acknowledged, and nothing changes");
     Ok(())
 }
 
@@ -415,9 +428,9 @@ async fn outage(
     send(federation, A, &phantom.outage).await?;
     settle(federation).await?;
     let history = ask_history(federation, B, patient).await?;
-    ensure!(history.studies.iter().any(|shown| shown.record == study.record), "B does not find A's examination");
+    ensure!(history.studies.iter().any(|shown| shown.record == study.record), "B does not find A's study");
     let as_of = history.as_of.unwrap_or_default();
-    say(format!("B still finds {} examinations, as of {as_of}; A still answers:", history.studies.len()));
+    say(format!("B still finds {} studies, as of {as_of}; A still answers:", history.studies.len()));
     must_refuse(federation, patient, study).await?;
     federation.start(C)?;
     let begun = Instant::now();
@@ -426,7 +439,7 @@ async fn outage(
     ensure!(after.certified_size > before.certified_size, "hospital-c did not catch up");
     let missed = after.certified_size - before.certified_size;
     say(format!(
-        "hospital-c is back and has the {missed} entries that it missed, {:.1} s after its start",
+        "hospital-c is back and has the {missed} entries that it missed, {:.1} s after restarting",
         begun.elapsed().as_secs_f64()
     ));
     ensure!(after.studies == before.studies, "hospital-c lost studies");
@@ -446,7 +459,7 @@ async fn regulator(federation: &Federation, patient: &str) -> anyhow::Result<()>
     }
     for volume in &status.volumes {
         say(format!(
-            "  {} {:<28} {:>4} examinations, {:>6} objects, {:>8.1} MB",
+            "  {} {:<28} {:>4} studies, {:>6} objects, {:>8.1} MB",
             volume.month,
             volume.site_name,
             volume.examinations,
@@ -459,14 +472,16 @@ async fn regulator(federation: &Federation, patient: &str) -> anyhow::Result<()>
     for index in [A, B, C] {
         held += federation.status(index).await?.objects;
     }
-    say(format!("{counted} objects by the statistics sealed to it; B also holds the copies that it fetched"));
+    say(format!(
+        "{counted} objects according to the statistics encrypted for the regulator; B also holds working copies"
+    ));
     ensure!(counted > 0 && counted <= held, "the regulator counts {counted} objects, the hospitals hold {held}");
     let person = federation.call::<_, HistoryDone>(REGULATOR, "/history", &lookup(patient)).await;
     ensure!(
-        person.is_err_and(|error| error.to_string().contains("looks no patient up")),
-        "the regulator looked one up"
+        person.is_err_and(|error| error.to_string().contains("cannot look up patients")),
+        "the regulator's patient lookup was not refused as expected"
     );
-    say("asked for a patient, its node refuses: it has no right to the keys");
+    say("the regulator's node refuses patient lookups: it has no access to the keys");
     let own = federation.status(A).await?;
     ensure!(own.certified_size == status.certified_size, "the regulator is behind");
     ensure!(

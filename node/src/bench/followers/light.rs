@@ -190,7 +190,7 @@ pub async fn run(genesis: &Path, keys: &Path, parent: u32) -> anyhow::Result<()>
         tasks.spawn(light.follow(events, replies));
         net.set_members(members.clone()).await?;
     }
-    tasks.join_next().await.context("no followers")??.context("a follower ended")
+    tasks.join_next().await.context("no followers")??.context("a follower failed")
 }
 
 impl Light {
@@ -200,7 +200,10 @@ impl Light {
         transport_seed: [u8; 32],
     ) -> anyhow::Result<(Self, mpsc::Receiver<NetEvent>, mpsc::Receiver<Input>)> {
         let key = SigningKey::from_seed(transport_seed).public();
-        let own = members.iter().find(|(_, peer)| peer.transport == key).context("a key of the genesis")?;
+        let own = members
+            .iter()
+            .find(|(_, peer)| peer.transport == key)
+            .context("the transport key is not in the genesis")?;
         let config = NetConfig {
             federation: common.replica.federation(),
             node: *own.0,
@@ -230,7 +233,7 @@ impl Light {
             let input = tokio::select! {
                 _ = tick.tick() => Some(Input::Tick),
                 reply = replies.recv() => reply,
-                event = events.recv() => self.take(event.context("the network has ended")?).await,
+                event = events.recv() => self.take(event.context("the peer network stopped")?).await,
             };
             let mut next = input;
             while let Some(input) = next.take() {
@@ -297,14 +300,14 @@ impl Light {
             }
             Output::PassOn { .. } | Output::FindLacking { .. } => {}
             Output::Refused { peer, why } => {
-                ensure!(!why.is_fault(), "{peer:?} is at fault: {why}");
+                ensure!(!why.is_fault(), "{peer:?} misbehaved: {why}");
             }
             Output::Keep(_)
             | Output::KeepBodies(_)
             | Output::TakeOver { .. }
             | Output::Void { .. }
             | Output::Overtaken { .. } => {
-                bail!("the ledger of this benchmark is short, and its core stays")
+                bail!("light followers support neither snapshots nor a change of core")
             }
         }
         Ok(None)

@@ -106,8 +106,8 @@ impl Lights {
         command.arg("--until-parent-ends").arg(std::process::id().to_string());
         let log = keys.with_extension("log");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(std::fs::File::create(&log)?).kill_on_drop(true);
-        let mut process = command.spawn().context("starting light followers")?;
-        let mut lines = BufReader::new(process.stdout.take().context("their output")?).lines();
+        let mut process = command.spawn().context("cannot start the light followers")?;
+        let mut lines = BufReader::new(process.stdout.take().context("the light followers have no stdout")?).lines();
         let said = lines.next_line().await?;
         let why = || std::fs::read_to_string(log).unwrap_or_default();
         ensure!(said.as_deref() == Some(light::LISTENING), "light followers did not start: {}", why());
@@ -116,7 +116,7 @@ impl Lights {
 
     /// Lets them look for the others.
     async fn begin(&mut self) -> anyhow::Result<()> {
-        Ok(self.process.stdin.take().context("their input")?.write_all(b"\n").await?)
+        Ok(self.process.stdin.take().context("the light followers have no stdin")?.write_all(b"\n").await?)
     }
 
     /// Writes down when all of them had what.
@@ -209,7 +209,7 @@ impl Trial {
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        bail!("no core hospital takes a registration")
+        bail!("no core node accepts a registration")
     }
 
     fn followers(&self) -> impl Iterator<Item = &Diary> {
@@ -222,7 +222,11 @@ impl Trial {
         while self.followers().any(|diary| diary.reached(size).is_none()) {
             self.federation.check_running()?;
             let lacking = self.followers().filter(|diary| diary.reached(size).is_none()).count();
-            ensure!(begun.elapsed() < ARRIVES_WITHIN, "{lacking} processes of followers lack entry {}", size - 1);
+            ensure!(
+                begun.elapsed() < ARRIVES_WITHIN,
+                "timed out: {lacking} follower processes lack entry {}",
+                size - 1
+            );
             tokio::time::sleep(LOOK_EVERY).await;
         }
         Ok(())
@@ -252,24 +256,19 @@ impl Delays {
 impl std::fmt::Display for Delays {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let within = |share: usize| self.0[(self.0.len() * share).div_ceil(100) - 1];
-        write!(
-            formatter,
-            "{} ms in half of the cases, {} ms in 99 of 100, {} ms in all",
-            within(50),
-            within(99),
-            within(100)
-        )
+        write!(formatter, "p50 {} ms, p99 {} ms, max {} ms", within(50), within(99), within(100))
     }
 }
 
 pub async fn run(followers: &[usize], entries: u32, every_ms: u32) -> anyhow::Result<()> {
-    ensure!(entries > 0 && every_ms > 0, "ask for one entry or more");
+    ensure!(entries > 0 && every_ms > 0, "--entries and --every-ms must be at least 1");
     for count in followers {
-        ensure!((REAL..=4_000).contains(count), "ask for {REAL} to 4000 followers: so many are processes of their own");
+        ensure!(
+            (REAL..=4_000).contains(count),
+            "--followers must be between {REAL} and 4000; {REAL} of them run as separate processes"
+        );
     }
-    println!(
-        "one entry each {every_ms} ms, {entries} of them; {CORE} core hospitals, {REAL} others in processes of their own"
-    );
+    println!("{entries} entries, one every {every_ms} ms; {CORE} core nodes, {REAL} followers as separate processes");
     for count in followers {
         let root = scratch()?;
         let mut trial = Trial::start(root.path(), *count).await?;
@@ -287,7 +286,7 @@ async fn measure(trial: &mut Trial, entries: u32, every: Duration) -> anyhow::Re
         sent.look()?;
     }
     println!(
-        "  idle        the core sends them {:.0} bytes a second over {} connections",
+        "  idle        the core sends followers {:.0} bytes/s over {} connections",
         sent.so_far() as f64 / begun.elapsed().as_secs_f64(),
         sent.connections()
     );
@@ -302,13 +301,13 @@ async fn measure(trial: &mut Trial, entries: u32, every: Duration) -> anyhow::Re
     pace.tick().await;
     sent.look()?;
     trial.wait(sizes[sizes.len() - 1]).await?;
-    println!("  at work     the core sends them {:.0} bytes for each entry", sent.so_far() as f64 / f64::from(entries));
+    println!("  under load  the core sends followers {:.0} bytes per entry", sent.so_far() as f64 / f64::from(entries));
     for (who, delays) in [
         ("processes", Delays::of(&sizes, &trial.core, trial.real.iter())),
-        ("light ones", Delays::of(&sizes, &trial.core, trial.lights.iter())),
+        ("light", Delays::of(&sizes, &trial.core, trial.lights.iter())),
     ] {
         if let Some(delays) = delays {
-            println!("  {who:<11} the slowest has an entry {delays}");
+            println!("  {who:<11} delay to the slowest follower: {delays}");
         }
     }
     println!("  load        {} (afterwards)", machine::load());

@@ -28,7 +28,7 @@ impl Sent {
         let ports: Vec<String> = self.ports.iter().map(|port| format!("sport = :{port}")).collect();
         let mut command = Command::new("ss");
         command.args(["-tinHO", "state", "connected"]).arg(format!("( {} )", ports.join(" or ")));
-        let output = command.output().context("ss can't be run: install iproute2")?;
+        let output = command.output().context("cannot run ss: install iproute2")?;
         ensure!(output.status.success(), "ss: {}", String::from_utf8_lossy(&output.stderr).trim());
         self.take(&String::from_utf8_lossy(&output.stdout));
         Ok(())
