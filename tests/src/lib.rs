@@ -34,10 +34,10 @@ pub use federation::{
 pub use files::{Stored, copy_directory, files_below, files_with, flip, largest, put_back, stored_below, stored_with};
 pub use kept::{kept_exactly, registered_once};
 pub use network::{Network, Place};
-pub use node::{Node, Role, SMALL_DISKS, START_DEADLINE, Seat, WORK_DEADLINE, entries_of, warns};
+pub use node::{Node, Ports, Role, SMALL_DISKS, START_DEADLINE, Seat, WORK_DEADLINE, entries_of, warns};
 pub use port::free_port;
 pub use process::Process;
 pub use program::{Outcome, run, tessera, tessera_program, viewer_folder};
-pub use samples::{DataSet, RealFile, Sample, data_sets, large_object, real_files, small_objects};
+pub use samples::{DataSet, RealFile, Sample, data_sets, large_object, objects, real_files, small_objects};
 pub use scratch::Scratch;
 pub use wait::{PAUSE_MAX, let_pass, poll, wait_until};

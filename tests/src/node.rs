@@ -75,6 +75,15 @@ impl Seat {
     }
 }
 
+/// The ports that a node listens on; 0 for a service that it does not offer.
+#[derive(Clone, Copy, Debug)]
+pub struct Ports {
+    pub dicom: u16,
+    pub http: u16,
+    pub core: u16,
+    pub peer: u16,
+}
+
 pub struct Node {
     pub seat: Seat,
     pub directory: PathBuf,
@@ -102,14 +111,40 @@ impl Node {
     /// The same in a place of a [`crate::Network`]; its DICOM and web ports are on loopback there too.
     #[track_caller]
     pub fn init_at(place: Option<Place>, scratch: &Scratch, seat: Seat) -> Node {
-        let address = place.map_or(Ipv4Addr::LOCALHOST, |place| place.address);
-        let directory = scratch.path().join(seat.name);
         let port_if = |wanted: bool| if wanted { free_port() } else { 0 };
-        let (dicom, http) = (free_port(), free_port());
         let (core, peer) = (port_if(seat.may_vote), port_if(seat.reachable));
+        let ports = Ports { dicom: free_port(), http: free_port(), core, peer };
+        let node = Node { place, ..Node::existing(scratch, seat, ports) };
+        node.create(viewer_folder().as_deref());
+        node
+    }
+
+    /// A handle for the node whose directory is, or will be, in the scratch folder. Nothing is created or started.
+    pub fn existing(scratch: &Scratch, seat: Seat, ports: Ports) -> Node {
+        let Ports { dicom, http, core, peer } = ports;
+        Node {
+            seat,
+            directory: scratch.path().join(seat.name),
+            dicom,
+            http,
+            core,
+            peer,
+            logs: scratch.path().to_path_buf(),
+            place: None,
+            environment: Vec::new(),
+            small_disks_mib: None,
+            process: None,
+        }
+    }
+
+    /// Runs `tessera init` for this node.
+    #[track_caller]
+    pub fn create(&self, viewer: Option<&Path>) {
+        let Node { seat, dicom, http, core, peer, .. } = *self;
+        let address = self.place.map_or(Ipv4Addr::LOCALHOST, |place| place.address);
         let mut arguments: Vec<String> = vec!["init".into(), "--accept-unknown-senders".into()];
         let mut option = |name: &str, value: String| arguments.extend([name.to_owned(), value]);
-        option("--dir", directory.display().to_string());
+        option("--dir", self.directory.display().to_string());
         option("--site", seat.name.into());
         option("--legal-name", format!("测试医院 ({})", seat.name));
         option("--issuer", seat.issuer.into());
@@ -117,7 +152,7 @@ impl Node {
         option("--http", format!("127.0.0.1:{http}"));
         option("--quiet-period-ms", QUIET_PERIOD_MS.to_string());
         option("--users-role", "physician".into());
-        if let Some(viewer) = viewer_folder() {
+        if let Some(viewer) = viewer {
             option("--viewer", viewer.display().to_string());
         }
         if core != 0 {
@@ -127,21 +162,6 @@ impl Node {
             option("--peer", format!("/ip4/{address}/tcp/{peer}"));
         }
         tessera(&arguments).success();
-        let logs = scratch.path().to_path_buf();
-        let environment = Vec::new();
-        Node {
-            seat,
-            directory,
-            dicom,
-            http,
-            core,
-            peer,
-            logs,
-            place,
-            environment,
-            small_disks_mib: None,
-            process: None,
-        }
     }
 
     /// Writes other values for these keys into its configuration, which counts from its next start on.

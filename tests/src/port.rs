@@ -1,27 +1,25 @@
-//! Free ports on loopback.
+//! Free ports on loopback, for tests that run side by side.
 //!
-//! They lie below the range from which the system takes the near ends of connections (32768 to 60999 by default), so
-//! that the port of a node that is down for a moment stays free for it. Another program could still take one before the
-//! test's own does; black-box tests run one at a time (`.config/nextest.toml`), and no port is given out twice within
-//! one test program.
+//! They lie below the system's ephemeral range (32768 to 60999 by default), so the port of a stopped node stays free
+//! for it. A test process reserves a TCP port by holding the UDP port of the same number until it exits.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;
 use std::process;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 const PORTS: Range<u16> = 20_000..32_000;
 
-static GIVEN: AtomicUsize = AtomicUsize::new(0);
+static RESERVED: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 
 pub fn free_port() -> u16 {
-    // Test programs that follow one another begin at different places.
-    let begin = process::id() as usize * 101;
-    let mut tries = 0..PORTS.len();
-    let free = tries.find_map(|_| {
-        let number = begin + GIVEN.fetch_add(1, Ordering::Relaxed);
-        let port = PORTS.start + u16::try_from(number % PORTS.len()).expect("fewer than 65,536 ports");
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok().then_some(port)
+    // Consecutive test processes start at different ports, away from connections that are still closing.
+    let start = process::id() as usize * 101 % PORTS.len();
+    let free = PORTS.cycle().skip(start).take(PORTS.len()).find_map(|port| {
+        let reservation = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).ok()?;
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()?;
+        RESERVED.lock().unwrap_or_else(PoisonError::into_inner).push(reservation);
+        Some(port)
     });
     free.expect("a free port on loopback")
 }

@@ -36,6 +36,13 @@ pub fn small_objects(folder: &Path, seed: u32, studies: u32, objects: u32, issue
     made.json_lines().iter().map(Sample::of).collect()
 }
 
+/// One small object for each JSON object of DICOM keywords and values; see `tests/py/make_objects.py`.
+#[track_caller]
+pub fn objects(folder: &Path, attributes: &[Value]) -> Vec<Sample> {
+    let arguments = [folder.display().to_string(), Value::from(attributes).to_string()];
+    python("make_objects.py", &arguments).success().json_lines().iter().map(Sample::of).collect()
+}
+
 /// A study of one object with so many frames of 2 MiB.
 #[track_caller]
 pub fn large_object(file: &Path, seed: u32, frames: u32, patient_id: &str, issuer: &str) -> Sample {

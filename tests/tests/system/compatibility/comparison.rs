@@ -1,0 +1,80 @@
+//! Decides whether an answer is compatible with the released one: fields may be added, but not removed or changed.
+
+use std::mem::discriminant;
+
+use serde_json::{Value, json};
+
+/// Fields that differ from run to run, or hold sentences for people. Only their JSON type is compared.
+const TYPE_ONLY: &[&str] = &[
+    "as_of",
+    "certified_at",
+    "certified_size",
+    "checked",
+    "code",
+    "days_confirmed",
+    "disclosure",
+    "elapsed_ms",
+    "entries",
+    "freshness_ms",
+    "leader",
+    "ledger_index",
+    "ledger_size",
+    "missing",
+    "release",
+    "required",
+    "state_digest",
+    "undone",
+    "warnings",
+    "what",
+    "why",
+];
+
+/// Keys of this prefix hold answers with fresh IDs and times. Their fields are compared by type, at any depth.
+pub const FRESH: &str = "new ";
+
+/// Every difference that would break a program written against `released`.
+pub fn breaks(released: &Value, current: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    compare("", released, current, true, &mut found);
+    found
+}
+
+fn compare(path: &str, released: &Value, current: &Value, by_value: bool, found: &mut Vec<String>) {
+    match (released, current) {
+        (Value::Object(released), Value::Object(current)) => {
+            for (key, old) in released {
+                let path = format!("{path}/{key}");
+                match current.get(key) {
+                    None => found.push(format!("{path} is missing")),
+                    Some(new) if TYPE_ONLY.contains(&key.as_str()) && discriminant(old) == discriminant(new) => {}
+                    Some(new) => compare(&path, old, new, by_value && !key.starts_with(FRESH), found),
+                }
+            }
+        }
+        (Value::Array(released), Value::Array(current)) if released.len() == current.len() => {
+            for (index, (old, new)) in released.iter().zip(current).enumerate() {
+                compare(&format!("{path}/{index}"), old, new, by_value, found);
+            }
+        }
+        _ if released == current => {}
+        _ if !by_value && !released.is_array() && discriminant(released) == discriminant(current) => {}
+        _ => found.push(format!("{path} was {released} and is {current}")),
+    }
+}
+
+#[test]
+fn additions_are_compatible_and_removals_and_changes_are_not() {
+    let released = json!({"a": [{"b": 1}], "why": "old words", "new grant": {"id": "x"}});
+    for (current, expected) in [
+        (json!({"a": [{"b": 1, "c": 2}], "why": "new words", "new grant": {"id": "y"}, "d": 3}), vec![]),
+        (
+            json!({"a": [{"b": 2}], "why": "", "new grant": {}}),
+            vec!["/a/0/b was 1 and is 2", "/new grant/id is missing"],
+        ),
+        (json!({"a": [], "why": "", "new grant": {"id": "y"}}), vec![r#"/a was [{"b":1}] and is []"#]),
+        (json!({"a": [{"b": 1}], "why": 4, "new grant": {"id": "y"}}), vec![r#"/why was "old words" and is 4"#]),
+        (json!({"a": [{"b": 1}], "why": "", "new grant": {"id": 5}}), vec![r#"/new grant/id was "x" and is 5"#]),
+    ] {
+        assert_eq!(breaks(&released, &current), expected);
+    }
+}
