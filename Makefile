@@ -1,7 +1,7 @@
-# The commands of daily work. `make help` lists them.
+# The commands of daily work. `make help` lists them; docs/contributing.md explains them.
 #
-# Everything compiles in one profile and in one build directory outside the clone, so that the half hour
-# that the dependencies take is spent once for the demo, the tests and every later clone.
+# The build directory lies outside the clone, so dependencies are compiled once for the demo, the tests and later
+# clones. Cargo is called with --workspace, because selecting a package changes features and recompiles dependencies.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -9,7 +9,7 @@ SHELL := /bin/bash
 
 export TESSERA_CACHE ?= $(HOME)/.cache/tessera
 export CARGO_TARGET_DIR ?= $(TESSERA_CACHE)/target
-# RocksDB is compiled apart, in minutes; where that is not possible its crate does it, in half an hour.
+# RocksDB is compiled separately, in minutes. Where that is not possible its crate compiles it, in half an hour.
 ROCKSDB := $(shell storage/rocksdb.sh path)
 ifneq ($(ROCKSDB),)
 export ROCKSDB_LIB_DIR := $(ROCKSDB)
@@ -17,84 +17,129 @@ export ROCKSDB_STATIC := 1
 endif
 
 TESSERA := $(CARGO_TARGET_DIR)/debug/tessera
+RELEASE := $(CARGO_TARGET_DIR)/release/tessera
+SIMNET := $(CARGO_TARGET_DIR)/debug/tessera-simnet
 # The OHIF viewer as bootstrap unpacks it; without it everything works but the viewer.
 VIEWER ?= $(TESSERA_CACHE)/ohif/current/dist
-# Options of the demo's own: make demo ARGS=--once, make demo DATA=/path/to/dicom
+# Where `make install` puts the program and the viewer, and which build it installs: release or dev.
+PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
+PROFILE ?= release
+PROGRAM ?= $(if $(filter dev,$(PROFILE)),$(TESSERA),$(RELEASE))
+# Options for the demo, the benchmarks and the soak test: make demo ARGS=--once, make demo DATA=/path/to/dicom
 ARGS ?=
 DATA ?=
 
-.PHONY: help build demo test test-browser test-network soak bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers lint fmt doc deny bootstrap
+.PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
+	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
+	bench-followers lint style clippy doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
-build: ## Build the tessera program
+build: ## Build the tessera program for development
 	@tests/bootstrap.sh build
 	cargo build --locked --workspace --bins
 	@echo "The program is $(TESSERA)"
 
-demo: ## Three hospitals and a regulator on this machine (ARGS=--once, DATA=DIR)
+release: ## Build the optimised tessera program
+	@tests/bootstrap.sh build
+	cargo build --locked --release --workspace --bin tessera
+	@echo "The program is $(RELEASE)"
+
+install: $(if $(filter dev,$(PROFILE)),build,release) ## Install the program and the viewer (PREFIX=DIR, PROFILE=dev)
+	@tests/bootstrap.sh install
+	@$(MAKE) --no-print-directory install-files
+
+# `tessera init` looks for the viewer in ../share/tessera/viewer, relative to the program.
+install-files:
+	install -D "$(PROGRAM)" "$(PREFIX)/bin/tessera"
+	@if [ -d "$(VIEWER)" ]; then mkdir -p "$(PREFIX)/share/tessera" && rm -rf "$(PREFIX)/share/tessera/viewer" && \
+		cp -R "$(VIEWER)/." "$(PREFIX)/share/tessera/viewer"; fi
+	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "Add $(PREFIX)/bin to your PATH." ;; esac
+
+demo: ## Run three hospitals and a regulator on this machine (ARGS=--once, DATA=DIR)
 	@tests/bootstrap.sh demo
 	cargo build --locked --workspace --bins
 	@if [ -d "$(VIEWER)" ]; then export TESSERA_VIEWER_DIR="$(VIEWER)"; fi; \
 	exec $(TESSERA) demo $(if $(DATA),--data "$(DATA)") $(ARGS)
 
-# Cheap failures first: formatting, the house rules, lints; then everything is built and run.
+check: ## Before each commit: formatting, linters and the quick tests
+	@tests/bootstrap.sh lint
+	@$(MAKE) --no-print-directory style clippy
+	cargo build --locked --workspace --all-targets
+	@tests/run.sh quick
+
+# Cheap checks come first.
 test: ## Everything that continuous integration checks
 	@tests/bootstrap.sh test
-	cargo fmt --all --check
-	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
-	cargo test --locked --quiet --workspace --test tidy
-	$(MAKE) --no-print-directory clippy doc simnet-alone
+	@$(MAKE) --no-print-directory style clippy doc simnet-alone
 	cargo build --locked --workspace --all-targets
-	@# A short campaign: each seed twice, with the same events, and among them all that a swarm must have met.
-	@campaign="$(TESSERA_CACHE)/campaign.txt"; echo "tessera-simnet --seeds 200 --twice > $$campaign"; \
-	if ! $(CARGO_TARGET_DIR)/debug/tessera-simnet --seeds 200 --twice > "$$campaign"; then cat "$$campaign"; exit 1; fi; \
-	tail -n 2 "$$campaign"
+	@$(call campaign,$(SIMNET) --seeds 20 --twice)
 	@tests/run.sh workspace
 
-test-browser: ## The browser's tests alone (Chromium and Playwright)
-test-network: ## The tests on networks that break alone (network namespaces)
+# Runs a campaign of the simulator, and prints its summary or, if it fails, its whole output.
+campaign = log="$(TESSERA_CACHE)/campaign.txt"; echo "$(1) > $$log"; \
+	if $(1) > "$$log"; then tail -n 2 "$$log"; else cat "$$log"; exit 1; fi
+
+test-browser: ## Only the browser tests (Chromium and Playwright)
+test-network: ## Only the network fault tests (network namespaces)
 test-browser test-network:
 	@tests/bootstrap.sh $(@:test-%=%)
 	cargo build --locked --workspace --bins
 	@tests/run.sh $(@:test-%=%)
 
-soak: ## Simulated federations under faults for 8 hours (ARGS="--campaign 30m --core 7 --sites 50")
-	@tests/bootstrap.sh build
-	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 cargo run --locked --profile soak -p tessera-simnet -- $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)
+test-release: release ## Check the release build: compatibility, the demo, and that it ignores test switches
+	@tests/bootstrap.sh test
+	TESSERA_BIN="$(RELEASE)" TESSERA_BIN_IS_RELEASE=1 cargo test --locked --workspace --test system -- \
+		test_switches:: compatibility:: quick_start::
+	$(RELEASE) demo --once
 
-# Measurements print what they measured and on what; BENCHMARKS.md records them.
-bench-ingest: ## Objects a second over DICOM, beside DCMTK's storescp on the same files
-bench-query: ## A known patient's history among a million records
-bench-fetch: ## Fetching between two nodes on loopback
-bench-ledger: ## Records a second that the core commits and certifies, beside etcd
-bench-join: ## How long a node takes that comes late, beside a million records
-bench-parts: ## What signatures, rules, digest and Merkle log cost of an entry
-bench-failover: ## How long nothing can be written when the leader is killed
-bench-followers: ## What 1,000 followers cost the core, and how soon the slowest has an entry
+compat-fixture: ## Build release 8905e2b and rewrite the stored federation of the compatibility test
+	@tests/bootstrap.sh test
+	released=$$(tests/build-released.sh 8905e2b); \
+	TESSERA_BIN=$$released TESSERA_COMPAT=write cargo test --locked --workspace --test system a_federation_of_release
+
+# The 200 seeds must replay exactly and, together, reach every fault and recovery path that the simulator counts.
+soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --core 7 --sites 50")
+	@tests/bootstrap.sh build
+	cargo build --locked --profile soak -p tessera-simnet
+	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
+	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 $(CARGO_TARGET_DIR)/soak/tessera-simnet $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)
+
+# Each benchmark prints its method and hardware; docs/benchmarks.md records the results.
+bench-ingest: ## DICOM ingest rate, compared with DCMTK's storescp
+bench-query: ## History lookup among a million records
+bench-fetch: ## Transfer rate between two nodes on loopback
+bench-ledger: ## Commit and certification rates, compared with etcd
+bench-join: ## Time for a new node to catch up with a million records
+bench-parts: ## Cost per entry of signatures, rules, digest and Merkle log
+bench-failover: ## Write outage after the leader is killed
+bench-followers: ## Load on the core and propagation delay with 1,000 followers
 bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers:
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
-	cargo build --locked --workspace --bins
-	$(TESSERA) bench $(@:bench-%=%) $(ARGS)
+	cargo build --locked --release --workspace --bin tessera
+	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
-bench: bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers ## All measurements
+bench: bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers ## All benchmarks
 
-lint: ## Formatting, house rules, clippy, documentation
-	@tests/bootstrap.sh build
-	cargo fmt --all --check
-	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
+lint: ## Formatting, linters, house rules and documentation
+	@tests/bootstrap.sh lint
+	@$(MAKE) --no-print-directory style clippy doc simnet-alone
 	cargo test --locked --quiet --workspace --test tidy
-	$(MAKE) --no-print-directory clippy doc simnet-alone
 
-.PHONY: clippy simnet-alone
+style:
+	cargo fmt --all --check
+	tests/lint/run.sh
+	@# The house rules call `cargo tree --offline`.
+	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
+
 clippy:
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 
 doc:
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items --quiet
 
-# The simulator must build without sockets: what it cannot run is in the wrong place.
+# The simulator must build without the network and disk features.
 simnet-alone:
 	cargo check --locked -p tessera-simnet
 
@@ -105,5 +150,5 @@ deny: ## Licences, sources and advisories of the dependencies (needs cargo-deny 
 	@if cargo deny --version >/dev/null 2>&1; then cargo deny check; \
 	else echo "cargo-deny is missing; install it with: cargo install --locked cargo-deny"; exit 1; fi
 
-bootstrap: ## Install what the tests need and say what could not be done
+bootstrap: ## Install what the tests need and report what is missing
 	@tests/bootstrap.sh test

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh build|demo|bench|bench-ledger|bench-followers|test|browser|network`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -66,7 +66,7 @@ compilers() {
     local rocksdb
     rocksdb=$("$here/../storage/rocksdb.sh" path)
     [ -z "$rocksdb" ] || [ -f "$rocksdb/librocksdb.a" ] && return 0
-    say "compiling RocksDB, some 10 minutes of a processor (log: $cache/logs/rocksdb.log)"
+    say "compiling RocksDB, which takes several minutes (log: $cache/logs/rocksdb.log)"
     logged rocksdb "$here/../storage/rocksdb.sh" || fail "RocksDB could not be compiled; see $cache/logs/rocksdb.log"
 }
 
@@ -138,6 +138,26 @@ python_clients() {
 have_npm() {
     have npm && return 0
     install_packages npm && have npm
+}
+
+# Installs shellcheck, ruff, ESLint and tsc, for tests/lint/run.sh. The stamp holds the versions that were installed.
+linters() {
+    have shellcheck || install_packages shellcheck || fail "the lint step needs shellcheck. Install with: $advice"
+    local folder="$cache/linters" stamp
+    stamp=$(cat "$here/lint/requirements.txt" "$here/lint/package.json" | sha256sum)
+    [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$stamp" ] && return 0
+    have_npm || fail "the lint step needs npm. Install with: $advice"
+    python3 -c 'import venv, ensurepip' 2>/dev/null || install_packages python3-venv ||
+        fail "the lint step needs Python with venv. Install with: $advice"
+    say "installing ruff, ESLint and TypeScript into $folder"
+    rm -rf "$folder"
+    mkdir -p "$folder"
+    cp "$here/lint/package.json" "$folder/"
+    logged linters python3 -m venv "$folder/python" &&
+        logged linters "$folder/python/bin/pip" install --disable-pip-version-check -q -r "$here/lint/requirements.txt" &&
+        logged linters npm install --prefix "$folder" --no-audit --no-fund --loglevel=error ||
+        fail "cannot install the linters; see $cache/logs/linters.log"
+    printf '%s\n' "$stamp" >"$folder/.stamp"
 }
 
 # The OHIF viewer's prebuilt pages. Optional: without them a node serves everything but the viewer.
@@ -220,6 +240,8 @@ network() {
 
 case "${1:-}" in
 build) compilers ;;
+install) compilers && { viewer || true; } ;;
+lint) compilers && cargo_tools && linters ;;
 demo)
     compilers && { viewer || true; }
     { have storescu || install_packages dcmtk; } || say "the demo imports files instead of sending them: DCMTK is missing. Install with: $advice"
@@ -229,11 +251,11 @@ bench-ledger) compilers && etcd_server ;;
 bench-followers) compilers && socket_statistics ;;
 # All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
 test)
-    compilers && cargo_tools && dcmtk && small_tools && python_clients || exit
+    compilers && cargo_tools && linters && dcmtk && small_tools && python_clients || exit
     for group in browser network; do
         "$group" || say "without the $group tests: $why"
     done
     ;;
 browser | network) compilers && dcmtk && small_tools && python_clients && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
-*) fail "usage: tests/bootstrap.sh build|demo|bench|bench-ledger|bench-followers|test|browser|network" ;;
+*) fail "usage: tests/bootstrap.sh build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network" ;;
 esac

@@ -12,21 +12,27 @@ if [ "$free_mb" -lt 8192 ]; then
     exit 1
 fi
 
+# The quick tests of `make check`: the profile of that name in .config/nextest.toml selects them.
+if [ "$1" = quick ]; then
+    cargo nextest --version >/dev/null 2>&1 && exec cargo nextest run --locked --workspace --profile quick
+    exec cargo test --locked --workspace --bins --test tidy
+fi
+
 if [ "$1" != workspace ]; then
     why=$(why_not "$1")
     [ -z "$why" ] || { echo "The $1 tests cannot run: $why" >&2; exit 1; }
     if cargo nextest --version >/dev/null 2>&1; then
-        exec cargo nextest run --locked --ignore-default-filter -p tessera-tests -E "test(/^$1_/)"
+        exec cargo nextest run --locked --ignore-default-filter --workspace -E "package(tessera-tests) & test(/^$1::/)"
     fi
-    exec cargo test --locked -p tessera-tests --test "$1" -- --test-threads=1
+    exec cargo test --locked --workspace --test system -- --test-threads=1 "$1::"
 fi
 
-selected='all()' files=() left_out=
+selected='all()' skipped=() left_out=
 for group in browser network; do
     why=$(why_not "$group")
     [ -n "$why" ] || continue
-    selected+=" - (package(tessera-tests) & test(/^${group}_/))"
-    files+=(! -name "$group.rs")
+    selected+=" - (package(tessera-tests) & test(/^${group}::/))"
+    skipped+=(--skip "$group::$group")
     left_out+="Without the $group tests: $why"$'\n'
 done
 # Last of all, where it is read.
@@ -38,5 +44,4 @@ fi
 echo "cargo-nextest is missing (cargo install --locked cargo-nextest): running the same tests with cargo test." >&2
 cargo test --locked --workspace --exclude tessera-tests
 # One at a time: each of these starts several processes.
-mapfile -t binaries < <(find tests/tests -maxdepth 1 -name '*.rs' "${files[@]}" -printf '--test\n%f\n' | sed 's/\.rs$//')
-cargo test --locked -p tessera-tests --lib "${binaries[@]}" -- --test-threads=1
+cargo test --locked -p tessera-tests -- --test-threads=1 "${skipped[@]}"

@@ -5,16 +5,17 @@
 
 use std::process::Command;
 
-use crate::tree::Tree;
+use crate::tree::{NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 7] = [
+const MAY_KNOW: [(&str, &[&str]); 8] = [
     ("policy", &[]),
     ("storage", &[]),
     ("consensus", &["storage"]),
     ("federation", &["policy", "storage", "consensus"]),
     ("simnet", &["policy", "storage", "consensus", "federation"]),
-    ("node", &["policy", "storage", "consensus", "federation"]),
+    ("dicom", &["policy"]),
+    ("node", &["policy", "storage", "consensus", "federation", "dicom"]),
     ("tests", &[]),
 ];
 
@@ -140,6 +141,7 @@ fn finds_a_forbidden_edge() {
     let manifests = |policy: &str, simnet: &str, workspace: &str| {
         let mut files: Vec<(String, String)> =
             MAY_KNOW.iter().map(|(name, _)| (format!("{name}/Cargo.toml"), String::new())).collect();
+        files.extend(NESTED.map(|(_, folder)| (format!("{folder}/Cargo.toml"), String::new())));
         files.push(("policy/Cargo.toml".into(), policy.into()));
         files.push(("simnet/Cargo.toml".into(), simnet.into()));
         files.push(("Cargo.toml".into(), format!("[workspace.dependencies]\n{workspace}")));

@@ -1,5 +1,5 @@
 //! The map must fit the land: every path that ARCHITECTURE.md or README.md names in backticks exists, and the map
-//! stays short enough to be read. Every test and every error that ATTACKS.md names exists too.
+//! stays short enough to be read. Every test and every error that docs/attacks.md names exists too.
 //!
 //! A path is a word of plain characters with a `/` inside or a file's ending; commands, URLs and types are not.
 
@@ -21,6 +21,24 @@ pub fn missing_paths(tree: &Tree) -> Vec<String> {
     found
 }
 
+/// Relative links and images in the manual whose target does not exist.
+pub fn broken_links(tree: &Tree) -> Vec<String> {
+    let mut found = Vec::new();
+    for (document, text) in tree.files.iter().filter(|(path, _)| path.ends_with(".md")) {
+        let folder = tree.root.join(document).with_file_name("");
+        let targets = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+        let missing = targets.filter(|target| !target.contains("://") && !folder.join(target).exists());
+        found.extend(missing.map(|target| format!("{document}: the link to {target} is broken")));
+    }
+    found
+}
+
+#[test]
+fn finds_broken_links() {
+    let tree = Tree::of(&[("docs/a.md", "[b](b.md#top) and [the standard](https://example.org/x)")]);
+    assert_eq!(broken_links(&tree), ["docs/a.md: the link to b.md is broken"]);
+}
+
 pub fn too_long(tree: &Tree) -> Vec<String> {
     let words = tree.files["ARCHITECTURE.md"].split_whitespace().count();
     (words > MAP_WORDS_MAX)
@@ -29,25 +47,25 @@ pub fn too_long(tree: &Tree) -> Vec<String> {
         .collect()
 }
 
-/// Tests and errors that ATTACKS.md names and the code does not have.
+/// Tests and errors that docs/attacks.md names and the code does not have.
 pub fn unfounded(tree: &Tree) -> Vec<String> {
     let has = |words: &[String]| tree.rust_files().any(|(_, text)| words.iter().all(|word| text.contains(word)));
-    let text = &tree.files["ATTACKS.md"];
+    let text = &tree.files["docs/attacks.md"];
     let names = text.lines().flat_map(|line| line.split('`').skip(1).step_by(2)).filter(|name| !name.contains(' '));
     let is_missing = |name: &&str| match name.split_once("::") {
         Some((error, variant)) => !has(&[format!("enum {error} {{"), format!("\n    {variant}")]),
         None => !has(&[format!("fn {name}()")]),
     };
-    names.filter(is_missing).map(|name| format!("ATTACKS.md: {name} is in no test and no error")).collect()
+    names.filter(is_missing).map(|name| format!("docs/attacks.md: {name} is in no test and no error")).collect()
 }
 
 #[test]
 fn finds_claims_without_a_test() {
     let code = "enum Refusal {\n    Gap,\n}\n#[test]\nfn a_gap_is_refused() {}\nfn helps() {}\n";
     let claims = "| `Refusal::Gap` | `a_gap_is_refused` |\n| `Refusal::Hole` | `a_hole_is_refused` |\n`make test`";
-    let found = unfounded(&Tree::of(&[("consensus/src/a.rs", code), ("ATTACKS.md", claims)]));
+    let found = unfounded(&Tree::of(&[("consensus/src/a.rs", code), ("docs/attacks.md", claims)]));
     let missing = ["Refusal::Hole", "a_hole_is_refused"];
-    assert_eq!(found, missing.map(|name| format!("ATTACKS.md: {name} is in no test and no error")));
+    assert_eq!(found, missing.map(|name| format!("docs/attacks.md: {name} is in no test and no error")));
 }
 
 fn paths(text: &str) -> Vec<(usize, String)> {

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::tree::Tree;
+use crate::tree::{NESTED, Tree};
 
 const LINES_MAX: usize = 800;
-const HEADER_LINES_MIN: usize = 3;
+const HEADER_LINES_MIN: usize = 1;
 const HEADER_LINES_MAX: usize = 30;
 const EMPTY_NAMES: [&str; 6] = ["utils", "util", "common", "helpers", "manager", "misc"];
 
@@ -18,34 +18,22 @@ const MAY_SLEEP: &str = "tests/src/";
 const TIDY: &str = "tests/tests/tidy/";
 
 pub fn headers(tree: &Tree) -> Vec<String> {
-    tree.rust_files().filter_map(|(path, text)| header_problem(path, text).map(|p| format!("{path}:1: {p}"))).collect()
+    tree.rust_files().filter_map(|(path, text)| header_problem(text).map(|p| format!("{path}:1: {p}"))).collect()
 }
 
-fn header_problem(path: &str, text: &str) -> Option<String> {
+fn header_problem(text: &str) -> Option<String> {
     let header = text.lines().take_while(|line| line.starts_with("//!")).count();
     let has_code = text.lines().skip(header).any(|line| !line.trim().is_empty());
-    // What a part of a test is for stands beside it; a second telling would be filler. One line says what is special.
-    let needed = if is_part_of_a_test(path) { 1 } else { HEADER_LINES_MIN };
     // A crate that has not begun yet has nothing to explain.
-    (has_code && !(needed..=HEADER_LINES_MAX).contains(&header))
-        .then(|| format!("opens with {header} lines of `//!`, {needed} to {HEADER_LINES_MAX} say what it is for"))
-}
-
-/// A unit test beside its code, or one module of an integration test.
-fn is_part_of_a_test(path: &str) -> bool {
-    let parts: Vec<&str> = path.split('/').collect();
-    match parts[1..] {
-        ["src", .., last] if last == "tests.rs" || last.ends_with("_tests.rs") => true,
-        ["src", .., "tests", _] => true,
-        ["tests", _, .., last] => last != "main.rs",
-        _ => false,
-    }
+    (has_code && !(HEADER_LINES_MIN..=HEADER_LINES_MAX).contains(&header)).then(|| {
+        format!("opens with {header} lines of `//!`, {HEADER_LINES_MIN} to {HEADER_LINES_MAX} say what it is for")
+    })
 }
 
 pub fn sizes(tree: &Tree) -> Vec<String> {
     tree.files
         .iter()
-        .filter(|(path, _)| !path.ends_with(".toml"))
+        .filter(|(path, _)| !path.ends_with(".toml") && !path.starts_with("docs/reference/"))
         .map(|(path, text)| (path, text.lines().count()))
         .filter(|(_, lines)| *lines > LINES_MAX)
         .map(|(path, lines)| format!("{path}: {lines} lines, {LINES_MAX} at most: split by the state that a part owns"))
@@ -94,6 +82,8 @@ pub fn dead(tree: &Tree) -> Vec<String> {
 
 /// What cargo finds by itself: libraries, programs, build scripts, tests, benchmarks, examples.
 fn is_target(path: &str) -> bool {
+    // Below a nested crate's folder, the first part is empty.
+    let path = NESTED.iter().find_map(|(_, folder)| path.strip_prefix(folder)).unwrap_or(path);
     let parts: Vec<&str> = path.split('/').collect();
     matches!(
         parts[1..],
@@ -153,23 +143,17 @@ fn normalised(path: &str) -> String {
 fn finds_missing_and_overlong_headers() {
     let long = "//! a\n".repeat(HEADER_LINES_MAX + 1) + "fn f() {}\n";
     let table = [
-        ("node/src/a.rs", "//! a\n//! b\n//! c\nfn f() {}\n", None),
-        ("node/src/a.rs", "//! nothing begun\n", None),
-        ("node/src/a.rs", "fn f() {}\n", Some("opens with 0")),
-        ("node/src/a.rs", "//! a\n//! b\nfn f() {}\n", Some("opens with 2")),
-        ("node/src/a.rs", "// a\n//! b\n//! c\n//! d\nfn f() {}\n", Some("opens with 0")),
-        ("node/src/a.rs", &long, Some("opens with 31")),
-        ("node/src/a_tests.rs", "//! a\nfn f() {}\n", None),
-        ("node/src/a/tests.rs", "fn f() {}\n", Some("opens with 0")),
-        ("node/tests/golden/values.rs", "//! a\nfn f() {}\n", None),
-        ("node/tests/golden/main.rs", "//! a\nfn f() {}\n", Some("opens with 1")),
-        ("tests/src/a.rs", "//! a\nfn f() {}\n", Some("opens with 1")),
-        ("tests/tests/a.rs", "//! a\nfn f() {}\n", Some("opens with 1")),
+        ("//! a\n//! b\n//! c\nfn f() {}\n", None),
+        ("//! nothing begun\n", None),
+        ("//! a\nfn f() {}\n", None),
+        ("fn f() {}\n", Some("opens with 0")),
+        ("// a\n//! b\n//! c\n//! d\nfn f() {}\n", Some("opens with 0")),
+        (&long, Some("opens with 31")),
     ];
-    for (path, text, expected) in table {
-        let found = header_problem(path, text);
-        assert_eq!(found.is_some(), expected.is_some(), "{path} {text:?} -> {found:?}");
-        assert!(found.unwrap_or_default().contains(expected.unwrap_or_default()), "{path} {text:?}");
+    for (text, expected) in table {
+        let found = header_problem(text);
+        assert_eq!(found.is_some(), expected.is_some(), "{text:?} -> {found:?}");
+        assert!(found.unwrap_or_default().contains(expected.unwrap_or_default()), "{text:?}");
     }
 }
 

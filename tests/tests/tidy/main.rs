@@ -68,6 +68,11 @@ fn the_map_names_only_what_exists() {
 }
 
 #[test]
+fn links_in_the_manual_resolve() {
+    none(documents::broken_links(&Tree::workspace()));
+}
+
+#[test]
 fn the_map_stays_three_pages() {
     none(documents::too_long(&Tree::workspace()));
 }

@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 /// Folders that hold code. Whatever else lies in a clone (build output, data) is not the rules' business.
 const CODE: [&str; 7] = ["policy", "storage", "consensus", "federation", "simnet", "node", "tests"];
 
+/// Crates inside another crate's folder: name, and folder.
+pub const NESTED: [(&str, &str); 1] = [("dicom", "node/dicom")];
+
 pub struct Tree {
     pub root: PathBuf,
     /// Relative path with `/` between its parts -> content.
@@ -21,7 +24,8 @@ impl Tree {
         for folder in CODE {
             read_folder(&root, &root.join(folder), &mut files);
         }
-        for name in ["Cargo.toml", "Makefile", "README.md", "ARCHITECTURE.md", "ATTACKS.md"] {
+        read_folder(&root, &root.join("docs"), &mut files);
+        for name in ["Cargo.toml", "Makefile", "README.md", "README.zh-CN.md", "ARCHITECTURE.md", "CHANGELOG.md"] {
             files.insert(name.to_string(), std::fs::read_to_string(root.join(name)).expect(name));
         }
         Tree { root, files }
@@ -41,7 +45,8 @@ impl Tree {
     }
 
     pub fn crates(&self) -> impl Iterator<Item = (&'static str, toml::Table)> + '_ {
-        CODE.into_iter().map(|name| (name, self.manifest(&format!("{name}/Cargo.toml"))))
+        let crates = CODE.into_iter().map(|name| (name, name)).chain(NESTED);
+        crates.map(|(name, folder)| (name, self.manifest(&format!("{folder}/Cargo.toml"))))
     }
 
     pub fn manifest(&self, path: &str) -> toml::Table {
@@ -66,5 +71,8 @@ fn read_folder(root: &Path, folder: &Path, files: &mut BTreeMap<String, String>)
 }
 
 fn is_text(path: &Path) -> bool {
-    matches!(path.extension().and_then(|e| e.to_str()), Some("rs" | "toml" | "py" | "sh" | "proto" | "js" | "mjs"))
+    matches!(
+        path.extension().and_then(|e| e.to_str()),
+        Some("rs" | "toml" | "py" | "sh" | "proto" | "js" | "mjs" | "md")
+    )
 }
