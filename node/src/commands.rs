@@ -164,6 +164,9 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
         done.refused.len(),
         done.bytes as f64 / 1e6
     );
+    if options.wait {
+        call::<_, ()>(&socket(&options.dir), "/registered", &(), ignore).await?;
+    }
     if let Some(why) = &done.no_room {
         anyhow::bail!("{} files were skipped: {why}. Then import the same paths again", done.without_room);
     }

@@ -6,7 +6,7 @@
 //! registered anew from the catalogue; the ledger of one stays on the disk, untouched.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use rand::{RngCore, SeedableRng};
@@ -73,7 +73,11 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
             accept_unknown_senders: options.accept_unknown_senders,
             ..Default::default()
         },
-        http: HttpConfig { listen: Some(options.http), viewer: options.viewer.clone(), ..Default::default() },
+        http: HttpConfig {
+            listen: Some(options.http),
+            viewer: options.viewer.clone().or_else(installed_viewer),
+            ..Default::default()
+        },
         peer: PeerConfig { listen: options.peer.clone(), ..Default::default() },
         core: CoreConfig { listen: options.core, announce: None },
         archive: ArchiveConfig { quiet_period_ms: options.quiet_period_ms, ..Default::default() },
@@ -81,6 +85,12 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         policy: PolicyConfig::default(),
         people: PeopleConfig { role: options.users_role.clone() },
     })
+}
+
+/// The viewer that was installed with this program, in `share/tessera/viewer` beside its `bin` directory.
+fn installed_viewer() -> Option<PathBuf> {
+    let viewer = std::env::current_exe().ok()?.ancestors().nth(2)?.join("share/tessera/viewer");
+    viewer.join("index.html").is_file().then_some(viewer)
 }
 
 /// A fresh join command for this configuration.

@@ -206,6 +206,7 @@ fn control(member: Arc<Member>) -> Router {
             route(|m: M, (): (), _| async move { tokio::task::spawn_blocking(move || m.status()).await? }),
         )
         .route("/import", route(|m: M, call: ImportCall, r| async move { m.archive.import(call, r).await }))
+        .route("/registered", route(|m: M, (): (), _| async move { m.await_registered().await }))
         .route("/crosswalk", route(|m: M, call: CrosswalkCall, _| async move { m.extend_crosswalk(call).await }))
         .route("/history", route(|m: M, call: HistoryCall, _| async move { m.history(&call).await }))
         .route("/lookups", route(|m: M, call: LookupsCall, _| async move { m.lookups(call).await }))

@@ -146,10 +146,10 @@ const STEPS = {
 
   /** By the kind that the page offers for the number, or else written in full. */
   async search(page, { kind, number }) {
-    const kinds = page.getByLabel('Kind of number');
+    const kinds = page.getByLabel('Identifier type');
     const offered = await kinds.locator(`option[value="${kind}"]`).count();
     await kinds.selectOption(offered ? kind : '');
-    await page.getByLabel('Number', { exact: true }).fill(offered ? number : kind + number);
+    await page.getByLabel('Identifier', { exact: true }).fill(offered ? number : kind + number);
     await page.getByRole('button', { name: 'Search' }).click();
     await page.locator('#history[aria-busy=false] > *').first().waitFor({ timeout: WAIT_MS });
     return page.evaluate(shown);
@@ -159,8 +159,8 @@ const STEPS = {
   async fetch(page, { study, user, purpose }) {
     await page.locator(`button[data-study="${study}"]`).click();
     const dialog = page.getByRole('dialog');
-    await dialog.getByLabel('What for').selectOption(purpose);
-    await dialog.getByLabel('In whose name').fill(user);
+    await dialog.getByLabel('Purpose').selectOption(purpose);
+    await dialog.getByLabel('Requesting user').fill(user);
     await dialog.getByRole('button', { name: 'Fetch and open' }).click();
     await Promise.any([
       dialog.locator('.notice.bad').waitFor({ timeout: WAIT_MS }),

@@ -60,7 +60,7 @@ use turns::Turns;
 /// Studies closed in one go.
 const CLOSING_MAX: usize = 1024;
 /// Studies in reception that are looked at.
-const RECEIVING_MAX: usize = 100_000;
+pub const RECEIVING_MAX: usize = 100_000;
 
 /// Commands on their way to the ledger; in the archive's database, so that a change and its command are one write.
 pub const OUTBOX: Table = "outbox";

@@ -240,7 +240,7 @@ mod tests {
             sentence.contains("cannot read object 1.2.3.4 of study 1.2.3 (working copy from county-b)"),
             "{sentence}"
         );
-        assert!(sentence.contains("pack 1 at byte 32: the body can't be read"), "{sentence}");
+        assert!(sentence.contains("pack 1 at byte 32: the body is unreadable"), "{sentence}");
         assert!(sentence.contains("resend it"), "{sentence}");
     }
 

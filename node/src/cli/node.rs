@@ -46,7 +46,7 @@ pub struct Init {
     /// Listen address for other core nodes; only needed on a core node
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub core: Option<SocketAddr>,
-    /// Directory of the prebuilt OHIF viewer. Without it no viewer is served
+    /// Directory of the prebuilt OHIF viewer [default: the one from `make install`, if there is one]
     #[arg(long, env = "TESSERA_VIEWER_DIR", value_name = "DIR")]
     pub viewer: Option<PathBuf>,
     /// Role asserted to other hospitals for this node's users: physician, radiologist, technologist, nurse, registrar,

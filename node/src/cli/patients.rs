@@ -18,6 +18,9 @@ pub struct Import {
     /// DICOM files or directories
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
+    /// Wait until the studies are registered, which happens once the quiet period has passed
+    #[arg(long)]
+    pub wait: bool,
 }
 
 #[derive(Args)]

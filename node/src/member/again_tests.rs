@@ -62,7 +62,7 @@ async fn where_no_place_is_left_it_is_told_and_everything_else_goes_on() {
     let rejected = SentState::Rejected(rejections::NO_PLACE_LEFT.0);
     assert_eq!(states(member, &consents), [Some(rejected), Some(SentState::Waiting)]);
     let told = member.await_consent(consents[0], false).await.expect_err("nowhere recorded");
-    assert!(told.to_string().contains("no place is left"), "{told}");
+    assert!(told.to_string().contains("no slot that other hospitals would read is left"), "{told}");
 
     takes_all(member, &closed, v1::LINK).await;
     member.link_lost(&closed, &open).expect("noted");
@@ -152,7 +152,7 @@ async fn where_a_study_finds_no_place_it_is_told_once_and_not_tried_for_ever() {
     quiet_study(&member.archive, "1.2.3", "hospital-a");
     member.register_quiet().await.expect("registration goes on");
     let told = member.rejected_sentence().expect("the vault").expect("a sentence");
-    assert!(told.contains("1.2.3") && told.contains("no place is left"), "{told}");
+    assert!(told.contains("1.2.3") && told.contains("no slot that other hospitals would read is left"), "{told}");
     let quiet = member.archive.quiet_studies(now_ms(), 1_000, "").expect("the catalogue");
     assert_eq!(quiet.len(), 0, "it waits for a further image, or another year");
 }

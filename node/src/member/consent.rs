@@ -474,7 +474,7 @@ fn shown_sent(sent: &SentConsent) -> ConsentShown {
             format!("not recorded, because the ledger rejected it: {}", rejections::sentence(Rejection(number)))
         }
         SentState::Waiting | SentState::Again if sent.revoke => "revoked before it reached the ledger".into(),
-        SentState::Waiting | SentState::Again => "pending in the outbox".into(),
+        SentState::Waiting | SentState::Again => "kept here, waits for the ledger".into(),
     };
     plainly(&sent.details, state)
 }

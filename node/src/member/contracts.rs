@@ -142,7 +142,7 @@ impl Member {
             (Some(_), _) => "ended".to_owned(),
             (None, Some(since)) if certified(since) => "holds".to_owned(),
             (None, Some(_)) => "agreed, not certified yet".to_owned(),
-            (None, None) => format!("waiting for {}", missing.join(", ")),
+            (None, None) => format!("waits for {}", missing.join(", ")),
         };
         let purposes = terms.purposes.iter().map(|number| {
             Purpose::try_from(*number).map_or_else(|_| format!("purpose {number}"), |purpose| purpose.to_string())

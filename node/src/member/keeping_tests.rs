@@ -47,7 +47,7 @@ async fn what_was_given_up_is_refused_like_a_denial_until_it_is_here_again() {
     let person = member.person(&shared, NOBODY).await.expect("a person");
     assert_eq!(person.found.consents.len(), 1, "its own one is kept");
     let missing = person.missing.join(" ");
-    assert!(missing.contains("this node keeps no old entries"), "{missing}");
+    assert!(missing.contains("this node prunes old entries"), "{missing}");
 
     // First what says that Hospital C has something, then that.
     let keys = member.keys_of(&shared, true).await.expect("keys");

@@ -236,7 +236,7 @@ fn on_note(reply: FollowReply, change: impl FnOnce(&str) -> String) -> PeerReply
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_lie_in_an_entry_is_named_and_the_honest_member_brings_the_right_one() {
     // Names the range; which entry it was is told once the right ones have come.
-    const RANGE: &str = "are not those of the certified ledger";
+    const RANGE: &str = "do not match the certified ledger";
     let cases: [(&str, Lie); 12] = [
         (RANGE, |_, _, reply| on_leaf(reply, |leaf| leaf.command.body.public[3] ^= 1)),
         (RANGE, |_, _, reply| {
@@ -256,8 +256,8 @@ async fn every_lie_in_an_entry_is_named_and_the_honest_member_brings_the_right_o
         ("the sealed body of entry", |_, _, reply| {
             on_entries(reply, |_, entries| entries[1].sealed.as_mut().expect("a body")[5] ^= 1)
         }),
-        ("is no leaf of a ledger", |_, _, reply| on_entries(reply, |_, entries| entries[1].leaf.truncate(40))),
-        ("asked were those from", |_, _, reply| on_entries(reply, |from, _| from.0 += 1)),
+        ("is not a valid ledger leaf", |_, _, reply| on_entries(reply, |_, entries| entries[1].leaf.truncate(40))),
+        ("but requested entries from", |_, _, reply| on_entries(reply, |from, _| from.0 += 1)),
         ("more than the", |_, _, reply| {
             on_entries(reply, |_, entries| {
                 let again = entries.clone();
@@ -273,7 +273,7 @@ async fn every_lie_in_an_entry_is_named_and_the_honest_member_brings_the_right_o
     for (number, (expected, lie)) in cases.into_iter().enumerate() {
         let first = trial.victim().replica.size().0;
         trial.case(expected, lie).await;
-        let located = format!("entry {} of an answer that was refused", first + u64::from(number != 5));
+        let located = format!("entry {} of a rejected response", first + u64::from(number != 5));
         if expected == RANGE {
             trial.is_named(&located).await;
         }
@@ -297,8 +297,8 @@ async fn a_wrong_byte_in_the_proof_of_a_part_of_the_entries_is_named() {
     };
     let trial = Trial::begin().await;
     let first = trial.victim().replica.size().0;
-    trial.case(&format!("the entries {first} to {first}, or their proof,"), lie).await;
-    trial.is_named(&format!("the proof that came with the entries {first} to {first} was wrong")).await;
+    trial.case(&format!("entries {first} to {first}, or their proof,"), lie).await;
+    trial.is_named(&format!("the proof for entries {first} to {first} was invalid")).await;
 }
 
 /// The newest checkpoint of the liar's ledger as these nodes would sign it.
@@ -330,30 +330,28 @@ fn signed_twice(note: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_forged_checkpoint_is_named_and_a_certified_one_is_believed() {
     let cases: [(&str, Lie); 9] = [
-        ("the cosignature of hospital-a does not belong to this checkpoint", |_, _, reply| {
+        ("the cosignature of hospital-a is not valid for this checkpoint", |_, _, reply| {
             on_note(reply, other_signature)
         }),
-        ("the cosignature of hospital-a does not belong to this checkpoint", |_, _, reply| {
+        ("the cosignature of hospital-a is not valid for this checkpoint", |_, _, reply| {
             on_note(reply, |note| other_size(note, 1))
         }),
-        ("the cosignature of hospital-a does not belong to this checkpoint", |_, _, reply| {
+        ("the cosignature of hospital-a is not valid for this checkpoint", |_, _, reply| {
             on_note(reply, |note| other_size(note, -1))
         }),
-        ("1 members of the core signed, 2 are needed", |trial, _, reply| on_note(reply, |_| signed(trial, &[A]))),
+        ("1 core nodes signed, 2 are needed", |trial, _, reply| on_note(reply, |_| signed(trial, &[A]))),
         // Witnesses sign too, and do not count.
-        ("1 members of the core signed, 2 are needed", |trial, _, reply| {
-            on_note(reply, |_| signed(trial, &[C, REGULATOR]))
-        }),
-        ("hospital-a signs twice", |_, _, reply| on_note(reply, signed_twice)),
-        ("the checkpoint is of", |trial, _, reply| {
+        ("1 core nodes signed, 2 are needed", |trial, _, reply| on_note(reply, |_| signed(trial, &[C, REGULATOR]))),
+        ("two signatures from hospital-a", |_, _, reply| on_note(reply, signed_twice)),
+        ("the checkpoint belongs to federation", |trial, _, reply| {
             let federation = trial.world.members[LIAR].replica.federation().to_string();
             let digits = federation.rsplit(':').next().expect("digits").to_owned();
             on_note(reply, |note| {
                 note.replacen(&digits[..8], if &digits[..8] == "00000000" { "11111111" } else { "00000000" }, 1)
             })
         }),
-        ("a checkpoint has five lines", |_, _, reply| on_note(reply, |_| "lies\n\nlies\n".into())),
-        ("a note is a text", |_, _, reply| on_note(reply, |note| note.lines().take(5).collect())),
+        ("a checkpoint must have five lines", |_, _, reply| on_note(reply, |_| "lies\n\nlies\n".into())),
+        ("a note must consist of text", |_, _, reply| on_note(reply, |note| note.lines().take(5).collect())),
     ];
     let trial = Trial::begin().await;
     for (expected, lie) in cases {
@@ -397,9 +395,13 @@ async fn gossiped_lies_are_named_and_what_follows_them_is_believed() {
     // As news without entries lie on the wire.
     let news = |note: String| encode(&(1_u8, note, None::<u8>));
     let cases: [(&str, Lie); 4] = [
-        ("gossip: news: the bytes are not", |_, round| [&[0xff, 0xfe][..], &round.to_be_bytes()].concat()),
-        ("gossip: checkpoint: a note is a text", |_, round| encode(&(1_u8, format!("none {round}"), None::<u8>))),
-        ("gossip: checkpoint: a cosignature that claims", |note, round| {
+        ("gossip: checkpoint announcement: malformed data", |_, round| {
+            [&[0xff, 0xfe][..], &round.to_be_bytes()].concat()
+        }),
+        ("gossip: checkpoint: a note must consist of text", |_, round| {
+            encode(&(1_u8, format!("none {round}"), None::<u8>))
+        }),
+        ("gossip: checkpoint: a cosignature attributed to", |note, round| {
             encode(&(1_u8, other_size(note, 1 + i64::from(round)), None::<u8>))
         }),
         ("gossip: news: 102400 bytes", |_, round| vec![b'a' + (round % 26) as u8; 100 * 1024]),

@@ -19,6 +19,7 @@ pub mod again;
 mod again_tests;
 pub mod audit;
 mod authorship;
+mod awaiting;
 mod batch_ends;
 pub mod clock;
 pub mod codes;

@@ -77,14 +77,14 @@ async fn a_false_witness_is_left_out_and_named() {
     assert!(asking.suspicion_sentences().is_empty());
 
     let lies: [(&str, Option<&str>, Answer); 5] = [
-        ("the signature is false", Some("the signature is false"), |world, signed| {
+        ("the signature is invalid", Some("the signature is invalid"), |world, signed| {
             signed_by(world, REGULATOR, &with_other_root(signed.checkpoint()))
         }),
         ("a key that is not its own", Some("a key that is not its own"), |world, signed| {
             signed_by(world, B, signed.checkpoint())
         }),
         ("does not match the request", Some("does not match the request"), |_, _| PeerReply::Submitted(Vec::new())),
-        ("its ledger is another one", None, |_, _| PeerReply::Witness(Err(WitnessRefusal::OtherHistory))),
+        ("its ledger differs", None, |_, _| PeerReply::Witness(Err(WitnessRefusal::OtherHistory))),
         ("its keys have changed", None, |_, _| PeerReply::Witness(Err(WitnessRefusal::OtherKeys))),
     ];
     for (why, suspicion, lie) in lies {

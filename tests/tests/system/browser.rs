@@ -202,16 +202,16 @@ fn browser_shows_how_the_federation_stands_what_a_patient_has_and_to_a_regulator
     overview_is_right(overview, &states[A], &phantom);
     history_is_right(history, &phantom, &name);
     // What a link brought says so; all else is the same.
-    let (mut found, mut linked) = (rows(by_number, "Examinations under"), 0);
+    let (mut found, mut linked) = (rows(by_number, "Studies for"), 0);
     for hospital in found.iter_mut().filter_map(|row| row.get_mut("Hospital")) {
         if let Some((name, link)) = hospital.clone().split_once(" under ") {
-            assert!(link.starts_with("resident:…") && link.contains("by a link of "), "{hospital}");
+            assert!(link.starts_with("resident:…") && link.contains("linked by "), "{hospital}");
             linked += 1;
             *hospital = name.to_owned();
         }
     }
     assert!(linked > 0, "no row says that a link brought it: {found:?}");
-    assert_eq!(rows(history, "Examinations under"), found, "by either number");
+    assert_eq!(rows(history, "Studies for"), found, "by either number");
     for stop in stops.as_array().expect("stops") {
         assert!(stop["outlined"] == true && stop["on_screen"] == true, "the focus can't be seen on {stop}");
     }
@@ -235,7 +235,7 @@ fn browser_shows_how_the_federation_stands_what_a_patient_has_and_to_a_regulator
 fn overview_is_right(seen: &Value, status: &Value, phantom: &Phantom) {
     assert_eq!(seen["title"], "测试医院 (hospital-a) · Tessera");
     let examinations = phantom.examinations("SITEA");
-    let own = tile(seen, "Examinations here");
+    let own = tile(seen, "Local studies");
     assert_eq!(own["figure"], thousands(examinations.len() as u64));
     assert_eq!(own["facts"]["images"], thousands(images(&examinations)));
     assert_eq!(own["facts"]["volume"], megabytes(status["bytes"].as_u64().expect("bytes")));
@@ -245,19 +245,19 @@ fn overview_is_right(seen: &Value, status: &Value, phantom: &Phantom) {
     tells_local_times(seen);
     let age = ledger["facts"]["age"].as_str().expect("an age");
     assert!(age.ends_with(" s") || age.ends_with(" ms"), "idle, the core certifies every few seconds: {ledger}");
-    assert_eq!(tile(seen, "Waiting for the ledger")["figure"], "0");
+    assert_eq!(tile(seen, "Pending in the outbox")["figure"], "0");
     assert_eq!(tile(seen, "Other nodes connected")["figure"], "4 of 4");
-    let nodes = rows(seen, "Nodes of the federation");
+    let nodes = rows(seen, "Federation nodes");
     let shown: Vec<[&str; 3]> =
         nodes.iter().map(|row| ["Node", "Sites", "Role"].map(|cell| row[cell].as_str())).collect();
     let names = ALLIANCE.map(|seat| (seat.name, format!("测试医院 ({})", seat.name), seat.role.word()));
     let expected: Vec<[&str; 3]> = names.iter().map(|(name, site, role)| [*name, site.as_str(), *role]).collect();
     assert_eq!(sorted(shown), sorted(expected));
-    let newest = rows(seen, "Newest examinations here");
+    let newest = rows(seen, "Latest local studies");
     assert_eq!(newest.len(), examinations.len());
     let persons = phantom.persons();
     for row in newest {
-        let person = persons.iter().find(|person| person.issuer == "SITEA" && person.patient_id == row["Number"]);
+        let person = persons.iter().find(|person| person.issuer == "SITEA" && person.patient_id == row["Patient ID"]);
         assert_eq!(row["Patient"], written(&person.expect("one who was sent").name));
     }
 }
@@ -269,9 +269,9 @@ fn sorted<T: Ord>(mut list: Vec<T>) -> Vec<T> {
 
 fn history_is_right(seen: &Value, phantom: &Phantom, name: &str) {
     says(seen, "As of ");
-    says(seen, " old, by ");
+    says(seen, " old, based on ");
     tells_local_times(seen);
-    let rows = rows(seen, "Examinations under");
+    let rows = rows(seen, "Studies for");
     let hospitals = sorted(rows.iter().map(|row| row["Hospital"].clone()).collect());
     assert_eq!(hospitals, ["a", "b", "c", "d"].map(|letter| format!("测试医院 (hospital-{letter})")));
     for row in &rows {
@@ -279,7 +279,7 @@ fn history_is_right(seen: &Value, phantom: &Phantom, name: &str) {
         let (examination, _) = shared(phantom, &format!("SITE{issuer}"));
         assert_eq!(row["Images"], thousands(examination.files.len() as u64));
         let is_here = issuer == "A";
-        assert_eq!(row["Where"], if is_here { "here" } else { "elsewhere" });
+        assert_eq!(row["Location"], if is_here { "here" } else { "elsewhere" });
         // Names and descriptions are in images only, not in the ledger.
         assert_eq!(row["Description"], if is_here { format!("胸部CT平扫 {name}") } else { String::new() });
     }
@@ -297,11 +297,11 @@ fn regulator_counts_and_finds_nobody(seen: &Value, markup: &str, phantom: &Phant
             }
         }
     }
-    let shown: BTreeMap<(String, String), (u64, u64)> = rows(seen, "Examinations by month and site")
+    let shown: BTreeMap<(String, String), (u64, u64)> = rows(seen, "Studies by month and site")
         .iter()
         .map(|row| {
             let figure = |cell: &str| row[cell].replace(',', "").parse::<u64>().expect("a figure");
-            ((row["Month"].clone(), row["Site"].clone()), (figure("Examinations"), figure("Images")))
+            ((row["Month"].clone(), row["Site"].clone()), (figure("Studies"), figure("Images")))
         })
         .collect();
     assert_eq!(shown, expected);
@@ -354,8 +354,8 @@ fn browser_opens_what_is_elsewhere_with_the_patients_consent_only_and_draws_it()
     ];
     let visit = browser.visit(&federation.nodes[FOLLOWER], &steps);
     is_an_image(&visit.seen[3]);
-    let row = rows(&visit.seen[7], "Examinations under").into_iter().find(|row| row["Where"] != "here").expect("A's");
-    assert_eq!((row["Where"].as_str(), row["Hospital"].as_str()), ("copy here", "测试医院 (hospital-a)"));
+    let row = rows(&visit.seen[7], "Studies for").into_iter().find(|row| row["Location"] != "here").expect("A's");
+    assert_eq!((row["Location"].as_str(), row["Hospital"].as_str()), ("copy here", "测试医院 (hospital-a)"));
     assert_eq!(row["Description"], format!("胸部CT平扫 {name}"));
     let pixels =
         |path: &&String| path.starts_with(&format!("/dicom-web/studies/{study}/")) && path.contains("/frames/");
@@ -405,13 +405,13 @@ fn browser_takes_hostile_texts_as_text_and_says_when_nobody_can_be_looked_up() {
     let [overview, history, injected, _, nobody, _, _, viewer, _] = &visit.seen[..] else {
         panic!("one answer for each step")
     };
-    let row = &rows(overview, "Newest examinations here")[0];
-    assert_eq!([&row["Patient"], &row["Description"], &row["Number"]], [text("name"), text("description"), NUMBER]);
-    let row = &rows(history, "Examinations under")[0];
+    let row = &rows(overview, "Latest local studies")[0];
+    assert_eq!([&row["Patient"], &row["Description"], &row["Patient ID"]], [text("name"), text("description"), NUMBER]);
+    let row = &rows(history, "Studies for")[0];
     assert_eq!(row["Description"], format!("{} {}", text("description"), text("name")));
     assert_eq!(*injected, 0, "a part of the data became a part of the page");
     is_an_image(viewer);
-    says(nobody, "None under this number.");
+    says(nobody, "No studies found under this identifier.");
     let words = nobody["text"].as_str().expect("text").to_lowercase();
     assert!(!words.contains("no history") && !words.contains("nothing found"), "{words}");
 
@@ -423,17 +423,19 @@ fn browser_takes_hostile_texts_as_text_and_says_when_nobody_can_be_looked_up() {
         search(unknown),
         long_shot("cut-off"),
         search(&own.patient("SITED")),
-        json!({"do": "says", "text": "registrations wait"}),
+        json!({"do": "says", "text": "registration is paused"}),
         long_shot("cut-off-overview"),
     ];
     let visit = browser.visit(&federation.nodes[FOLLOWER], &steps);
     let [_, stranger, _, known, overview, _] = &visit.seen[..] else { panic!("one answer for each step") };
     let notices = stranger["notices"].as_array().expect("notices");
-    let notice = notices.iter().find(|notice| notice["text"].as_str().is_some_and(|text| text.contains("looked up")));
+    let notice = notices
+        .iter()
+        .find(|notice| notice["text"].as_str().is_some_and(|text| text.contains("cannot look up a patient")));
     let notice = notice.unwrap_or_else(|| panic!("the page does not say that it can't look anybody up: {notices:#?}"));
-    assert!(notice["text"].as_str().is_some_and(|text| text.contains("no core hospital answered")), "{notice}");
+    assert!(notice["text"].as_str().is_some_and(|text| text.contains("no core node answered")), "{notice}");
     let words = stranger["text"].as_str().expect("text");
-    assert!(!words.contains("None under this number") && !words.contains("nothing found"), "{words}");
-    assert_eq!(rows(known, "Examinations under")[0]["Hospital"], "测试医院 (hospital-d)");
+    assert!(!words.contains("No studies found under this identifier") && !words.contains("nothing found"), "{words}");
+    assert_eq!(rows(known, "Studies for")[0]["Hospital"], "测试医院 (hospital-d)");
     assert_eq!(tile(overview, "Other nodes connected")["figure"], "0 of 1");
 }

@@ -216,7 +216,7 @@ fn what_is_declared_rightly_comes_back_right_from_every_interface() {
     check(&node, &scratch, &declared);
     let status = node.status().expect("a running node");
     assert!(!warns(&status, "belie"), "{status:#}");
-    assert!(!page(&node.url("/")).contains("characters:"));
+    assert!(!page(&node.url("/")).contains("character set:"));
     searches_by_chinese_names(&node, &declared);
 }
 
@@ -254,7 +254,7 @@ fn what_belies_its_label_is_read_by_its_bytes_and_flagged() {
     node.run(&["status"]).success().says(FACTORY);
     let shown = page(&node.url("/"));
     for case in &wrong {
-        assert!(console_row(&shown, case).contains("characters: declared"), "{} is not flagged", case.case);
+        assert!(console_row(&shown, case).contains("character set: declared"), "{} is not flagged", case.case);
     }
 }
 
@@ -319,7 +319,7 @@ fn a_misspelt_character_set_in_the_configuration_is_refused_with_its_sender() {
     let path = node.directory.join("tessera.toml");
     let good = std::fs::read_to_string(&path).expect("the configuration");
     let sender = "\n[[dicom.sender]]\nae_title = 'CT7'\naddress = '10.1.2.3'\n";
-    for (setting, why) in [("GB18O30", "'GB18O30' is no character set of DICOM"), ("", "it is empty")] {
+    for (setting, why) in [("GB18O30", "unknown DICOM character set 'GB18O30'"), ("", "the value is empty")] {
         std::fs::write(&path, format!("{good}{sender}character_set = '{setting}'\n")).expect("ours to write");
         for command in ["node", "config"] {
             let outcome = node.run(&[command]).exits_with(1);

@@ -57,7 +57,7 @@ fn a_core_node_with_a_wrong_clock_says_so_and_dates_nothing_whether_it_leads_or_
     let mut studies = samples.iter();
     let registered = |status: &Value| status["receiving"] == 0 && status["outbox_pending"] == 0;
 
-    for (ahead_s, says) in [(WRONG_S, "ahead of what the federation certified"), (-WRONG_S, "set the clock")] {
+    for (ahead_s, says) in [(WRONG_S, "ahead of the federation's certified time"), (-WRONG_S, "set the clock")] {
         for leads in [false, true] {
             let leader = leader(&federation, A);
             let others = [A, B, C].into_iter().filter(|node| *node != leader).collect::<Vec<_>>();

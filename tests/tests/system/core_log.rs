@@ -36,17 +36,17 @@ fn a_core_node_that_is_away_is_told_once_and_so_is_its_return() {
     federation.nodes[0].await_status("certificates of a core of two", |status| {
         (certified_s(status) + 86_400 - start) % 86_400 >= AWAY_S
     });
-    let lost: usize = (0..2).map(|node| lines_with(&since(&federation, node), "a core node is lost")).sum();
+    let lost: usize = (0..2).map(|node| lines_with(&since(&federation, node), "core node unreachable")).sum();
     assert!(lost > 0, "nobody told that hospital-c is lost:\n{}{}", since(&federation, 0), since(&federation, 1));
 
     federation.nodes[2].start();
     federation.settle();
     wait_until("its return to be told", WORK_DEADLINE, || {
-        (0..2).any(|node| since(&federation, node).contains("a core node is back")).then_some(())
+        (0..2).any(|node| since(&federation, node).contains("core node reachable again")).then_some(())
     });
     for node in 0..2 {
         let log = since(&federation, node);
         assert!(log.lines().count() <= LINES_MAX, "{} lines:\n{log}", log.lines().count());
-        assert!(lines_with(&log, "a core node is lost") <= 1, "{log}");
+        assert!(lines_with(&log, "core node unreachable") <= 1, "{log}");
     }
 }

@@ -65,5 +65,5 @@ fn a_system_without_open_files_ends_no_core_node() {
     assert!(node.process().ended().is_none(), "it ended: {}", node.log());
     node.open_files_max(FILES);
     let later = node.await_status("it to certify again", |status| time(status) > before);
-    assert!(node.log().contains("nothing is signed until the signing guard can be written"), "{later:#}");
+    assert!(node.log().contains("signing paused until the signing guard can be written"), "{later:#}");
 }

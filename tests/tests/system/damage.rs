@@ -82,7 +82,7 @@ fn a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_h
     federation.nodes[A].start();
     let name = format!("object {} of study {}", rotten.sop_instance, rotten.study);
     let status = federation.nodes[A].await_status("the rot to be named", |status| warns(status, &name));
-    assert!(warns(&status, "pack 1 at byte") && warns(&status, "sent again"), "{status:#}");
+    assert!(warns(&status, "pack 1 at byte") && warns(&status, "resend it"), "{status:#}");
     assert!(federation.nodes[A].log().contains("an object is damaged on this node's disk"));
     federation.settle();
 
@@ -92,7 +92,7 @@ fn a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_h
     assert_ne!(outcome.code, Some(0));
     let outcome =
         outcome.says(&rotten.sop_instance).says("damaged or lost at the holder").says("测试医院 (hospital-a)");
-    outcome.says("Ask its operator");
+    outcome.says("Contact its operator");
     assert!(!to.exists(), "files were written");
     let status = federation.nodes[D].status().expect("D runs");
     assert_eq!(status["copies"], 0, "{status:#}");
@@ -100,7 +100,7 @@ fn a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_h
     for below in ["", "/frames/1", "/frames/2"] {
         let (code, body) = get(&federation.nodes[A], &rotten, below);
         assert_eq!(code, 500, "{below}: {body}");
-        assert!(body.contains("its bytes on this node's disk are damaged"), "{below}: {body}");
+        assert!(body.contains("it is damaged on this node's disk"), "{below}: {body}");
     }
 
     // The other study is served as ever.
@@ -165,8 +165,8 @@ fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on() 
         let folder = ledger(&federation.nodes[who]);
         let tables = rot_the_tables(&folder);
         let said = federation.nodes[who].start_in_vain();
-        assert!(said.contains("the ledger's database of this node is damaged"), "{said}");
-        assert!(said.contains(&format!("remove the directory {}", folder.display())), "{said}");
+        assert!(said.contains("this node's ledger database is corrupt"), "{said}");
+        assert!(said.contains(&format!("delete the directory {}", folder.display())), "{said}");
         let is_named = |table: &PathBuf| said.contains(&*table.file_name().expect("a name").to_string_lossy());
         assert!(tables.iter().any(is_named), "none of the damaged files is named: {said}");
         the_others_go_on(&federation, seed);
@@ -175,7 +175,7 @@ fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on() 
         federation.nodes[who].start();
         let states = federation.settle();
         assert!(states.iter().all(|status| status["state_digest"] == states[0]["state_digest"]), "{states:#?}");
-        assert!(!warns(&states[who], "lost its seat"), "{:#}", states[who]);
+        assert!(!warns(&states[who], "no longer a voter"), "{:#}", states[who]);
         assert_eq!(study_entries(&states), u64::from(seed) - 20, "something was registered twice, or lost");
     }
 }
@@ -199,8 +199,8 @@ fn a_rotten_log_is_not_taken_for_the_end_of_the_ledger() {
     // Behind the founding, in what came later.
     flip(&log, 400);
     let said = federation.nodes[D].start_in_vain();
-    assert!(said.contains("the ledger's database of this node is damaged"), "{said}");
-    assert!(said.contains("lacks writes that had been on the disk"), "{said}");
+    assert!(said.contains("this node's ledger database is corrupt"), "{said}");
+    assert!(said.contains("has lost synced writes"), "{said}");
     let synced = folder.join("SYNCED");
     assert!(said.contains(&format!("remove the file {}", synced.display())), "{said}");
     the_others_go_on(&federation, 32);
@@ -214,8 +214,9 @@ fn a_rotten_log_is_not_taken_for_the_end_of_the_ledger() {
     let (log, bytes) = kill_with_a_log(&mut federation.nodes[B], &raft);
     flip(&log, bytes / 2);
     federation.nodes[B].start();
-    let status = federation.nodes[B].await_status("the seat to be given up", |status| warns(status, "lost its seat"));
-    assert!(warns(&status, "lacks writes that had been on the disk"), "{status:#}");
+    let status =
+        federation.nodes[B].await_status("the seat to be given up", |status| warns(status, "no longer a voter"));
+    assert!(warns(&status, "has lost synced writes"), "{status:#}");
     the_others_go_on(&federation, 33);
     let states = federation.settle();
     assert_eq!(study_entries(&states), 3);
@@ -231,7 +232,7 @@ fn a_rotten_archive_database_is_refused_and_what_is_left_can_be_gone_on_with() {
     let (log, bytes) = kill_with_a_log(&mut federation.nodes[D], &folder);
     flip(&log, bytes / 2);
     let said = federation.nodes[D].start_in_vain();
-    assert!(said.contains("lacks writes that had been on the disk"), "{said}");
+    assert!(said.contains("has lost synced writes"), "{said}");
     assert!(said.contains(&folder.display().to_string()), "{said}");
     the_others_go_on(&federation, 42);
     std::fs::remove_file(folder.join("SYNCED")).expect("as the message says");

@@ -13,9 +13,9 @@ use tessera_tests::{A, ALLIANCE, D, Federation, Node, Scratch};
 fn a_node_that_does_not_start_is_told_why() {
     let scratch = Scratch::new();
     let node = Node::init(&scratch, ALLIANCE[A]);
-    node.run(&["doctor"]).success().says("`tessera node` starts it");
+    node.run(&["doctor"]).success().says("start it with `tessera node`");
     let port = TcpListener::bind(("127.0.0.1", node.dicom)).expect("its port is free");
-    let taken = format!("[dicom] listen 127.0.0.1:{} is taken by another program", node.dicom);
+    let taken = format!("[dicom] listen 127.0.0.1:{} is in use by another program", node.dicom);
     node.run(&["doctor"]).exits_with(1).says(&taken);
     drop(port);
     let (secrets, open) = (node.directory.join("secrets.json"), |path: &_, mode| {
@@ -23,12 +23,12 @@ fn a_node_that_does_not_start_is_told_why() {
     });
     open(&secrets, 0o644);
     open(&node.directory, 0o755);
-    node.run(&["doctor"]).exits_with(1).says("everybody on this machine may read");
+    node.run(&["doctor"]).exits_with(1).says("is accessible to all users of this machine");
     open(&secrets, 0o600);
     let config = node.directory.join("tessera.toml");
     let text = fs::read_to_string(&config).expect("a configuration");
     fs::write(&config, text.replace("associations_max = 64", "associations_max = 0")).expect("written");
-    node.run(&["doctor"]).exits_with(1).says("dicom.associations_max: between 1 and 4096");
+    node.run(&["doctor"]).exits_with(1).says("dicom.associations_max: must be between 1 and 4096");
 }
 
 #[test]
@@ -42,9 +42,9 @@ fn a_node_that_is_alone_is_told_whom_it_does_not_reach() {
             .is_some_and(|all| all.iter().any(|p| p["name"] == name && p["connected"] == expected))
     };
     node.await_status("the other", |status| is_connected(status, true));
-    node.run(&["doctor"]).success().says("of 1 others 1 are connected").says("is in use, as it should be");
+    node.run(&["doctor"]).success().says("1 other nodes: 1 connected").says("is in use, as expected");
     other.kill();
     node.await_status("that the other is gone", |status| is_connected(status, false));
-    let gone = format!("{name}: nothing listens at 127.0.0.1:{}", other.peer);
+    let gone = format!("{name}: connection to 127.0.0.1:{} refused", other.peer);
     node.run(&["doctor"]).exits_with(1).says(&gone);
 }

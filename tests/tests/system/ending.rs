@@ -55,7 +55,7 @@ fn a_demo_that_is_ended_takes_its_nodes_and_their_directories_with_it() {
         let status = wait_until("the demo to end", WORK_DEADLINE, || demo.ended());
         assert!(asked.elapsed() < PROMPT, "SIG{signal}: it took {:?}", asked.elapsed());
         assert_eq!(status.code(), Some(1), "SIG{signal} before the story was told is no success");
-        assert!(demo.log().contains(&format!("ended by SIG{signal}")), "{}", demo.log());
+        assert!(demo.log().contains(&format!("interrupted by SIG{signal}")), "{}", demo.log());
         // Its nodes ended before it did, so nothing is left to wait for.
         assert!(nodes_below(&folder).is_empty(), "SIG{signal} left nodes running");
         let left: Vec<_> = std::fs::read_dir(&folder).expect("the folder").collect();
@@ -82,7 +82,7 @@ fn a_demo_says_at_once_which_node_ended_and_why() {
     let status = wait_until("the demo to fail", WORK_DEADLINE, || demo.ended());
     assert_eq!(status.code(), Some(1));
     let log = demo.log();
-    assert!(log.contains("hospital-b ended by itself (signal: 9"), "{log}");
+    assert!(log.contains("hospital-b exited unexpectedly (signal: 9"), "{log}");
     assert!(log.contains("kept in") && kept.join("hospital-b/node.log").exists(), "{log}");
     assert!(nodes_below(&folder).is_empty());
 }

@@ -166,7 +166,7 @@ fn an_examination_that_was_erased_is_found_and_given_nowhere_any_more() {
         let history = node.ask(&["history", "--id", &patient]);
         let studies = history["studies"].as_array().expect("studies").iter();
         let shown = studies.filter(|found| found["study_uid"] == study).count();
-        (shown, history.to_string().contains("it is erased"))
+        (shown, history.to_string().contains("it was erased"))
     };
     federation.allow(A, D, &patient);
     federation.nodes[D].ask(&["fetch", study, "--id", &patient]);
@@ -174,8 +174,8 @@ fn an_examination_that_was_erased_is_found_and_given_nowhere_any_more() {
     assert_eq!(found_at(&federation.nodes[C]), (1, false));
 
     let erase = ["erase", study, "--reason", "registered by mistake"];
-    federation.nodes[D].run(&erase).exits_with(1).says("has registered no examination");
-    federation.nodes[A].run(&erase).success().says("gives the examination to nobody");
+    federation.nodes[D].run(&erase).exits_with(1).says("has not registered study");
+    federation.nodes[A].run(&erase).success().says("no longer discloses the study");
     // At once, before the ledger has it.
     let fetch = ["fetch", study, "--id", &patient];
     federation.nodes[D].run(&fetch).exits_with(1);
@@ -189,7 +189,7 @@ fn an_examination_that_was_erased_is_found_and_given_nowhere_any_more() {
     let own = federation.nodes[A].instances(study);
     assert_eq!(own.len(), examination.files.len(), "the hospital's own images stay");
 
-    federation.nodes[A].run(&erase).exits_with(1).says("erased already");
+    federation.nodes[A].run(&erase).exits_with(1).says("already erased");
     federation.nodes[A].kill();
     federation.nodes[A].start();
     federation.nodes[A].send(&examination.files);

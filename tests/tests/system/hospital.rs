@@ -179,7 +179,7 @@ fn unknown_senders_are_put_aside_and_a_resend_never_jams_the_queue() {
     let status = hospital.status().expect("status");
     assert_eq!(status["studies"], 0, "a stranger's images are never indexed");
     assert!(status["quarantined"].as_u64() > Some(0));
-    hospital.run(&["quarantine"]).success().says("not on the list");
+    hospital.run(&["quarantine"]).success().says("unregistered sender");
 
     // Of a stranger, too, a damaged object is not answered as if all were well.
     let cut = hospital.scratch.path().join("cut.dcm");
@@ -187,7 +187,7 @@ fn unknown_senders_are_put_aside_and_a_resend_never_jams_the_queue() {
     std::fs::write(&cut, &whole[..whole.len() - 1_001]).expect("written");
     let sent = python("store_all.py", &["--port", &port, &cut.display().to_string()]).success().json_lines();
     assert_eq!((&sent[0]["outcome"], &sent[0]["status"]), (&"stored".into(), &"B007".into()), "{sent:?}");
-    hospital.run(&["quarantine"]).success().says("[dicom.sender]; the data set is cut off or broken");
+    hospital.run(&["quarantine"]).success().says("[dicom.sender]; the data set is truncated or malformed");
     hospital.run(&["import", &folder]).success().says("0 variants");
     hospital.run(&["import", &folder]).success().says("0 objects stored");
 }
@@ -213,8 +213,8 @@ fn what_is_no_dicom_is_refused_with_a_reason_and_does_no_damage() {
     let empty = hospital.scratch.file("empty.dcm", "");
     let paths = [text.display().to_string(), empty.display().to_string()];
     let outcome = hospital.run(&["import", &paths[0], &paths[1]]).exits_with(1);
-    assert!(outcome.stdout.contains("2 files not taken"), "{}", outcome.stdout);
-    assert!(outcome.stderr.contains("no DICOM file"), "{}", outcome.stderr);
+    assert!(outcome.stdout.contains("2 files not imported"), "{}", outcome.stdout);
+    assert!(outcome.stderr.contains("not a DICOM file"), "{}", outcome.stderr);
     hospital.run(&["import", "/nowhere/at/all"]).exits_with(1).says("/nowhere/at/all");
     assert!(hospital.status().is_some());
 }
@@ -236,9 +236,9 @@ fn odd_objects_hold_up_nothing_and_numbers_are_found_however_they_are_written() 
     let status = hospital.settle();
     let registered = status["entries"].as_array().expect("entries").iter().find(|entry| entry[0] == "study");
     assert_eq!(registered.map(|entry| &entry[1]), Some(&Value::from(5)), "{status}");
-    assert!(!status["warnings"].to_string().contains("can't be registered"), "{status}");
-    hospital.run(&["quarantine"]).success().says("cut off or broken");
-    let finds = |id: &str| hospital.run(&["history", "--id", id]).success().says("1 examinations");
+    assert!(!status["warnings"].to_string().contains("rejected the registration"), "{status}");
+    hospital.run(&["quarantine"]).success().says("truncated or malformed");
+    let finds = |id: &str| hospital.run(&["history", "--id", id]).success().says("1 studies");
     for id in ["hospital:HOSPA/ODD-1", "hospital:HIS_PACS/ODD-2", "hospital:HospA/ODD-3", "hospital:hospa/odd-6"] {
         finds(id);
     }
@@ -260,7 +260,7 @@ fn a_crosswalk_of_any_size_is_taken_and_rows_can_be_taken_back() {
     hospital.run(&["crosswalk", &file]).success().says("60001 rows, 60000 new").says("line 60003:");
     let wrong =
         hospital.scratch.file("wrong.csv", "HOSPITAL-A,number-7,passport,CHN/G99999999\n").display().to_string();
-    hospital.run(&["crosswalk", &wrong]).success().says("until one is taken back");
-    hospital.run(&["crosswalk", "--remove", &wrong]).success().says("1 taken back");
+    hospital.run(&["crosswalk", &wrong]).success().says("until one is removed");
+    hospital.run(&["crosswalk", "--remove", &wrong]).success().says("1 removed");
     hospital.run(&["crosswalk", &file]).success().says("60001 rows, 0 new");
 }

@@ -74,7 +74,7 @@ fn what_was_begun_and_not_finished_is_said_and_can_be_done_again() {
 
     // Founding once more would make another federation, with these nodes in both.
     let ticket = first.directory.with_extension("ticket").display().to_string();
-    tessera(&["found", "--name", "Another", "--out", &genesis, &ticket]).exits_with(1).says("is there already");
+    tessera(&["found", "--name", "Another", "--out", &genesis, &ticket]).exits_with(1).says("already exists");
 
     // A node that was not made to its end is made anew, and used for nothing before.
     let begun = Node::init(&scratch, ALLIANCE[C]);
@@ -84,5 +84,5 @@ fn what_was_begun_and_not_finished_is_said_and_can_be_done_again() {
     }
     let init = ["init", "--site", "hospital-c", "--legal-name", "C", "--core", "127.0.0.1:0"];
     begun.run(&init).success();
-    begun.run(&init).exits_with(1).says("already holds a node");
+    begun.run(&init).exits_with(1).says("already contains a node");
 }

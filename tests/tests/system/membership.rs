@@ -41,19 +41,20 @@ fn a_hospital_joins_a_federation_at_work_and_is_sent_away_again() {
     new.run(&["join", &invitation, "--ticket", &ticket]).success().says("approve it with `tessera approve`");
     new.start();
     new.send(&[phantom.of("SITEE")]);
-    let waits = |status: &Value| status["receiving"] != 0 && warns(status, "has not taken this node in yet");
+    let waits =
+        |status: &Value| status["receiving"] != 0 && warns(status, "has not been admitted to the federation yet");
     new.await_status("that it waits to be let in", waits);
 
     // One of three is not enough, and says who is missing; the same ticket again counts for no more.
     a.run(&["approve", &ticket]).success().says("1 more of the core");
     a.run(&["approve", &ticket]).success().says("1 more of the core");
-    b.run(&["approve", "0123456789abcdef01234567"]).exits_with(1).says("no proposal of that number");
+    b.run(&["approve", "0123456789abcdef01234567"]).exits_with(1).says("nor the ID of a pending proposal");
     federation.settle();
     b.run(&["approve", &proposal(b)]).success().says("done");
     let is_in =
         |status: &Value| status["receiving"] == 0 && status["outbox_pending"] == 0 && !warns(status, "caught up");
     let status = new.await_status("its registrations in the federation's ledger", is_in);
-    assert!(!warns(&status, "taken this node in"), "{status:#}");
+    assert!(!warns(&status, "not been admitted"), "{status:#}");
     federation.settle();
     let studies = phantom.examinations("SITEE");
     let seen = a.history(&studies[0].patient("SITEE"));
@@ -78,7 +79,7 @@ fn a_hospital_joins_a_federation_at_work_and_is_sent_away_again() {
     // As long as registering takes others, several times over.
     let_pass(Duration::from_secs(5));
     assert_eq!(federation.settle()[A]["ledger_size"], before[A]["ledger_size"]);
-    a.run(&["resume", NEW.name]).exits_with(1).says("removed for good");
+    a.run(&["resume", NEW.name]).exits_with(1).says("permanently removed");
 
     // Its hospital comes back under a new ticket, with all that it has.
     new.kill();
@@ -123,7 +124,10 @@ fn the_core_changes_while_hospitals_go_on() {
 
     // Only the hospital itself knows where the core can reach it.
     let nodes = &federation.nodes;
-    nodes[a].run(&["promote", RESERVE[d].name]).exits_with(1).says("begin at hospital-d");
+    nodes[a]
+        .run(&["promote", RESERVE[d].name])
+        .exits_with(1)
+        .says("run `tessera promote hospital-d` on that node first");
     nodes[e].run(&["promote", RESERVE[e].name]).exits_with(1).says("[core] listen");
     nodes[d].run(&["promote", RESERVE[d].name, "--instead-of", RESERVE[a].name]).success().says("2 more of the core");
     federation.settle();
@@ -160,7 +164,7 @@ fn the_core_changes_while_hospitals_go_on() {
     }
     // Who came into the core later has the index's keys too: that must not end with the founders.
     let newcomer = &federation.nodes[d];
-    newcomer.await_status("the index's keys", |_| newcomer.log().contains("has the index's keys"));
+    newcomer.await_status("the index's keys", |_| newcomer.log().contains("received the blinding keys"));
     federation.nodes[b].kill();
     federation.nodes[e].send(&[phantom.of("SITED")]);
     federation.nodes[e].await_status("its registrations", registered);
@@ -179,14 +183,14 @@ fn a_hospital_changes_its_keys_and_stays_the_same() {
 
     // Whoever signs the core's certificates, or may not write, is told what to do instead.
     federation.nodes[A].run(&["rotate-keys"]).exits_with(1).says("--instead-of hospital-a");
-    federation.nodes[REGULATOR].run(&["rotate-keys"]).exits_with(1).says("joins anew");
+    federation.nodes[REGULATOR].run(&["rotate-keys"]).exits_with(1).says("join --anew");
     d.run(&["rotate-keys"]).success().says("new keys");
     let has_begun_anew = || d.log().matches("the node is running").count() == 2;
     d.await_status("the node under its new keys", |status| has_begun_anew() && status["node"] == node);
     assert_ne!(keys(), before);
     d.send(&studies[1].files);
     federation.settle();
-    d.run(&["doctor"]).says("changed since this node joined");
+    d.run(&["doctor"]).says("rotated after this node joined");
     for study in &studies {
         let seen = federation.nodes[A].history(&study.patient("SITED"));
         assert!(seen.iter().any(|shown| shown["site"] == ALLIANCE[D].name), "{seen:#?}");
@@ -225,13 +229,13 @@ fn a_protocol_begins_when_the_programs_know_it_and_an_old_one_waits_to_be_replac
     b.run(&["approve", &proposal(b)]).success().says("done");
     federation.nodes[D].send(&studies[1].files);
     b.await_status("a study under the new protocol", |status| entries_of(status, "study") == 2);
-    let stopped = regulator.await_status("why it stands", |status| warns(status, "replace it with a newer one"));
+    let stopped = regulator.await_status("why it stands", |status| warns(status, "upgrade it. Until then"));
     assert_eq!(entries_of(&stopped, "study"), 1, "{stopped:#}");
 
     federation.nodes[REGULATOR].upgrade();
     assert_eq!(entries_of(&federation.settle()[REGULATOR], "study"), 2);
     for node in &federation.nodes {
-        node.run(&["members"]).success().says("\nprotocol version 2; this program knows 2");
+        node.run(&["members"]).success().says("\nprotocol version 2; this program supports 2");
     }
 }
 
@@ -241,7 +245,7 @@ fn a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself() {
     let more = ["quota", ALLIANCE[D].name, "5"];
     for (node, answer) in [(D, "2 more of the core"), (A, "1 more of the core"), (B, "done")] {
         federation.settle();
-        federation.nodes[node].run(&more).success().says("5 times as much").says(answer);
+        federation.nodes[node].run(&more).success().says("5 times the default").says(answer);
     }
 }
 

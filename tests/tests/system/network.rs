@@ -95,7 +95,7 @@ impl Case {
         let says = |status: &Value| {
             status["receiving"] == 0
                 && status["outbox_pending"].as_u64() > Some(0)
-                && warns(status, "the core can't be reached or lacks its majority")
+                && warns(status, "the core is unreachable or has no quorum")
         };
         let status = node.await_status("that it is cut off", says);
         assert_eq!(study_entries(&[status]), before, "{}: registered without a majority", node.seat.name);
@@ -294,10 +294,10 @@ fn network_hospitals_that_cannot_reach_each_other_exchange_studies_through_relay
     // A first question may get lost while connections are made.
     let names_it = || {
         let doctor = federation.nodes[HOLDER].run(&["doctor"]);
-        doctor.stdout.contains("hospital-c: it is no relay").then_some(doctor)
+        doctor.stdout.contains("hospital-c: it is not a relay").then_some(doctor)
     };
     wait_until("what is wrong with the third", WORK_DEADLINE, names_it)
-        .says("others reach this node through hospital-a");
+        .says("other nodes reach this node through hospital-a");
     let done = fetches(&federation, REQUESTER, &studies[0], &patient(&studies[0]));
     assert!(done["resumed_bytes"].as_u64() > Some(0), "one connection carried more than it may: {done:#}");
     let carries = |node: &Node| node.status().expect("it answers")["carried"]["circuits"].as_u64() > Some(0);

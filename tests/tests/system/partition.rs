@@ -50,11 +50,11 @@ fn without_a_majority_registration_waits_and_says_so_and_everything_arrives_once
         let waiting = |status: &Value| status["receiving"] == 0 && status["outbox_pending"].as_u64() > Some(0);
         let status = node.await_status("a registration that waits", waiting);
         assert_eq!(entries_of(&status, "study"), before, "{}: registered without a majority", node.seat.name);
-        let status = node.await_status("the warning", |status| warns(status, "registrations wait"));
+        let status = node.await_status("the warning", |status| warns(status, "registration is paused"));
         assert!(status["outbox_pending"].as_u64() > Some(0), "{status:#}");
-        node.run(&["status"]).success().says("registrations wait");
+        node.run(&["status"]).success().says("registration is paused");
         let page = tessera_tests::page(&node.url("/"));
-        assert!(page.contains("registrations wait"), "{}'s page is silent about it", node.seat.name);
+        assert!(page.contains("registration is paused"), "{}'s page is silent about it", node.seat.name);
     }
     // More of a study whose first revision still waits: the next one must not be mistaken for it.
     federation.nodes[A].send(late);
@@ -78,7 +78,7 @@ fn without_a_majority_registration_waits_and_says_so_and_everything_arrives_once
     assert_eq!(of_it.len(), 1, "{history:#?}");
     assert_eq!((&of_it[0]["objects"], &of_it[0]["revision"]), (&a[0].files.len().into(), &2.into()), "{history:#?}");
     assert!(states.iter().all(|status| status["state_digest"] == states[0]["state_digest"]), "the states differ");
-    assert!(states.iter().all(|status| !warns(status, "registrations wait")), "a warning outlived its reason");
+    assert!(states.iter().all(|status| !warns(status, "registration is paused")), "a warning outlived its reason");
     for node in [A, B, D] {
         let history = federation.nodes[node].history(&patient);
         let of_d = history.iter().filter(|study| d.iter().any(|known| study["study_uid"] == known.study.as_str()));
@@ -113,11 +113,11 @@ fn a_holder_that_hears_of_no_certificate_refuses_and_says_that_it_is_cut_off() {
     federation.nodes[D].await_status("a certificate older than the limit", stale);
     // Somebody waits for the answer: the holder tries to catch up for 8 s, once.
     let asked = Instant::now();
-    fetch(&federation, second).exits_with(1).says("refused by").says("too old to decide");
+    fetch(&federation, second).exits_with(1).says("refused by").says("too stale to decide");
     assert!(asked.elapsed() < ANSWER_DEADLINE, "the refusal took {:?}", asked.elapsed());
     let [status, retry_after, text] = by_dicomweb(&federation.nodes[A], second);
     assert_eq!((status.as_str(), retry_after.as_str()), ("503", "60"), "{text}");
-    assert!(text.contains("refused by") && text.contains("too old to decide"), "{text}");
+    assert!(text.contains("refused by") && text.contains("too stale to decide"), "{text}");
     let status = federation.nodes[D].status().expect("the holder runs");
     assert_eq!(status["outbox_pending"], 0, "a disclosure was written for what was refused: {status:#}");
 

@@ -61,16 +61,16 @@ fn a_hospital_behind_a_proxy_takes_part_in_everything() {
         assert!(proxy.log().contains(&format!("CONNECT 127.0.0.1:{port}")), "{}", proxy.log());
     }
     node.await_status("a place at its relay", |status| status["relays"][0]["state"] == "held");
-    node.run(&["doctor"]).success().says("of 3 others 3 are connected");
+    node.run(&["doctor"]).success().says("3 other nodes: 3 connected");
 
     // Without the proxy it is cut off, and with the wrong login; it says what it needs.
     drop(proxy);
     node.await_status("that nobody is reached", |status| connected(status) == 0);
-    node.run(&["doctor"]).exits_with(1).says(&format!("the proxy 127.0.0.1:{port}, on the way to 127.0.0.1"));
+    node.run(&["doctor"]).exits_with(1).says(&format!("the proxy 127.0.0.1:{port} to 127.0.0.1"));
     let _proxy = start(&elsewhere, "proxy started again", port);
     node.await_status("the others, by itself", |status| connected(status) == 3);
     std::fs::write(&login, "hospital:guess\n").expect("written");
     node.kill();
     node.start();
-    node.run(&["doctor"]).exits_with(1).says("it asks for a login, or for another one");
+    node.run(&["doctor"]).exits_with(1).says("requires a login, or rejected the one given");
 }

@@ -54,13 +54,18 @@ fn an_unknown_senders_images_are_released_once_somebody_vouches_for_it() {
     let count = hospital.count();
     hospital.send_as("CT9", &hospital.phantom.of("SITEA").display().to_string());
     assert_eq!(hospital.aside().len(), count);
-    hospital.node.run(&["quarantine"]).success().says("not on the list").says(&format!("{count} objects put aside"));
+    hospital
+        .node
+        .run(&["quarantine"])
+        .success()
+        .says("unregistered sender")
+        .says(&format!("{count} objects quarantined"));
 
     // Nothing happens without a reason, nor to many at once without a yes.
     hospital.node.run(&["quarantine", "release", "--all-from", "CT9"]).exits_with(2).says("--reason");
     let release = ["quarantine", "release", "--all-from", "CT9", "--reason", "CT9 is ours", "--user", "operator-1"];
-    let asked = hospital.node.run(&release).exits_with(1).says("nothing was done; say --yes");
-    asked.says(&format!("{count} objects of CT9 are put aside")).says("of 2 patients");
+    let asked = hospital.node.run(&release).exits_with(1).says("nothing was done; pass --yes");
+    asked.says(&format!("{count} objects from CT9 are quarantined")).says("of 2 patients");
     assert_eq!(hospital.aside().len(), count);
     hospital.node.run(&["quarantine", "release", "--all-from", "CT8", "--reason", "none"]).success().says("0 objects");
 
@@ -97,21 +102,21 @@ fn one_item_is_looked_at_and_discarded_with_a_reason() {
     let items = hospital.aside();
     let written = hospital.scratch.path().join("looked-at.dcm").display().to_string();
     let show = ["quarantine", "show", number(&items[0]), "--to", &written];
-    let shown = hospital.node.run(&show).success().says(&examination.study).says("it is filed in its study");
+    let shown = hospital.node.run(&show).success().says(&examination.study).says("it is added to its study");
     shown.says(&format!("SITEA/{}", examination.patient_id)).says("CT9 at 127.0.0.1");
     let uid = |file: &str| dcmtk("dcmdump", &["+P", "0008,0018", file]).success().stdout;
     assert_eq!(uid(&written), uid(&file));
     hospital.node.run(&show).success();
     std::fs::write(&written, "a note of somebody's").expect("a file");
-    hospital.node.run(&show).exits_with(1).says("other content");
+    hospital.node.run(&show).exits_with(1).says("different content");
     assert_eq!(std::fs::read(&written).expect("a file"), b"a note of somebody's");
 
     hospital.node.run(&["quarantine", "discard", number(&items[0])]).exits_with(2).says("--reason");
     let discard = ["quarantine", "discard", number(&items[0]), "--reason", "a test image"];
     hospital.node.run(&discard).success().says("1 discarded");
     assert!(hospital.aside().is_empty());
-    hospital.node.run(&discard).exits_with(1).says("it is not put aside");
-    hospital.node.run(&["quarantine", "show", "nonsense"]).exits_with(1).says("no item");
+    hospital.node.run(&discard).exits_with(1).says("the item is not quarantined");
+    hospital.node.run(&["quarantine", "show", "nonsense"]).exits_with(1).says("invalid item ID");
     hospital.node.run(&["quarantine", "list", "--decided"]).success().says("discarded. Reason: a test image");
     // It was a decision about what came then; what comes now is put aside anew.
     hospital.send_as("CT9", &file);
@@ -147,11 +152,11 @@ fn a_reviewed_variant_takes_its_objects_place_in_a_new_revision() {
         .says("series description")
         .says("Corrected");
     let release = ["quarantine", "release", number(&items[0]), "--reason", "reviewed: the description was wrong"];
-    hospital.node.run(&release).success().says("1 took the place of the object");
+    hospital.node.run(&release).success().says("1 replaced the object");
     hospital.node.await_status("the new revision to be registered", at_rest);
     assert_eq!(revision(&hospital.node), 2);
     assert_eq!(hospital.node.instances(&examination.study).len(), examination.files.len());
     assert!(hospital.aside().is_empty());
     // Resent, it is what is there.
-    hospital.node.run(&["import", &copy]).success().says("1 known already");
+    hospital.node.run(&["import", &copy]).success().says("1 already present");
 }

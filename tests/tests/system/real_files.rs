@@ -94,11 +94,11 @@ const UNREAD_BY_PYNETDICOM: [&str; 20] = [
 
 const NO_SOP_CLASS: &str = "the data set has no SOP Class UID";
 const NO_STUDY: &str = "the data set has no Study Instance UID";
-const NO_UID: &str = "the SOP Instance UID of the data set is no UID";
-const NO_DATA_SET: &str = "this is no DICOM data set";
-const NO_FILE: &str = "this is no DICOM file";
+const NO_UID: &str = "the data set has an invalid SOP Instance UID";
+const NO_DATA_SET: &str = "not a DICOM data set";
+const NO_FILE: &str = "not a DICOM file";
 /// Their file meta information names another object than the data set does, and pynetdicom announces what that says.
-const ANNOUNCED: &str = "the announced SOP Instance UID is not the data set's: ";
+const ANNOUNCED: &str = "SOP Instance UID differs between command and data set: ";
 
 /// Objects that can't be filed, and what their senders are told. storescu shows DCMTK's word for status C000 alone.
 const REFUSED_FROM_STORESCU: [(&str, &str); 5] = [
@@ -387,7 +387,7 @@ fn import(case: &Case, paths: &[PathBuf]) -> Vec<PathBuf> {
     let texts: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
     let arguments: Vec<&str> = ["import"].into_iter().chain(texts.iter().map(String::as_str)).collect();
     let said = case.federation.nodes[C].run(&arguments).exits_with(1);
-    let refused = said.stderr.lines().filter_map(|line| line.strip_prefix("not taken: ")?.split_once(": "));
+    let refused = said.stderr.lines().filter_map(|line| line.strip_prefix("not imported: ")?.split_once(": "));
     let refused: BTreeMap<PathBuf, String> = refused.map(|(path, why)| (path.into(), why.to_owned())).collect();
     let known = NOT_IMPORTED.iter().map(|(file, why)| (*file, (*why).to_owned()));
     check_refused(case, refused.iter().map(|(path, why)| (path, why.as_str())), known.collect());
@@ -425,9 +425,10 @@ fn check_again(case: &Case, holding: &Holding) {
         let is_it = |item: &&Value| item["sop_instance"] == **uid && item["bytes"] == *bytes;
         items.iter().filter(is_it).any(|item| item["why"].as_str().is_some_and(|told| told.ends_with(why)))
     };
-    let variants_listed = variants.iter().all(|what| listed("is here with other content; both are kept", what));
+    let variants_listed =
+        variants.iter().all(|what| listed("already exists with different content; both are kept", what));
     assert!(variants_listed, "{variants:?}\n{aside:#}");
-    assert!(cut_off.iter().all(|what| listed("cut off or broken; have it sent again", what)), "{cut_off:?}\n{aside:#}");
+    assert!(cut_off.iter().all(|what| listed("truncated or malformed; resend it", what)), "{cut_off:?}\n{aside:#}");
     println!("{} variants and {} cut off objects were put aside", variants.len(), cut_off.len());
 }
 

@@ -18,13 +18,13 @@ fn role(status: &Value) -> &str {
 fn statement(node: &Node, out: &str, without: &str) {
     let reason = "fire in the machine room";
     let said = node.run(&["recovery", "statement", "--without", without, "--reason", reason, "--out", out]);
-    said.success().says("signs nothing more in epoch 0");
+    said.success().says("has stopped signing in epoch 0");
 }
 
 /// What a regulator has, and checks without asking anybody.
 fn export(node: &Node, to: &str) {
     node.run(&["export", to]).success();
-    tessera(&["verify", to]).success().says("are what the core of");
+    tessera(&["verify", to]).success().says("match what the core of");
 }
 
 /// What anybody could do to exported files, and what `verify` says of it.
@@ -35,13 +35,13 @@ fn every_change_is_found(exported: &Path) {
     let checkpoint = exported.join("checkpoint");
     type Change = fn(&mut Vec<u8>);
     let cases: [(&Path, Change, &str); 7] = [
-        (&entries, |bytes| bytes[300] ^= 1, "is damaged, or was changed"),
-        (&entries, |bytes| bytes.truncate(300), "is damaged, or was changed"),
-        (&entries, Vec::clear, "is damaged, or was changed"),
-        (&hashes, |bytes| bytes[5] ^= 1, "is damaged, or was changed"),
-        (&hashes, |bytes| bytes.rotate_left(32), "is damaged, or was changed"),
-        (&checkpoint, |bytes| bytes.resize(1 << 20, b'x'), "is longer than such a file can be"),
-        (&checkpoint, |bytes| other_signature(bytes), "does not belong to this checkpoint"),
+        (&entries, |bytes| bytes[300] ^= 1, "is damaged or was modified"),
+        (&entries, |bytes| bytes.truncate(300), "is damaged or was modified"),
+        (&entries, Vec::clear, "is damaged or was modified"),
+        (&hashes, |bytes| bytes[5] ^= 1, "is damaged or was modified"),
+        (&hashes, |bytes| bytes.rotate_left(32), "is damaged or was modified"),
+        (&checkpoint, |bytes| bytes.resize(1 << 20, b'x'), "exceeds the maximum size"),
+        (&checkpoint, |bytes| other_signature(bytes), "is not valid for this checkpoint"),
     ];
     for (file, change, expected) in cases {
         let sound = std::fs::read(file).expect("an exported file");
@@ -92,7 +92,10 @@ fn a_core_without_its_quorum_begins_anew_and_everybody_follows() {
     let decided = federation.nodes[A].run(&["recovery", "decide", "--out", &decision, &one, &other]).success();
     decided.says("fire in the machine room");
     for node in [A, B] {
-        federation.nodes[node].run(&["recovery", "begin", &decision]).success().says("Epoch 1 has begun here");
+        federation.nodes[node]
+            .run(&["recovery", "begin", &decision])
+            .success()
+            .says("Epoch 1 has started on this node");
         federation.nodes[node].start();
     }
     let states = federation.settle();
@@ -101,7 +104,7 @@ fn a_core_without_its_quorum_begins_anew_and_everybody_follows() {
 
     // The lost one comes back as it was, and learns of all that from the others.
     let said = federation.nodes[C].start_in_vain();
-    assert!(said.contains("takes part in it when it is started again"), "{said}");
+    assert!(said.contains("restart this node to join it"), "{said}");
     federation.nodes[C].start();
     federation.nodes[B].send(&phantom.examinations(federation.nodes[B].seat.issuer)[0].files);
     let states = federation.settle();

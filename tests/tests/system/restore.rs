@@ -113,9 +113,9 @@ impl Case {
         let states = self.federation.settle();
         assert_eq!(study_entries(&states), entries, "something was registered twice");
         assert!(states.iter().all(|status| status["state_digest"] == states[0]["state_digest"]), "the states differ");
-        let lost = |status: &Value| warns(status, "2 examinations that this hospital registered");
+        let lost = |status: &Value| warns(status, "2 studies that this hospital registered");
         let status = self.node().await_status("what the copy lacks to be said", lost);
-        assert!(warns(&status, "older copy"), "{status:#}");
+        assert!(warns(&status, "older backup"), "{status:#}");
         let all = [self.study(BEFORE).len(), self.study(WAITING).len(), self.study(AFTER).len()].map(|n| n as u64);
         for (which, objects) in [BEFORE, WAITING, AFTER].into_iter().zip(all) {
             assert_eq!(self.seen_by_other(which), [objects], "what the ledger has remains");
@@ -135,7 +135,7 @@ impl Case {
         self.send(self.study(AFTER));
         self.send(self.study(BEFORE));
         let states = self.federation.settle();
-        assert!(!warns(&states[self.restored], "older copy"), "{:#}", states[self.restored]);
+        assert!(!warns(&states[self.restored], "older backup"), "{:#}", states[self.restored]);
         for (which, objects) in [BEFORE, WAITING, AFTER].into_iter().zip(all) {
             assert_eq!(self.seen_by_other(which), [objects], "each once, and whole");
         }
@@ -149,16 +149,16 @@ fn an_old_copy_of_a_hospital_put_back_loses_nothing_doubles_nothing_and_accuses_
     let mut case = Case::new(D, A);
     let entries = case.until_put_back();
     case.goes_on(entries);
-    assert!(!warns(&case.node().status().expect("it runs"), "lost its seat"), "it never had one");
+    assert!(!warns(&case.node().status().expect("it runs"), "no longer a voter"), "it never had one");
 }
 
 #[test]
 fn an_old_copy_of_a_core_node_put_back_goes_on_as_a_member_and_neither_votes_nor_signs() {
     let mut case = Case::new(A, D);
     let entries = case.until_put_back();
-    let says_so = |status: &Value| warns(status, "has lost its seat") && warns(status, "neither votes nor signs");
+    let says_so = |status: &Value| warns(status, "is no longer a voter") && warns(status, "neither votes nor signs");
     case.node().await_status("the loss of its seat to be said", says_so);
-    case.node().run(&["status"]).success().says("has lost its seat").says("neither votes nor signs");
+    case.node().run(&["status"]).success().says("is no longer a voter").says("neither votes nor signs");
     case.goes_on(entries);
 
     // With one of the two others down there is no majority, though two of the three run.

@@ -38,8 +38,8 @@ fn a_disk_without_room_refuses_new_images_and_says_so_everywhere() {
 
     let files = files_below(&phantom.of("SITEA")).len();
     let imported = node.run(&["import", &folder]).exits_with(1);
-    let imported = imported.says("0 objects stored").says(&format!("{files} files were left out"));
-    let imported = imported.says("the disk is nearly full").says("4000000000 MB are kept in reserve");
+    let imported = imported.says("0 objects stored").says(&format!("{files} files were skipped"));
+    let imported = imported.says("the disk is nearly full").says("4000000000 MB are reserved");
     assert_eq!(imported.stderr.matches("nearly full").count(), 1, "once is enough:\n{}", imported.stderr);
     node.run(&["status"]).success().says("the disk is nearly full").says("[archive] free_bytes_min");
     assert!(warns(&node.status().expect("it answers"), "nearly full"));
@@ -69,7 +69,9 @@ fn a_member_whose_ledger_has_no_room_goes_on_reading_and_follows_again_when_it_h
     let before = federation.nodes[1].status().expect("it answers");
     federation.nodes[0].send(&[phantom.of("SITEA")]);
     wait_until("the member to find no room", WORK_DEADLINE, || {
-        federation.nodes[1].status().filter(|status| warns(status, "does not go on here until there is room"))
+        federation.nodes[1]
+            .status()
+            .filter(|status| warns(status, "ledger updates are paused until disk space is freed"))
     });
     let here = &phantom.examinations("SITED")[0];
     assert_eq!(federation.nodes[1].instances(&here.study).len(), here.files.len(), "its own images can't be read");
@@ -101,7 +103,7 @@ fn a_hospital_of_its_own_whose_disk_is_full_to_the_last_byte_goes_on_when_there_
     SMALL_DISKS.iter().for_each(|disk| node.fill_small_disk(disk, LEDGER_MIB as usize));
     node.send(&then.files);
     // Neither its log nor the signing guard finds room; so nothing is certified, and nothing is said to be.
-    let waits = |status: &serde_json::Value| warns(status, "the ledger does not go on here until");
+    let waits = |status: &serde_json::Value| warns(status, "ledger updates are paused until");
     let full = node.await_status("it to find no room", waits);
     let_pass(FULL_FOR);
     let later = node.await_status("it to wait", waits);
@@ -138,7 +140,7 @@ fn a_leader_whose_ledger_has_no_room_leads_no_more() {
     let has_another = |status: &serde_json::Value| status["leader"].as_str().is_some_and(|name| name != old);
     federation.nodes[other].await_status("another leader", has_another);
     let behind = federation.nodes[leader].status().expect("it answers");
-    assert!(warns(&behind, "does not go on here until there is room"), "{behind:#}");
+    assert!(warns(&behind, "ledger updates are paused until disk space is freed"), "{behind:#}");
     federation.nodes[leader].empty_small_disk(LEDGER);
     assert_eq!(tessera_tests::study_entries(&federation.settle()), studies);
 }
@@ -172,6 +174,6 @@ fn what_was_discarded_gives_its_space_back_and_harms_nothing_else() {
     // What is left is whole, also after a start.
     node.kill();
     node.start();
-    node.run(&["import", &kept]).success().says("1 known already");
+    node.run(&["import", &kept]).success().says("1 already present");
     node.run(&["import", &variant]).success().says("1 variants");
 }

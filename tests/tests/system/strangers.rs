@@ -77,7 +77,7 @@ fn a_key_that_is_not_in_the_core_is_turned_away_in_the_handshake_of_the_cores_po
         assert_eq!(outcome, "refused", "{who}: {detail}");
     }
     let log = federation.nodes[A].log();
-    assert!(log.contains("refused a stranger on the core's network"), "the refusals are not in the log");
+    assert!(log.contains("refused an unauthenticated connection"), "the refusals are not in the log");
     federation.settle();
 }
 
@@ -105,7 +105,7 @@ fn a_node_of_another_federation_is_refused_on_both_ports_though_it_knows_address
     victim.start();
     let before = federation.settle();
     let rogue = rogue_that_knows([&federation.nodes[A], &federation.nodes[B]], &federation.scratch);
-    for (port, sentence) in [("libp2p", "connection refused"), ("gRPC", "refused a stranger on the core's network")] {
+    for (port, sentence) in [("libp2p", "connection refused"), ("gRPC", "refused an unauthenticated connection")] {
         wait_until(&format!("the refusal on the {port} port"), WORK_DEADLINE, || {
             federation.nodes[A].log().contains(sentence).then_some(())
         });

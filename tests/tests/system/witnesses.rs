@@ -31,23 +31,29 @@ fn changes_are_found(exported: &str) {
 
     // One witness is left, and the core's word as it was.
     for (line, said) in [
-        (other_signature(&witness), "in the name of hospital-d does not count: the signature is false"),
+        (other_signature(&witness), "in the name of hospital-d does not count: the signature is invalid"),
         (
             witness.replace("hospital-d", "hospital-e"),
             "in the name of hospital-e does not count: no member has this name",
         ),
-        (String::new(), "Witness regulator signed the same"),
+        (String::new(), "Witness regulator signed this checkpoint"),
     ] {
         put(&line);
-        verify("1").success().says(said).says("are what the core of").says("Witness regulator signed the same");
-        verify("2").exits_with(1).says("1 hospitals outside the core signed this, and 2 are asked for");
+        verify("1")
+            .success()
+            .says(said)
+            .says("match what the core of")
+            .says("Witness regulator signed this checkpoint");
+        verify("2")
+            .exits_with(1)
+            .says("1 hospitals outside the core signed as witnesses, but --witnesses-min requires 2");
     }
     // No note at all.
     for (line, said) in [
-        (witness.repeat(2), "hospital-d signs twice"),
+        (witness.repeat(2), "two signatures from hospital-d"),
         (witness.repeat(200), "at most 16384 are accepted"),
-        (witness.replace(' ', "  "), "a signature line is an em dash"),
-        (witness.replace("hospital-d", "zz"), "not in order"),
+        (witness.replace(' ', "  "), "a signature line must be an em dash"),
+        (witness.replace("hospital-d", "zz"), "not sorted by name"),
     ] {
         put(&line);
         verify("0").exits_with(1).says(said);
@@ -72,14 +78,14 @@ fn members_sign_as_witnesses_and_anybody_can_check_whose_signatures_count() {
     }
     tessera(&["verify", &exported, "--witnesses-min", "3"])
         .exits_with(1)
-        .says("2 hospitals outside the core signed this, and 3 are asked");
+        .says("2 hospitals outside the core signed as witnesses, but --witnesses-min requires 3");
     changes_are_found(&exported);
 
     // Who can't be asked is named, and what the others say counts. A witness signs its own export too.
     federation.nodes[D].kill();
     let said = federation.nodes[REGULATOR].run(&export).success();
-    said.says("1 of 2 members outside the core signed as witnesses").says("hospital-d did not: ");
-    tessera(&["verify", &exported, "--witnesses-min", "1"]).success().says("Witness regulator signed the same");
+    said.says("1 of 2 members outside the core signed as witnesses").says("hospital-d did not sign: ");
+    tessera(&["verify", &exported, "--witnesses-min", "1"]).success().says("Witness regulator signed this checkpoint");
     tessera(&["verify", &exported, "--witnesses-min", "2"]).exits_with(1);
 
     // Without being asked nobody signs.

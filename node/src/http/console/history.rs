@@ -202,11 +202,8 @@ mod tests {
             HistoryStudy { under: "resident:****21".into(), linked_by: vec!["丙县医院".into()], ..own.clone() };
         let twice = HistoryStudy { linked_by: vec!["A".into(), "<B>".into()], ..linked.clone() };
         assert_eq!(hospital(&own), "乙县医院");
-        assert_eq!(
-            hospital(&linked),
-            "乙县医院 <span class=\"under\">under resident:…21, by a link of 丙县医院</span>"
-        );
-        assert!(hospital(&twice).contains("by a link of A and of &lt;B&gt;"));
+        assert_eq!(hospital(&linked), "乙县医院 <span class=\"under\">under resident:…21, linked by 丙县医院</span>");
+        assert!(hospital(&twice).contains("linked by A and &lt;B&gt;"));
     }
 
     #[test]

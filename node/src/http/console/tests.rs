@@ -64,11 +64,11 @@ async fn a_row_that_a_link_brought_is_marked_and_names_that_disagree_are_told_fi
     };
     web.told.history.lock().expect("a lock").studies = vec![own, linked];
     let page = web.post("/console/history", JSON, r#"{"id":"resident:1"}"#).await.text();
-    assert_eq!(page.matches("under resident:44…09, by a link of 丙县医院").count(), 1, "{page}");
+    assert_eq!(page.matches("under resident:44…09, linked by 丙县医院").count(), 1, "{page}");
     assert!(!page.contains("disagree"), "{page}");
     web.told.history.lock().expect("a lock").names_disagree = true;
     let page = web.post("/console/history", JSON, r#"{"id":"resident:1"}"#).await.text();
-    let (doubt, table) = (page.find("The names on the images that are here disagree"), page.find("<table>"));
+    let (doubt, table) = (page.find("The patient names on the local images disagree"), page.find("<table>"));
     assert!(doubt.is_some() && doubt < table, "{page}");
 }
 

@@ -342,7 +342,7 @@ async fn what_only_a_link_brings_is_warned_of() {
         linked_by: vec!["County C".into()],
         ..record_at("county-b", 1)
     };
-    let warning = "study 1.2.3 is registered under resident:****21, by a link of County C";
+    let warning = "study 1.2.3 is registered under resident:****21, linked by County C";
     for (records, warned) in [(vec![linked.clone()], true), (vec![linked, record_at("county-c", 2)], false)] {
         let web = Web::new();
         web.told.history.lock().expect("a lock").studies = records;
