@@ -8,14 +8,15 @@ use std::process::Command;
 use crate::tree::{NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 8] = [
+const MAY_KNOW: [(&str, &[&str]); 9] = [
     ("policy", &[]),
     ("storage", &[]),
     ("consensus", &["storage"]),
     ("federation", &["policy", "storage", "consensus"]),
     ("simnet", &["policy", "storage", "consensus", "federation"]),
     ("dicom", &["policy"]),
-    ("node", &["policy", "storage", "consensus", "federation", "dicom"]),
+    ("table", &[]),
+    ("node", &["policy", "storage", "consensus", "federation", "dicom", "table"]),
     ("tests", &[]),
 ];
 

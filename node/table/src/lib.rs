@@ -1,0 +1,1 @@
+//! Reads CSV and Excel exports as rows of text.
