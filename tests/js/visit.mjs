@@ -80,7 +80,8 @@ function shown() {
     // While the next page is on its way there may be none.
     text: document.body ? text(document.body) : '',
     tiles: all('.tile').map(tile),
-    tables: all('table').map(table),
+    // The viewer's study list is laid out with tables that have no head.
+    tables: all('table:has(> thead)').map(table),
     notices: all('.notice').map(element => ({
       title: text(element.querySelector('strong') ?? element),
       text: text(element),
@@ -179,6 +180,29 @@ const STEPS = {
   async view(page, { study }) {
     await page.locator(`a[href$="StudyInstanceUIDs=${study}"]`).first().click();
     await page.waitForURL('**/viewer?**', { timeout: WAIT_MS, waitUntil: 'commit' });
+    return page.evaluate(shown);
+  },
+
+  /** Goes from the viewer to its study list without loading a page, and waits for the row of `study`. */
+  async list(page, { study }) {
+    await page.locator('[data-cy="return-to-work-list"] svg').first().click();
+    await page.locator(`[data-cy="studyRow-${study}"]`).waitFor({ timeout: WAIT_MS });
+    return page.evaluate(shown);
+  },
+
+  /** Searches the study list by patient ID, and waits until it has the row of `study` but not that of `without`. */
+  async filter(page, { patient_id, study, without }) {
+    await page.locator('[data-cy="input-mrn"]').fill(patient_id);
+    await page.locator(`[data-cy="studyRow-${without}"]`).waitFor({ state: 'detached', timeout: WAIT_MS });
+    await page.locator(`[data-cy="studyRow-${study}"]`).waitFor({ timeout: WAIT_MS });
+    return page.evaluate(shown);
+  },
+
+  /** Opens a study from the study list, without loading a page. */
+  async launch(page, { study }) {
+    await page.locator(`[data-cy="studyRow-${study}"]`).click();
+    await page.locator(`[data-cy="mode-viewer-${study}"]`).click();
+    await page.locator('[data-cy="return-to-work-list"] svg').first().waitFor({ timeout: WAIT_MS });
     return page.evaluate(shown);
   },
 

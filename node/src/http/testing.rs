@@ -182,9 +182,13 @@ impl Answer {
 
 impl Web {
     pub fn new() -> Self {
+        Self::with_config(copied::config())
+    }
+
+    pub fn with_config(config: crate::config::Config) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let engine = Arc::new(MemoryEngine::open(&TABLES).expect("an engine").auto_flush(true));
-        let archive = copied::open(engine, folder.path());
+        let archive = copied::open_with(engine, folder.path(), config);
         let told = Arc::new(Told::default());
         let router = super::router(archive.clone(), told.clone(), None);
         Self { archive, told, router, _folder: folder }

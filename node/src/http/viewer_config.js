@@ -18,6 +18,29 @@ function tesseraOverlay(id, title, content) {
   };
 }
 
+// OHIF finds priors by PatientID without an issuer, which also matches other people. While a study is open, its searches
+// are therefore replaced by `priorsOf`, and the node decides who is the same person. The search by UID is replaced too,
+// because OHIF stops there for a working copy, which is listed without a PatientID.
+function tesseraScopeToOpenStudies(address) {
+  const url = new URL(address, window.location.href);
+  const isStudyList = window.location.pathname === '/';
+  if (isStudyList || url.pathname !== '/dicom-web/studies') return address;
+  const open = [...new URLSearchParams(window.location.search)]
+    .filter(([name]) => name.toLowerCase() === 'studyinstanceuids')
+    .map(([, uids]) => uids);
+  const studies = url.searchParams.get('StudyInstanceUID') ?? open.join(',');
+  if (!studies) return address;
+  for (const name of ['StudyInstanceUID', '00100020', 'PatientID']) url.searchParams.delete(name);
+  url.searchParams.set('priorsOf', studies);
+  return url.href;
+}
+
+// OHIF's settings have no hook for searches. The address is read for each request, so in-app navigation is covered.
+const tesseraOpenRequest = XMLHttpRequest.prototype.open;
+XMLHttpRequest.prototype.open = function (method, address, ...options) {
+  return tesseraOpenRequest.call(this, method, tesseraScopeToOpenStudies(address), ...options);
+};
+
 window.config = {
   name: 'tessera',
   routerBasename: null,

@@ -30,8 +30,8 @@ const KEPT_MAX: usize = 1024;
 /// The patient's records of one study: which sites have it, each under which record.
 pub type Records = Arc<Vec<HistoryStudy>>;
 
-/// A study, a patient, a user.
-type Asked = (String, String, String);
+/// A study (`None`: all of the patient's), a patient, a user.
+type Asked = (Option<String>, String, String);
 
 struct Answer {
     since: Instant,
@@ -87,23 +87,31 @@ pub fn is_among<'a>(records: impl IntoIterator<Item = &'a HistoryStudy>, copy: &
 impl Service {
     /// The records that the patient of a request has of a study; at least one.
     pub async fn records(&self, study: &str, cause: &Cause) -> Result<Records, HttpError> {
-        let asked = (study.to_owned(), cause.patient.clone(), cause.user.clone());
-        let answer = self.answers.of(asked, Instant::now());
-        let look_up = || async {
-            let mut found = history(&*self.federated, cause.patient.clone(), cause.user.clone()).await?;
-            found.studies.retain(|row| row.study_uid == study);
-            Ok(Arc::new(found.studies))
-        };
-        match answer.found.get_or_init(look_up).await {
+        match self.cached_records(Some(study), &cause.patient, &cause.user).await {
             Ok(records) if records.is_empty() => Err(HttpError::NotFound(
                 "no study with this Study Instance UID was found under this identifier; the study held here under that \
                  UID belongs to another patient or is not linked to this identifier"
                     .into(),
             )),
-            Ok(records) => Ok(Arc::clone(records)),
+            Ok(records) => Ok(records),
             Err(why) => Err(HttpError::Elsewhere(format!(
                 "a study with this UID is held here but not shown: cannot verify that it belongs to this patient: {why}"
             ))),
         }
+    }
+
+    /// All records of a patient, or why they cannot be looked up.
+    pub async fn all_records(&self, patient: &str, user: &str) -> Result<Records, String> {
+        self.cached_records(None, patient, user).await
+    }
+
+    async fn cached_records(&self, study: Option<&str>, patient: &str, user: &str) -> Result<Records, String> {
+        let answer = self.answers.of((study.map(str::to_owned), patient.to_owned(), user.to_owned()), Instant::now());
+        let look_up = || async {
+            let mut found = history(&*self.federated, patient.to_owned(), user.to_owned()).await?;
+            found.studies.retain(|row| study.is_none_or(|study| row.study_uid == study));
+            Ok(Arc::new(found.studies))
+        };
+        answer.found.get_or_init(look_up).await.clone()
     }
 }

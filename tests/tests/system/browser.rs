@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, Browser, Examination, Federation, Phantom, REGULATOR, Role, Seat, Visit, dcmtk, entries_of, python,
+    A, ALLIANCE, Browser, Examination, Federation, Phantom, REGULATOR, Role, Seat, Visit, dcmtk, entries_of, objects,
+    python,
 };
 
 /// One core hospital and one that follows: enough where only two sites have to do with one another.
@@ -438,4 +439,85 @@ fn browser_takes_hostile_texts_as_text_and_says_when_nobody_can_be_looked_up() {
     assert!(!words.contains("No studies found under this identifier") && !words.contains("nothing found"), "{words}");
     assert_eq!(rows(known, "Studies for")[0]["Hospital"], "测试医院 (hospital-d)");
     assert_eq!(tile(overview, "Other nodes connected")["figure"], "0 of 1");
+}
+
+const RESIDENT: &str = "11010519491231002X";
+/// Study UID, issuer, patient ID and description. Only the first two are stored at hospital A. All have the same name,
+/// so that nothing but the identifiers tells the people apart.
+const NAMESAKES: [[&str; 4]; 7] = [
+    ["2.25.11", "SITEA", "1047", "Fetched CT"],
+    ["2.25.12", "SITEA", "1047", "Fetched MR"],
+    ["2.25.21", "SITED", "1047", "Local chest"],
+    ["2.25.22", "SITED", "1047", "Local knee"],
+    ["2.25.31", "CLINIC", "1047", "Clinic head"],
+    ["2.25.32", "CLINIC", "1047", "Clinic spine"],
+    ["2.25.41", "SITED", "2001", "Linked hand"],
+];
+
+/// Hospital D has three patients 1047: its own, a clinic's, and working copies of A's, who is D's patient 2001.
+fn store_namesakes(federation: &Federation) {
+    let attributes = NAMESAKES.map(|[study, issuer, patient_id, description]| {
+        json!({"StudyInstanceUID": study, "IssuerOfPatientID": issuer, "PatientID": patient_id,
+               "StudyDescription": description, "PatientName": "WANG^FANG", "Modality": "CR"})
+    });
+    let samples = objects(&federation.scratch.folder("namesakes"), &attributes);
+    let files: Vec<_> = samples.iter().map(|sample| &sample.file).collect();
+    for (node, patient, files) in [(A, "SITEA,1047", &files[..2]), (FOLLOWER, "SITED,2001", &files[2..])] {
+        let crosswalk = federation.scratch.file("crosswalk.csv", format!("{patient},resident,{RESIDENT}\n"));
+        federation.nodes[node].run(&["crosswalk", &crosswalk.display().to_string()]).success();
+        federation.nodes[node].send(files);
+    }
+    federation.settle();
+    let patient = format!("resident:{RESIDENT}");
+    federation.allow(A, FOLLOWER, &patient);
+    federation.settle();
+    for [study, ..] in &NAMESAKES[..2] {
+        let fetch = ["fetch", study, "--id", &patient, "--purpose", "treatment", "--user", "li.wei"];
+        federation.nodes[FOLLOWER].run(&fetch).success();
+    }
+}
+
+/// The descriptions of [`NAMESAKES`] that are on the page.
+fn studies_shown(seen: &Value) -> Vec<&'static str> {
+    let text = seen["text"].as_str().expect("text");
+    NAMESAKES.iter().map(|[.., description]| *description).filter(|description| text.contains(description)).collect()
+}
+
+#[test]
+fn browser_lists_only_the_open_patients_studies_as_priors() {
+    let federation = Federation::found(&PAIR, &[]);
+    store_namesakes(&federation);
+    let list = json!({"do": "list", "study": "2.25.41"});
+    let launch = |study: &str| json!({"do": "launch", "study": study});
+    // The viewer adds all priors at once, so the list is complete when one of them appears.
+    let await_prior = |description: &str| json!({"do": "says", "text": description});
+    let steps = [
+        open("/viewer?StudyInstanceUIDs=2.25.21"),
+        await_prior("Local knee"),
+        shot("priors-local"),
+        list.clone(),
+        launch("2.25.11"),
+        await_prior("Fetched MR"),
+        shot("priors-copy"),
+        list.clone(),
+        launch("2.25.41"),
+        await_prior("Fetched MR"),
+        shot("priors-linked"),
+        list,
+        json!({"do": "filter", "patient_id": "1047", "study": "2.25.31", "without": "2.25.41"}),
+        shot("priors-study-list"),
+        launch("2.25.31"),
+        await_prior("Clinic spine"),
+        shot("priors-clinic"),
+    ];
+    let visit = Browser::new(&federation.scratch).visit(&federation.nodes[FOLLOWER], &steps);
+    let shown = |step: usize| studies_shown(&visit.seen[step]);
+    assert_eq!(shown(1), ["Local chest", "Local knee"]);
+    assert_eq!(shown(3).len(), NAMESAKES.len(), "the study list has every study");
+    assert_eq!(shown(5), ["Fetched CT", "Fetched MR"]);
+    assert_eq!(shown(9), ["Fetched CT", "Fetched MR", "Linked hand"]);
+    assert!(shown(12).ends_with(&["Local chest", "Local knee", "Clinic head", "Clinic spine"]), "{:?}", shown(12));
+    assert_eq!(shown(15), ["Clinic head", "Clinic spine"]);
+    let page_loads = visit.requests.iter().filter(|path| *path == "/app-config.js").count();
+    assert_eq!(page_loads, 1, "all navigation happened inside the viewer");
 }

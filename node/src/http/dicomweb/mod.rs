@@ -2,6 +2,7 @@
 //!
 //! - [`query`], [`matching`], [`attributes`], [`search`]: searching this archive
 //! - [`federated`]: a patient's studies at all sites
+//! - [`priors`]: the studies that the viewer lists beside an open one
 //! - [`retrieve`], [`metadata`], [`frames`]: objects, their JSON, their pixels
 //!
 //! All text is UTF-8; objects go out byte for byte as they came in.
@@ -13,6 +14,9 @@ mod federated;
 mod frames;
 mod matching;
 mod metadata;
+mod priors;
+#[cfg(test)]
+mod priors_tests;
 mod query;
 mod retrieve;
 mod search;
@@ -200,6 +204,9 @@ async fn search_studies(
     let query = Query::parse(&pairs)?;
     query.check_offset()?;
     let (root, archive, federated) = (root(&headers), service.archive.clone(), service.federated.clone());
+    if !query.priors_of.is_empty() {
+        return Ok(answer(priors::search(&service, &query, &cause(&headers, &pairs), &place(&archive, &root)).await?));
+    }
     let Some(patient) = PatientAsked::of(&query) else {
         let work = move |client: &Client| {
             let open = |copy: &CopyRecord| fetching::is_open(&*federated, copy);
@@ -253,6 +260,9 @@ async fn search_parts(
 ) -> Result<Response, HttpError> {
     must_take_json(&headers)?;
     let mut query = Query::parse(&pairs.0)?;
+    if !query.priors_of.is_empty() {
+        return Err(HttpError::BadRequest("priorsOf applies only to a search for studies; use /studies".into()));
+    }
     let mut held = None;
     if target.study.is_empty() {
         query.check_offset()?;

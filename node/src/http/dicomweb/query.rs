@@ -4,6 +4,8 @@
 //! the catalogue does not have is left out, as the standard wants, and so are parameters that say what headers say; the
 //! answer tells.
 
+use std::collections::BTreeSet;
+
 use super::attributes::{
     self, Attribute, ISSUER_OF_PATIENT_ID, Level, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, TagNumber,
 };
@@ -16,6 +18,8 @@ use crate::http::fetching::Cause;
 pub const RESULTS_MAX: usize = 1000;
 /// How far an answer may be behind the first result: what is skipped is read too. As many as are searched.
 pub const OFFSET_MAX: usize = 20_000;
+/// Studies that `priorsOf` may name.
+const OPEN_STUDIES_MAX: usize = 16;
 
 #[derive(Debug, Clone)]
 pub struct Condition {
@@ -34,6 +38,8 @@ pub struct Query {
     /// Attributes that the answer should have and the catalogue does not.
     pub not_kept: Vec<String>,
     pub cause: Cause,
+    /// The studies that are open in the viewer; empty in a standard search.
+    pub priors_of: BTreeSet<String>,
 }
 
 impl Query {
@@ -46,6 +52,7 @@ impl Query {
             left_out: Vec::new(),
             not_kept: Vec::new(),
             cause: Cause::default(),
+            priors_of: BTreeSet::new(),
         };
         for (name, value) in parameters {
             query.parameter(name, value, fuzzy)?;
@@ -69,6 +76,7 @@ impl Query {
             "purpose" => self.cause.purpose = value.to_owned(),
             "user" => self.cause.user = value.to_owned(),
             "holder" => self.cause.holder = Some(value.to_owned()),
+            "priorsOf" => self.priors_of = open_studies(value)?,
             _ => self.attribute(name, value, fuzzy)?,
         }
         Ok(())
@@ -160,6 +168,15 @@ impl Query {
         let conditions = self.conditions.iter().filter_map(move |c| known(c).map(|attribute| (c, attribute)));
         conditions.filter(move |(_, attribute)| attribute.level == level)
     }
+}
+
+fn open_studies(value: &str) -> Result<BTreeSet<String>, HttpError> {
+    let uids = list(value);
+    if !(1..=OPEN_STUDIES_MAX).contains(&uids.len()) {
+        let text = format!("priorsOf must name 1 to {OPEN_STUDIES_MAX} Study Instance UIDs, separated by commas");
+        return Err(HttpError::BadRequest(text));
+    }
+    Ok(uids)
 }
 
 #[cfg(test)]

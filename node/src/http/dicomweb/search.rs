@@ -261,7 +261,7 @@ impl Search<'_> {
     }
 }
 
-fn matches(query: &Query, record: &StudyRecord) -> bool {
+pub fn matches(query: &Query, record: &StudyRecord) -> bool {
     query.holds(&record.description, Level::Study) && query.holds_modalities(record.modalities.iter())
 }
 
