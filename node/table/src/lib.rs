@@ -1,1 +1,127 @@
-//! Reads CSV and Excel exports as rows of text.
+//! Reads what hospital systems and spreadsheets export as rows of text cells with their line numbers.
+//!
+//! The format, the encoding and the separator are detected from the content, never from the file's name. What the
+//! columns mean is the caller's business.
+
+mod cell;
+mod date;
+mod encoding;
+mod error;
+mod fields;
+mod lines;
+#[cfg(test)]
+mod tests;
+mod text;
+mod workbook;
+mod workbook_limits;
+
+use std::fs::File;
+use std::io::{Cursor, Read, Seek};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+pub use cell::{Cell, CellKind, EXACT_DIGITS_MAX, Row, fold_width};
+pub use date::{Date, DateColumn, DateError, DateOrder};
+pub use error::TableError;
+use text::TextFile;
+use workbook::Workbook;
+
+/// The size of a file.
+pub const FILE_BYTES_MAX: u64 = 1 << 30;
+/// The size of input from a pipe, which is held in memory.
+pub const PIPE_BYTES_MAX: u64 = 256 << 20;
+/// The size of an xls file, which is held in memory.
+pub const XLS_BYTES_MAX: u64 = 64 << 20;
+/// The unpacked size of an xlsx file.
+pub const UNPACKED_BYTES_MAX: u64 = 1 << 30;
+/// The unpacked size of an xlsx file's shared strings and styles, which are held in memory.
+pub const SHARED_BYTES_MAX: u64 = 256 << 20;
+/// The size of a row in a text file.
+pub const LINE_BYTES_MAX: usize = 256 << 10;
+/// The cells of a row, as in Excel.
+pub const COLUMNS_MAX: usize = 16_384;
+
+/// The bytes at the start of a file that decide its format.
+const START_BYTES: u64 = 4096;
+const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+const COMPOUND_FILE_MAGIC: &[u8] = b"\xd0\xcf\x11\xe0";
+
+trait Input: Read + Seek {}
+impl<T: Read + Seek> Input for T {}
+
+type Visitor<'a> = dyn FnMut(&Row) -> ControlFlow<()> + 'a;
+
+/// Overrides for what is otherwise detected in a text file.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// A label of the WHATWG Encoding Standard, such as `gbk`. It does not apply to UTF-16 or a file with a byte order
+    /// mark.
+    pub encoding: Option<String>,
+    pub separator: Option<char>,
+}
+
+/// An open text file or workbook.
+pub struct Table(Source);
+
+enum Source {
+    Text(TextFile),
+    Workbook(Workbook),
+}
+
+impl Table {
+    /// Opens a file or a pipe. In a workbook, the first visible sheet is selected.
+    pub fn open(path: &Path, options: &Options) -> Result<Self, TableError> {
+        let file = File::open(path)?;
+        let metadata = file.metadata()?;
+        if metadata.len() > FILE_BYTES_MAX {
+            return Err(TableError::TooLarge { what: "the file", limit: FILE_BYTES_MAX });
+        }
+        if metadata.is_file() {
+            return Self::from_input(Box::new(file), options);
+        }
+        let mut bytes = Vec::new();
+        if file.take(PIPE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > PIPE_BYTES_MAX {
+            return Err(TableError::TooLarge { what: "input from a pipe", limit: PIPE_BYTES_MAX });
+        }
+        Self::from_bytes(bytes, options)
+    }
+
+    pub fn from_bytes(bytes: Vec<u8>, options: &Options) -> Result<Self, TableError> {
+        Self::from_input(Box::new(Cursor::new(bytes)), options)
+    }
+
+    fn from_input(mut input: Box<dyn Input>, options: &Options) -> Result<Self, TableError> {
+        let mut start = Vec::new();
+        (&mut input).take(START_BYTES).read_to_end(&mut start)?;
+        input.rewind()?;
+        Ok(Self(match &start {
+            start if start.starts_with(ZIP_MAGIC) => Source::Workbook(Workbook::open_xlsx(input)?),
+            start if start.starts_with(COMPOUND_FILE_MAGIC) => Source::Workbook(Workbook::open_xls(input)?),
+            start => Source::Text(TextFile::open(input, start, options)?),
+        }))
+    }
+
+    /// The names of a workbook's visible sheets. A text file has none.
+    pub fn sheets(&self) -> Vec<String> {
+        match &self.0 {
+            Source::Text(_) => Vec::new(),
+            Source::Workbook(workbook) => workbook.visible_sheets(),
+        }
+    }
+
+    /// Selects a sheet by its name, or by its position among the visible sheets, counted from 1.
+    pub fn select_sheet(&mut self, sheet: &str) -> Result<(), TableError> {
+        match &mut self.0 {
+            Source::Text(_) => Err(TableError::NoSheets),
+            Source::Workbook(workbook) => workbook.select(sheet),
+        }
+    }
+
+    /// Passes each row that is not empty to `visit`, until that breaks. Every call starts at the first row.
+    pub fn read(&mut self, mut visit: impl FnMut(&Row) -> ControlFlow<()>) -> Result<(), TableError> {
+        match &mut self.0 {
+            Source::Text(text) => text.read(&mut visit),
+            Source::Workbook(workbook) => workbook.read(&mut visit),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Workbooks in the xlsx and xls formats.
+
+use std::io::{Cursor, Write};
+
+use zip::write::SimpleFileOptions;
+
+use super::{outline, read, rows, rows_of};
+use crate::{CellKind, Options, Table};
+
+const RELATIONSHIPS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
+/// Style 1 pads to seven digits, and style 2 is a date.
+const STYLES: &str = r#"<styleSheet><numFmts><numFmt numFmtId="164" formatCode="0000000"/></numFmts>
+    <cellXfs><xf numFmtId="0"/><xf numFmtId="164"/><xf numFmtId="14"/></cellXfs></styleSheet>"#;
+const STRINGS: &str = r#"<sst uniqueCount="1"><si><t>'张三 </t></si></sst>"#;
+
+fn archive(parts: &[(String, String)]) -> Vec<u8> {
+    let mut writer = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, content) in parts {
+        writer.start_file(name.as_str(), SimpleFileOptions::default()).unwrap();
+        writer.write_all(content.as_bytes()).unwrap();
+    }
+    writer.finish().unwrap().into_inner()
+}
+
+/// A workbook of sheets, each given by its attributes and its rows.
+fn xlsx(properties: &str, strings: &str, sheets: &[(&str, &str)]) -> Vec<u8> {
+    let link = |id: usize, kind: &str, target: &str| {
+        format!(r#"<Relationship Id="r{id}" Type="{RELATIONSHIPS}/{kind}" Target="{target}"/>"#)
+    };
+    let (mut parts, mut list, mut links) = (Vec::new(), String::new(), String::new());
+    for (id, (attributes, rows)) in sheets.iter().enumerate() {
+        list += &format!(r#"<sheet {attributes} sheetId="{id}" r:id="r{id}"/>"#);
+        links += &link(id, "worksheet", &format!("worksheets/{id}.xml"));
+        parts
+            .push((format!("xl/worksheets/{id}.xml"), format!("<worksheet><sheetData>{rows}</sheetData></worksheet>")));
+    }
+    let book = format!(r#"<workbook xmlns:r="{RELATIONSHIPS}">{properties}<sheets>{list}</sheets></workbook>"#);
+    let root = link(0, "officeDocument", "xl/workbook.xml");
+    parts.extend([
+        ("_rels/.rels".into(), format!("<Relationships>{root}</Relationships>")),
+        ("xl/_rels/workbook.xml.rels".into(), format!("<Relationships>{links}</Relationships>")),
+        ("xl/workbook.xml".into(), book),
+        ("xl/styles.xml".into(), STYLES.into()),
+        ("xl/sharedStrings.xml".into(), strings.into()),
+    ]);
+    archive(&parts)
+}
+
+#[test]
+fn xlsx_cells_read_as_excel_shows_them() {
+    let sheet = r#"<row r="3"><c r="B3" t="s"><v>0</v></c><c r="C3" s="1"><v>12345</v></c><c s="2"><v>32176</v></c>
+        <c s="2"><v>19880203</v></c><c><v>1.1010119620315E+17</v></c><c t="e"><v>#N/A</v></c>
+        <c><v>110101620315002</v></c></row>
+        <row r="4"><c r="A4" s="1"/></row><row r="9"><c r="A9"><v>1.5</v></c></row>"#;
+    let rows = rows(xlsx("", STRINGS, &[(r#"name="A""#, sheet)])).unwrap();
+    assert_eq!(outline(&rows), "3:/张三/0012345/1988-02-03/19880203/110101196203150000/#N/A/110101620315002 9:1.5");
+    let kinds: Vec<_> = rows[0].cells[3..].iter().map(|cell| cell.kind).collect();
+    assert_eq!(kinds, [CellKind::Date, CellKind::Exact, CellKind::Rounded, CellKind::Error, CellKind::Exact]);
+    let sheet = r#"<row><c s="2"><v>30714</v></c></row>"#;
+    assert_eq!(read(xlsx(r#"<workbookPr date1904="1"/>"#, STRINGS, &[(r#"name="A""#, sheet)])), "1:1988-02-03");
+}
+
+#[test]
+fn sheets_are_selected_by_name_or_number() {
+    let [one, two, three] = [1, 2, 3].map(|number| format!("<row><c><v>{number}</v></c></row>"));
+    let sheets = [(r#"name="Old" state="hidden""#, &*one), (r#"name="门诊""#, &two), (r#"name="住院""#, &three)];
+    let mut table = Table::from_bytes(xlsx("", STRINGS, &sheets), &Options::default()).unwrap();
+    assert_eq!(table.sheets(), ["门诊", "住院"]);
+    assert_eq!(outline(&rows_of(&mut table).unwrap()), "1:2");
+    for (sheet, expected) in [("住院", "1:3"), ("1", "1:2"), ("old", "1:1")] {
+        table.select_sheet(sheet).unwrap();
+        assert_eq!(outline(&rows_of(&mut table).unwrap()), expected);
+    }
+    assert!(table.select_sheet("0").unwrap_err().to_string().contains("门诊, 住院"));
+}
+
+#[test]
+fn damaged_and_oversized_xlsx_files_are_refused() {
+    let sheets = [(r#"name="A""#, "<row><c><v>1</v></c></row>")];
+    let mut whole = xlsx("", STRINGS, &sheets);
+    assert!(read(&whole[..whole.len() / 2]).contains("damaged"));
+    assert!(read(xlsx("", r#"<sst uniqueCount="99999999999999"></sst>"#, &sheets)).contains("damaged"));
+    assert!(read(archive(&[("content.xml".into(), String::new())])).contains("another format"));
+    // The unpacked size in the first entry of the central directory.
+    let size = whole.windows(4).position(|bytes| bytes == b"PK\x01\x02").unwrap() + 24;
+    whole[size..size + 4].copy_from_slice(&(2u32 << 30).to_le_bytes());
+    assert!(read(whole).contains("exceeds the limit of 1024 MiB"));
+}
+
+fn record(kind: u16, body: &[&[u8]]) -> Vec<u8> {
+    let body = body.concat();
+    [&kind.to_le_bytes()[..], &(body.len() as u16).to_le_bytes(), &body].concat()
+}
+
+fn compound_file(stream: &str, content: &[u8]) -> Vec<u8> {
+    let mut file = cfb::CompoundFile::create_with_version(cfb::Version::V3, Cursor::new(Vec::new())).unwrap();
+    file.create_stream(stream).unwrap().write_all(content).unwrap();
+    file.into_inner().into_inner()
+}
+
+/// A workbook whose sheet declares `rows` rows and has a label and a number in its second row.
+fn xls(rows: u32) -> Vec<u8> {
+    let (begin, end) = (|kind: u8| record(0x0809, &[&[0, 6, kind, 0], &[0; 12]]), record(0x000a, &[]));
+    let globals = |at: u32| [begin(5), record(0x0085, &[&at.to_le_bytes(), &[0, 0, 1, 0, b'A']]), end.clone()].concat();
+    let sheet = [
+        begin(0x10),
+        record(0x0200, &[&[0; 4], &rows.to_le_bytes(), &[0, 0, 3, 0, 0, 0]]),
+        record(0x0204, &[&[1, 0, 1, 0, 0, 0], &[1, 0, 1], &0x5f20u16.to_le_bytes()]),
+        record(0x0203, &[&[1, 0, 2, 0, 0, 0], &12345f64.to_le_bytes()]),
+        end.clone(),
+    ];
+    compound_file("Workbook", &[globals(globals(0).len() as u32), sheet.concat()].concat())
+}
+
+#[test]
+fn xls_files_are_read_or_refused_with_the_cause() {
+    assert_eq!(read(xls(2)), "2:/张/12345");
+    assert!(read(xls(u32::MAX)).contains("outside its sheet"));
+    assert!(read(&xls(2)[..700]).contains("damaged"));
+    assert!(read(compound_file("EncryptedPackage", b"secret")).contains("password"));
+    assert!(read(compound_file("WordDocument", b"text")).contains("without worksheets"));
+}

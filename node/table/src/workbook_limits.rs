@@ -1,0 +1,118 @@
+//! Checks a workbook's sizes before calamine reads it, because calamine allocates whatever the file declares.
+
+use std::io::{self, Read, Seek, SeekFrom};
+
+use zip::ZipArchive;
+
+use crate::{Input, SHARED_BYTES_MAX, TableError, UNPACKED_BYTES_MAX, XLS_BYTES_MAX};
+
+/// The bytes at the start of a part in which its root element is expected.
+const ROOT_BYTES: u64 = 64 * 1024;
+/// The size of the shortest shared string, `<si/>`.
+const SHARED_STRING_BYTES_MIN: u64 = 5;
+
+/// [MS-XLS] 2.3: the size of a sheet, and records that start with a cell's row and column.
+const DIMENSIONS: u16 = 0x0200;
+const CELL_RECORDS: [u16; 8] = [0x0006, 0x00bd, 0x00d6, 0x00fd, 0x0203, 0x0204, 0x0205, 0x027e];
+const XLS_ROWS_MAX: u32 = 65_536;
+const XLS_COLUMNS_MAX: u16 = 256;
+
+pub(crate) fn check_xlsx(input: &mut Box<dyn Input>) -> Result<(), TableError> {
+    let mut archive = ZipArchive::new(&mut *input).map_err(TableError::damaged)?;
+    let mut parts = Vec::new();
+    for index in 0..archive.len() {
+        let part = archive.by_index_raw(index).map_err(TableError::damaged)?;
+        parts.push((part.name().map_err(TableError::damaged)?.to_ascii_lowercase(), part.size()));
+    }
+    if !parts.iter().any(|(name, _)| name.contains("workbook") && name.ends_with(".xml")) {
+        return Err(TableError::Unsupported("a ZIP archive or a document in another format than xlsx"));
+    }
+    check_declared_sizes(&parts)?;
+    for (index, (_, size)) in parts.iter().enumerate() {
+        check_part(archive.by_index(index).map_err(TableError::damaged)?, *size)?;
+    }
+    drop(archive);
+    Ok(input.rewind()?)
+}
+
+fn check_declared_sizes(parts: &[(String, u64)]) -> Result<(), TableError> {
+    let total = |counts: fn(&str) -> bool| {
+        parts.iter().filter(|(name, _)| counts(name)).fold(0, |sum: u64, (_, size)| sum.saturating_add(*size))
+    };
+    if total(|_| true) > UNPACKED_BYTES_MAX {
+        return Err(TableError::TooLarge { what: "the unpacked workbook", limit: UNPACKED_BYTES_MAX });
+    }
+    if total(|name| name.ends_with(".xml") && !name.contains("worksheets")) > SHARED_BYTES_MAX {
+        return Err(TableError::TooLarge { what: "the workbook's shared text", limit: SHARED_BYTES_MAX });
+    }
+    Ok(())
+}
+
+/// Unpacks a part, which also verifies its checksum, and compares it with what it declares.
+fn check_part(part: impl Read, size: u64) -> Result<(), TableError> {
+    let mut part = part.take(size + 1);
+    let mut start = Vec::new();
+    (&mut part).take(ROOT_BYTES).read_to_end(&mut start).map_err(TableError::damaged)?;
+    let rest = io::copy(&mut part, &mut io::sink()).map_err(TableError::damaged)?;
+    if start.len() as u64 + rest > size || declared_strings(&start) > size.max(ROOT_BYTES) / SHARED_STRING_BYTES_MIN {
+        return Err(TableError::damaged("a part does not have the size that it declares"));
+    }
+    Ok(())
+}
+
+fn declared_strings(start: &[u8]) -> u64 {
+    let text = String::from_utf8_lossy(start);
+    let count = text.split_once("uniqueCount").and_then(|(_, after)| after.split(['"', '\'']).nth(1));
+    count.and_then(|count| count.parse().ok()).unwrap_or(0)
+}
+
+pub(crate) fn check_xls(input: &mut Box<dyn Input>) -> Result<(), TableError> {
+    if input.seek(SeekFrom::End(0))? > XLS_BYTES_MAX {
+        return Err(TableError::TooLarge { what: "the xls workbook", limit: XLS_BYTES_MAX });
+    }
+    let mut container = cfb::CompoundFile::open(&mut *input).map_err(TableError::damaged)?;
+    if container.exists("EncryptedPackage") {
+        return Err(TableError::Encrypted);
+    }
+    let name = ["Workbook", "Book"].into_iter().find(|name| container.is_stream(name));
+    let name = name.ok_or(TableError::Unsupported("an Office document without worksheets"))?;
+    let mut records = Vec::new();
+    let stream = container.open_stream(name).map_err(TableError::damaged)?;
+    stream.take(XLS_BYTES_MAX).read_to_end(&mut records).map_err(TableError::damaged)?;
+    drop(container);
+    check_records(&records)?;
+    Ok(input.rewind()?)
+}
+
+fn check_records(mut records: &[u8]) -> Result<(), TableError> {
+    /// [MS-XLS] 2.4.117: the records after this one are encrypted.
+    const FILE_PASS: u16 = 0x002f;
+    /// [MS-XLS] 2.4.28: starts with the offset of a sheet in the stream.
+    const BOUND_SHEET: u16 = 0x0085;
+    let size = records.len();
+    while let [a, b, c, d, rest @ ..] = records {
+        let Some((body, after)) = rest.split_at_checked(usize::from(u16::from_le_bytes([*c, *d]))) else { break };
+        match u16::from_le_bytes([*a, *b]) {
+            FILE_PASS => return Err(TableError::Encrypted),
+            BOUND_SHEET if body.first_chunk().is_none_or(|offset| u32::from_le_bytes(*offset) as usize > size) => {
+                return Err(TableError::damaged("a sheet lies outside the file"));
+            }
+            kind if !is_within_sheet(kind, body) => return Err(TableError::damaged("a cell lies outside its sheet")),
+            _ => records = after,
+        }
+    }
+    Ok(())
+}
+
+fn is_within_sheet(kind: u16, body: &[u8]) -> bool {
+    let short = |at: usize| body.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |bytes| u16::from_le_bytes(*bytes));
+    let long = |at: usize| u32::from(short(at)) | (u32::from(short(at + 2)) << 16);
+    let fits = |first: u32, end: u32, columns: u16| {
+        (first < end || end == 0 || columns == 0) && end <= XLS_ROWS_MAX && columns <= XLS_COLUMNS_MAX + 1
+    };
+    match kind {
+        DIMENSIONS if body.len() >= 14 => fits(long(0), long(4), short(10)),
+        DIMENSIONS => fits(short(0).into(), short(2).into(), short(6)),
+        _ => !CELL_RECORDS.contains(&kind) || short(2) < XLS_COLUMNS_MAX,
+    }
+}
