@@ -1,0 +1,108 @@
+//! `tessera crosswalk`: reads an export, sends its rows to the node in parts, and reports every row that has a fault.
+//!
+//! This side understands files: headers, spellings and spreadsheet damage. The node judges the identifiers.
+
+mod decoration;
+mod evidence;
+mod headers;
+mod layout;
+mod reader;
+mod report;
+mod store;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use tessera_table::Table;
+
+use super::{ignore, socket};
+use crate::cli;
+use crate::control::client::call;
+use crate::control::wire::{CrosswalkCall, CrosswalkDone};
+use crate::say::{self, say};
+use layout::Choices;
+use reader::Export;
+use report::Report;
+
+pub async fn run(options: cli::Crosswalk) -> anyhow::Result<()> {
+    let export = read(&options).with_context(|| format!("cannot read {}", options.file.display()))?;
+    if let Some(columns) = &export.columns {
+        say::error(columns);
+    }
+    let mut is_dry_run = options.dry_run || options.strict;
+    let mut report = send(&options, &export, is_dry_run).await?;
+    if options.strict && !options.dry_run && verdict(&options, &report).is_ok() {
+        is_dry_run = false;
+        report = send(&options, &export, is_dry_run).await?;
+    }
+    report.print_findings();
+    match options.json {
+        true => say::json(&report.to_wire())?,
+        false => say!("{}", report.summary(options.remove, is_dry_run)),
+    }
+    verdict(&options, &report)
+}
+
+fn read(options: &cli::Crosswalk) -> anyhow::Result<Export> {
+    let choices = Choices::new(options)?;
+    let format = tessera_table::Options { encoding: options.encoding.clone(), separator: options.separator };
+    let bar = progress_bar(0, "{spinner} reading line {human_pos}");
+    bar.enable_steady_tick(Duration::from_millis(200));
+    reader::read(Table::open(&options.file, &format)?, &choices, |line| bar.set_position(line))
+}
+
+/// Sends all rows once.
+async fn send(options: &cli::Crosswalk, export: &Export, dry_run: bool) -> anyhow::Result<Report> {
+    let (total, mut sent) = (export.rows.len(), 0);
+    let bar = progress_bar(total, "{msg:<12} {bar:32} {human_pos}/{human_len} rows  {eta}");
+    bar.set_message(if dry_run { "checking" } else { "applying" });
+    let mut report = export.refused.clone();
+    for part in export.rows.parts() {
+        let lines = export.evidence.complete_all(part.rows(), &mut report);
+        let request = CrosswalkCall { lines, remove: options.remove, dry_run, ..CrosswalkCall::default() };
+        let done = call::<_, CrosswalkDone>(&socket(&options.dir), "/crosswalk", &request, ignore).await;
+        report.add(match done {
+            Ok(done) => done,
+            Err(error) if sent == 0 || dry_run => return Err(error),
+            Err(error) => {
+                bar.finish_and_clear();
+                report.print_findings();
+                return Err(error.context(format!("stopped after {sent} of {total} rows; run the command again")));
+            }
+        });
+        sent += part.len();
+        bar.set_position(sent as u64);
+    }
+    Ok(report)
+}
+
+/// A bar that is drawn only on a terminal, and cleared when dropped.
+fn progress_bar(length: usize, template: &str) -> ProgressBar {
+    let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
+    ProgressBar::new(length as u64).with_style(style).with_finish(ProgressFinish::AndClear)
+}
+
+/// Decides the exit code.
+fn verdict(options: &cli::Crosswalk, report: &Report) -> anyhow::Result<()> {
+    let (file, faults, damaged) = (options.file.display(), report.faults(), report.damaged_by_excel());
+    ensure!(report.totals.rows > 0, "{file} has no usable row: it has a header but no data; export it again");
+    ensure!(
+        !options.strict || faults == 0,
+        "{faults} rows of {file} are refused or contradicted; correct them, or omit --strict to apply the others"
+    );
+    if options.remove {
+        ensure!(report.totals.removed > 0, "no row of {file} was removed; see the causes above");
+        return Ok(());
+    }
+    ensure!(
+        damaged == 0,
+        "Excel has destroyed digits in {damaged} rows of {file}; export it again with those columns formatted as text"
+    );
+    ensure!(report.totals.usable > 0, "{file} has no usable row; correct the rows listed above");
+    Ok(())
+}
