@@ -31,7 +31,7 @@ DATA ?=
 
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
-	bench-followers lint style clippy doc simnet-alone fmt deny bootstrap
+	bench-followers bench-crosswalk lint style clippy doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -115,12 +115,13 @@ bench-join: ## Time for a new node to catch up with a million records
 bench-parts: ## Cost per entry of signatures, rules, digest and Merkle log
 bench-failover: ## Write outage after the leader is killed
 bench-followers: ## Load on the core and propagation delay with 1,000 followers
-bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers:
+bench-crosswalk: ## Time and memory of loading a crosswalk of a million rows
+bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk:
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
-bench: bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers ## All benchmarks
+bench: bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

@@ -68,6 +68,10 @@ impl Alone {
         client::call(&self.dir.join("node.sock"), "/status", &(), |_| {}).await
     }
 
+    pub fn process_id(&self) -> Option<u32> {
+        self.process.id()
+    }
+
     pub async fn stop(mut self) -> anyhow::Result<()> {
         Ok(self.process.kill().await?)
     }

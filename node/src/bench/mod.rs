@@ -6,6 +6,7 @@
 //! Not here: tests. A figure is never an assertion, for machines are noisy.
 
 mod alone;
+mod crosswalk;
 mod etcd;
 mod failover;
 mod fetch;
@@ -41,6 +42,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
     match bench {
         Bench::Ingest { objects, rounds } => ingest::run(objects, rounds).await,
         Bench::Fetch { megabytes, rounds } => fetch::run(megabytes, rounds).await,
+        Bench::Crosswalk { rows } => crosswalk::run(rows).await,
         Bench::Query { records } => query::run(records).await,
         Bench::Join { records } => join::run(records).await,
         Bench::Parts { records } => parts::run(records).await,

@@ -49,6 +49,12 @@ pub enum Bench {
         #[arg(long, default_value_t = 3)]
         rounds: u32,
     },
+    /// Measure the time and memory of loading a crosswalk
+    Crosswalk {
+        /// Rows in the file
+        #[arg(long, default_value_t = 1_000_000)]
+        rows: u32,
+    },
     /// Measure history lookups for a known patient in a large ledger
     Query {
         /// Study records in the ledger
