@@ -11,9 +11,10 @@
 //! 1. What the rows come to does not depend on their order: two different values of one kind for one local number
 //!    make that kind disputed, whichever came first, until one of them is taken back.
 //! 2. Every examination has an identifier, and two unknown patients never share one.
+//! 3. An identifier with a [`Defect`] links nothing, unless an operator has confirmed it for that patient.
 
-use crate::identifier::{CheckMode, Identifier, IdentifierError, IdentifierKind, Issuer, NumberFault};
-use crate::unknown_patient::{NamePattern, is_placeholder};
+use crate::identifier::{CheckMode, Defect, Identifier, IdentifierError, IdentifierKind, Issuer, NumberFault};
+use crate::unknown_patient::{NamePattern, is_placeholder_patient_id, may_be_real_patient_id};
 use crate::{CalendarDate, Demographics, Disagreement, StudyDate, Uid};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +32,7 @@ pub struct CrosswalkRow {
     identifier: Identifier,
     demographics: Demographics,
     fault: Option<NumberFault>,
+    is_confirmed: bool,
 }
 
 /// Why a line is refused. The values are not repeated.
@@ -58,7 +60,7 @@ impl CrosswalkRow {
             [issuer, patient_id, kind, value, rest @ ..] if rest.len() <= 3 => (issuer, patient_id, kind, value, rest),
             _ => return Err(CrosswalkRowError::Fields { found: fields.len() }),
         };
-        if is_placeholder(patient_id) {
+        if is_placeholder_patient_id(patient_id) && !may_be_real_patient_id(patient_id) {
             return Err(CrosswalkRowError::Placeholder);
         }
         let local = Issuer::parse(issuer)
@@ -72,7 +74,7 @@ impl CrosswalkRow {
         }
         let field = |index: usize| rest.get(index).copied().unwrap_or_default();
         let demographics = Demographics::read(field(0), field(1), field(2));
-        Ok(Self { local, identifier, demographics, fault })
+        Ok(Self { local, identifier, demographics, fault, is_confirmed: false })
     }
 
     /// The hospital's own number.
@@ -92,6 +94,26 @@ impl CrosswalkRow {
     pub fn fault(&self) -> Option<NumberFault> {
         self.fault
     }
+
+    /// Why the row links nothing: the identifier's defect, unless it was confirmed.
+    pub fn defect(&self) -> Option<Defect> {
+        self.identifier.defect().filter(|defect| !(self.is_confirmed && defect.can_be_confirmed()))
+    }
+
+    /// The same row after an operator has compared the number with the patient's document.
+    pub fn confirmed(self) -> Self {
+        Self { is_confirmed: true, ..self }
+    }
+
+    /// The same row with its identifier in the form of [`Identifier::unified`].
+    pub fn unified(self) -> Self {
+        Self { identifier: self.identifier.unified(), ..self }
+    }
+
+    /// The same row for another form of the local patient ID.
+    pub fn with_local(self, local: Identifier) -> Self {
+        Self { local, ..self }
+    }
 }
 
 /// Numbers of one kind by one issuer: a patient has one of them at a time.
@@ -101,11 +123,13 @@ type Slot = (IdentifierKind, Issuer);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct LocalPatient {
     slots: BTreeMap<Slot, BTreeMap<Identifier, BTreeSet<Demographics>>>,
+    /// Identifiers with a defect. They neither link nor dispute.
+    defective: BTreeSet<Identifier>,
 }
 
 impl LocalPatient {
     fn identifiers(&self) -> usize {
-        self.slots.values().map(BTreeMap::len).sum()
+        self.slots.values().map(BTreeMap::len).sum::<usize>() + self.defective.len()
     }
 }
 
@@ -197,9 +221,14 @@ impl Crosswalk {
     /// Takes a row.
     pub fn insert(&mut self, row: CrosswalkRow) -> Result<Inserted, CrosswalkFull> {
         self.check_room(&row)?;
+        let is_defective = row.defect().is_some();
         let CrosswalkRow { local, identifier, demographics, .. } = row;
         let kind = identifier.kind();
         let patient = self.locals.entry(local.clone()).or_default();
+        if is_defective {
+            self.reverse.entry(identifier.clone()).or_default().insert(local);
+            return Ok(if patient.defective.insert(identifier) { Inserted::New } else { Inserted::Known });
+        }
         let slot = patient.slots.entry((kind, identifier.issuer().clone())).or_default();
         let statements = slot.entry(identifier.clone()).or_default();
         let new = statements.insert(demographics);
@@ -220,7 +249,7 @@ impl Crosswalk {
         let values = patient.slots.get(&(identifier.kind(), identifier.issuer().clone()));
         let room = match values.and_then(|values| values.get(identifier)) {
             Some(statements) => statements.len() < CROSSWALK_STATEMENTS_MAX || statements.contains(demographics),
-            None => patient.identifiers() < CROSSWALK_IDENTIFIERS_MAX,
+            None => patient.defective.contains(identifier) || patient.identifiers() < CROSSWALK_IDENTIFIERS_MAX,
         };
         if room { Ok(()) } else { Err(CrosswalkFull) }
     }
@@ -230,8 +259,9 @@ impl Crosswalk {
         let Some(patient) = self.locals.get_mut(local) else { return false };
         let slot = (identifier.kind(), identifier.issuer().clone());
         let removed = patient.slots.get_mut(&slot).is_some_and(|values| values.remove(identifier).is_some());
+        let removed = patient.defective.remove(identifier) || removed;
         patient.slots.retain(|_, values| !values.is_empty());
-        if patient.slots.is_empty() {
+        if patient.identifiers() == 0 {
             self.locals.remove(local);
         }
         if let Some(locals) = self.reverse.get_mut(identifier) {
@@ -248,9 +278,10 @@ impl Crosswalk {
         self.reverse.get(identifier).into_iter().flatten()
     }
 
-    /// The numbers that rows give a local one, disputed ones too.
+    /// The numbers that rows give a local one, disputed and defective ones too.
     pub fn identifiers_of(&self, local: &Identifier) -> impl Iterator<Item = &Identifier> {
-        self.locals.get(local).into_iter().flat_map(|patient| patient.slots.values().flat_map(BTreeMap::keys))
+        let patient = self.locals.get(local).into_iter();
+        patient.flat_map(|patient| patient.slots.values().flat_map(BTreeMap::keys).chain(&patient.defective))
     }
 
     /// Whether rows say now, without a dispute, that two numbers are one person's: directly, or by way of a local number that
@@ -285,15 +316,22 @@ impl Crosswalk {
         seen: &Demographics,
         examined: Option<StudyDate>,
     ) -> Resolution {
-        let local = match Identifier::hospital(issuer.clone(), patient_id) {
-            Ok(local) if !is_placeholder(patient_id) => local,
-            Ok(_) | Err(_) => return Resolution::unlinked(unknown(issuer, study), UnlinkedReason::UnknownPatient),
-        };
+        let resolution =
+            Identifier::hospital(issuer.clone(), patient_id).map(|local| self.links(local, seen, examined));
+        match resolution {
+            // A patient ID that looks like a placeholder counts only where a row vouches for it.
+            Ok(resolution) if resolution.is_linked() || !is_shared_by_strangers(&resolution.local) => resolution,
+            Ok(_) | Err(_) => Resolution::unlinked(unknown(issuer, study), UnlinkedReason::UnknownPatient),
+        }
+    }
+
+    /// The identifiers that rows link to a local patient ID, for a person with these demographics.
+    pub fn links(&self, local: Identifier, seen: &Demographics, examined: Option<StudyDate>) -> Resolution {
         let pattern = NamePattern::of(seen.name());
         if pattern == NamePattern::Unknown {
             return Resolution::unlinked(local, UnlinkedReason::UnknownPatient);
         }
-        let Some(patient) = self.locals.get(&local) else {
+        let Some(patient) = self.locals.get(&local).filter(|patient| !patient.slots.is_empty()) else {
             return Resolution::unlinked(local, UnlinkedReason::NoRow);
         };
         let mut resolution = Resolution { local, linked: BTreeSet::new(), stopped: Vec::new() };
@@ -309,8 +347,15 @@ impl Crosswalk {
         if resolution.stopped.iter().any(|reason| matches!(reason, UnlinkedReason::Disagreement { .. })) {
             resolution.linked.clear();
         }
+        // Another form of a disputed number is disputed too.
+        let is_disputed = |kind| resolution.stopped.contains(&UnlinkedReason::Disputed(kind));
+        resolution.linked.retain(|id| id.unified() == *id || !is_disputed(id.unified().kind()));
         resolution
     }
+}
+
+fn is_shared_by_strangers(local: &Identifier) -> bool {
+    is_placeholder_patient_id(local.reveal()) || local.defect().is_some()
 }
 
 /// The identifier of one kind, if nothing speaks against it.
@@ -333,8 +378,9 @@ fn link<'a>(
             return Err(UnlinkedReason::Newborn);
         }
     }
-    let fields: BTreeSet<Disagreement> =
-        statements.iter().chain(&of_number).flat_map(|said| seen.disagreements(said)).collect();
+    let with_images = statements.iter().chain(&of_number).flat_map(|said| seen.disagreements(said));
+    let with_number = of_number.iter().flat_map(|facts| statements.iter().flat_map(|said| facts.disagreements(said)));
+    let fields: BTreeSet<Disagreement> = with_images.chain(with_number).collect();
     if fields.is_empty() {
         return Ok(identifier);
     }

@@ -119,7 +119,7 @@ fn the_newborn_is_not_the_mother() {
     // The mother's day of birth, taken over with her papers.
     assert_eq!(resolve(&mothers, "42", ("王芳之女", "F", "19491231")), (vec![], vec![UnlinkedReason::Newborn]));
     // The child's own.
-    let childs = crosswalk(&[&["HOSP-A", "51", "household", "H51", "", "F", "20250601"]]);
+    let childs = crosswalk(&[&["HOSP-A", "51", "household", "H510042", "", "F", "20250601"]]);
     assert_eq!(resolve(&childs, "51", ("王芳之女", "F", "20250601")).0.len(), 1);
     let certificate = crosswalk(&[&["HOSP-A", "50", "birth-certificate", "O510000001"]]);
     assert_eq!(resolve(&certificate, "50", ("王芳之女", "F", "20250601")).0.len(), 1);
@@ -145,20 +145,51 @@ fn disagreement_stops_a_link() {
         assert_eq!(resolve(rows, "42", seen), expected, "{seen:?}");
     }
     // What contradicts one number stops the others: they came from the same card.
-    let mixed = crosswalk(&[&["HOSP-A", "42", "resident", WOMAN], &["HOSP-A", "42", "insurance", "510100/1"]]);
+    let mixed = crosswalk(&[&["HOSP-A", "42", "resident", WOMAN], &["HOSP-A", "42", "insurance", "510100/887766"]]);
     let (linked, reasons) = resolve(&mixed, "42", ("王芳", "F", "19800101"));
     assert_eq!((linked.len(), reasons.len()), (0, 1));
     let sentence = reasons[0].to_string();
-    assert!(sentence.contains("birth date of the examination and of the resident number disagree"), "{sentence}");
+    assert!(sentence.contains("the resident identifier disagree on birth date"), "{sentence}");
 }
 
-/// A mistyped number says nothing of its holder, so a sample number with a wrong check digit contradicts nobody.
 #[test]
-fn a_number_with_a_wrong_check_digit_is_no_witness() {
-    let wrong = ["HOSP-A", "42", "resident", "110105194912310021"];
-    let mut rows = Crosswalk::default();
-    rows.insert(CrosswalkRow::parse(&wrong, CheckMode::Warn).unwrap()).unwrap();
-    assert_eq!(resolve(&rows, "42", ("张三", "M", "19800101")).0.len(), 1);
+fn a_defective_number_links_only_once_confirmed_and_disputes_nothing() {
+    let row = |value| CrosswalkRow::parse(&["HOSP-A", "42", "resident", value], CheckMode::Warn).unwrap();
+    let seen = ("王芳", "F", "19491231");
+    for (value, can_be_confirmed) in [("110105194912310021", true), ("110105194912310000", true), ("无", false)] {
+        let mut rows = Crosswalk::default();
+        assert_eq!(rows.insert(row(value)), Ok(Inserted::New));
+        assert_eq!(resolve(&rows, "42", seen), (vec![], vec![UnlinkedReason::NoRow]), "{value}");
+        assert!(!rows.states(row(value).local(), row(value).identifier()));
+        assert_eq!(rows.insert(row(WOMAN)), Ok(Inserted::New));
+        assert_eq!(resolve(&rows, "42", seen).0, [format!("resident:{WOMAN}")]);
+
+        let mut rows = Crosswalk::default();
+        rows.insert(row(value).confirmed()).unwrap();
+        assert_eq!(resolve(&rows, "42", seen).0.len(), usize::from(can_be_confirmed), "{value}");
+    }
+}
+
+#[test]
+fn a_row_vouches_for_a_patient_id_that_looks_like_a_placeholder() {
+    let rows = crosswalk(&[&["HOSP-A", "8888", "resident", WOMAN]]);
+    let local = |patient_id, sex| {
+        let resolution = rows.resolve(&issuer(), patient_id, &study(), &Demographics::read("", sex, ""), examined());
+        resolution.local.reveal().to_owned()
+    };
+    assert_eq!([local("8888", "F"), local("8888", "M"), local("9999", "F")], ["8888", "?study/1.2.3", "?study/1.2.3"]);
+}
+
+#[test]
+fn every_18_digit_number_is_compared_with_the_images_and_with_its_row() {
+    for (fields, seen) in [
+        (&["HOSP-A", "42", "foreign-resident", "911840198001010013"][..], ("", "F", "20000101")),
+        (&["HOSP-A", "42", "household", WOMAN], ("", "M", "")),
+        (&["HOSP-A", "42", "resident", WOMAN, "", "M", ""], ("", "", "")),
+    ] {
+        let (linked, stopped) = resolve(&crosswalk(&[fields]), "42", seen);
+        assert!(linked.is_empty() && matches!(stopped[..], [UnlinkedReason::Disagreement { .. }]), "{fields:?}");
+    }
 }
 
 #[test]
@@ -175,7 +206,7 @@ fn two_values_of_one_kind_are_disputed_until_one_is_taken_back() {
     assert_eq!(rows.locals_of(&man).count(), 0);
     // Two countries' passports, two hospitals' numbers: no dispute.
     for (kind, value) in
-        [("passport", "CHN/E12345678"), ("passport", "USA/123456789"), ("hospital", "B/1"), ("hospital", "C/1")]
+        [("passport", "CHN/E12345678"), ("passport", "USA/530118842"), ("hospital", "B/1"), ("hospital", "C/1")]
     {
         assert_eq!(rows.insert(row(&["HOSP-A", "42", kind, value])), Ok(Inserted::New), "{value}");
     }

@@ -6,13 +6,18 @@
 //! Everything here is personal data and redacts itself in `Debug`; a [`Disagreement`] names the field, never the
 //! values.
 
-use crate::BirthDate;
 use crate::folding::fold;
+use crate::unknown_patient::NamePattern;
+use crate::{BirthDate, CalendarDate};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Longest name that is read: PS3.5 gives each of three groups 64 characters.
 const NAME_CHARS_MAX: usize = 194;
+/// Fewer Latin letters beside Chinese characters are a suffix, such as a twin's `A`, and not a transliteration.
+const TRANSLITERATION_LETTERS_MIN: usize = 4;
+/// Devices write this year, or an earlier one, when the birth date is unknown.
+const UNKNOWN_BIRTH_YEAR: u16 = 1900;
 
 numbered! {
     /// Patient's sex (0010,0040). Only male and female can contradict each other.
@@ -57,14 +62,14 @@ impl PersonName {
     }
 
     fn spellings(&self) -> impl Iterator<Item = Spelling> + '_ {
-        self.written.split('=').filter_map(Spelling::read)
+        self.written.split('=').flat_map(split_scripts).filter_map(|group| Spelling::read(&group))
     }
 
     /// Whether the names contradict: comparable spellings exist and none of them agree.
     pub fn contradicts(&self, other: &Self) -> bool {
         let mut comparable = false;
         for mine in self.spellings() {
-            for theirs in other.spellings().filter(|theirs| theirs.latin == mine.latin) {
+            for theirs in other.spellings().filter(|theirs| theirs.script == mine.script) {
                 if mine.agrees(&theirs) {
                     return false;
                 }
@@ -75,18 +80,47 @@ impl PersonName {
     }
 }
 
+/// Splits `ZHANG SAN 张三` into its two spellings.
+fn split_scripts(group: &str) -> Vec<String> {
+    let letters = group.chars().filter(char::is_ascii_alphabetic).count();
+    if letters < TRANSLITERATION_LETTERS_MIN || !group.chars().any(is_ideograph) {
+        return vec![group.to_owned()];
+    }
+    vec![group.replace(is_ideograph, " "), group.replace(|c: char| c.is_ascii_alphabetic(), " ")]
+}
+
+/// Chinese characters, and the other East Asian scripts.
+fn is_ideograph(character: char) -> bool {
+    character >= '\u{2E80}' && character.is_alphabetic()
+}
+
+/// Only spellings in the same script can be compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Script {
+    Ascii,
+    Ideographic,
+    Other,
+}
+
 /// One spelling, reduced to what may be compared.
 struct Spelling {
-    latin: bool,
+    script: Script,
     parts: Vec<String>,
 }
 
 impl Spelling {
     fn read(group: &str) -> Option<Self> {
-        let parts: Vec<String> =
-            group.split(|c: char| !c.is_alphanumeric()).filter(|part| !part.is_empty()).map(str::to_owned).collect();
-        let latin = parts.iter().all(|part| part.is_ascii());
-        (!parts.is_empty()).then_some(Self { latin, parts })
+        // Pinyin's ü is written as V, YU or U.
+        let without_umlaut =
+            |part: &str| part.replace("LV", "LU").replace("LYU", "LU").replace("NV", "NU").replace("NYU", "NU");
+        let parts = group.split(|c: char| !c.is_alphanumeric()).filter(|part| !part.is_empty());
+        let parts: Vec<String> = parts.map(without_umlaut).collect();
+        let script = match parts.concat() {
+            joined if joined.is_ascii() => Script::Ascii,
+            joined if joined.chars().any(is_ideograph) => Script::Ideographic,
+            _ => Script::Other,
+        };
+        (!parts.is_empty()).then_some(Self { script, parts })
     }
 
     /// Given and family name change places between systems, and blanks within a name come and go.
@@ -96,7 +130,11 @@ impl Spelling {
             parts.sort();
             parts
         };
-        self.parts.concat() == other.parts.concat() || sorted(self) == sorted(other)
+        let is_rotation = |one: &Self, of: &Self| {
+            let joined = of.parts.concat();
+            (0..one.parts.len()).any(|at| [&one.parts[at..], &one.parts[..at]].concat().concat() == joined)
+        };
+        is_rotation(self, other) || is_rotation(other, self) || sorted(self) == sorted(other)
     }
 }
 
@@ -157,7 +195,7 @@ impl Demographics {
 
     /// Reads the fields as a data set or an export has them; what can't be read counts as not said.
     pub fn read(name: &str, sex: &str, birth_date: &str) -> Self {
-        Self { name: PersonName::read(name), sex: Sex::read(sex), birth_date: BirthDate::parse(birth_date).ok() }
+        Self { name: PersonName::read(name), sex: Sex::read(sex), birth_date: read_birth_date(birth_date) }
     }
 
     pub fn name(&self) -> Option<&PersonName> {
@@ -182,6 +220,38 @@ impl Demographics {
             .filter_map(|(contradicts, field)| contradicts.then_some(field))
             .collect()
     }
+
+    /// Whether the name says that nobody knows who the patient is, as in an emergency.
+    pub fn is_unidentified(&self) -> bool {
+        NamePattern::of(self.name()) == NamePattern::Unknown
+    }
+
+    /// The fields in which `other`, stated under the same identifier, casts doubt on this statement.
+    ///
+    /// An unidentified patient or a newborn is often examined under a provisional or borrowed identity. Such a
+    /// statement can be in doubt itself, but casts no doubt on that of an identified patient.
+    pub fn conflicts(&self, other: &Self) -> Vec<Disagreement> {
+        let (mine, theirs) = (NamePattern::of(self.name()), NamePattern::of(other.name()));
+        if mine == NamePattern::Ordinary && theirs != NamePattern::Ordinary {
+            return Vec::new();
+        }
+        let has_names = mine != NamePattern::Unknown && theirs != NamePattern::Unknown;
+        self.disagreements(other).into_iter().filter(|field| has_names || *field != Disagreement::Name).collect()
+    }
+}
+
+/// Reads `19880202`, and year, month and day with any separators: `1988/2/2`, `1988年2月2日`.
+fn read_birth_date(text: &str) -> Option<BirthDate> {
+    let folded = fold(text);
+    let numbers: Vec<&str> = folded.split(|c: char| !c.is_ascii_digit()).filter(|part| !part.is_empty()).collect();
+    let date = match numbers[..] {
+        [year, month, day, ..] if year.len() == 4 => {
+            CalendarDate::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?)
+        }
+        [digits, ..] => CalendarDate::parse(digits),
+        [] => return None,
+    };
+    date.ok().filter(|date| date.year() > UNKNOWN_BIRTH_YEAR).map(BirthDate::new)
 }
 
 impl fmt::Debug for Demographics {
@@ -210,6 +280,13 @@ mod tests {
             // One spelling that agrees is enough: transliterations differ.
             ("CHANG^SAN=张^三", "ZHANG^SAN=张^三", false),
             ("阿依·古丽", "阿依古丽", false),
+            ("XIAO MING WANG", "WANG^XIAOMING", false),
+            ("LV^BU", "LYU^BU", false),
+            ("ZHANG SAN 张三", "张三", false),
+            ("ZHANG SAN 张三", "ZHANG^SAN", false),
+            ("ZHANG SAN 张三", "李四", true),
+            ("张三A", "张三B", true),
+            ("WANG XIAO", "WANG XIAO MING", true),
         ] {
             let (a, b) = (PersonName::read(a).unwrap(), PersonName::read(b).unwrap());
             assert_eq!((a.contradicts(&b), b.contradicts(&a)), (expected, expected), "{} {}", a.reveal(), b.reveal());
@@ -225,11 +302,31 @@ mod tests {
             (Demographics::read("张三", "男", "1980-01-01"), vec![]),
             (Demographics::read("", "", "unknown"), vec![]),
             (Demographics::read("", "O", ""), vec![]),
+            (Demographics::read("", "", "19000101"), vec![]),
+            (Demographics::read("", "", "1980/1/1 0:00"), vec![]),
+            (Demographics::read("", "", "1988/2/2"), vec![BirthDate]),
+            (Demographics::read("", "", "1988年2月2日"), vec![BirthDate]),
             (Demographics::read("张三", "F", ""), vec![Sex]),
             (Demographics::read("", "1", "19800102"), vec![BirthDate]),
             (Demographics::read("李四", "2", "19900101"), vec![Name, Sex, BirthDate]),
         ] {
             assert_eq!(full.disagreements(&other), expected);
+        }
+    }
+
+    #[test]
+    fn a_provisional_identity_casts_no_doubt_on_an_identified_patient() {
+        use Disagreement::{BirthDate, Name, Sex};
+        let mother = Demographics::read("王芳", "F", "19900101");
+        for (other, doubt_on_mother, doubt_on_other) in [
+            (("王芳之子", "M", "20250601"), vec![], vec![Name, Sex, BirthDate]),
+            (("无名氏", "M", ""), vec![], vec![Sex]),
+            (("Unknown2", "F", "19000101"), vec![], vec![]),
+            (("WANG^FANG", "F", ""), vec![], vec![]),
+            (("李梅", "F", "19900101"), vec![Name], vec![Name]),
+        ] {
+            let other = Demographics::read(other.0, other.1, other.2);
+            assert_eq!((mother.conflicts(&other), other.conflicts(&mother)), (doubt_on_mother, doubt_on_other));
         }
     }
 

@@ -11,9 +11,11 @@
 //!    used at borders that may show it. `serde` writes it in clear: only into sealed bytes.
 //! 3. An error never repeats the value.
 
+mod defect;
 mod kind;
 mod number;
 
+pub use defect::Defect;
 pub use kind::{IdentifierKind, Issuer};
 pub use number::{NumberFault, ResidentFacts};
 
@@ -151,10 +153,8 @@ impl Identifier {
 
     /// Birth date and sex, when the number says so and its check digit is right.
     pub fn resident_facts(&self) -> Option<ResidentFacts> {
-        match self.kind {
-            IdentifierKind::Resident => number::resident_facts(&self.value),
-            _ => None,
-        }
+        let unified = self.unified();
+        (unified.kind == IdentifierKind::Resident).then(|| number::resident_facts(&unified.value))?
     }
 
     pub fn kind(&self) -> IdentifierKind {

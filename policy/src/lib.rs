@@ -51,8 +51,8 @@ pub use decision::{
 };
 pub use demographics::{Demographics, Disagreement, EmptyName, PersonName, Sex};
 pub use identifier::{
-    CheckMode, IDENTIFIER_VALUE_CHARS_MAX, ISSUER_CHARS_MAX, Identifier, IdentifierError, IdentifierKind, Issuer,
-    NumberFault, ResidentFacts,
+    CheckMode, Defect, IDENTIFIER_VALUE_CHARS_MAX, ISSUER_CHARS_MAX, Identifier, IdentifierError, IdentifierKind,
+    Issuer, NumberFault, ResidentFacts,
 };
 pub use numbered::NumberedError;
 pub use reason::{Reason, ReasonCode};
@@ -64,3 +64,4 @@ pub use site::{
 pub use study::{BodyRegion, Modality, ModalityError, SensitiveMark, VisibilityClass};
 pub use time::{DurationMs, UnixMillis};
 pub use uid::{UID_CHARS_MAX, Uid, UidError};
+pub use unknown_patient::is_placeholder_patient_id;

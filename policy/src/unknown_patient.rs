@@ -8,7 +8,7 @@ use crate::PersonName;
 use crate::folding::fold;
 
 /// PatientIDs that stand for many patients, letters in upper case, without separators.
-const PLACEHOLDERS: [&str; 18] = [
+const PLACEHOLDERS: [&str; 26] = [
     "UNKNOWN",
     "UNK",
     "UNKOWN",
@@ -27,16 +27,29 @@ const PLACEHOLDERS: [&str; 18] = [
     "无",
     "未知",
     "无名氏",
+    "无名",
+    "无号",
+    "暂无",
+    "不详",
+    "空",
+    "测试",
+    "急诊",
+    "临时",
 ];
 
 /// Whether a PatientID is empty, a placeholder, or one character repeated (`000000`, `9999`, `------`).
-pub(crate) fn is_placeholder(patient_id: &str) -> bool {
+pub fn is_placeholder_patient_id(patient_id: &str) -> bool {
     let folded = fold(patient_id.trim_end_matches('\0')).to_uppercase();
     let compact: String = folded.chars().filter(|c| c.is_alphanumeric()).collect();
     let Some(first) = compact.chars().next() else { return true };
     // A real number may be a single digit other than zero, or a pair: short numbers are not judged by repetition.
     let repeated = compact.chars().all(|c| c == first) && (first == '0' || compact.chars().count() >= 4);
     (repeated && first.is_ascii_digit()) || PLACEHOLDERS.contains(&compact.as_str())
+}
+
+/// Whether a PatientID that looks like a placeholder may be a real one: a counter reaches 1111 and 8888, but never 0.
+pub(crate) fn may_be_real_patient_id(patient_id: &str) -> bool {
+    fold(patient_id).chars().any(|character| matches!(character, '1'..='9'))
 }
 
 /// What a name says beside the name.
@@ -71,7 +84,9 @@ impl NamePattern {
     fn of_spelling(spelling: &str) -> Self {
         let words: Vec<&str> = spelling.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
         let joined = words.concat();
-        let unknown = joined.starts_with(UNKNOWN_BEGINNING) || words.iter().any(|word| UNKNOWN_WORDS.contains(word));
+        let is_unknown = |word: &str| UNKNOWN_WORDS.contains(&word.trim_end_matches(|c: char| c.is_ascii_digit()));
+        let unknown =
+            joined.starts_with(UNKNOWN_BEGINNING) || is_unknown(&joined) || words.iter().copied().any(is_unknown);
         let newborn = joined.contains(NEWBORN_MARK)
             || words.iter().any(|word| NEWBORN_WORDS.contains(word))
             || NEWBORN_ENDINGS.iter().any(|ending| joined.len() > ending.len() && joined.ends_with(ending));
@@ -109,7 +124,7 @@ mod tests {
             ("TEST001", false),
             ("P-000012", false),
         ] {
-            assert_eq!(is_placeholder(patient_id), expected, "{patient_id:?}");
+            assert_eq!(is_placeholder_patient_id(patient_id), expected, "{patient_id:?}");
         }
     }
 
