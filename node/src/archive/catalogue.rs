@@ -8,12 +8,14 @@
 //! local patient · `d<date><study>` study by date · `w<study>` study in reception · `x`, `y`, `l` received, not filed
 //! (see [`super::missed`]) · `f<sender>\0<note>` text that belies its character set (see [`super::flags`]) · `n` totals ·
 //! `u` bytes that unlisted senders have aside (see [`super::aside`]).
+//! `c`, `k` disclosure holds (see [`super::holds`]) · `e`, `t` a study's attributes (see [`super::summary`]) ·
+//! `j<site>` a site's issuer · `m` corrections (see [`super::correction`]).
 //! Copies of other sites' studies are not here: [`super::copies`].
 //! Values are canonical postcard behind a version byte.
 //!
 //! Invariants: nothing is overwritten or deleted on receipt; a received object is in exactly one of `o`, `v`, `q`, `z`, or
-//! was discarded by a decision that is kept; a study has one local patient for good (another patient under its UID is
-//! quarantined). DESIGN section 8, *Resends*.
+//! was discarded by a decision that is kept; only an operator moves a study to another patient (another patient under its
+//! UID is quarantined). DESIGN section 8, *Resends*.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +26,7 @@ use tessera_federation::wire::v1::MANIFEST_OBJECTS_MAX;
 use tessera_policy::{ISSUER_CHARS_MAX, Identifier, Issuer};
 use tessera_storage::engine::{Batch, Engine, EngineError, Table, View};
 
-use super::quarantine;
+use super::{holds, quarantine, summary};
 
 pub const CATALOGUE: Table = "catalogue";
 /// Version of the records below.
@@ -144,7 +146,7 @@ pub struct ObjectRecord {
 /// A study of this archive.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StudyRecord {
-    /// From the first object; later ones add to the sets and counts.
+    /// The first object's, with the patient and study attributes of all current objects: [`super::summary`].
     pub description: Description,
     pub patient: LocalPatient,
     pub site: String,
@@ -210,6 +212,8 @@ pub enum Quarantine {
     ObjectOfAnotherStudy,
     /// The study has as many objects as a manifest can list.
     StudyFull,
+    /// One of its UIDs cannot be written into a manifest.
+    InvalidUid,
 }
 
 impl Quarantine {
@@ -221,6 +225,7 @@ impl Quarantine {
             Quarantine::Damaged => "the data set is truncated or malformed; resend it",
             Quarantine::StudyOfAnotherPatient => "its Study Instance UID belongs to another patient in this archive",
             Quarantine::ObjectOfAnotherStudy => "its SOP Instance UID belongs to another study in this archive",
+            Quarantine::InvalidUid => "a UID is not valid: it must have at most 64 characters, only digits and dots",
             Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
         }
     }
@@ -359,6 +364,20 @@ pub fn issuers(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueEr
     Ok(issuers)
 }
 
+/// The lengths of an issuer's patient IDs that start with a zero, from a sample for each number of leading zeros.
+pub fn zero_padded_lengths(view: &dyn View, issuer: &str) -> Result<BTreeSet<usize>, CatalogueError> {
+    const ZEROS_MAX: usize = 16;
+    const SAMPLE: usize = 32;
+    let (start, mut lengths) = (key(b'p', &[issuer.as_bytes(), b""]), BTreeSet::new());
+    for zeros in 1..=ZEROS_MAX {
+        let prefix = [start.clone(), vec![b'0'; zeros]].concat();
+        let (from, to) = ([&prefix[..], b"1"].concat(), [&prefix[..], b"\xff"].concat());
+        let sample = view.scan(CATALOGUE, &from, Some(&to), SAMPLE)?;
+        lengths.extend(sample.iter().filter_map(|(key, _)| key[start.len()..].iter().position(|byte| *byte == 0)));
+    }
+    Ok(lengths)
+}
+
 /// Dates and UIDs of the studies from `from` to `to` (inclusive dates `YYYYMMDD`), newest first.
 pub fn studies_by_date(
     view: &dyn View,
@@ -488,10 +507,21 @@ pub fn standing_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<S
     if arriving.is_damaged {
         return Ok(Standing::Quarantined(Quarantine::Damaged));
     }
-    let patient = patient_of(description);
+    let uids = [&description.study, &description.series, &description.sop_instance, &description.sop_class];
+    if uids.iter().any(|uid| tessera_policy::Uid::parse(uid).is_err()) {
+        return Ok(Standing::Quarantined(Quarantine::InvalidUid));
+    }
     let study = study(view, &description.study)?;
-    if study.as_ref().is_some_and(|known| known.patient != patient) {
-        return Ok(Standing::Quarantined(Quarantine::StudyOfAnotherPatient));
+    if let Some(known) = &study
+        && !summary::is_same_patient(view, known, description)?
+    {
+        // A device may send the original of a moved study again.
+        let is_original = view.get(CATALOGUE, &superseded_key(arriving))?.is_some();
+        return Ok(if is_original {
+            Standing::Known
+        } else {
+            Standing::Quarantined(Quarantine::StudyOfAnotherPatient)
+        });
     }
     let is_full = study.is_some_and(|known| known.objects as usize >= STUDY_OBJECTS_MAX);
     Ok(match object(view, &description.sop_instance)? {
@@ -538,6 +568,9 @@ pub fn record(
                 totals.quarantined += 1;
                 if let Some(by_bytes) = by_bytes(&aside) {
                     batch.put(CATALOGUE, by_bytes, []);
+                }
+                if *why == Quarantine::StudyOfAnotherPatient {
+                    holds::add_resend(batch, arriving);
                 }
                 store(batch, aside, &(*why, arriving));
                 if *why == Quarantine::UnknownSender {
@@ -600,12 +633,7 @@ fn record_new(
     store(batch, object_key(&d.sop_instance), arriving);
     store(batch, series_key, &series);
     batch.put(CATALOGUE, key(b'i', &[study_uid, series_uid, d.sop_instance.as_bytes()]), []);
-    batch.put(
-        CATALOGUE,
-        key(b'p', &[study.patient.issuer.as_bytes(), study.patient.patient_id.as_bytes(), study_uid]),
-        [],
-    );
-    batch.put(CATALOGUE, key(b'd', &[study.description.study_date.as_bytes(), study_uid]), []);
+    summary::add(view, &mut study, d, batch)?;
     put_study(batch, &study);
     Ok(())
 }
@@ -639,12 +667,13 @@ pub(super) fn supersede(
     batch.delete(CATALOGUE, superseded_key(variant));
     store(batch, superseded_key(current), current);
     store(batch, object_key(&variant.description.sop_instance), variant);
+    summary::mark_stale(batch, &study.description.study);
     put_study(batch, &study);
     Ok(())
 }
 
 /// A study with more distinct values than [`VALUES_MAX`] is a mistake of its sender; the first ones describe it.
-fn collect(values: &mut BTreeSet<String>, value: &str) {
+pub(super) fn collect(values: &mut BTreeSet<String>, value: &str) {
     if !value.is_empty() && values.len() < VALUES_MAX {
         values.insert(value.to_owned());
     }

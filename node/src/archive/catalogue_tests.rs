@@ -24,6 +24,7 @@ fn record(archive: &Archive, study: &str, instance: &str, received_ms: u64) -> O
     receipt.received_ms = received_ms;
     let text = str::to_owned;
     let description = Description {
+        sop_class: text("1.2.840.10008.5.1.4.1.1.7"),
         study: text(study),
         series: format!("{study}.1"),
         sop_instance: text(instance),
@@ -178,7 +179,7 @@ fn incoming(calling_ae: &str, instance: &str) -> Incoming {
         called_ae: AeTitle::parse("TESSERA_A").expect("a title"),
         address: IpAddr::from([127, 0, 0, 1]),
     };
-    let (sop_class, sop_instance) = (uid("1.2.840.10008.5.1.4.1.1.2"), uid(instance));
+    let (sop_class, sop_instance) = (uid("1.2.840.10008.5.1.4.1.1.2").into(), uid(instance).into());
     Incoming { sender, sop_class, sop_instance, transfer_syntax: uid(EXPLICIT_LITTLE) }
 }
 

@@ -6,12 +6,14 @@
 //! - [`catalogue`]: the records and their keys
 //! - `files`: objects as DICOM files outside
 //! - [`describe`]: from a data set to the catalogue's words
+//! - [`charsets`]: the character set of ambiguous text
 //! - [`flags`]: senders whose text belies their character set
 //! - [`ingest`]: what happens to one received object
 //! - [`missed`]: what a crash kept from the catalogue
 //! - [`copies`], [`copying`], [`turns`]: what was fetched from other sites, kept apart from the own studies
 //! - [`aside`]: how much may be kept of senders that nobody listed
 //! - [`quarantine`], [`releasing`], [`review`]: what was put aside, and what a person decides about it
+//! - [`summary`], [`correction`], [`holds`]: whose a study is, changing that, and pausing disclosure meanwhile
 //! - [`space`]: what nobody needs goes back to the file system
 //! - [`scrubbing`]: looking after the disk, and naming what is damaged
 //! - [`sink`], [`import`]: the doors
@@ -20,13 +22,16 @@ pub mod aside;
 pub mod catalogue;
 #[cfg(test)]
 mod catalogue_tests;
+pub mod charsets;
 pub mod copies;
 pub mod copying;
 #[cfg(test)]
 mod copying_tests;
+pub mod correction;
 pub mod describe;
 mod files;
 pub mod flags;
+pub mod holds;
 pub mod import;
 pub mod ingest;
 pub mod missed;
@@ -40,6 +45,7 @@ pub mod review;
 pub mod scrubbing;
 pub mod sink;
 pub mod space;
+pub mod summary;
 #[cfg(test)]
 pub mod testing;
 pub mod turns;
@@ -157,7 +163,10 @@ impl Archive {
             condition: scrubbing::Condition::default(),
         });
         catalogue::complete_by_bytes(&*archive.engine)?;
+        summary::record_site_issuers(&*archive.engine, &archive.config)?;
+        holds::upgrade(&*archive.engine)?;
         let filed = archive.file_missed()?;
+        archive.refresh_stale_studies()?;
         tracing::info!(filed, ?report, "archive opened");
         Ok(archive)
     }

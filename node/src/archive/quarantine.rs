@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
 use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Quarantine, Receipt};
+use super::holds;
 
 /// Items that a walk reads at a time.
 const PAGE: usize = 1024;
@@ -98,7 +99,7 @@ impl Selection {
 }
 
 /// Shows every item that is put aside to `visit`, variants first, then the quarantined in the order of their arrival.
-fn walk(view: &dyn View, mut visit: impl FnMut(Item)) -> Result<(), CatalogueError> {
+pub(super) fn walk(view: &dyn View, mut visit: impl FnMut(Item)) -> Result<(), CatalogueError> {
     for (kind, end) in [(b"v", b"w"), (b"q", b"r")] {
         let mut from = kind.to_vec();
         loop {
@@ -128,7 +129,11 @@ fn load(key: Vec<u8>, value: &[u8]) -> Result<Item, CatalogueError> {
 
 /// The item as it is now, if it is still put aside.
 pub(super) fn again(view: &dyn View, item: &Item) -> Result<Option<Item>, CatalogueError> {
-    view.get(CATALOGUE, &item.key)?.map(|value| load(item.key.clone(), &value)).transpose()
+    item_at(view, &item.key)
+}
+
+pub(super) fn item_at(view: &dyn View, key: &[u8]) -> Result<Option<Item>, CatalogueError> {
+    view.get(CATALOGUE, key)?.map(|value| load(key.to_vec(), &value)).transpose()
 }
 
 /// The newest `limit` items of a selection, newest first, and how many it has.
@@ -218,6 +223,7 @@ fn decision_key(aside: &[u8]) -> Vec<u8> {
 /// The item leaves the list, and the decision is kept, in one write with what it does.
 pub(super) fn put_decision(batch: &mut Batch, item: &Item, decision: &Decision) {
     batch.delete(CATALOGUE, item.key.clone());
+    holds::remove_resend(batch, item);
     if let Some(by_bytes) = catalogue::by_bytes(&item.key) {
         batch.delete(CATALOGUE, by_bytes);
     }

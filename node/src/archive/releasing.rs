@@ -16,7 +16,7 @@ use tessera_storage::pixels::ObjectHash;
 use super::catalogue::{self, CatalogueError, ObjectRecord, Quarantine, Standing};
 use super::ingest::now_ms;
 use super::quarantine::{self, Became, Decision, Ground, Item, Why};
-use super::{Archive, flags};
+use super::{Archive, flags, summary};
 
 /// What is to be done with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +35,11 @@ pub enum Undecided {
         .0.sentence()
     )]
     Unsound(Quarantine),
+    #[error(
+        "its Study Instance UID belongs to another patient in this archive, so it cannot be released. If the study was \
+         filed under the wrong patient, move it with `tessera identity move`"
+    )]
+    OtherPatient,
     #[error("the object it would replace no longer exists")]
     NoObject,
     #[error(
@@ -67,6 +72,7 @@ impl Archive {
             }
             done(item, decided.map(|(became, _)| became));
         }
+        self.refresh_stale_studies()?;
         // In the order in which they were submitted: the last one's durability is that of all.
         if let Some(ticket) = last {
             wait_durable(&*self.engine, ticket)?;
@@ -144,6 +150,7 @@ impl Archive {
             Standing::New => Became::Filed,
             Standing::Known => Became::KnownAlready,
             Standing::Variant => Became::Variant,
+            Standing::Quarantined(Quarantine::StudyOfAnotherPatient) => return Err(Undecided::OtherPatient),
             Standing::Quarantined(why) => return Err(Undecided::Unsound(why)),
         };
         catalogue::record(view, record, &standing, at_ms, totals, batch)?;
@@ -164,6 +171,11 @@ impl Archive {
         let current = catalogue::object(view, &variant.description.sop_instance)?.ok_or(Undecided::NoObject)?;
         if current.description.series != variant.description.series {
             return Err(Undecided::OtherSeries);
+        }
+        // The study may have been moved since the variant arrived.
+        let study = catalogue::study(view, &current.description.study)?.ok_or(Undecided::NoObject)?;
+        if !summary::is_same_patient(view, &study, &variant.description)? {
+            return Err(Undecided::OtherPatient);
         }
         catalogue::supersede(view, &current, variant, at_ms, totals, batch)?;
         flags::note(view, variant, batch)?;

@@ -7,8 +7,8 @@ use super::Cli;
 /// Headings and their commands, in display order. Every visible command is in exactly one group.
 pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     ("Getting started", &["demo", "init", "node"]),
-    ("Node", &["status", "doctor", "config", "rotate-keys"]),
-    ("Patients and images", &["import", "history", "fetch", "crosswalk", "lookups", "quarantine", "erase"]),
+    ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
+    ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
     ("Consent and contracts", &["consent", "contract"]),
     (
         "Federation",

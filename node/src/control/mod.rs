@@ -5,5 +5,6 @@
 //! `{"done": ...}` or `{"error": "what to do"}`. Values that the program itself shows are in [`wire`].
 
 pub mod client;
+pub mod identity;
 pub mod server;
 pub mod wire;

@@ -48,36 +48,58 @@ pub struct ImportDone {
     pub no_room: Option<String>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct CrosswalkCall {
+    /// Rows as CSV text, with the columns of [`CrosswalkLine::fields`].
     pub csv: String,
-    /// Take the rows back.
-    #[serde(default)]
+    /// Rows that the caller has read already. All rows of one patient ID belong in one call.
+    pub lines: Vec<CrosswalkLine>,
+    /// Remove the rows instead of adding them.
     pub remove: bool,
+    /// Report what would happen, and change nothing.
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CrosswalkLine {
+    pub line: u64,
+    /// Issuer (empty: the site's), patient ID, kind, value, name, sex and birth date.
+    pub fields: [String; 7],
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct CrosswalkDone {
     pub rows: u64,
     pub new: u64,
-    /// Rows that were not taken, with line and reason.
+    /// Rows that can link studies: accepted, and not contradicted by all of the patient's images.
+    pub usable: u64,
+    /// Accepted rows whose patient ID has no study in the archive yet.
+    pub without_studies: u64,
+    /// Rows that were refused, with line and cause.
     pub refused: Vec<(u64, String)>,
-    /// Rows that were taken though their number breaks the rules of its kind: typed wrong, most often.
+    /// Rows that contradict images in the archive. Those studies are not linked.
+    pub contradicted: Vec<(u64, String)>,
+    /// Rows that were accepted with a warning.
     pub doubtful: Vec<(u64, String)>,
-    /// Studies that got a link by this.
+    /// Patients whose registered studies got a new link.
     pub linked_patients: u64,
-    /// Rows that were taken back.
     pub removed: u64,
 }
 
 impl CrosswalkDone {
-    /// Adds the figures of the next part; its refused rows have lines of their own.
+    /// Adds the result of another part of the same file.
     pub fn add(&mut self, part: &CrosswalkDone) {
         self.rows += part.rows;
         self.new += part.new;
+        self.usable += part.usable;
+        self.without_studies += part.without_studies;
         self.linked_patients += part.linked_patients;
         self.removed += part.removed;
         self.refused.extend(part.refused.iter().cloned());
+        self.contradicted.extend(part.contradicted.iter().cloned());
+        self.doubtful.extend(part.doubtful.iter().cloned());
     }
 }
 
@@ -138,6 +160,9 @@ pub struct HistoryDone {
     /// The images that are here name persons who can hardly be the same.
     #[serde(default)]
     pub names_disagree: bool,
+    /// Where no study was found: similar identifiers that may have been meant.
+    #[serde(default)]
+    pub hints: Vec<String>,
 }
 
 /// What people are told when names disagree.
@@ -228,13 +253,16 @@ pub struct ConsentDone {
     /// Absent: it is kept here and waits for the ledger.
     pub ledger_index: Option<u64>,
     pub certified: bool,
-    /// Time of the certificate, RFC 3339 (revocations only).
+    /// Time of the certified ledger entry, RFC 3339 (revocations only).
     pub recorded_at: Option<String>,
     /// From then on no holder sends anything on it, whether it could be reached or not (revocations only).
     pub effective_at_latest: Option<String>,
     /// What was revoked is a denial: what it forbade may be allowed again.
     #[serde(default)]
     pub denied: bool,
+    /// After the revocation of a denial: whether access is open again, as a sentence.
+    #[serde(default)]
+    pub access: Option<String>,
     /// The denial that was recorded because another site recorded the consent; figures above are the denial's.
     pub denial: Option<String>,
     /// What was not done, and who can do it.
@@ -414,7 +442,8 @@ pub struct ConsentShown {
     pub evidence: String,
     pub until: Option<String>,
     pub state: String,
-    /// Of the revocation, or of a denial: time of the certificate, and from when on no holder acts against it.
+    /// Of the revocation, or of a denial: time of its ledger entry, and from when on no holder acts against it. A
+    /// revoked denial has only the first.
     pub recorded_at: Option<String>,
     pub effective_at_latest: Option<String>,
 }

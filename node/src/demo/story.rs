@@ -172,7 +172,7 @@ async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
 
 async fn crosswalk(federation: &mut Federation, phantom: &Phantom) -> anyhow::Result<()> {
     for index in [A, B, C] {
-        let call = CrosswalkCall { csv: phantom.crosswalk.clone(), remove: false };
+        let call = CrosswalkCall { csv: phantom.crosswalk.clone(), remove: false, ..CrosswalkCall::default() };
         let done: CrosswalkDone = federation.call(index, "/crosswalk", &call).await?;
         ensure!(done.refused.is_empty(), "crosswalk rows were refused: {:?}", done.refused);
         say(format!(

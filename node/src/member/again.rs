@@ -104,6 +104,12 @@ impl Member {
     pub(super) async fn write_again_once(self: &Arc<Self>) -> anyhow::Result<()> {
         unless_broken(self.anchor_kept_receipts())?;
         unless_broken(self.write_consents_again().await)?;
+        let member = self.clone();
+        let reconciled = tokio::task::spawn_blocking(move || member.reconcile_identities()).await?;
+        // It continues when the disk has room again, which the status reports.
+        if !reconciled.as_ref().is_err_and(is_of_a_full_disk) {
+            unless_broken(reconciled)?;
+        }
         unless_broken(self.write_links_again().await)
     }
 }

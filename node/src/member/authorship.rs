@@ -44,7 +44,7 @@ mod tests {
     const TOLD: &str = "written by node hospital-a";
 
     fn row(csv: &str, remove: bool) -> CrosswalkCall {
-        CrosswalkCall { csv: csv.into(), remove }
+        CrosswalkCall { csv: csv.into(), remove, ..CrosswalkCall::default() }
     }
 
     fn erasure() -> EraseCall {

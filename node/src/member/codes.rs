@@ -28,7 +28,7 @@ const CODES_MAX: usize = 64;
 impl Member {
     /// A fresh code for a patient of this site, for what the patient agrees to.
     pub async fn patient_code(&self, call: &ConsentCodeCall) -> anyhow::Result<ConsentCode> {
-        let identifier = Identifier::parse(&call.id)?;
+        let identifier = self.consenting_patient(&call.id).await?;
         let valid_days = self.config.policy.patient_code_days.unwrap_or(CODE_DAYS);
         let use_until = self.promised_from()?.plus_ms(u64::from(valid_days) * DAY_MS);
         // Who uses the code on its last day gets the days that the patient agreed to.

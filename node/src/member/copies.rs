@@ -228,7 +228,7 @@ impl Member {
     /// Whether a copy may be of the patient of this archive's own study: by the keys that are kept of both, where there are any
     /// of the study's patient.
     pub fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> anyhow::Result<bool> {
-        let (theirs, patient) = (self.copy_keys(copy)?, self.resolve(&own.description)?);
+        let (theirs, patient) = (self.copy_keys(copy)?, self.resolve(own)?);
         let mut ours = Vec::new();
         for identifier in patient.linked.iter().chain([&patient.local]) {
             for key in &theirs {

@@ -1,251 +1,337 @@
-//! The crosswalk from hospital numbers to identifiers: rows from a file, kept sealed, resolved for each study.
+//! Loads and removes crosswalk rows, and reports each row that is refused or contradicts the images.
 //!
-//! The rules (disputes, newborns, a family member's card) are policy's; here are the file, the vault and the links
-//! that follow when a row arrives after a study was registered under the hospital's own number.
+//! A row that contradicts the images is stored all the same: it shows that those studies may be another person's. A
+//! later row that agrees with the images replaces it.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, MutexGuard, PoisonError};
+mod unknown_patients;
 
-use tessera_policy::{
-    CheckMode, Crosswalk, CrosswalkRow, Demographics, Identifier, Inserted, Issuer, Resolution, StudyDate, Uid,
-};
-use tessera_storage::engine::{Batch, Ticket};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use anyhow::bail;
+use tessera_policy::{Defect, Demographics, Identifier, Inserted, Resolution, UnlinkedReason};
+use tessera_storage::engine::Ticket;
+
+use self::unknown_patients::Lookalikes;
 use super::Member;
+use super::identity::links_for;
+use super::identity::rows::{Changes, Row, crosswalk_from};
 use super::links::Undoing;
-use super::registrar::Registration;
-use super::vault::{Shelf, Vault};
-use crate::archive::Archive;
-use crate::archive::catalogue::{self, Description, StudyRecord};
+use crate::archive::catalogue::StudyRecord;
+use crate::archive::summary;
 use crate::control::wire::{CrosswalkCall, CrosswalkDone};
 
-/// Pairs of numbers in one site's crosswalk.
-const PAIRS_MAX: usize = 10_000_000;
-/// Studies of one patient that a row may link.
-const STUDIES_MAX: usize = 10_000;
+/// The rows of a call with their line numbers, by local patient ID.
+type Patients = BTreeMap<Identifier, Vec<(u64, Row)>>;
 
-/// The name in the vault of all that is stated of two numbers.
-fn pair_name(row: &CrosswalkRow) -> Vec<u8> {
-    [row.local().canonical_bytes(), row.identifier().canonical_bytes()].concat()
+/// A patient whose studies or links a call may have affected.
+struct Affected {
+    local: Identifier,
+    /// The lines of the patient's rows, with their identifiers.
+    lines: Vec<(u64, Identifier)>,
 }
 
-/// The fields of each row about the same two numbers. All are kept: one of them could be the one that contradicts.
-type Statements = Vec<Vec<String>>;
-
-fn parse(fields: &[String]) -> anyhow::Result<CrosswalkRow> {
-    let fields: Vec<&str> = fields.iter().map(|field| field.trim()).collect();
-    Ok(CrosswalkRow::parse(&fields, CheckMode::Warn)?)
+/// How a row compares with a patient's images.
+struct Comparison {
+    /// What contradicts it, for the operator.
+    contradiction: Option<String>,
+    /// No study agrees with it, or it contradicts its own number.
+    is_refuted: bool,
 }
 
-/// Reads the kept rows.
-pub fn load(archive: &Archive, vault: &Vault) -> anyhow::Result<Crosswalk> {
-    let mut crosswalk = Crosswalk::default();
-    for fields in vault.all::<Statements>(&**archive.engine(), Shelf::Crosswalk, PAIRS_MAX)?.iter().flatten() {
-        crosswalk.insert(parse(fields)?)?;
+fn disagreement(resolution: &Resolution) -> Option<String> {
+    resolution.stopped.iter().find_map(|why| match why {
+        UnlinkedReason::Disagreement { fields, .. } => {
+            Some(fields.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and "))
+        }
+        _ => None,
+    })
+}
+
+fn compare(row: &Row, studies: &[StudyRecord]) -> anyhow::Result<Comparison> {
+    let (alone, local) = (crosswalk_from(std::slice::from_ref(row))?, row.parsed.local());
+    if let Some(fields) = disagreement(&alone.links(local.clone(), &Demographics::default(), None)) {
+        let contradiction = Some(format!("the row contradicts its own ID number in {fields}"));
+        return Ok(Comparison { contradiction, is_refuted: true });
     }
-    Ok(crosswalk)
+    let identified = studies.iter().filter(|study| !summary::demographics(&study.description).is_unidentified());
+    let resolved: Vec<_> = identified.map(|study| (study, links_for(&alone, local, &study.description))).collect();
+    let mut contradicting = resolved.iter().filter_map(|(study, resolution)| Some((study, disagreement(resolution)?)));
+    let contradiction = contradicting.next().map(|(study, fields)| {
+        let more = match contradicting.count() {
+            0 => String::new(),
+            others => format!(" and {others} more"),
+        };
+        format!(
+            "the row contradicts the images in {fields} (study {}{more}), which are not linked",
+            study.description.study
+        )
+    });
+    let is_refuted = contradiction.is_some() && !resolved.iter().any(|(_, resolution)| resolution.is_linked());
+    Ok(Comparison { contradiction, is_refuted })
+}
+
+/// Whether two rows give a number of the same kind and issuer, of which a patient has one.
+fn compete(one: &Row, other: &Row) -> bool {
+    let (one, other) = (one.parsed.identifier().unified(), other.parsed.identifier().unified());
+    (one.kind(), one.issuer()) == (other.kind(), other.issuer())
+}
+
+fn refusal(defect: Defect) -> String {
+    let remedy = match defect {
+        Defect::Rounded => {
+            "Export the column as text; if the document really has this number, use `tessera identity confirm`"
+        }
+        Defect::ScientificNotation => "Export the column as text",
+        Defect::Malformed(..) => "If the document really has this number, use `tessera identity confirm`",
+        _ => "Leave the row out until the number is known",
+    };
+    format!("invalid identifier: {defect}. {remedy}")
+}
+
+/// The records of a CSV text, after an optional header, with their line numbers.
+fn csv_records(text: &str, done: &mut CrosswalkDone) -> Vec<(u64, Vec<String>)> {
+    // The reader would count the lines of other line ends wrong.
+    let text = text.replace("\r\n", "\n");
+    let mut reader =
+        csv::ReaderBuilder::new().has_headers(false).flexible(true).comment(Some(b'#')).from_reader(text.as_bytes());
+    let mut records = Vec::new();
+    for (number, record) in reader.records().enumerate() {
+        let line = record
+            .as_ref()
+            .map_or_else(csv::Error::position, csv::StringRecord::position)
+            .map_or(0, csv::Position::line);
+        match record {
+            Ok(record) if number == 0 && record.get(0).is_some_and(|field| field.eq_ignore_ascii_case("issuer")) => {}
+            Ok(record) => records.push((line, record.iter().map(str::to_owned).collect())),
+            Err(error) => {
+                done.rows += 1;
+                done.refused.push((line, error.to_string()));
+            }
+        }
+    }
+    records
 }
 
 impl Member {
-    pub(super) fn crosswalk(&self) -> MutexGuard<'_, Crosswalk> {
-        self.crosswalk.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Under which identifiers a study belongs.
-    pub fn resolve(&self, d: &Description) -> anyhow::Result<Resolution> {
-        let seen = Demographics::read(&d.patient_name, &d.sex, &d.birth_date);
-        let patient = catalogue::patient_of(d);
-        let issuer = Issuer::parse(&patient.issuer).or_else(|_| Issuer::parse(&self.config.default_site().issuer))?;
-        let examined = StudyDate::parse(&d.study_date).ok();
-        Ok(self.crosswalk().resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &seen, examined))
-    }
-
-    /// Takes the rows of a CSV text; what can't be taken is listed with its line, the rest is taken.
+    /// Loads or removes rows. Rows that are refused are listed with their line; the others take effect.
     pub async fn extend_crosswalk(self: &Arc<Self>, call: CrosswalkCall) -> anyhow::Result<CrosswalkDone> {
-        let mut done = CrosswalkDone::default();
-        let mut locals = BTreeSet::new();
-        // Tickets come true in their order.
-        let mut written = None;
-        // The reader would count the lines of other ends wrong.
-        let csv = call.csv.replace("\r\n", "\n");
-        let mut reader =
-            csv::ReaderBuilder::new().has_headers(false).flexible(true).comment(Some(b'#')).from_reader(csv.as_bytes());
-        for (number, record) in reader.records().enumerate() {
-            let place = record.as_ref().map_or_else(csv::Error::position, csv::StringRecord::position);
-            let line = place.map_or(0, csv::Position::line);
-            // A heading is welcome and not needed; comments are left out.
-            let heading = |record: &csv::StringRecord| {
-                number == 0 && record.get(0).is_some_and(|f| f.eq_ignore_ascii_case("issuer"))
-            };
-            if record.as_ref().is_ok_and(heading) {
-                continue;
-            }
-            done.rows += 1;
-            let read = record.map_err(anyhow::Error::from).and_then(|record| {
-                let fields: Vec<_> = record.iter().map(str::to_owned).collect();
-                Ok((parse(&fields)?, fields))
-            });
-            let (row, fields) = match read {
-                Ok(read) => read,
-                Err(error) => {
-                    done.refused.push((line, format!("{error:#}")));
-                    continue;
-                }
-            };
-            if call.remove {
-                written = self.take_back(&row, line, &mut done).await?.or(written);
-                continue;
-            }
-            done.doubtful.extend(row.fault().map(|fault| (line, fault.to_string())));
-            match self.take_row(row, fields) {
-                Ok((local, inserted, ticket)) => {
-                    written = ticket.or(written);
-                    if let Inserted::Disputed(kind) = inserted {
-                        let why = format!(
-                            "this patient already has a different {kind} identifier; neither is linked until one is \
-                             removed"
-                        );
-                        done.refused.push((line, why));
-                        continue;
-                    }
-                    done.new += u64::from(inserted == Inserted::New);
-                    locals.insert(local);
-                }
-                Err(error) => done.refused.push((line, format!("{error:#}"))),
-            }
+        let (member, remove) = (self.clone(), call.remove);
+        let (mut done, examined, ticket) = tokio::task::spawn_blocking(move || member.store_rows(call)).await??;
+        if let Some(ticket) = ticket {
+            // A changed row may contradict another, so running transfers are decided again.
+            self.refuses_more();
+            self.durable(ticket).await?;
         }
-        if let Some(written) = written {
-            if !call.remove {
-                // A new row may contradict another: what is on its way is decided again.
-                self.refuses_more();
+        let mut unreachable = None;
+        for patient in examined {
+            if unreachable.is_none() {
+                let updated = self.update_links(&patient, remove, &mut done).await;
+                unreachable = updated.err().map(|error| (patient.lines[0].0, error));
             }
-            // Nobody sends a row again that was answered as taken.
-            self.durable(written).await?;
+            // The registrar retries whatever could not be done now.
+            self.revisit_patient(&patient.local)?;
         }
-        for local in locals {
-            done.linked_patients += u64::from(self.link_registered(&local).await?);
-        }
+        let later =
+            |(line, error)| (line, format!("the rows are stored; their links will be updated later: {error:#}"));
+        done.doubtful.extend(unreachable.map(later));
+        [&mut done.refused, &mut done.contradicted, &mut done.doubtful].into_iter().for_each(|lines| lines.sort());
         Ok(done)
     }
 
-    /// Takes a row back, and the links that rest on it: nothing new follows from them, and what was disclosed stays known.
-    /// What was in dispute with it is linked now.
-    async fn take_back(
-        self: &Arc<Self>,
-        row: &CrosswalkRow,
-        line: u64,
-        done: &mut CrosswalkDone,
-    ) -> anyhow::Result<Option<Ticket>> {
-        let (local, other) = (row.local(), row.identifier());
-        let ticket = self.remove_row(row)?;
-        if ticket.is_some() {
-            // What is on its way by this row is decided again, whatever becomes of the links.
-            self.refuses_more();
-        }
-        let mut tell = |rest: String| done.refused.push((line, rest));
-        match self.undo_links(local, other).await {
-            Err(error) => tell(format!("the row was removed, but its link was not: repeat the removal ({error:#})")),
-            Ok(Undoing::NotYet) => {
-                tell("the row was removed, but its link is still pending: repeat the removal in a minute".into());
+    /// Applies the call's rows in one write.
+    fn store_rows(&self, call: CrosswalkCall) -> anyhow::Result<(CrosswalkDone, Vec<Affected>, Option<Ticket>)> {
+        let CrosswalkCall { csv, lines, remove, dry_run } = call;
+        let mut done = CrosswalkDone::default();
+        let records = csv_records(&csv, &mut done)
+            .into_iter()
+            .chain(lines.into_iter().map(|line| (line.line, line.fields.into())));
+        let patients = self.parse_rows(records, remove, &mut done);
+        let (lookalikes, _writing) = (Lookalikes::of(self)?, self.identities.rows.writing());
+        let (mut changes, mut examined, mut changed_lines) = (Changes::default(), Vec::new(), Vec::new());
+        for (local, rows) in patients {
+            let (before, studies) = (self.rows_of(&local)?, self.studies_of(&local)?);
+            let after = match remove {
+                true => without(&before, &rows, &mut done),
+                false => with(&before, &rows, &studies, &mut done)?,
+            };
+            if !remove && studies.is_empty() {
+                done.without_studies += rows.len() as u64;
+                done.doubtful.extend(lookalikes.warning(self, &local)?.map(|warning| (rows[0].0, warning)));
             }
-            Ok(Undoing::Nothing) if ticket.is_none() => tell("this row is not in the crosswalk".into()),
-            Ok(undoing) => {
-                if let Undoing::Stays(foreign) = undoing {
-                    tell(format!("the row was removed, but its link was not: {foreign}"));
-                }
-                let wrong = self.studies_registered(local)?.iter().filter(|known| known.identifier == *other).count();
-                if wrong > 0 {
-                    tell(format!(
-                        "the row was removed, but {wrong} studies remain registered under that identifier, where other \
-                         hospitals can find them: erase each with `tessera erase`"
-                    ));
-                }
-                self.link_registered(local).await?;
-                done.removed += 1;
+            changed_lines.extend(rows.iter().map(|(line, _)| *line));
+            if !dry_run {
+                self.remember_dropped(&local, &before, &after)?;
+                self.change_rows(&mut changes, &before, &after);
+                let lines = || rows.iter().map(|(line, row)| (*line, row.parsed.identifier().clone())).collect();
+                examined.extend((remove || !studies.is_empty()).then(|| Affected { local, lines: lines() }));
             }
         }
-        Ok(ticket)
+        if dry_run {
+            return Ok((done, examined, None));
+        }
+        match self.submit_rows(changes) {
+            Ok(ticket) => Ok((done, examined, Some(ticket))),
+            Err(error) => {
+                changed_lines.retain(|line| !done.refused.iter().any(|(refused, _)| refused == line));
+                done.refused
+                    .extend(changed_lines.into_iter().map(|line| (line, format!("cannot store the row: {error:#}"))));
+                Ok((
+                    CrosswalkDone { rows: done.rows, refused: done.refused, ..CrosswalkDone::default() },
+                    Vec::new(),
+                    None,
+                ))
+            }
+        }
     }
 
-    /// Of two numbers, and of `other` with those that the same patient has besides.
-    async fn undo_links(self: &Arc<Self>, local: &Identifier, other: &Identifier) -> anyhow::Result<Undoing> {
-        if !self.is_linked(local, other)? && self.studies_registered(local)?.is_empty() {
-            // No key is asked for in vain.
-            return Ok(Undoing::Nothing);
-        }
-        let mut numbers = vec![local.clone()];
-        {
-            let crosswalk = self.crosswalk();
-            let others = crosswalk.identifiers_of(local).filter(|number| !crosswalk.states(number, other));
-            numbers.extend(others.cloned());
-        }
-        let mut undone = Undoing::Nothing;
-        for number in numbers {
-            undone = undone.min(self.unlink(&number, other).await?);
-        }
-        Ok(undone)
-    }
-
-    /// `None`: it was not there.
-    fn remove_row(&self, row: &CrosswalkRow) -> anyhow::Result<Option<Ticket>> {
-        let mut crosswalk = self.crosswalk();
-        if !crosswalk.remove(row.local(), row.identifier()) {
-            return Ok(None);
-        }
-        let mut batch = Batch::new();
-        self.vault.delete(&mut batch, Shelf::Crosswalk, &pair_name(row));
-        Ok(Some(self.archive.engine().submit(batch)?))
-    }
-
-    fn studies_registered(&self, local: &Identifier) -> anyhow::Result<Vec<Registration>> {
-        let patient = catalogue::LocalPatient::of(local.issuer().as_str(), local.reveal());
-        let studies = catalogue::studies_of(&**self.archive.engine(), &patient, STUDIES_MAX)?;
-        let registrations = studies.iter().filter_map(|uid| self.registration(uid).transpose());
-        registrations.collect()
-    }
-
-    /// Keeps a row with the fields it was read from.
-    fn take_row(
+    fn parse_rows(
         &self,
-        row: CrosswalkRow,
-        fields: Vec<String>,
-    ) -> anyhow::Result<(Identifier, Inserted, Option<Ticket>)> {
-        let (local, name) = (row.local().clone(), pair_name(&row));
-        let mut crosswalk = self.crosswalk();
-        let kept: Option<Statements> = self.vault.get(&**self.archive.engine(), Shelf::Crosswalk, &name)?;
-        let mut statements = kept.unwrap_or_default();
-        if statements.iter().any(|kept| parse(kept).is_ok_and(|kept| kept == row)) {
-            return Ok((local, crosswalk.insert(row)?, None));
+        records: impl Iterator<Item = (u64, Vec<String>)>,
+        remove: bool,
+        done: &mut CrosswalkDone,
+    ) -> Patients {
+        let mut patients = Patients::new();
+        for (line, fields) in records {
+            done.rows += 1;
+            match self.parse_row(fields, remove) {
+                Ok(row) => patients.entry(row.parsed.local().clone()).or_default().push((line, row)),
+                Err(error) => done.refused.push((line, format!("{error:#}"))),
+            }
         }
-        statements.push(fields);
-        // What the disk did not take does not count either.
-        crosswalk.check_room(&row)?;
-        let mut batch = Batch::new();
-        self.vault.put(&mut batch, Shelf::Crosswalk, &name, &statements);
-        let ticket = self.archive.engine().submit(batch)?;
-        Ok((local, crosswalk.insert(row)?, Some(ticket)))
+        patients
     }
 
-    /// Links what was registered under the hospital's own number before the row came.
-    async fn link_registered(self: &Arc<Self>, local: &Identifier) -> anyhow::Result<bool> {
-        let patient = catalogue::LocalPatient::of(local.issuer().as_str(), local.reveal());
-        let mut linked = false;
-        for uid in catalogue::studies_of(&**self.archive.engine(), &patient, STUDIES_MAX)? {
-            let Some(study) = self.registered(&uid)? else { continue };
-            linked |= self.link_all(local, &self.resolve(&study.description)?.linked).await?;
+    /// A row with a defective identifier can be removed, but not loaded.
+    fn parse_row(&self, mut fields: Vec<String>, remove: bool) -> anyhow::Result<Row> {
+        if let Some(issuer) = fields.first_mut().filter(|issuer| issuer.trim().is_empty()) {
+            *issuer = self.identities.issuers.own().to_string();
         }
-        Ok(linked)
+        let number = fields.get(3).and_then(|value| value.rsplit('/').next());
+        if !remove && fields.get(1).map(String::as_str).into_iter().chain(number).any(Defect::is_scientific_notation) {
+            bail!(refusal(Defect::ScientificNotation));
+        }
+        let mut row = Row::parse(fields, &self.identities.issuers)?;
+        let unified = row.parsed.identifier().unified();
+        if unified != *row.parsed.identifier() {
+            row.fields.splice(2..4, [unified.kind().to_string(), unified.reveal().to_owned()]);
+            row = Row::parse(row.fields, &self.identities.issuers)?;
+        }
+        let row = self.with_confirmation(row)?;
+        match row.parsed.defect() {
+            Some(defect) if !remove => bail!(refusal(defect)),
+            _ => Ok(row),
+        }
     }
 
-    /// A study that is registered. Who registers one resolves its numbers under the same lock: either it knows the row
-    /// that came meanwhile, or it is found here.
-    fn registered(&self, uid: &str) -> anyhow::Result<Option<StudyRecord>> {
+    /// Keeps the identifiers of dropped rows that were in use, so that their links are removed and their denials count.
+    fn remember_dropped(&self, local: &Identifier, before: &[Row], after: &[Row]) -> anyhow::Result<()> {
+        let unscoped = self.identities.issuers.unscoped(local);
+        for dropped in before.iter().filter(|row| !after.iter().any(|kept| kept.pair == row.pair)) {
+            let identifier = dropped.parsed.identifier();
+            let is_defective = identifier.defect().is_some_and(|defect| defect != Defect::Placeholder);
+            for form in [identifier.clone(), identifier.unified()] {
+                let was_linked = unscoped.as_ref().map_or(Ok(false), |unscoped| self.is_linked(unscoped, &form))?;
+                if is_defective || was_linked || self.is_linked(local, &form)? {
+                    self.add_former(local, &form)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the links that a patient's registered studies now have, and removes those that lost their row.
+    async fn update_links(
+        self: &Arc<Self>,
+        patient: &Affected,
+        remove: bool,
+        done: &mut CrosswalkDone,
+    ) -> anyhow::Result<()> {
+        let (local, mut registered) = (&patient.local, Vec::new());
+        self.remove_stale_links(local).await?;
+        for study in self.studies_of(local)? {
+            registered.extend(self.is_registered(&study.description.study)?.then_some(study));
+        }
+        // The ledger may have a link that this directory does not know: another node's, or one from before a restore.
+        for (line, removed) in patient.lines.iter().filter(|_| remove && !registered.is_empty()) {
+            if !self.is_being_undone(local, removed)?
+                && let Undoing::Stays(foreign) = self.unlink(local, removed).await?
+            {
+                done.refused.push((*line, format!("the row was removed, but its link was not: {foreign}")));
+            }
+        }
+        let mut is_linked = false;
+        for study in &registered {
+            is_linked |= self.link_all(local, &self.resolve(study)?.linked).await?;
+        }
+        done.linked_patients += u64::from(is_linked && !remove);
+        Ok(())
+    }
+
+    /// The registrar resolves a study under the same lock: either it saw the new row, or the study is found here.
+    fn is_registered(&self, study: &str) -> anyhow::Result<bool> {
         let _writing = self.archive.writing();
-        if self.registration(uid)?.is_none() {
-            return Ok(None);
-        }
-        Ok(catalogue::study(&**self.archive.engine(), uid)?)
+        Ok(self.registration(study)?.is_some())
     }
+}
+
+/// A patient's stored rows with the given ones added.
+fn with(
+    before: &[Row],
+    given: &[(u64, Row)],
+    studies: &[StudyRecord],
+    done: &mut CrosswalkDone,
+) -> anyhow::Result<Vec<Row>> {
+    let compared: Vec<Comparison> =
+        given.iter().map(|(_, row)| compare(row, studies)).collect::<anyhow::Result<_>>()?;
+    let mut after = Vec::new();
+    for stored in before {
+        let is_given = given.iter().any(|(_, row)| row.parsed == stored.parsed);
+        let has_better =
+            given.iter().zip(&compared).any(|((_, row), result)| !result.is_refuted && compete(row, stored));
+        let is_replaced =
+            !is_given && has_better && (stored.parsed.defect().is_some() || compare(stored, studies)?.is_refuted);
+        after.extend((!is_replaced).then(|| stored.clone()));
+    }
+    let (mut crosswalk, mut accepted) = (crosswalk_from(&after)?, Vec::new());
+    for ((line, row), result) in given.iter().zip(compared) {
+        match crosswalk.insert(row.parsed.clone()) {
+            Err(full) => done.refused.push((*line, full.to_string())),
+            Ok(inserted) => {
+                after.extend((!after.iter().any(|stored| stored.parsed == row.parsed)).then(|| row.clone()));
+                accepted.push((*line, row, result, inserted == Inserted::New));
+            }
+        }
+    }
+    for (line, row, result, is_new) in accepted {
+        let (local, identifier) = (row.parsed.local(), row.parsed.identifier());
+        done.contradicted.extend(result.contradiction.map(|why| (line, why)));
+        if crosswalk.states(local, identifier) {
+            done.new += u64::from(is_new);
+            done.usable += u64::from(!result.is_refuted);
+        } else {
+            let kind = identifier.kind();
+            let why =
+                format!("this patient also has a different {kind} identifier; neither is linked until one is removed");
+            done.refused.push((line, why));
+        }
+    }
+    Ok(after)
+}
+
+/// A patient's stored rows without those for the given identifiers, whatever demographics they were loaded with.
+fn without(before: &[Row], given: &[(u64, Row)], done: &mut CrosswalkDone) -> Vec<Row> {
+    let mut after = before.to_vec();
+    for (line, row) in given {
+        let is_it = |stored: &Row| stored.parsed.identifier().unified() == *row.parsed.identifier();
+        if after.iter().any(is_it) {
+            after.retain(|stored| !is_it(stored));
+            done.removed += 1;
+        } else {
+            done.refused.push((*line, "this row is not in the crosswalk".into()));
+        }
+    }
+    after
 }
 
 #[cfg(test)]

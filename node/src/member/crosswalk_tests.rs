@@ -1,15 +1,16 @@
 //! Rows that come before, after and while a study is registered, and what a start knows of them.
 
-use tessera_policy::{Identifier, UnlinkedReason};
+use std::collections::BTreeSet;
 
 use super::*;
+use crate::archive::catalogue::Description;
 use crate::member::testing::{A, B, NOBODY, World, quiet_study};
 
 const RESIDENT: &str = "TRIAL,1,resident,110101199003070003";
 const PASSPORT: &str = "TRIAL,1,passport,CHN/E10000001";
 
 async fn told(world: &World, csv: &str) -> CrosswalkDone {
-    let call = CrosswalkCall { csv: csv.to_owned(), remove: false };
+    let call = CrosswalkCall { csv: csv.to_owned(), remove: false, ..CrosswalkCall::default() };
     let done = world.members[A].extend_crosswalk(call).await.expect("rows");
     assert_eq!(done.refused, Vec::new(), "{csv}");
     done
@@ -24,7 +25,7 @@ fn stops(world: &World, name: &str) -> Vec<UnlinkedReason> {
         patient_name: name.into(),
         ..Description::default()
     };
-    world.members[A].resolve(&description).expect("resolved").stopped
+    world.members[A].resolve_at("hospital-a", &description).expect("resolved").stopped
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -37,7 +38,7 @@ async fn rows_that_contradict_one_another_do_so_after_a_start_too() {
         }
         world.reopen(A);
     }
-    let call = CrosswalkCall { csv: format!("{RESIDENT}\n"), remove: true };
+    let call = CrosswalkCall { csv: format!("{RESIDENT}\n"), remove: true, ..CrosswalkCall::default() };
     assert_eq!(world.members[A].extend_crosswalk(call).await.expect("taken back").removed, 1);
     world.reopen(A);
     assert_eq!(stops(&world, "Test^One"), [UnlinkedReason::NoRow], "all that was stated of the two numbers is gone");
@@ -48,7 +49,7 @@ async fn a_row_that_finds_no_room_on_the_disk_is_refused_each_time_and_links_not
     let mut world = World::found().await;
     world.fills_disk(A, true);
     for _ in 0..2 {
-        let call = CrosswalkCall { csv: RESIDENT.into(), remove: false };
+        let call = CrosswalkCall { csv: RESIDENT.into(), remove: false, ..CrosswalkCall::default() };
         let done = world.members[A].extend_crosswalk(call).await.expect("an answer");
         assert_eq!((done.new, done.refused.len()), (0, 1), "{:?}", done.refused);
         assert_eq!(stops(&world, "Test^One"), [UnlinkedReason::NoRow]);
@@ -94,7 +95,7 @@ async fn a_hospitals_own_number_leads_others_nowhere_and_a_row_that_is_taken_bac
     }
     let rules = || world.members[A].changes.borrow().rules;
     let before = rules();
-    let call = CrosswalkCall { csv: PASSPORT.into(), remove: true };
+    let call = CrosswalkCall { csv: PASSPORT.into(), remove: true, ..CrosswalkCall::default() };
     let done = world.members[A].extend_crosswalk(call).await.expect("taken back");
     assert_eq!((done.removed, done.refused), (1, Vec::new()));
     assert!(rules() > before, "what is on its way there is decided again at once");

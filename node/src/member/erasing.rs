@@ -5,10 +5,12 @@
 //! and copies at other hospitals close when the entry reaches them. Not here: this hospital's own images, which its archive keeps for
 //! as long as it must.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
+use tessera_consensus::kernel::erasure;
 use tessera_consensus::{Lane, UnixMillis};
 use tessera_federation::history;
 use tessera_federation::machine;
@@ -17,7 +19,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, ErasurePublic, Tag};
 use tessera_storage::engine::Batch;
 
-use super::registrar::matter_of_nothing;
+use super::registrar::{Registration, matter_of_nothing};
 use super::vault::Shelf;
 use super::{Member, locked};
 use crate::control::wire::{EraseCall, EraseDone};
@@ -46,6 +48,14 @@ impl Member {
         Ok(machine::tag(self.replica.view(), &known.tag)?.is_some_and(|record| record.withdrawn.is_some()))
     }
 
+    /// Whether an operator erased a study, here or by the ledger's record. A withdrawal alone is no erasure.
+    pub(super) fn was_erased(&self, known: &Registration) -> anyhow::Result<bool> {
+        let decided: Option<Decided> =
+            self.vault.get(&**self.archive.engine(), Shelf::Erased, known.study.as_bytes())?;
+        let Some(record) = machine::tag(self.replica.view(), &known.tag)? else { return Ok(decided.is_some()) };
+        Ok(decided.is_some() || erasure::erased_by(self.replica.view(), record.index)?.is_some())
+    }
+
     /// Erases what was registered of one examination.
     pub async fn erase(self: &Arc<Self>, call: EraseCall) -> anyhow::Result<EraseDone> {
         let EraseCall { study, reason, by } = call;
@@ -59,7 +69,12 @@ impl Member {
         let known = known.with_context(|| format!("this hospital has not registered study {study}"))?;
         self.give_no_more(&study, Decided { by, reason, at: self.recorded_now() }).await?;
         // What follows may need the core. Whoever asks again goes on here.
-        let keys = self.keys_of(&known.identifier, true).await?;
+        let mut records = self.withdrawn_records(&study)?;
+        records.push((known.identifier, known.record));
+        let mut keys = Vec::new();
+        for identifier in records.iter().map(|(identifier, _)| identifier).collect::<BTreeSet<_>>() {
+            keys.extend(self.keys_of(identifier, true).await?);
+        }
         let (records, ticket) = {
             // Nobody registers anything meanwhile.
             let _placing = locked(&self.placing);
@@ -70,7 +85,8 @@ impl Member {
                  certified (`tessera status`)"
             );
             let found = history::look_up(&self.replica, &keys)?;
-            let tags = found.records_of(&known.site, known.record).map_err(|problem| {
+            let tags = records.iter().map(|(_, record)| found.records_of(&known.site, *record));
+            let tags = tags.collect::<Result<Vec<_>, _>>().map(|tags| tags.concat()).map_err(|problem| {
                 anyhow::anyhow!(
                     "cannot read all of this hospital's records for the patient; retry later: {}",
                     problem.cause

@@ -12,6 +12,7 @@ use tessera_federation::history::{self, FoundLink, FoundStudy, History};
 use tessera_policy::{ConsentId, Identifier, PersonName};
 
 use super::Member;
+use super::identity::input::CONFIRMED;
 use super::lookups::{Asked, Occasion};
 use crate::archive::catalogue::StudyRecord;
 use crate::archive::copies::{self, CopyId, CopyRecord, Shown};
@@ -54,11 +55,19 @@ impl Person {
 }
 
 impl Member {
-    /// Follows links from `identifier` to the person's other numbers. Who asked is written down first.
-    pub async fn person(&self, identifier: &Identifier, asked: Asked<'_>) -> anyhow::Result<Person> {
+    /// Follows links from an identifier, as it was typed, to the person's others. The lookup is logged first.
+    pub async fn person(&self, typed: &Identifier, asked: Asked<'_>) -> anyhow::Result<Person> {
         let mut person = Person::default();
-        let mut seen = BTreeSet::from([identifier.clone()]);
-        let mut queue = VecDeque::from([identifier.clone()]);
+        let mut queue = VecDeque::from(self.meanings(typed)?);
+        // Consents stay visible and revocable under whatever they were recorded.
+        let is_about_consents = matches!(asked.occasion, Occasion::Consents | Occasion::Revocation);
+        if is_about_consents && !queue.contains(typed) {
+            queue.push_back(typed.clone());
+        }
+        if !is_about_consents {
+            self.ensure_identifies(&queue[0]).await?;
+        }
+        let mut seen: BTreeSet<Identifier> = queue.iter().cloned().collect();
         while let Some(identifier) = queue.pop_front() {
             let keys = match self.keys_of(&identifier, false).await {
                 Ok(keys) => keys,
@@ -72,7 +81,8 @@ impl Member {
             };
             // A chain that somebody filled takes seconds to walk.
             let (replica, with) = (self.replica.clone(), keys.clone());
-            let found = tokio::task::spawn_blocking(move || history::look_up(&replica, &with)).await??;
+            let mut found = tokio::task::spawn_blocking(move || history::look_up(&replica, &with)).await??;
+            drop_unconfirmed(&identifier, &mut found);
             for (other, site) in self.leads_from(&identifier, &found)? {
                 if seen.len() == IDENTIFIERS_MAX && !seen.contains(&other) {
                     let why = format!(
@@ -132,7 +142,7 @@ impl Member {
 
     /// The answer for people and programs.
     pub async fn history(self: &Arc<Self>, call: &HistoryCall) -> anyhow::Result<HistoryDone> {
-        let identifier = Identifier::parse(&call.id)?;
+        let identifier = self.parse_patient(&call.id)?;
         let asked = Asked { occasion: Occasion::History, user: &call.user };
         let (this, person) = (self.clone(), self.person(&identifier, asked).await?);
         tokio::task::spawn_blocking(move || this.history_of(&identifier, person)).await?
@@ -169,7 +179,30 @@ impl Member {
             done.studies.push(shown);
         }
         done.names_disagree = names_disagree(done.studies.iter().map(|study| study.patient_name.as_str()));
+        done.missing.extend(self.unregistered(&person, &done)?);
+        if done.studies.is_empty() {
+            done.hints = self.hints(identifier)?;
+        }
         Ok(done)
+    }
+
+    /// Says how many of the person's studies in this archive are not in the ledger yet.
+    fn unregistered(&self, person: &Person, done: &HistoryDone) -> anyhow::Result<Option<String>> {
+        let mut locals: BTreeSet<Identifier> = person.identifiers.iter().cloned().collect();
+        for identifier in &person.identifiers {
+            locals.extend(self.paired_with(identifier)?.into_iter().filter(|paired| paired.1).map(|paired| paired.0));
+        }
+        let mut count = 0;
+        for local in &locals {
+            for uid in self.studies_of(local)?.into_iter().map(|study| study.description.study) {
+                let is_listed = done.studies.iter().any(|study| study.here && study.study_uid == uid);
+                count += usize::from(!is_listed && self.is_awaiting_registration(&uid)?);
+            }
+        }
+        let quiet_s = self.config.archive.quiet_period_ms.div_ceil(1_000);
+        Ok((count > 0).then(|| {
+            format!("{count} studies at this hospital are not registered yet, which happens {quiet_s} s after their last image")
+        }))
     }
 
     /// Which number a record lies under and by whose links, where that is not the number that was asked for.
@@ -224,9 +257,21 @@ impl Member {
     /// Whether a study of this archive is the person's with these numbers, by its own number or by the crosswalk.
     pub(super) fn is_of(&self, numbers: &[Identifier], own: &StudyRecord) -> bool {
         // What can't be resolved is nobody's.
-        self.resolve(&own.description)
+        self.resolve(own)
             .is_ok_and(|found| numbers.iter().any(|number| *number == found.local || found.linked.contains(number)))
     }
+}
+
+/// Removes what must not join records: studies directly under an identifier with a defect, and links to or from one
+/// that no operator has confirmed. Release 8905e2b wrote both.
+fn drop_unconfirmed(under: &Identifier, found: &mut History) {
+    if under.defect().is_some() {
+        found.studies.clear();
+    }
+    found.links.retain(|link| {
+        let defect = under.defect().or_else(|| link.details.other.as_ref()?.defect());
+        defect.is_none_or(|defect| defect.can_be_confirmed() && link.details.evidence >= CONFIRMED)
+    });
 }
 
 /// Whether two of the names are, as far as their spellings tell, two persons'.

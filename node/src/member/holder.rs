@@ -10,19 +10,26 @@ use tessera_federation::deciding::{Inquiry, Present, Wanted, Witness, question};
 use tessera_federation::history::{self, FoundConsent};
 use tessera_federation::policy_site;
 use tessera_policy::{
-    ConsentDecision, ConsentId, Decision, Identifier, KnownConsent, Modality, Purpose, ReleaseState, StudyFacts, Uid,
-    UnlinkedReason, UserAssertion, VisibilityClass,
+    ConsentDecision, ConsentId, Decision, Defect, Identifier, KnownConsent, Modality, Purpose, ReleaseState,
+    StudyFacts, Uid, UserAssertion, VisibilityClass,
 };
 
 use super::Member;
 use super::registrar::Registration;
-use crate::archive::catalogue;
+use crate::archive::{catalogue, holds};
+
+const PAUSED: &str =
+    "the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
+const IN_DOUBT: &str = "the patient data in this study conflict with the holder's other records, so a patient-wide consent \
+    does not cover it; ask the holder to resolve the conflict, or obtain a consent for this study alone";
 
 /// The rules' answer, and until when it can stand at the latest.
 pub struct Decided {
     pub decision: Decision,
     /// When the first of the patient's consents ends: then it is decided again.
     pub until: Option<UnixMillis>,
+    /// Set when a consent would allow the request, were it not for a doubt about whose the study is.
+    pub under_review: Option<&'static str>,
 }
 
 /// Who asks for what.
@@ -40,10 +47,8 @@ impl Member {
         let Some(study) = catalogue::study(&**self.archive.engine(), &registration.study)? else {
             return Ok((vec![registration.identifier.clone()], false));
         };
-        let resolution = self.resolve(&study.description)?;
-        let is_doubtful =
-            |why: &UnlinkedReason| matches!(why, UnlinkedReason::Newborn | UnlinkedReason::Disagreement { .. });
-        let may_be_anothers = resolution.linked.is_empty() && resolution.stopped.iter().any(is_doubtful);
+        let resolution = self.resolve(&study)?;
+        let may_be_anothers = self.is_in_doubt(&study, &resolution)?;
         Ok((std::iter::once(resolution.local).chain(resolution.linked).collect(), may_be_anothers))
     }
 
@@ -64,10 +69,16 @@ impl Member {
         under: &Identifier,
     ) -> anyhow::Result<Vec<KnownConsent>> {
         let sites = self.own_sites();
+        let mut visited: BTreeSet<Identifier> = own.iter().cloned().collect();
         let mut inquiry = Inquiry::new(&sites, own, under);
         while let Some(identifier) = inquiry.next() {
             let keys = self.keys_of(&identifier, true).await?;
-            let history = history::look_up(&self.replica, &keys)?;
+            let mut history = history::look_up(&self.replica, &keys)?;
+            // Release 8905e2b linked placeholders. Their denials count, but their other patients' do not.
+            if identifier.defect() == Some(Defect::Placeholder) {
+                history.links.retain(|link| link.details.other.as_ref().is_some_and(|other| visited.contains(other)));
+            }
+            visited.insert(identifier.clone());
             self.note_unreadable(&history.problems);
             inquiry.take(history, self.beside(&identifier)?)?;
         }
@@ -95,13 +106,7 @@ impl Member {
         let record = catalogue::study(&**self.archive.engine(), study)?;
         let modalities = record.map(|record| record.modalities).unwrap_or_default();
         let (identifiers, may_be_anothers) = self.own_identifiers(&asked.registration)?;
-        let mut consents = self.known_consents(identifiers, &asked.registration.identifier).await?;
-        if may_be_anothers {
-            // Whoever's consent it is, it must name this very examination.
-            let uid = Uid::parse(study)?;
-            consents
-                .retain(|known| known.terms.decision() == ConsentDecision::Deny || known.terms.studies().names(&uid));
-        }
+        let consents = self.known_consents(identifiers, &asked.registration.identifier).await?;
         let (now, age_ms) = match self.trusted() {
             Ok((now, age)) => (now, age),
             Err(_) => (UnixMillis(crate::archive::ingest::now_ms()), None),
@@ -123,7 +128,21 @@ impl Member {
             },
         };
         let present = Present { now, age_ms, limit_ms: self.domain.freshness_limit_ms };
-        let (request, until) = question(wanted, consents, present);
-        Ok(Decided { decision: self.rules.decide(&request), until })
+        let decide = |consents: Vec<KnownConsent>| {
+            let (request, until) = question(wanted.clone(), consents, present);
+            Decided { decision: self.rules.decide(&request), until, under_review: None }
+        };
+        let is_paused = holds::is_paused(&**self.archive.engine(), study)?;
+        let decided = decide(consents.clone());
+        if matches!(decided.decision, Decision::Deny { .. }) || !(is_paused || may_be_anothers) {
+            return Ok(decided);
+        }
+        // Whoever's consent it is, it must name this very study; while the study is paused, not even that is enough.
+        let counts = |known: &KnownConsent| {
+            known.terms.decision() == ConsentDecision::Deny
+                || (!is_paused && known.terms.studies().names(&wanted.study.study))
+        };
+        let under_review = Some(if is_paused { PAUSED } else { IN_DOUBT });
+        Ok(Decided { under_review, ..decide(consents.into_iter().filter(counts).collect()) })
     }
 }

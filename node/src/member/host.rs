@@ -60,13 +60,14 @@ impl Host {
             purpose: request.purpose,
             registration,
         };
-        let Decided { decision, until } = self.runtime.block_on(self.member.decide(&question))?;
+        let Decided { decision, until, under_review } = self.runtime.block_on(self.member.decide(&question))?;
         if let Decision::Deny { .. } = &decision {
             tracing::info!(?decision, requester = %request.requester_site, "retrieval refused");
-            return match decision.for_requester() {
-                Decision::Deny { reasons } => Ok(denied(&reasons)),
-                Decision::Allow { .. } => Ok(denied(&[])),
-            };
+            return Ok(match (decision.for_requester(), under_review) {
+                (_, Some(why)) => Ruling::Deny { code: RefusalCode::DENIED, reasons: vec![why.to_owned()] },
+                (Decision::Deny { reasons }, None) => denied(&reasons),
+                (Decision::Allow { .. }, None) => denied(&[]),
+            });
         }
         let (record, revision) = (request.study.record, request.study.revision);
         let Some(kept) = self.member.kept_manifest(record, revision)? else {

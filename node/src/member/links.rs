@@ -19,11 +19,12 @@ use tessera_federation::machine;
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, LinkDetails, LinkHalf, LinkPublic, LinkSealed, UnlinkPublic};
-use tessera_policy::{EvidenceClass, Identifier};
+use tessera_policy::{Defect, EvidenceClass, Identifier};
 use tessera_storage::engine::Batch;
 
 use super::again::is_of_a_broken_disk;
 use super::authorship::Foreign;
+use super::identity::input::CONFIRMED;
 use super::registrar::Matter;
 use super::vault::Shelf;
 use super::{Member, locked};
@@ -57,7 +58,7 @@ impl Member {
         }
         let mut any = false;
         for (one, other) in pairs {
-            if self.crosswalk().states(one, other) {
+            if self.crosswalk_around(one)?.states(one, other) {
                 any |= self.write_link(one, other, true).await?;
             }
         }
@@ -66,11 +67,20 @@ impl Member {
 
     /// Numbers that this hospital has for the same person's as this one, or had lately, and whether rows say so now.
     pub(super) fn beside(&self, number: &Identifier) -> anyhow::Result<Vec<(Identifier, bool)>> {
-        let mut beside: Vec<(Identifier, bool)> = {
-            let crosswalk = self.crosswalk();
-            let others = crosswalk.identifiers_of(number).chain(crosswalk.locals_of(number));
-            others.map(|other| (other.clone(), crosswalk.states(number, other))).collect()
-        };
+        // A placeholder leads to everybody who ever had it.
+        if number.defect() == Some(Defect::Placeholder) {
+            return Ok(Vec::new());
+        }
+        let mut beside = self.paired_with(number)?;
+        // A row for a patient without studies here may be about another hospital's patient ID, under which denials lie.
+        for (local, _) in beside.clone() {
+            if let Some(unscoped) = self.identities.issuers.unscoped(&local)
+                && self.studies_of(&local)?.is_empty()
+            {
+                beside.push((unscoped, false));
+            }
+        }
+        beside.extend(self.former_identifiers(number)?.into_iter().map(|former| (former, false)));
         let undone: Vec<(Identifier, Identifier)> =
             self.vault.all(&**self.archive.engine(), Shelf::Unlinks, AGAIN_MAX)?;
         beside.extend(undone.into_iter().filter_map(|(one, other)| match (one == *number, other == *number) {
@@ -81,11 +91,13 @@ impl Member {
         Ok(beside)
     }
 
-    /// The numbers to which this node has linked one, by rows that stand.
+    /// The identifiers that supported rows give to the same person. A patient ID leads to its rows' identifiers even
+    /// before it has a study, and so before there is a link in the ledger.
     pub(super) fn linked_here(&self, number: &Identifier) -> anyhow::Result<Vec<Identifier>> {
-        let mut linked = Vec::new();
-        for (other, is_stated) in self.beside(number)? {
-            if is_stated && (self.is_linked(number, &other)? || self.is_linked(&other, number)?) {
+        let (crosswalk, mut linked) = (self.crosswalk_of(number)?, Vec::new());
+        for (other, is_supported) in self.paired_with(number)? {
+            let is_own_row = crosswalk.identifiers_of(number).any(|of_row| *of_row == other);
+            if is_supported && (is_own_row || self.is_linked(&other, number)?) {
                 linked.push(other);
             }
         }
@@ -146,10 +158,15 @@ impl Member {
         let mut batch = Batch::new();
         self.vault.delete(&mut batch, Shelf::Unlinks, &pair_name(local, other));
         self.archive.submit(batch)?;
-        if self.crosswalk().states(local, other) { self.link_lost(local, other) } else { Ok(()) }
+        let is_supported = self.paired_with(local)?.contains(&(other.clone(), true));
+        if is_supported || self.have_a_patient_id_in_common(local, other)? {
+            self.link_lost(local, other)
+        } else {
+            Ok(())
+        }
     }
 
-    fn is_being_undone(&self, local: &Identifier, other: &Identifier) -> anyhow::Result<bool> {
+    pub(super) fn is_being_undone(&self, local: &Identifier, other: &Identifier) -> anyhow::Result<bool> {
         let pair: Option<(Identifier, Identifier)> =
             self.vault.get(&**self.archive.engine(), Shelf::Unlinks, &pair_name(local, other))?;
         Ok(pair.is_some())
@@ -180,9 +197,11 @@ impl Member {
         let mut sealed = Vec::new();
         let _placing = locked(&self.placing);
         // By another task, while this one waited for the keys.
-        if self.is_linked(local, other)? || by_rows && !self.crosswalk().states(local, other) {
+        if self.is_linked(local, other)? || by_rows && !self.crosswalk_around(local)?.states(local, other) {
             return Ok(false);
         }
+        let is_confirmed = local.defect().or(other.defect()).is_some() && by_rows;
+        let evidence = if is_confirmed { CONFIRMED } else { EvidenceClass::StaffAttestation };
         let is_there = |link: &history::FoundLink| {
             link.ended.is_none() && link.details.site == site && link.details.other.as_ref() == Some(local)
         };
@@ -207,7 +226,7 @@ impl Member {
                 version: v1::VERSION,
                 other: LinkDetails::named_under(number, at_the_other_end),
                 site: site.clone(),
-                evidence: EvidenceClass::StaffAttestation,
+                evidence,
                 recorded_at: self.recorded_now(),
             };
             sealed.push(key.seal_format(Binding::tag(v1::LINK, Part::Details, &free.tag), &details, &mut rng()));
@@ -247,7 +266,12 @@ impl Member {
         let lost: Vec<(Identifier, Identifier)> =
             self.vault.all(&**self.archive.engine(), Shelf::LinksAgain, AGAIN_MAX)?;
         for (local, other) in lost {
-            match self.link(&local, &other).await {
+            // A link with a defective identifier needs its confirmed row; release 8905e2b may have queued one without.
+            let linked = match local.defect().or(other.defect()) {
+                Some(_) => self.write_link(&local, &other, true).await,
+                None => self.link(&local, &other).await,
+            };
+            match linked {
                 Err(error) if is_of_a_broken_disk(&error) => return Err(error),
                 Err(error) => {
                     tracing::debug!(why = format!("{error:#}"), "failed to resubmit a link; will retry");

@@ -244,12 +244,14 @@ impl Member {
 
     /// Who looked a patient up at this node, newest first, by the whole chain: nothing beside it could leave one out.
     fn lookups_of(&self, id: Option<&str>) -> anyhow::Result<LookupsDone> {
-        let identifier = id.map(Identifier::parse).transpose()?;
+        let identifier = id.map(|id| self.parse_patient(id)).transpose()?;
+        let mut meant = identifier.as_ref().map_or(Ok(Vec::new()), |typed| self.meanings(typed))?;
+        meant.extend(identifier.clone());
         let patient = identifier.as_ref().map(Identifier::to_string).unwrap_or_default();
         let mut done = LookupsDone { patient, ..LookupsDone::default() };
         let mut newest = VecDeque::new();
         let checked = self.check_lookups(&mut |lookup| {
-            if !identifier.as_ref().is_some_and(|identifier| lookup.identifiers.contains(identifier)) {
+            if !meant.iter().any(|identifier| lookup.identifiers.contains(identifier)) {
                 return;
             }
             newest.push_front(LookupShown {

@@ -22,13 +22,16 @@ use tessera_federation::wire::v1::{
     self, Manifest, ManifestObject, ObjectContent, StudyDetails, StudyPublic, StudySealed, StudyShown, StudyStatistics,
     Tag,
 };
-use tessera_policy::{BodyRegion, ConsentId, Identifier, Modality, ReleaseState, StudyDate, Uid, VisibilityClass};
+use tessera_policy::{
+    BodyRegion, ConsentId, Identifier, Modality, ReleaseState, Resolution, StudyDate, Uid, VisibilityClass,
+};
 use tessera_storage::engine::Batch;
 
 use super::Member;
 use super::locked;
 use super::vault::Shelf;
 use crate::archive::catalogue::{self, LocalPatient, StudyRecord};
+use crate::archive::holds;
 use crate::archive::ingest::now_ms;
 use crate::founding::rng;
 
@@ -144,28 +147,38 @@ impl Member {
         failures.into_iter().next().map_or(Ok(()), Err)
     }
 
-    async fn register(self: &Arc<Self>, mut study: StudyRecord) -> anyhow::Result<()> {
+    async fn register(self: &Arc<Self>, study: StudyRecord) -> anyhow::Result<()> {
         if study.fetched_from.is_some() {
             return self.close_only(&study.description.study);
         }
         let uid = study.description.study.clone();
-        let known = self.registration(&uid)?;
-        if self.is_taken_out(&uid)? {
-            tracing::warn!("received images for an erased or withdrawn study; it is not registered again");
-            return self.close_only(&uid);
-        }
         // The next revision supersedes this one, so it waits until the ledger has settled it.
-        if let Some(known) = &known
+        if let Some(known) = self.registration(&uid)?
             && self.is_on_its_way(&known.tag)?
         {
             return Ok(());
         }
-        let resolution = self.resolve(&study.description)?;
+        let resolution = self.resolve(&study)?;
+        self.list_for_review(&study, &resolution)?;
+        if !self.withdraw_outdated(&study, &resolution).await? || !self.remove_stale_links(&resolution.local).await? {
+            return Ok(());
+        }
+        if self.is_taken_out(&uid)? {
+            tracing::warn!("an erased or withdrawn study has changed; it is not registered again");
+            return self.close_only(&uid);
+        }
+        self.write_record(study, resolution).await
+    }
+
+    async fn write_record(self: &Arc<Self>, mut study: StudyRecord, resolution: Resolution) -> anyhow::Result<()> {
+        let uid = study.description.study.clone();
+        let known = self.registration(&uid)?;
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
         let (local, linked) = (resolution.local.clone(), resolution.linked.clone());
         // So that each of the patient's numbers leads to the one under which it is registered.
         self.link_all(&local, &linked).await?;
-        let identifier = linked.first().unwrap_or(&local).clone();
+        // Other sites trust a confirmed number with a defect only by its link.
+        let identifier = linked.iter().find(|other| other.defect().is_none()).unwrap_or(&local).clone();
         // A record stays under the identifier that it began with; a link leads to it from the others.
         let identifier = known.as_ref().map_or(identifier, |known| known.identifier.clone());
         let keys = self.keys_of(&identifier, true).await?;
@@ -173,6 +186,10 @@ impl Member {
         let site: SiteId = study.site.parse()?;
         // In whatever year. After a restore, the ledger is the truth.
         let before = history::registered(&self.replica, &keys, &site, &uid)?;
+        // Revisions continue after a withdrawn record's, so that the newest revision is always the present record's.
+        let revision = before.as_ref().map_or(0, |found| found.details.revision) + 1;
+        let withdrawn = self.withdrawn_records(&uid)?;
+        let before = before.filter(|found| !withdrawn.iter().any(|(_, record)| *record == found.details.record));
         let mut batch = Batch::new();
         let _placing = locked(&self.placing);
         // It may have been erased while the keys were awaited: the next round closes it.
@@ -184,19 +201,17 @@ impl Member {
         let free = history::next_free(&self.replica, key, &site, v1::STUDY, &is_reserved);
         let _writing = self.archive.writing();
         // Objects may have arrived meanwhile; then the study is not quiet and comes again.
-        let Some(now) = catalogue::study(&**self.archive.engine(), &uid)?.filter(|now| now.objects == study.objects)
-        else {
+        let Some(now) = catalogue::study(&**self.archive.engine(), &uid)?.filter(|now| *now == study) else {
             return Ok(());
         };
         // So may rows of the crosswalk, while the keys were awaited.
-        if self.resolve(&study.description)? != resolution {
+        if self.resolve(&study)? != resolution || holds::is_corrected(&**self.archive.engine(), &uid)? {
             return Ok(());
         }
         study = now;
         catalogue::close(&mut study, &mut batch);
         let record = known.as_ref().map(|known| known.record).or(before.as_ref().map(|found| found.details.record));
         let record = record.unwrap_or_else(|| RecordId::from_bytes(random16()));
-        let revision = before.as_ref().map_or(0, |found| found.details.revision) + 1;
         let manifest = self.manifest(&study, &site, record, revision)?;
         if let Some(found) = &before
             && found.is_of(&manifest)
@@ -275,7 +290,7 @@ impl Member {
         self.forget_lost(&found.place.tag, batch);
     }
 
-    fn close_only(&self, uid: &str) -> anyhow::Result<()> {
+    pub(super) fn close_only(&self, uid: &str) -> anyhow::Result<()> {
         let _writing = self.archive.writing();
         if let Some(mut study) = catalogue::study(&**self.archive.engine(), uid)? {
             let mut batch = Batch::new();

@@ -103,6 +103,7 @@ impl Member {
         }
         warnings.extend(aside::warnings(&**self.archive.engine(), &self.config.dicom)?);
         warnings.extend(self.rejected_sentence()?);
+        warnings.extend(self.identity_warning()?);
         warnings.extend(missed::warnings(&**self.archive.engine())?);
         warnings.extend(flags::warnings(&**self.archive.engine(), &self.config.dicom, now_ms())?);
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);

@@ -129,7 +129,9 @@ fn init(dir: &Path, name: &str) -> cli::Init {
 
 fn try_open(dir: &Path, disk: &Arc<Disk>) -> anyhow::Result<Arc<Member>> {
     let home = Home::new(dir);
-    let config = Config::read(&home.config()).expect("a configuration");
+    let mut config = Config::read(&home.config()).expect("a configuration");
+    // So that one patient ID serves at every hospital.
+    config.dicom.shared_issuers.push("TRIAL".into());
     let secrets = home.load_secrets().expect("keys");
     let (own, genesis) = founding::installed(&home).expect("a federation");
     std::fs::create_dir_all(home.database()).expect("a writable folder");
@@ -352,6 +354,26 @@ pub fn quiet_study(archive: &Archive, study: &str, site: &str) {
 
 /// One image of such a study, counted from 1.
 pub fn quiet_image(archive: &Archive, study: &str, site: &str, image: u32) {
+    quiet_object(archive, site, image_of(study, image));
+}
+
+/// An image of patient `TRIAL/1`.
+pub fn image_of(study: &str, image: u32) -> Description {
+    Description {
+        sop_class: "1.2.840.10008.5.1.4.1.1.2".into(),
+        sop_instance: format!("{study}.1.{image}"),
+        series: format!("{study}.1"),
+        study: study.to_owned(),
+        issuer: "TRIAL".into(),
+        patient_id: "1".into(),
+        study_date: "20260131".into(),
+        modality: "CT".into(),
+        ..Description::default()
+    }
+}
+
+/// Catalogues an object that came long ago.
+pub fn quiet_object(archive: &Archive, site: &str, description: Description) {
     let receipt = Receipt {
         version: 1,
         calling_ae: String::new(),
@@ -365,17 +387,6 @@ pub fn quiet_image(archive: &Archive, study: &str, site: &str, image: u32) {
         known_sender: true,
         character_set: None,
         fetched_from: None,
-    };
-    let description = Description {
-        sop_class: "1.2.840.10008.5.1.4.1.1.2".into(),
-        sop_instance: format!("{study}.1.{image}"),
-        series: format!("{study}.1"),
-        study: study.to_owned(),
-        issuer: "TRIAL".into(),
-        patient_id: "1".into(),
-        study_date: "20260131".into(),
-        modality: "CT".into(),
-        ..Description::default()
     };
     let hash = *blake3::hash(description.sop_instance.as_bytes()).as_bytes();
     let record = ObjectRecord { description, receipt, hash, size: 100, is_damaged: false };

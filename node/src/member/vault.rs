@@ -89,6 +89,18 @@ pub enum Shelf {
     Erased = 42,
     /// Identifier pair -> both, while the ledger has not undone their link yet.
     Unlinks = 43,
+    /// Patient ID and identifier -> an operator confirmed the identifier despite its defect.
+    ConfirmedIdentifiers = 50,
+    /// Patient ID -> identifiers that it was once registered or linked under.
+    FormerIdentifiers = 51,
+    /// Two contradicting statements -> an operator accepted them as one person's.
+    SamePerson = 52,
+    /// Study UID -> itself, while the study's identity may need review.
+    IdentityReview = 53,
+    /// How far the stored studies were checked against the present identity rules.
+    IdentityScan = 54,
+    /// Study UID -> its records that were withdrawn so that it could be registered again.
+    Withdrawals = 55,
 }
 
 impl Shelf {
@@ -102,10 +114,15 @@ impl Shelf {
             Self::Codes | Self::Crosswalk | Self::Clock | Self::Budget => false,
             Self::Disclosures | Self::SignedReceipts | Self::Consents | Self::Federation => false,
             Self::Erased => false,
+            Self::IdentityScan | Self::Withdrawals => true,
+            Self::ConfirmedIdentifiers | Self::FormerIdentifiers | Self::SamePerson | Self::IdentityReview => false,
             Self::Lookups | Self::LookupHead => false,
         }
     }
 }
+
+/// The first bytes of an entry's hashed name: enough to find it again without keeping the name in memory.
+pub type Slot = u64;
 
 /// Seals and opens the entries of one node.
 pub struct Vault {
@@ -179,6 +196,46 @@ impl Vault {
             .collect()
     }
 
+    pub fn slot(&self, name: &[u8]) -> Slot {
+        slot_of(blake3::keyed_hash(&self.names, name).as_bytes())
+    }
+
+    /// The entries in a slot: one, or none, unless two names collide.
+    pub fn at<T: Serialize + DeserializeOwned>(
+        &self,
+        view: &dyn View,
+        shelf: Shelf,
+        slot: Slot,
+    ) -> Result<Vec<T>, VaultError> {
+        const COLLISIONS_MAX: usize = 8;
+        let prefix = [self.prefix(shelf), slot.to_be_bytes().to_vec()].concat();
+        view.scan_prefix(MEMBER, &prefix, COLLISIONS_MAX)?
+            .iter()
+            .map(|(name, sealed)| self.open(name, sealed))
+            .collect()
+    }
+
+    /// Visits every entry of a shelf, a page at a time.
+    pub fn for_each<T: Serialize + DeserializeOwned>(
+        &self,
+        view: &dyn View,
+        shelf: Shelf,
+        mut visit: impl FnMut(Slot, T),
+    ) -> Result<(), VaultError> {
+        const PAGE: usize = 4096;
+        let prefix = self.prefix(shelf);
+        let (mut from, end) = (prefix.clone(), [prefix.clone(), vec![u8::MAX; blake3::OUT_LEN + 1]].concat());
+        while let page = view.scan(MEMBER, &from, Some(&end), PAGE)?
+            && let Some((last, _)) = page.last()
+        {
+            from = [last.as_slice(), b"\0"].concat();
+            for (name, sealed) in &page {
+                visit(slot_of(&name[prefix.len()..]), self.open(name, sealed)?);
+            }
+        }
+        Ok(())
+    }
+
     fn open<T: Serialize + DeserializeOwned>(&self, name: &[u8], sealed: &[u8]) -> Result<T, VaultError> {
         let (nonce, body) = sealed.split_at_checked(24).ok_or(VaultError::Damaged)?;
         let cipher = XChaCha20Poly1305::new((&*self.sealing).into());
@@ -187,6 +244,10 @@ impl Vault {
             .map_err(|_| VaultError::Damaged)?;
         decode("member entry", &Zeroizing::new(plain), VALUE_BYTES_MAX).map_err(|_| VaultError::Damaged)
     }
+}
+
+fn slot_of(hashed_name: &[u8]) -> Slot {
+    hashed_name.first_chunk().map_or(0, |bytes| Slot::from_be_bytes(*bytes))
 }
 
 #[cfg(test)]

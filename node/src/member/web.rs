@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tessera_policy::{Identifier, Purpose};
+use tessera_policy::Purpose;
 
 use super::Member;
 use crate::archive::catalogue::StudyRecord;
@@ -42,7 +42,8 @@ impl Federated for Web {
 
     fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool {
         // What is no number is nobody's.
-        Identifier::parse(patient).is_ok_and(|patient| self.0.is_of(&[patient], own))
+        let meant = self.0.parse_patient(patient).and_then(|typed| self.0.meanings(&typed));
+        meant.is_ok_and(|meant| self.0.is_of(&meant, own))
     }
 
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {

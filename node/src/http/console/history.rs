@@ -42,9 +42,11 @@ pub fn history(history: &HistoryDone, objects_here: &BTreeMap<String, u32>) -> S
     } else {
         history_table(&history.studies, objects_here)
     };
+    let hints: String =
+        history.hints.iter().map(|hint| format!("<p class=\"notice\">{}</p>", escape(&capitalized(hint)))).collect();
     format!(
         "<h3>Studies for {}</h3><p class=\"quiet\">As of {as_of}{age}, based on {} ledger \
-         entries.</p>{missing}{doubt}{found}",
+         entries.</p>{missing}{doubt}{found}{hints}",
         escape(&shortened(&history.patient)),
         count(history.ledger_size)
     )

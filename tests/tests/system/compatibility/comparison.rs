@@ -29,6 +29,9 @@ const TYPE_ONLY: &[&str] = &[
     "why",
 ];
 
+/// Fields that hold either a fixed value of up to two words or a sentence. Of a sentence, the first word is compared.
+const VALUE_OR_SENTENCE: &[&str] = &["state", "evidence", "waits_for"];
+
 /// Keys of this prefix hold answers with fresh IDs and times. Their fields are compared by type, at any depth.
 pub const FRESH: &str = "new ";
 
@@ -57,9 +60,15 @@ fn compare(path: &str, released: &Value, current: &Value, by_value: bool, found:
             }
         }
         _ if released == current => {}
+        (Value::String(old), Value::String(new)) if is_reworded(path, old, new) => {}
         _ if !by_value && !released.is_array() && discriminant(released) == discriminant(current) => {}
         _ => found.push(format!("{path} was {released} and is {current}")),
     }
+}
+
+fn is_reworded(path: &str, old: &str, new: &str) -> bool {
+    let is_sentence = path.split('/').any(|field| VALUE_OR_SENTENCE.contains(&field)) && old.split(' ').count() > 2;
+    is_sentence && old.split(' ').next() == new.split(' ').next()
 }
 
 #[test]

@@ -18,8 +18,10 @@ const SEATS: [Seat; 4] = [
 ];
 /// The genesis names the nodes' addresses, so they are fixed, below the ports that other tests take.
 const FIRST_PORT: u16 = 19_400;
-/// The table and key prefix of the record that ties a core node's vote to the inode of its watermark file.
-const VOTER_RECORD: (&str, u8) = ("member", 11);
+/// The table, and the key prefixes in it, of the two records that tie a directory to its machine: the inode of a core
+/// node's watermark file, and the reading of the boot clock, which would give the altered wall clock away.
+const TABLE: &str = "member";
+const MACHINE_RECORDS: [u8; 2] = [11, 7];
 
 /// Has studies at hospitals A and B, a consent in force, a working copy at B, and a registration in A's outbox.
 pub const LINKED: &str = "resident:000000198001010021";
@@ -31,9 +33,13 @@ pub const ERASED: &str = "hospital:SITEA/A4";
 /// Holds a consent code that was not redeemed.
 pub const WITH_CODE: &str = "hospital:SITEA/A5";
 
-/// The last three rows are faults that the release accepted: two placeholders, and a resident number of another kind.
-const CROSSWALK_A: &str = "SITEA,A1,resident,000000198001010021,测试^一,F,19800101\n\
-    SITEA,A2,passport,CHN/E00000002\nSITEA,A8,resident,无\nSITEA,A9,resident,无\nSITEA,A10,household,000000198001010048\n";
+/// Has a wrong check digit, and a denial.
+pub const MISTYPED: &str = "resident:000000198001010060";
+
+/// From the third on, the rows are faults that the release accepted; see `wrong_links`.
+const CROSSWALK_A: &str = "SITEA,A1,resident,000000198001010021,测试^一,F,19800101\nSITEA,A2,passport,CHN/E00000002\n\
+    SITEA,A8,resident,无\nSITEA,A9,resident,无\nSITEA,A10,household,000000198001010048\n\
+    SITEA,A11,resident,000000198001010060\n";
 const CROSSWALK_B: &str = "SITEB,B1,resident,000000198001010021\n";
 
 pub struct Fixture {
@@ -88,24 +94,24 @@ impl Fixture {
     /// take their directories for backups and stop voting; without the record of the inode they adopt the files.
     pub fn unpack_in_place(&self) -> Federation {
         let federation = self.unpack();
-        for node in federation.nodes.iter().filter(|node| node.seat.may_vote) {
-            forget_inode(&node.directory.join("archive/db"));
+        for node in &federation.nodes {
+            forget_machine(&node.directory.join("archive/db"));
         }
         federation
     }
 }
 
-fn forget_inode(database: &Path) {
+fn forget_machine(database: &Path) {
     let mut options = Options::default();
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_compression_type(rocksdb::DBCompressionType::Lz4);
     let tables = DB::list_cf(&options, database).expect("a database");
     let engine = DB::open_cf(&options, database, &tables).expect("it opens");
-    let table = engine.cf_handle(VOTER_RECORD.0).expect("the table");
+    let table = engine.cf_handle(TABLE).expect("the table");
     let keys = engine.iterator_cf(table, IteratorMode::Start).map(|row| row.expect("a row").0);
-    let records: Vec<_> = keys.filter(|key| key[0] == VOTER_RECORD.1).collect();
-    assert_eq!(records.len(), 1, "one record, of the first epoch");
-    engine.delete_cf(table, &records[0]).expect("deleted");
+    for key in keys.filter(|key| MACHINE_RECORDS.contains(&key[0])) {
+        engine.delete_cf(table, key).expect("deleted");
+    }
 }
 
 /// One object of study `2.25.<study>` of a generated woman born on 1 January 1980.
@@ -173,6 +179,7 @@ fn store_studies(federation: &Federation) {
         image(109, "SITEA", "A9", "九"),
         image(110, "DCM4CHEE", "1047", "甲"),
         image(112, "SITEA", "A10", "十"),
+        image(114, "SITEA", "A11", "十一"),
     ];
     send(federation, A, &at_a);
     send(federation, B, &[image(102, "SITEB", "B1", "一"), image(111, "DCM4CHEE", "1047", "乙")]);
@@ -191,7 +198,11 @@ fn record_decisions(federation: &Federation) -> Value {
     b.run(&["consent", "revoke", &consent_of(REVOKED)]).success();
     a.run(&["consent", "revoke", &consent_of(DENIED), "--id", DENIED]).success();
     consent_of("hospital:SITEA/A8");
-    consent_of("hospital:DCM4CHEE/1047");
+    for id in ["hospital:DCM4CHEE/1047", MISTYPED] {
+        a.run(&["consent", "revoke", &consent_of(id), "--id", id]).success();
+    }
+    consent_of("household:000000198001010048");
+    b.run(&["fetch", "2.25.109", "--id", "resident:无", "--user", "test-physician"]).success();
     let code = a.run(&["consent", "code", "--id", WITH_CODE, "--to-site", "hospital-b"]).success().stdout;
     a.run(&["erase", "2.25.105", "--reason", "registered by mistake", "--user", "test-operator"]).success();
 

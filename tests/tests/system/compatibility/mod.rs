@@ -8,6 +8,7 @@ mod comparison;
 mod fixture;
 mod interface;
 mod observation;
+mod wrong_links;
 
 use serde_json::Value;
 
@@ -20,10 +21,10 @@ fn a_federation_of_release_8905e2b_opens_and_answers_compatibly() {
     }
     let fixture = Fixture::read();
     // One test for both, because the stored federation has fixed ports.
-    assert_compatible(
-        &fixture.answers["stored"],
-        &observation::resume(&mut fixture.unpack_in_place(), &fixture.inputs),
-    );
+    let mut federation = fixture.unpack_in_place();
+    assert_compatible(&fixture.answers["stored"], &observation::resume(&mut federation, &fixture.inputs));
+    wrong_links::are_repaired(&federation);
+    drop(federation);
     assert_compatible(&fixture.answers["restored"], &observation::restore(&mut fixture.unpack()));
 }
 

@@ -70,7 +70,10 @@ fn read_by_commands(federation: &Federation, inputs: &Value, answers: &mut Answe
     let volumes = federation.nodes[REGULATOR].await_status("the volumes", counted)["volumes"].take();
     answers.insert(format!("{FRESH}volumes"), volumes);
     let findings = serde_json::from_str::<Value>(&federation.nodes[A].run(&["doctor", "--json"]).stdout).expect("JSON");
-    answers.insert(format!("{FRESH}doctor"), findings[0].clone());
+    let mut finding = findings[0].clone();
+    // It names the node's directory.
+    finding["says"] = finding["says"].is_string().into();
+    answers.insert(format!("{FRESH}doctor"), finding);
 }
 
 /// Status, media type and, where it is JSON, body of an HTTP response.

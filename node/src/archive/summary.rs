@@ -1,0 +1,236 @@
+//! Derives a study's patient and study attributes from all of its current objects.
+//!
+//! Blank attributes are filled from any object. Name, sex and birth date follow the newest identified object, so an
+//! emergency study that began as "Unknown" gets the patient's name. Catalogue keys: `e<study>` the distinct
+//! demographics of a study that has several, and `t<study>` a study to recompute because an object was replaced.
+
+use std::collections::BTreeMap;
+
+use tessera_policy::Demographics;
+use tessera_storage::engine::{Batch, Engine, View};
+
+use super::Archive;
+use super::catalogue::{
+    self, CATALOGUE, CatalogueError, Description, LocalPatient, ObjectRecord, SeriesRecord, StudyRecord, key,
+};
+use crate::config::Config;
+
+/// Distinct demographics that are kept for one study. Two that contradict each other are enough for a conflict.
+const STATEMENTS_MAX: usize = 16;
+/// Stale studies that are read at a time.
+const PAGE: usize = 256;
+
+pub fn demographics(description: &Description) -> Demographics {
+    Demographics::read(&description.patient_name, &description.sex, &description.birth_date)
+}
+
+/// What the study's objects say about the patient: at least one statement.
+pub fn statements(view: &dyn View, study: &StudyRecord) -> Result<Vec<Demographics>, CatalogueError> {
+    let several = catalogue::read(view, &key(b'e', &[study.description.study.as_bytes()]))?;
+    Ok(several.unwrap_or_else(|| vec![demographics(&study.description)]))
+}
+
+/// Stores each site's issuer, which objects without an Issuer of Patient ID are given.
+pub(super) fn record_site_issuers(engine: &dyn Engine, config: &Config) -> Result<(), CatalogueError> {
+    for site in &config.site {
+        let (key, issuer) = (key(b'j', &[site.id.as_str().as_bytes()]), LocalPatient::of(&site.issuer, "").issuer);
+        if catalogue::read::<String>(engine, &key)?.as_ref() != Some(&issuer) {
+            let mut batch = Batch::new();
+            catalogue::store(&mut batch, key, &issuer);
+            engine.submit(batch)?;
+        }
+    }
+    Ok(())
+}
+
+fn site_issuer(view: &dyn View, site: &str) -> Result<String, CatalogueError> {
+    Ok(catalogue::read(view, &key(b'j', &[site.as_bytes()]))?.unwrap_or_default())
+}
+
+/// Whether an object with the study's UID names the study's patient. The issuer may be missing on either side.
+pub fn is_same_patient(view: &dyn View, study: &StudyRecord, object: &Description) -> Result<bool, CatalogueError> {
+    let patient = catalogue::patient_of(object);
+    if patient == study.patient || patient.patient_id != study.patient.patient_id {
+        return Ok(patient == study.patient);
+    }
+    Ok([patient.issuer, study.patient.issuer.clone()].contains(&site_issuer(view, &study.site)?))
+}
+
+/// Adds a new object's attributes to its study, which the caller stores.
+pub(super) fn add(
+    view: &dyn View,
+    study: &mut StudyRecord,
+    object: &Description,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    let (before, mut stated) = (index_keys(study), statements(view, study)?);
+    let patient = catalogue::patient_of(object);
+    // An issuer that a device states says more than the default for a missing one.
+    if patient != study.patient && study.patient.issuer == site_issuer(view, &study.site)? {
+        study.description.issuer.clone_from(&object.issuer);
+        study.patient = patient;
+    }
+    merge(&mut study.description, object);
+    if note(&mut stated, demographics(object)) {
+        store_statements(batch, study, &stated);
+    }
+    reindex(batch, before, study);
+    Ok(())
+}
+
+/// Recomputes the study and its series from `objects`, as a study of `patient`. The caller stores the study.
+pub(super) fn rebuild(study: &mut StudyRecord, patient: LocalPatient, objects: &[ObjectRecord], batch: &mut Batch) {
+    let mut by_arrival: Vec<&ObjectRecord> = objects.iter().collect();
+    by_arrival.sort_by_key(|object| object.receipt.received_ms);
+    let Some(first) = by_arrival.first() else { return };
+    let before = index_keys(study);
+    study.description = first.description.clone();
+    (study.modalities, study.body_parts) = Default::default();
+    let (mut stated, mut series) = (Vec::new(), BTreeMap::new());
+    for ObjectRecord { description, .. } in by_arrival {
+        merge(&mut study.description, description);
+        note(&mut stated, demographics(description));
+        catalogue::collect(&mut study.modalities, &description.modality);
+        catalogue::collect(&mut study.body_parts, &description.body_part);
+        let record = || SeriesRecord { description: description.clone(), objects: 0 };
+        series.entry(description.series.as_str()).or_insert_with(record).objects += 1;
+    }
+    if catalogue::patient_of(&study.description) != patient {
+        study.description.issuer.clone_from(&patient.issuer);
+    }
+    study.patient = patient;
+    study.bytes = objects.iter().map(|object| object.size).sum();
+    for (uid, record) in series {
+        catalogue::store(batch, key(b'r', &[study.description.study.as_bytes(), uid.as_bytes()]), &record);
+    }
+    store_statements(batch, study, &stated);
+    reindex(batch, before, study);
+}
+
+fn merge(study: &mut Description, object: &Description) {
+    let (known, stated) = (demographics(study), demographics(object));
+    let is_identified_now = known.is_unidentified() && !stated.is_unidentified() && stated.name().is_some();
+    let may_fill = !stated.is_unidentified() || known.name().is_none() || known.is_unidentified();
+    let supersedes = !stated.is_unidentified() && !known.disagreements(&stated).is_empty();
+    let Description { patient_name, sex, birth_date, .. } = study;
+    for (field, value) in [(patient_name, &object.patient_name), (sex, &object.sex), (birth_date, &object.birth_date)] {
+        // An unidentified patient's sex and birth date are estimates, so they go even where nothing replaces them.
+        if is_identified_now || (supersedes && !value.is_empty()) || (may_fill && field.is_empty()) {
+            field.clone_from(value);
+        }
+    }
+    let others = [
+        (&mut study.study_date, &object.study_date),
+        (&mut study.study_time, &object.study_time),
+        (&mut study.study_description, &object.study_description),
+        (&mut study.study_id, &object.study_id),
+        (&mut study.accession, &object.accession),
+        (&mut study.referring_physician, &object.referring_physician),
+        (&mut study.institution, &object.institution),
+    ];
+    others.into_iter().filter(|(field, _)| field.is_empty()).for_each(|(field, value)| field.clone_from(value));
+}
+
+/// Adds a statement, and returns whether the list changed. Those of an unidentified patient go once there is a name.
+fn note(stated: &mut Vec<Demographics>, statement: Demographics) -> bool {
+    let is_named = |statement: &Demographics| statement.name().is_some() && !statement.is_unidentified();
+    if stated.contains(&statement) || (statement.is_unidentified() && stated.iter().any(is_named)) {
+        return false;
+    }
+    if is_named(&statement) {
+        stated.retain(|earlier| !earlier.is_unidentified());
+    }
+    stated.truncate(STATEMENTS_MAX - 1);
+    stated.push(statement);
+    true
+}
+
+fn store_statements(batch: &mut Batch, study: &StudyRecord, stated: &Vec<Demographics>) {
+    let key = key(b'e', &[study.description.study.as_bytes()]);
+    if stated.len() > 1 {
+        catalogue::store(batch, key, stated);
+    } else {
+        batch.delete(CATALOGUE, key);
+    }
+}
+
+/// The study's entries in the indexes by patient and by date.
+fn index_keys(study: &StudyRecord) -> [Vec<u8>; 2] {
+    let (LocalPatient { issuer, patient_id }, uid) = (&study.patient, study.description.study.as_bytes());
+    [
+        key(b'p', &[issuer.as_bytes(), patient_id.as_bytes(), uid]),
+        key(b'd', &[study.description.study_date.as_bytes(), uid]),
+    ]
+}
+
+fn reindex(batch: &mut Batch, before: [Vec<u8>; 2], study: &StudyRecord) {
+    for (old, new) in before.into_iter().zip(index_keys(study)) {
+        if old != new {
+            batch.delete(CATALOGUE, old);
+        }
+        batch.put(CATALOGUE, new, []);
+    }
+}
+
+/// Schedules a study for [`Archive::refresh_stale_studies`], so that replacing many objects costs one recomputation.
+pub fn mark_stale(batch: &mut Batch, study: &str) {
+    batch.put(CATALOGUE, key(b't', &[study.as_bytes()]), []);
+}
+
+impl Archive {
+    /// Recomputes the studies that were marked stale. One whose patient attributes change is registered again.
+    pub fn refresh_stale_studies(&self) -> Result<(), CatalogueError> {
+        loop {
+            let stale = self.engine.scan_prefix(CATALOGUE, b"t", PAGE)?;
+            if stale.is_empty() {
+                return Ok(());
+            }
+            for (mark, _) in stale {
+                let _writing = self.writing();
+                let (uid, mut batch) = (String::from_utf8_lossy(&mark[1..]).into_owned(), Batch::new());
+                if let Some(mut study) = catalogue::study(&*self.engine, &uid)? {
+                    let (patient, before) = (study.patient.clone(), statements(&*self.engine, &study)?);
+                    rebuild(&mut study, patient, &catalogue::objects_of(&*self.engine, &uid, None)?, &mut batch);
+                    match before == [demographics(&study.description)] {
+                        true => catalogue::put_study(&mut batch, &study),
+                        false => catalogue::reopen(&mut study, &mut batch),
+                    }
+                }
+                batch.delete(CATALOGUE, mark);
+                self.engine.submit(batch)?;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patient_attributes_reflect_all_objects() {
+        let (unknown, named) = (["无名氏", "M", "19700101"], ["张三", "M", "19800101"]);
+        for (objects, expected, statements) in [
+            (vec![unknown, named], named, 1),
+            (vec![named, unknown], named, 1),
+            (vec![unknown, ["张三", "", ""]], ["张三", "", ""], 1),
+            (vec![["", "", ""], named], named, 2),
+            (vec![["张三", "", "19800101"], ["ZHANG^SAN", "M", ""]], named, 2),
+            (vec![named, ["李四", "F", ""]], ["李四", "F", "19800101"], 2),
+        ] {
+            let describe = |[name, sex, born]: [&str; 3]| Description {
+                patient_name: name.into(),
+                sex: sex.into(),
+                birth_date: born.into(),
+                ..Description::default()
+            };
+            let (mut study, mut stated) = (describe(objects[0]), Vec::new());
+            for object in objects.iter().copied().map(describe) {
+                merge(&mut study, &object);
+                note(&mut stated, demographics(&object));
+            }
+            assert_eq!([&*study.patient_name, &study.sex, &study.birth_date], expected, "{objects:?}");
+            assert_eq!(stated.len(), statements, "{objects:?}");
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! `tessera identity`: lists patient identities that need review, and sends the operator's decisions to the node.
+
+use super::{bar, ignore, json, own_name, socket};
+use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
+use crate::control::client::call;
+use crate::control::identity::{
+    Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityListCall, IdentityListDone, IssueKind,
+};
+use crate::say::say;
+
+pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
+    let wire = |PatientAttributes { name, sex, birth_date }| Attributes { name, sex, birth_date };
+    let (action, decision) = match options.command.unwrap_or(IdentityCommand::List(options.list)) {
+        IdentityCommand::List(options) => return list(options).await,
+        IdentityCommand::Move { study, patient_id, issuer, attributes, decision } => {
+            (IdentityAction::Move { study, patient_id, issuer, attributes: wire(attributes) }, decision)
+        }
+        IdentityCommand::Correct { study, attributes, decision } => {
+            (IdentityAction::Correct { study, attributes: wire(attributes) }, decision)
+        }
+        IdentityCommand::Accept { studies, decision } => (IdentityAction::Accept { studies }, decision),
+        IdentityCommand::Keep { study, decision } => (IdentityAction::Keep { study }, decision),
+        IdentityCommand::Confirm { patient, id, decision } => (IdentityAction::Confirm { patient, id }, decision),
+    };
+    decide(action, decision).await
+}
+
+async fn decide(action: IdentityAction, options: IdentityDecision) -> anyhow::Result<()> {
+    let request = IdentityDecideCall { action, by: options.user.map_or_else(own_name, Ok)?, reason: options.reason };
+    let done: IdentityDecideDone = call(&socket(&options.dir), "/identity/decide", &request, bar()).await?;
+    if options.json {
+        return json(&done);
+    }
+    say!("{}", done.outcome);
+    done.notes.iter().for_each(|note| say!("note: {note}"));
+    Ok(())
+}
+
+/// What an issue of this kind means, and how to resolve it.
+fn explanation(kind: IssueKind) -> [&'static str; 2] {
+    match kind {
+        IssueKind::Resend => [
+            "Resent under another patient ID. These studies are not disclosed.",
+            "Resolve with `tessera identity move STUDY --patient-id ID` or `tessera identity keep STUDY`.",
+        ],
+        IssueKind::Conflict => [
+            "Identity conflicts. A patient-wide consent does not cover the contradicting studies.",
+            "Resolve with `tessera identity move` or `correct`, or with `accept STUDY...` if they are one person's.",
+        ],
+        IssueKind::CrosswalkMismatch => [
+            "Studies that do not match their crosswalk row. They are not linked, and a patient-wide consent does not cover them.",
+            "Load the right row with `tessera crosswalk`, or use `tessera identity move` or `correct`.",
+        ],
+        IssueKind::InvalidIdentifier => [
+            "Stored crosswalk rows with invalid identifiers.",
+            "Load the right row, remove this one with `tessera crosswalk --remove`, or use `tessera identity confirm`.",
+        ],
+    }
+}
+
+async fn list(options: IdentityList) -> anyhow::Result<()> {
+    let request = IdentityListCall { limit: options.limit, decided: options.decided };
+    let done: IdentityListDone = call(&socket(&options.dir), "/identity/list", &request, ignore).await?;
+    if options.json {
+        return json(&done);
+    }
+    for issues in done.issues.chunk_by(|one, other| one.kind == other.kind) {
+        explanation(issues[0].kind).iter().for_each(|line| say!("{line}"));
+        for issue in issues {
+            say!("  {}: {}", issue.patient, issue.detail);
+            issue
+                .studies
+                .iter()
+                .for_each(|study| say!("    {}  {:<8}  {}", study.study_uid, study.study_date, study.patient));
+        }
+        say!("");
+    }
+    for decision in &done.decisions {
+        say!("{}  {}: {}", decision.decided, decision.subject, decision.what);
+        say!("    by {}: {}", decision.by, decision.reason);
+    }
+    let more = if done.more { "; there are more, use --limit" } else { "" };
+    match options.decided {
+        true => say!("{} decisions{more}", done.decisions.len()),
+        false => say!("{} identities need review{more}", done.issues.len()),
+    }
+    Ok(())
+}

@@ -1,0 +1,89 @@
+//! The values of the control socket and of `--json` for `tessera identity`. Fields are added, never renamed.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IdentityListCall {
+    pub limit: u32,
+    /// List past decisions instead of open issues.
+    pub decided: bool,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct IdentityListDone {
+    pub issues: Vec<IdentityIssue>,
+    pub decisions: Vec<IdentityDecision>,
+    /// There are more than the limit.
+    pub more: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum IssueKind {
+    /// Objects of a study arrived under another patient ID.
+    Resend,
+    /// Studies under one identifier contradict each other.
+    Conflict,
+    /// A study contradicts its patient's crosswalk row.
+    CrosswalkMismatch,
+    /// A stored row has an identifier that cannot identify a person.
+    InvalidIdentifier,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IdentityIssue {
+    pub kind: IssueKind,
+    /// The local patient ID, as `--id` takes it.
+    pub patient: String,
+    pub detail: String,
+    pub studies: Vec<IssueStudy>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IssueStudy {
+    pub study_uid: String,
+    pub study_date: String,
+    /// Issuer, patient ID, name, sex and birth date.
+    pub patient: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IdentityDecision {
+    pub decided: String,
+    pub by: String,
+    pub reason: String,
+    pub subject: String,
+    pub what: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IdentityDecideCall {
+    pub action: IdentityAction,
+    pub by: String,
+    pub reason: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum IdentityAction {
+    Accept { studies: Vec<String> },
+    Correct { study: String, attributes: Attributes },
+    Move { study: String, patient_id: String, issuer: Option<String>, attributes: Attributes },
+    Keep { study: String },
+    Confirm { patient: String, id: String },
+}
+
+/// New patient attributes; `None` keeps one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attributes {
+    pub name: Option<String>,
+    pub sex: Option<String>,
+    pub birth_date: Option<String>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct IdentityDecideDone {
+    pub outcome: String,
+    /// What else the operator should know or do.
+    pub notes: Vec<String>,
+}

@@ -1,0 +1,130 @@
+//! Finds identity conflicts: studies under one identifier whose sex, birth date or name contradict each other.
+//!
+//! A conflict is computed from the catalogue whenever a decision needs it, so no stored flag can be out of date.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use tessera_consensus::wire::encode;
+use tessera_policy::{Demographics, Disagreement, Identifier, Resolution, UnlinkedReason};
+use tessera_storage::engine::Batch;
+
+use crate::archive::catalogue::StudyRecord;
+use crate::archive::summary;
+use crate::member::Member;
+use crate::member::vault::Shelf;
+
+/// Identifiers of one person that are followed; the same bound as that of a holder's decision.
+const IDENTIFIERS_MAX: usize = 256;
+
+/// What a study, or the crosswalk row of a patient without studies, says about the person with a local patient ID.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Statement {
+    pub local: Identifier,
+    pub said: Demographics,
+}
+
+/// Everything that this site files under one person's identifiers.
+#[derive(Default)]
+pub(super) struct Group {
+    pub studies: Vec<(StudyRecord, Vec<Statement>)>,
+    pub statements: BTreeSet<Statement>,
+}
+
+/// Whether the crosswalk suggests that a study was made with another person's documents.
+pub(super) fn may_be_borrowed(resolution: &Resolution) -> bool {
+    let is_doubtful =
+        |why: &UnlinkedReason| matches!(why, UnlinkedReason::Newborn | UnlinkedReason::Disagreement { .. });
+    resolution.linked.is_empty() && resolution.stopped.iter().any(is_doubtful)
+}
+
+fn acceptance_name(one: &Statement, other: &Statement) -> Vec<u8> {
+    let (first, second) = (one.min(other), one.max(other));
+    encode(&(&first.local, &first.said, &second.local, &second.said))
+}
+
+impl Member {
+    /// The studies under `local`, and under the other patient IDs that rows give to the same person.
+    pub(super) fn group_of(&self, study: &StudyRecord, local: &Identifier) -> anyhow::Result<Group> {
+        let mut group = Group::default();
+        let (mut seen, mut open) = (BTreeSet::from([local.clone()]), VecDeque::from([local.clone()]));
+        while let Some(identifier) = open.pop_front() {
+            let mut studies = self.studies_of(&identifier)?;
+            // Studies with a patient ID like 9999 that no row vouches for each have an identifier of their own.
+            if tessera_policy::is_placeholder_patient_id(identifier.reveal()) {
+                studies.retain(|study| self.resolve(study).is_ok_and(|resolved| resolved.local == identifier));
+            }
+            if identifier == *local && !studies.iter().any(|other| other.description.study == study.description.study) {
+                studies.push(study.clone());
+            }
+            self.add_to_group(&mut group, &identifier, studies)?;
+            for (other, is_supported) in self.paired_with(&identifier)? {
+                if is_supported && seen.len() < IDENTIFIERS_MAX && seen.insert(other.clone()) {
+                    open.push_back(other);
+                }
+            }
+        }
+        Ok(group)
+    }
+
+    fn add_to_group(&self, group: &mut Group, local: &Identifier, studies: Vec<StudyRecord>) -> anyhow::Result<()> {
+        let statement = |said: Demographics| Statement { local: local.clone(), said };
+        if studies.is_empty() {
+            let rows = self.rows_of(local)?;
+            group.statements.extend(rows.iter().map(|row| statement(row.parsed.demographics().clone())));
+        }
+        for study in studies {
+            let stated: Vec<_> =
+                summary::statements(&**self.archive.engine(), &study)?.into_iter().map(statement).collect();
+            group.statements.extend(stated.iter().cloned());
+            group.studies.push((study, stated));
+        }
+        Ok(())
+    }
+
+    /// The fields in which the group casts doubt on a study's statements, apart from what an operator has accepted.
+    pub(super) fn conflicts(&self, own: &[Statement], group: &Group) -> anyhow::Result<BTreeSet<Disagreement>> {
+        let mut fields = BTreeSet::new();
+        for (mine, other) in own.iter().flat_map(|mine| group.statements.iter().map(move |other| (mine, other))) {
+            let differing = mine.said.conflicts(&other.said);
+            if !differing.iter().all(|field| fields.contains(field)) && !self.is_accepted(mine, other)? {
+                fields.extend(differing);
+            }
+        }
+        Ok(fields)
+    }
+
+    fn is_accepted(&self, one: &Statement, other: &Statement) -> anyhow::Result<bool> {
+        let name = acceptance_name(one, other);
+        Ok(self.vault.get::<()>(&**self.archive.engine(), Shelf::SamePerson, &name)?.is_some())
+    }
+
+    /// Records that these statements are of one person. Returns whether any of them contradicted another.
+    pub(super) fn accept_statements(&self, batch: &mut Batch, statements: &BTreeSet<Statement>) -> bool {
+        let pairs = statements.iter().flat_map(|one| statements.iter().map(move |other| (one, other)));
+        let contradicting: Vec<_> = pairs.filter(|(one, other)| !one.said.conflicts(&other.said).is_empty()).collect();
+        for (one, other) in &contradicting {
+            self.vault.put(batch, Shelf::SamePerson, &acceptance_name(one, other), &());
+        }
+        !contradicting.is_empty()
+    }
+
+    /// Whether a study may be another person's than its identifiers say. A patient-wide consent does not cover it then.
+    pub(in crate::member) fn is_in_doubt(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
+        if may_be_borrowed(resolution) {
+            return Ok(true);
+        }
+        let group = self.group_of(study, &resolution.local)?;
+        let own = group.studies.iter().find(|(other, _)| other.description.study == study.description.study);
+        Ok(!self.conflicts(own.map_or(&[], |(_, stated)| stated), &group)?.is_empty())
+    }
+
+    /// Whether a study, or another one under its identifiers, needs the operator's review.
+    pub(super) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
+        if may_be_borrowed(resolution) {
+            return Ok(true);
+        }
+        let group = self.group_of(study, &resolution.local)?;
+        let all: Vec<Statement> = group.statements.iter().cloned().collect();
+        Ok(!self.conflicts(&all, &group)?.is_empty())
+    }
+}

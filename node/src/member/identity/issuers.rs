@@ -1,0 +1,130 @@
+//! Scopes issuers of patient IDs. Many hospitals' devices send the same one, such as `DCM4CHEE` or `HIS`, so in the
+//! ledger it becomes `DCM4CHEE@COUNTY-A`. A site's own issuer and those configured as shared stay as they are.
+
+use std::collections::BTreeSet;
+
+use tessera_policy::{ISSUER_CHARS_MAX, Identifier, Issuer};
+use tessera_storage::engine::View;
+
+use crate::archive::catalogue::{self, CatalogueError};
+use crate::config::Config;
+
+/// Issuers in the catalogue that are searched.
+pub(super) const ISSUERS_MAX: usize = 256;
+/// Separates a shortened issuer from the hash of its full name.
+const SHORTENED: char = '~';
+
+pub struct Issuers {
+    /// The default site's.
+    own: Issuer,
+    unscoped: BTreeSet<Issuer>,
+    /// `@SITE` for each site of this node, the default site first.
+    suffixes: Vec<String>,
+}
+
+fn suffix(site: &str) -> String {
+    format!("@{}", site.to_ascii_uppercase())
+}
+
+fn scoped(issuer: &str, suffix: &str) -> String {
+    let room = ISSUER_CHARS_MAX - suffix.len();
+    if issuer.chars().count() <= room {
+        return format!("{issuer}{suffix}");
+    }
+    let hash = hex::encode_upper(&blake3::hash(issuer.as_bytes()).as_bytes()[..6]);
+    let start: String = issuer.chars().take(room - hash.len() - 1).collect();
+    format!("{start}{SHORTENED}{hash}{suffix}")
+}
+
+impl Issuers {
+    pub fn of(config: &Config) -> anyhow::Result<Self> {
+        let of_site = |issuer: &str| Issuer::parse(&catalogue::LocalPatient::of(issuer, "").issuer);
+        let shared = config.dicom.shared_issuers.iter().map(|issuer| Issuer::parse(issuer));
+        let unscoped = config.site.iter().map(|site| of_site(&site.issuer)).chain(shared).collect::<Result<_, _>>()?;
+        let suffixes = config.site.iter().map(|site| suffix(site.id.as_str())).collect();
+        Ok(Self { own: of_site(&config.default_site().issuer)?, unscoped, suffixes })
+    }
+
+    pub fn own(&self) -> &Issuer {
+        &self.own
+    }
+
+    /// Changes whenever the configuration would scope an issuer differently.
+    pub fn fingerprint(&self) -> String {
+        self.unscoped.iter().map(Issuer::as_str).collect::<Vec<_>>().join("/")
+    }
+
+    /// The ledger's name for the issuer in a study of `site`.
+    pub fn of_study(&self, site: &str, issuer: &str) -> Issuer {
+        self.scope(issuer, &suffix(site))
+    }
+
+    fn scope(&self, issuer: &str, suffix: &str) -> Issuer {
+        match Issuer::parse(issuer) {
+            Ok(issuer) if self.unscoped.contains(&issuer) => issuer,
+            Ok(issuer) => Issuer::parse(&scoped(issuer.as_str(), suffix)).unwrap_or(issuer),
+            Err(_) => self.own.clone(),
+        }
+    }
+
+    /// The ledger's name for a patient ID that an operator wrote. Without `@SITE` it is the default site's.
+    pub fn of_typed(&self, local: &Identifier) -> Identifier {
+        let issuer = local.issuer().as_str();
+        if local.kind().is_person_wide() || self.without_suffix(issuer).is_some() {
+            return local.clone();
+        }
+        Identifier::hospital(self.scope(issuer, &self.suffixes[0]), local.reveal()).unwrap_or_else(|_| local.clone())
+    }
+
+    /// The identifier without this node's `@SITE`, as release 8905e2b registered it.
+    pub fn unscoped(&self, local: &Identifier) -> Option<Identifier> {
+        let (issuer, _) = self.without_suffix(local.issuer().as_str())?;
+        Identifier::hospital(Issuer::parse(issuer).ok()?, local.reveal())
+            .ok()
+            .filter(|_| !local.kind().is_person_wide())
+    }
+
+    fn without_suffix<'a>(&'a self, issuer: &'a str) -> Option<(&'a str, &'a str)> {
+        self.suffixes.iter().find_map(|suffix| Some((issuer.strip_suffix(suffix.as_str())?, suffix.as_str())))
+    }
+
+    /// The issuer as the images and the catalogue have it.
+    pub fn in_images(&self, view: &dyn View, issuer: &Issuer) -> Result<String, CatalogueError> {
+        let Some((start, suffix)) = self.without_suffix(issuer.as_str()).filter(|_| !self.unscoped.contains(issuer))
+        else {
+            return Ok(issuer.as_str().to_owned());
+        };
+        if !start.contains(SHORTENED) {
+            return Ok(start.to_owned());
+        }
+        let full = catalogue::issuers(view, ISSUERS_MAX)?.into_iter().find(|full| self.scope(full, suffix) == *issuer);
+        Ok(full.unwrap_or_else(|| start.to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_devices_issuer_is_scoped_to_its_site() {
+        let sites = "[[site]]\nid = 'county-a'\nlegal_name = 'A'\nissuer = 'ca'\n\
+                     [[site]]\nid = 'town-b'\nlegal_name = 'B'\nissuer = 'TB'\n[dicom]\nshared_issuers = ['empi']\n";
+        let issuers = Issuers::of(&toml::from_str(&format!("name = 'a'\n{sites}")).expect("TOML")).expect("issuers");
+        for (site, issuer, expected) in [
+            ("county-a", "CA", "CA"),
+            ("county-a", "EMPI", "EMPI"),
+            ("county-a", "dcm4chee", "DCM4CHEE@COUNTY-A"),
+            ("town-b", "DCM4CHEE", "DCM4CHEE@TOWN-B"),
+            ("town-b", "HIS@COUNTY-A", "HIS@COUNTY-A@TOWN-B"),
+        ] {
+            assert_eq!(issuers.of_study(site, issuer).as_str(), expected);
+        }
+        let long = ["1", "2"].map(|end| issuers.of_study("town-b", &format!("{}{end}", "X".repeat(63))));
+        assert!(long[0] != long[1] && long.iter().all(|issuer| issuer.as_str().ends_with("@TOWN-B")), "{long:?}");
+        for (typed, expected) in [("HIS/7", "HIS@COUNTY-A/7"), ("HIS@TOWN-B/7", "HIS@TOWN-B/7"), ("TB/7", "TB/7")] {
+            let local = issuers.of_typed(&Identifier::parse(&format!("hospital:{typed}")).expect(typed));
+            assert_eq!(local.reveal_command_form(), format!("hospital:{expected}"));
+        }
+    }
+}
