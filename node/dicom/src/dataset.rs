@@ -3,22 +3,23 @@
 //! One walk gathers raw values into bounded memory, whatever the object's size; pixels are skipped. Then the
 //! character set is judged over all text seen, and the values become checked types.
 //!
-//! A data set is refused only when it can't be filed: no data set at all, or one of its four UIDs is missing or
-//! no UID. Damage behind the UIDs (cut off, lengths that contradict) is reported in `damage`, and the caller
+//! A data set is refused only when it can't be filed: no data set at all, or one of its four UIDs is missing.
+//! Damage behind the UIDs (cut off, lengths that contradict) is reported in `damage`, and the caller
 //! decides: a modality's queue must not jam for it, but a manifest should not speak of such an object as sound.
 
 use std::collections::BTreeMap;
 
 use dicom_core::header::{Tag, VR};
 
-use super::charset::{CharsetPolicy, CharsetVerdict, Samples, TextKind, name_groups};
+use super::charset::{CharsetPolicy, CharsetVerdict, Observation, Samples, TextKind, name_groups};
 use super::elements::{self, SPECIFIC_CHARACTER_SET};
 use super::facts::{
     Damage, DicomDate, InstanceFacts, ObjectFacts, PatientFacts, PersonName, PixelFacts, SeriesFacts, StudyFacts,
 };
-use super::identifiers::{Uid, UidError};
+use super::identifiers::ReceivedUid;
 use super::source::{self, Source};
 use super::syntax::{ByteOrder, TransferSyntax};
+use super::values;
 use super::walk::{Element, Token, WalkError, Walker};
 
 /// Bytes of one value that are looked at; the longest VR used here (LO in multi-byte sets) stays below.
@@ -37,12 +38,6 @@ pub enum DataSetError {
     },
     #[error("the data set has no {name}")]
     MissingUid { name: &'static str },
-    #[error("the data set has an invalid {name}")]
-    InvalidUid {
-        name: &'static str,
-        #[source]
-        source: UidError,
-    },
     /// The disk failed, so nothing can be said of the data set.
     #[error("cannot read the data set")]
     Unreadable(#[source] std::io::Error),
@@ -90,6 +85,7 @@ impl ObjectFacts {
             instance: values.instance(),
             pixels: values.pixels,
             charset: values.charset,
+            charset_observation: values.observation,
             damage: None,
         };
         facts.damage = match error {
@@ -258,9 +254,9 @@ impl Gathered {
 
     fn judged(self, policy: &CharsetPolicy) -> Values {
         let declared = self.values.get(&SPECIFIC_CHARACTER_SET).map_or(&[][..], |(value, _)| value);
-        let charset = CharsetVerdict::of(declared, policy, &self.samples);
+        let (charset, observation) = CharsetVerdict::with_observation(declared, policy, &self.samples);
         let pixels = self.pixels.map(|pixels| PixelFacts { fragments: pixels.fragments.saturating_sub(1), ..pixels });
-        Values { raw: self.values, charset, pixels, saw_known: self.saw_known }
+        Values { raw: self.values, charset, observation, pixels, saw_known: self.saw_known }
     }
 }
 
@@ -277,13 +273,14 @@ pub fn kind_of(vr: VR) -> TextKind {
 struct Values {
     raw: BTreeMap<Tag, (Vec<u8>, ByteOrder)>,
     charset: CharsetVerdict,
+    observation: Option<Observation>,
     pixels: Option<PixelFacts>,
     saw_known: bool,
 }
 
 impl Values {
     /// SOP class, SOP instance, study, series.
-    fn uids(&self) -> Result<[Uid; 4], DataSetError> {
+    fn uids(&self) -> Result<[ReceivedUid; 4], DataSetError> {
         Ok([
             self.uid(Tag(0x0008, 0x0016), "SOP Class UID")?,
             self.uid(Tag(0x0008, 0x0018), "SOP Instance UID")?,
@@ -292,15 +289,8 @@ impl Values {
         ])
     }
 
-    fn uid(&self, tag: Tag, name: &'static str) -> Result<Uid, DataSetError> {
-        match self.raw.get(&tag) {
-            None => Err(DataSetError::MissingUid { name }),
-            Some((value, _)) => match Uid::from_value(value) {
-                Ok(uid) => Ok(uid),
-                Err(UidError::Empty) => Err(DataSetError::MissingUid { name }),
-                Err(source) => Err(DataSetError::InvalidUid { name, source }),
-            },
-        }
+    fn uid(&self, tag: Tag, name: &'static str) -> Result<ReceivedUid, DataSetError> {
+        ReceivedUid::from_value(self.bytes(tag)).ok_or(DataSetError::MissingUid { name })
     }
 
     fn bytes(&self, tag: Tag) -> &[u8] {
@@ -327,7 +317,7 @@ impl Values {
     }
 
     fn integer(&self, group: u16, element: u16) -> Option<i32> {
-        self.text(group, element).split('\\').next()?.trim().parse().ok()
+        values::integer(self.text(group, element).split('\\').next()?)?.try_into().ok()
     }
 
     fn unsigned(&self, group: u16, element: u16) -> Option<u16> {
@@ -386,7 +376,7 @@ impl Values {
     }
 
     fn instance(&self) -> InstanceFacts {
-        let frames = self.text(0x0028, 0x0008).parse().ok();
+        let frames = values::integer(&self.text(0x0028, 0x0008)).and_then(|count| count.try_into().ok());
         InstanceFacts {
             number: self.integer(0x0020, 0x0013),
             acquisition_date: self.date(0x0008, 0x0022),

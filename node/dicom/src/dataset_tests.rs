@@ -6,6 +6,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::identifiers::Uid;
 use crate::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE};
 use crate::testing::DataSetBuilder;
 
@@ -91,13 +92,13 @@ fn what_cannot_be_filed_is_named() {
     lettered.extend(
         DataSetBuilder::new(syntax(EXPLICIT_LITTLE).encoding()).text(0x0020, 0x000E, "UI", b"1.x").clone().into_bytes(),
     );
-    let table: [(Vec<u8>, &str); 6] = [
+    assert_eq!(facts(&lettered, EXPLICIT_LITTLE).expect("it is kept").series_instance.as_str(), "1.x");
+    let table: [(Vec<u8>, &str); 5] = [
         (vec![], "not a DICOM data set"),
         (b"GIF89a and so on, for a while".to_vec(), "not a DICOM data set"),
         (without(0x0008, 0x0018), "the data set has no SOP Instance UID"),
         (without(0x0020, 0x000D), "the data set has no Study Instance UID"),
         (whole[..200].to_vec(), "the data set is malformed before its Study Instance UID"),
-        (lettered, "the data set has an invalid Series Instance UID"),
     ];
     for (bytes, expected) in table {
         let error = facts(&bytes, EXPLICIT_LITTLE).expect_err(expected);
@@ -153,10 +154,13 @@ fn persons_do_not_show_in_debug() {
 
 #[test]
 fn dates_are_checked() {
-    for (text, valid) in
-        [("20250131", true), ("2025.01.31", true), ("20251301", false), ("2025", false), ("2025013é", false)]
-    {
-        assert_eq!(DicomDate::parse(text).is_some(), valid, "{text}");
+    let valid =
+        ["20240506", "2024.05.06", "2024-05-06", "2024/5/6", "2024年5月6日", "2024-05-06T10:15", "20240506101500"];
+    for text in valid {
+        assert_eq!(DicomDate::parse(text).map(|date| date.to_string()).as_deref(), Some("20240506"), "{text}");
+    }
+    for text in ["", "20251301", "2025", "2025013é", "05/06/2024", "24-05-06", "2024-05", "20240101-20240506"] {
+        assert_eq!(DicomDate::parse(text), None, "{text}");
     }
 }
 

@@ -7,8 +7,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::charset::CharsetVerdict;
-use super::identifiers::Uid;
+use super::charset::{CharsetVerdict, Observation};
+use super::identifiers::ReceivedUid;
 
 /// A calendar date as DICOM writes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -19,14 +19,20 @@ pub struct DicomDate {
 }
 
 impl DicomDate {
-    /// `YYYYMMDD`, or `YYYY.MM.DD` as before DICOM 3.0.
+    /// Parses `YYYYMMDD`, or year, month and day with any separators (`2024-05-06`, `2024/5/6`, `2024年5月6日`). A time
+    /// of day after the date is ignored. Dates with the year last are refused, because day and month could be swapped.
     pub fn parse(text: &str) -> Option<Self> {
-        let digits: String = text.trim_matches(['\0', ' ']).chars().filter(|c| *c != '.').collect();
-        if digits.len() != 8 || !digits.bytes().all(|b| b.is_ascii_digit()) {
-            return None;
-        }
-        let date =
-            Self { year: digits[..4].parse().ok()?, month: digits[4..6].parse().ok()?, day: digits[6..].parse().ok()? };
+        let text = text.trim_matches(['\0', ' ']);
+        let date = text.split([' ', 'T']).next().filter(|date| date.starts_with(|c: char| c.is_ascii_digit()))?;
+        let numbers: Vec<&str> = date.split(|c: char| !c.is_ascii_digit()).filter(|part| !part.is_empty()).collect();
+        let (year, month, day) = match numbers[..] {
+            [digits] if digits == date && matches!(digits.len(), 8 | 14) => {
+                (&digits[..4], &digits[4..6], &digits[6..8])
+            }
+            [year, month, day] if year.len() == 4 && month.len() <= 2 && day.len() <= 2 => (year, month, day),
+            _ => return None,
+        };
+        let date = Self { year: year.parse().ok()?, month: month.parse().ok()?, day: day.parse().ok()? };
         ((1..=12).contains(&date.month) && (1..=31).contains(&date.day)).then_some(date)
     }
 }
@@ -142,15 +148,17 @@ pub enum Damage {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectFacts {
-    pub sop_class: Uid,
-    pub sop_instance: Uid,
-    pub study_instance: Uid,
-    pub series_instance: Uid,
+    pub sop_class: ReceivedUid,
+    pub sop_instance: ReceivedUid,
+    pub study_instance: ReceivedUid,
+    pub series_instance: ReceivedUid,
     pub patient: PatientFacts,
     pub study: StudyFacts,
     pub series: SeriesFacts,
     pub instance: InstanceFacts,
     pub pixels: Option<PixelFacts>,
     pub charset: CharsetVerdict,
+    /// What the text proves about the sender's character set.
+    pub charset_observation: Option<Observation>,
     pub damage: Option<Damage>,
 }

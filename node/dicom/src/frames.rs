@@ -111,6 +111,10 @@ impl FrameTable {
         self.frames
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.frames == 0
+    }
+
     pub fn is_encapsulated(&self) -> bool {
         matches!(self.layout, Layout::Encapsulated(_))
     }
@@ -269,7 +273,9 @@ impl Image {
             Tag(0x0028, 0x0008) => {
                 let text = walker.value_head(16)?;
                 let text = std::str::from_utf8(&text).unwrap_or_default();
-                self.frames = text.trim_matches([' ', '\0']).parse().ok().filter(|count| *count > 0);
+                self.frames = super::values::integer(text.trim_matches('\0'))
+                    .and_then(|count| count.try_into().ok())
+                    .filter(|count| *count > 0);
                 return Ok(());
             }
             Tag(0x0028, 0x0004) => {

@@ -1,8 +1,8 @@
 //! Identifiers of DICOM as checked types: UIDs (PS3.5 section 9) and AE titles (PS3.5 section 6.2, VR AE).
 //!
-//! They are parsed once, where bytes come in. Leading zeros in a component are against the standard but occur
-//! in real archives, and a picture is never refused for them; letters, empty components and more than 64
-//! characters are refused, because such a value can't be told from garbage and would end up in paths and URLs.
+//! They are parsed once, where bytes come in. Leading zeros in a component are against the standard but occur in real
+//! archives, and are accepted. Letters, empty components and more than 64 characters make no [`Uid`], which ends up
+//! in paths and URLs; such a value is kept as a [`ReceivedUid`] so that its object can be quarantined.
 
 use std::fmt;
 
@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 
 /// Characters of a UID, PS3.5 section 9.1.
 pub const UID_CHARS_MAX: usize = 64;
+
+/// Characters kept of a UID that does not conform.
+const RECEIVED_UID_CHARS_MAX: usize = 256;
 
 /// Characters of an AE title, PS3.5 section 6.2.
 pub const AE_TITLE_CHARS_MAX: usize = 16;
@@ -85,6 +88,58 @@ impl fmt::Display for Uid {
 impl fmt::Debug for Uid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
+    }
+}
+
+impl AsRef<str> for Uid {
+    fn as_ref(&self) -> &str {
+        &self.0
+    }
+}
+
+/// A UID as its sender wrote it, conforming or not: printable ASCII of bounded length, and never empty.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReceivedUid(String);
+
+impl ReceivedUid {
+    /// Reads the value of a UI element without its padding. Unprintable bytes become `%XX`.
+    pub fn from_value(value: &[u8]) -> Option<Self> {
+        let is_content = |byte: &u8| !matches!(byte, 0 | b' ');
+        let content = &value[value.iter().position(is_content)?..=value.iter().rposition(is_content)?];
+        let printable = |byte: &u8| match byte {
+            b'!'..=b'~' => char::from(*byte).to_string(),
+            byte => format!("%{byte:02X}"),
+        };
+        let mut text: String = content.iter().take(RECEIVED_UID_CHARS_MAX).map(printable).collect();
+        text.truncate(RECEIVED_UID_CHARS_MAX);
+        Some(Self(text))
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Whether it is also a [`Uid`].
+    pub fn is_valid(&self) -> bool {
+        Uid::parse(&self.0).is_ok()
+    }
+}
+
+impl From<Uid> for ReceivedUid {
+    fn from(uid: Uid) -> Self {
+        Self(uid.into())
+    }
+}
+
+impl PartialEq<Uid> for ReceivedUid {
+    fn eq(&self, uid: &Uid) -> bool {
+        self.0 == uid.as_str()
+    }
+}
+
+impl AsRef<str> for ReceivedUid {
+    fn as_ref(&self) -> &str {
+        &self.0
     }
 }
 
@@ -173,6 +228,23 @@ mod tests {
             let found = Uid::from_value(value);
             assert_eq!(found.as_ref().map(Uid::as_str), expected.as_ref().copied(), "{value:?}");
         }
+    }
+
+    #[test]
+    fn received_uids_are_kept_printable_and_bounded() {
+        let table: [(&[u8], &str, bool); 5] = [
+            (b" 1.2.3\0", "1.2.3", true),
+            (b"2.25.7c1e\0", "2.25.7c1e", false),
+            (b"1..2.", "1..2.", false),
+            (b"1.2\0x \xFF", "1.2%00x%20%FF", false),
+            (&[b'4'; 999], &"4".repeat(RECEIVED_UID_CHARS_MAX), false),
+        ];
+        for (value, text, is_valid) in table {
+            let uid = ReceivedUid::from_value(value).expect(text);
+            assert_eq!((uid.as_str(), uid.is_valid()), (text, is_valid));
+            assert_eq!(ReceivedUid::from_value(text.as_bytes()), Some(uid), "a stored UID reads back the same");
+        }
+        assert_eq!(ReceivedUid::from_value(b" \0"), None);
     }
 
     #[test]

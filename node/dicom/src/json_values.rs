@@ -1,7 +1,8 @@
 //! Single values in the DICOM JSON model (PS3.18 F.2): numbers, names, tags, text, binary.
 //!
 //! A DS or IS that is no number stays text, as F.2.3 allows: nothing that a sender wrote is lost or made up. So do
-//! 64-bit integers that a JavaScript number can't hold.
+//! 64-bit integers that a JavaScript number can't hold. Decimal commas, and dates and times with separators, are
+//! converted to their standard forms.
 
 use data_encoding::BASE64;
 use dicom_core::header::VR;
@@ -9,7 +10,9 @@ use serde_json::{Map, Number, Value};
 
 use super::charset::name_groups;
 use super::elements;
+use super::facts::DicomDate;
 use super::syntax::ByteOrder;
+use super::values;
 
 /// Integers up to 2^53 are exact in every JSON reader.
 const SAFE_INTEGER_MAX: u64 = 1 << 53;
@@ -122,12 +125,21 @@ fn one(vr: VR, text: &str) -> Value {
     }
     match vr {
         VR::PN => name(text),
-        VR::IS => text.parse::<i64>().map_or_else(|_| Value::from(text), Value::from),
-        VR::DS => {
-            let number = text.parse::<f64>().ok().and_then(Number::from_f64);
-            number.map_or_else(|| Value::from(text), Value::Number)
-        }
+        VR::IS => values::integer(text).map_or_else(|| Value::from(text), Value::from),
+        VR::DS => values::decimal(text).map_or_else(|| Value::from(text), Value::from),
+        VR::DA => DicomDate::parse(text).map_or_else(|| Value::from(text), |date| Value::from(date.to_string())),
+        VR::TM => values::time(text).map_or_else(|| Value::from(text), Value::from),
+        VR::DT => date_time(text).map_or_else(|| Value::from(text), Value::from),
         _ => Value::from(text),
+    }
+}
+
+/// The standard form of a DT value such as `2024-05-06 10:15:00`.
+fn date_time(text: &str) -> Option<String> {
+    match text.split_once([' ', 'T']) {
+        Some((date, time)) => Some(format!("{}{}", DicomDate::parse(date)?, values::time(time)?)),
+        None if text.bytes().all(|byte| byte.is_ascii_digit()) => None,
+        None => DicomDate::parse(text).map(|date| date.to_string()),
     }
 }
 

@@ -9,7 +9,9 @@
 
 pub mod bulk;
 pub mod charset;
+pub mod correction;
 pub mod dataset;
+pub mod dicomdir;
 pub mod elements;
 pub mod facts;
 pub mod frames;
@@ -24,4 +26,5 @@ pub mod status;
 pub mod syntax;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+pub mod values;
 pub mod walk;

@@ -4,7 +4,7 @@
 //! information that lacks the transfer syntax; the syntax is then guessed from the first element as DCMTK does.
 //! Written is a new file meta group in front of the data set, whose bytes stay as they came in.
 
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io;
 
 use dicom_core::header::{Tag, VR};
 
@@ -57,19 +57,7 @@ pub enum Part10Error {
 }
 
 impl Part10 {
-    /// Reads the head of a file and leaves it standing at the data set. Also gives the data set's length in bytes.
-    pub fn open(file: &mut (impl Read + Seek)) -> Result<(Self, u64), Part10Error> {
-        let mut head = Vec::with_capacity(HEAD_BYTES);
-        let end = file.seek(SeekFrom::End(0)).map_err(Part10Error::Read)?;
-        file.rewind().map_err(Part10Error::Read)?;
-        file.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head).map_err(Part10Error::Read)?;
-        let found = Self::locate(&head)?;
-        file.seek(SeekFrom::Start(found.data_set_offset)).map_err(Part10Error::Read)?;
-        let length = end.saturating_sub(found.data_set_offset);
-        Ok((found, length))
-    }
-
-    /// The file is a DICOMDIR; importers pass it over.
+    /// The file is a DICOMDIR; see [`super::dicomdir`].
     pub fn is_directory(&self) -> bool {
         self.media_sop_class.as_ref().is_some_and(|class| class.as_str() == MEDIA_STORAGE_DIRECTORY)
     }
@@ -153,11 +141,16 @@ fn guess(data_set: &[u8]) -> Option<Uid> {
 }
 
 /// Preamble and file meta group; the data set's bytes follow unchanged.
-pub fn file_head(sop_class: &Uid, sop_instance: &Uid, transfer_syntax: &Uid, source: Option<&AeTitle>) -> Vec<u8> {
+pub fn file_head(
+    sop_class: &impl AsRef<str>,
+    sop_instance: &impl AsRef<str>,
+    transfer_syntax: &Uid,
+    source: Option<&AeTitle>,
+) -> Vec<u8> {
     let mut group = Vec::with_capacity(256);
     long_element(&mut group, 0x0001, META_VERSION);
-    short_element(&mut group, 0x0002, *b"UI", sop_class.as_str(), 0);
-    short_element(&mut group, 0x0003, *b"UI", sop_instance.as_str(), 0);
+    short_element(&mut group, 0x0002, *b"UI", sop_class.as_ref(), 0);
+    short_element(&mut group, 0x0003, *b"UI", sop_instance.as_ref(), 0);
     short_element(&mut group, 0x0010, *b"UI", transfer_syntax.as_str(), 0);
     short_element(&mut group, 0x0012, *b"UI", IMPLEMENTATION_CLASS_UID, 0);
     short_element(&mut group, 0x0013, *b"SH", IMPLEMENTATION_VERSION, b' ');
@@ -168,7 +161,7 @@ pub fn file_head(sop_class: &Uid, sop_instance: &Uid, transfer_syntax: &Uid, sou
     head.extend_from_slice(MAGIC);
     head.extend_from_slice(&tag_bytes(0x0000));
     head.extend_from_slice(b"UL\x04\0");
-    // A few hundred bytes: eight elements of at most 64 characters.
+    // A few hundred bytes: eight elements of at most 256 characters.
     head.extend_from_slice(&(group.len() as u32).to_le_bytes());
     head.extend_from_slice(&group);
     head
@@ -184,7 +177,7 @@ fn short_element(out: &mut Vec<u8>, element: u16, vr: [u8; 2], value: &str, padd
     let odd = value.len() % 2;
     out.extend_from_slice(&tag_bytes(element));
     out.extend_from_slice(&vr);
-    // Identifiers are at most 64 characters long.
+    // Identifiers are at most 256 characters long, even those that do not conform.
     out.extend_from_slice(&((value.len() + odd) as u16).to_le_bytes());
     out.extend_from_slice(value.as_bytes());
     out.extend(std::iter::repeat_n(padding, odd));
@@ -199,8 +192,6 @@ fn long_element(out: &mut Vec<u8>, element: u16, value: &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Cursor;
-
     use super::*;
     use crate::testing::DataSetBuilder;
 
@@ -221,13 +212,11 @@ mod tests {
     #[test]
     fn what_is_written_is_read() {
         let file = [head("1.2.840.10008.1.2.4.90"), data_set(Encoding::EXPLICIT_LITTLE)].concat();
-        let mut file = Cursor::new(file);
-        let (found, length) = Part10::open(&mut file).expect("opens");
+        let found = Part10::locate(&file).expect("a DICOM file");
         assert_eq!(found.transfer_syntax, uid("1.2.840.10008.1.2.4.90"));
         assert!(found.declared);
         assert_eq!(found.media_sop_instance, Some(uid("1.2.3")));
-        assert_eq!(file.position(), found.data_set_offset);
-        assert_eq!(length, data_set(Encoding::EXPLICIT_LITTLE).len() as u64);
+        assert_eq!(file[found.data_set_offset as usize..], data_set(Encoding::EXPLICIT_LITTLE));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use super::identifiers::{AeTitle, Uid};
+use super::identifiers::{AeTitle, ReceivedUid, Uid};
 use super::status::Outcome;
 
 /// Objects up to this size come whole, in bytes; larger ones in pieces.
@@ -27,8 +27,8 @@ pub struct Sender {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Incoming {
     pub sender: Sender,
-    pub sop_class: Uid,
-    pub sop_instance: Uid,
+    pub sop_class: ReceivedUid,
+    pub sop_instance: ReceivedUid,
     pub transfer_syntax: Uid,
 }
 

@@ -6,8 +6,8 @@
 //!
 //! Deviations that real senders commit and that are walked through rather than refused: explicit headers whose
 //! VR is no letter pair (as DCMTK: unknown, short length), unknown VR letters, a first element that shows the
-//! other VR form than the syntax says, stray delimiters, UN where the dictionary knows the VR, NUL behind the last
-//! element.
+//! other VR form than the syntax says, implicit elements among explicit ones, stray delimiters, UN where the
+//! dictionary knows the VR, NUL behind the last element.
 //!
 //! Invariants: (1) a token never ends beyond its parent; (2) at most `DEPTH_MAX` sequences are open; (3) every
 //! `SequenceStart`, `ItemStart`, `FragmentsStart` is closed by its end token, or the walk ends in an error.
@@ -24,6 +24,9 @@ pub const DEPTH_MAX: usize = 32;
 /// NUL behind the last element: what media are filled up to is less. More of it looks like a file of which a crash kept
 /// the length and lost the rest. No source is asked to look further ahead than this.
 const PADDING_BYTES_MAX: usize = 32 << 10;
+
+/// Longest value that is looked past to tell an implicit header from an explicit one, in bytes.
+const LOOKAHEAD_BYTES_MAX: usize = PADDING_BYTES_MAX - 8;
 
 const UNDEFINED: u32 = 0xFFFF_FFFF;
 const DELIMITER_GROUP: u16 = 0xFFFE;
@@ -131,6 +134,7 @@ impl<'a> Walker<'a> {
     }
 
     /// The next token, or `None` at the end of the data set.
+    #[expect(clippy::should_implement_trait, reason = "the walker is used between tokens, which a `for` loop forbids")]
     pub fn next(&mut self) -> Result<Option<Token>, WalkError> {
         self.skip_value()?;
         if !self.started {
@@ -237,16 +241,74 @@ impl<'a> Walker<'a> {
     fn believe_the_bytes(&mut self) -> Result<(), WalkError> {
         let mut head = [0; 8];
         let count = self.peek(&mut head)?;
-        let level = &mut self.levels[0];
+        let encoding = self.levels[0].encoding;
         let delimiter = tag_of(ByteOrder::Little, &head).0 == DELIMITER_GROUP;
-        if count == 8 && !delimiter && level.encoding.order == ByteOrder::Little {
+        if count == 8 && !delimiter && encoding.order == ByteOrder::Little {
             let letters = VR::from_binary([head[4], head[5]]).is_some();
             let length = u32::from_le_bytes([head[4], head[5], head[6], head[7]]);
-            if letters != level.encoding.explicit && (letters || length < 0x1_0000) {
-                level.encoding.explicit = letters;
+            if letters != encoding.explicit && (letters || length < 0x1_0000) {
+                // An implicit first element may be the only one.
+                let second = if letters { None } else { self.header_after(8 + u64::from(length))? };
+                self.levels[0].encoding.explicit = letters || second.is_some_and(|head| has_known_vr(&head));
             }
         }
         Ok(())
+    }
+
+    /// The eight bytes that lie `distance` bytes ahead; `None` if they are too far away or beyond the end.
+    fn header_after(&mut self, distance: u64) -> Result<Option<[u8; 8]>, WalkError> {
+        if distance > LOOKAHEAD_BYTES_MAX as u64 {
+            return Ok(None);
+        }
+        let mut ahead = vec![0; distance as usize + 8];
+        let count = self.peek(&mut ahead)?;
+        Ok(ahead.last_chunk().copied().filter(|_| count == ahead.len()))
+    }
+
+    /// Whether the element `tag` can end `distance` bytes ahead: its parent ends there, or a plausible header follows.
+    /// `None` if that is too far away to see.
+    fn can_end_after(&mut self, tag: Tag, distance: u64) -> Result<Option<bool>, WalkError> {
+        let end = self.position() + distance;
+        match self.levels.iter().rev().find_map(|level| level.end) {
+            Some(parent) if end >= parent => return Ok(Some(end == parent)),
+            _ if distance > LOOKAHEAD_BYTES_MAX as u64 => return Ok(None),
+            _ => {}
+        }
+        // Without a further header, only the end of a stream or its padding can follow.
+        let Some(head) = self.header_after(distance)? else {
+            return Ok(Some(self.peek(&mut vec![0; distance as usize])? as u64 == distance));
+        };
+        let next = tag_of(ByteOrder::Little, &head);
+        let is_known = has_known_vr(&head) || next.0 == tag.0 || elements::vr_of(next) != VR::UN;
+        Ok(Some(matches!(next, ITEM_END | SEQUENCE_END) || (next > tag && is_known)))
+    }
+
+    /// Whether a header in an explicit data set has an implicit length in place of its VR. A header with an unknown VR
+    /// looks the same, so the reading that leads to the next element wins.
+    fn is_stray_implicit(&mut self, tag: Tag, order: ByteOrder, last_four: [u8; 4]) -> Result<bool, WalkError> {
+        let vr = VR::from_binary([last_four[0], last_four[1]]);
+        // The length of pixel data can be large enough to spell a VR.
+        let is_possible_vr = vr.is_some_and(|vr| !elements::is_pixel_data(tag) || elements::has_long_length(vr));
+        if is_possible_vr || order == ByteOrder::Big {
+            return Ok(false);
+        }
+        let length = u32::from_le_bytes(last_four);
+        if length == UNDEFINED {
+            return Ok(true);
+        }
+        if self.check_length(tag, self.position(), length).is_err() {
+            return Ok(false);
+        }
+        if self.can_end_after(tag, length.into())? == Some(true) {
+            return Ok(true);
+        }
+        let mut explicit_length = u64::from(order.u16([last_four[2], last_four[3]]));
+        if has_long_header(last_four) {
+            let mut long = [0; 4];
+            self.peek(&mut long)?;
+            explicit_length = 4 + u64::from(order.u32(long));
+        }
+        Ok(self.can_end_after(tag, explicit_length)? == Some(false))
     }
 
     fn close(&mut self) -> Option<Token> {
@@ -302,7 +364,7 @@ impl<'a> Walker<'a> {
         if tag.0 == DELIMITER_GROUP {
             return self.delimiter(level, tag, offset, encoding.order.u32(last_four));
         }
-        let (written, length) = if encoding.explicit {
+        let (written, length) = if encoding.explicit && !self.is_stray_implicit(tag, encoding.order, last_four)? {
             self.explicit_header(encoding.order, last_four)?
         } else {
             (None, encoding.order.u32(last_four))
@@ -334,12 +396,8 @@ impl<'a> Walker<'a> {
     fn explicit_header(&mut self, order: ByteOrder, last_four: [u8; 4]) -> Result<(Option<VR>, u32), WalkError> {
         let [first, second, third, fourth] = last_four;
         let vr = VR::from_binary([first, second]);
-        let letters = first.is_ascii_uppercase() && second.is_ascii_uppercase();
-        let short = order.u16([third, fourth]);
-        // VRs to come have the long form (PS3.5 7.1.2); its reserved bytes are zero.
-        let long = vr.map_or(letters && short == 0, elements::has_long_length);
-        if !long {
-            return Ok((vr, short.into()));
+        if !has_long_header(last_four) {
+            return Ok((vr, order.u16([third, fourth]).into()));
         }
         let mut length = [0; 4];
         self.read(&mut length)?;
@@ -424,6 +482,17 @@ impl<'a> Walker<'a> {
             _ => Ok(()),
         }
     }
+}
+
+fn has_known_vr(head: &[u8; 8]) -> bool {
+    VR::from_binary([head[4], head[5]]).is_some()
+}
+
+/// Whether a 32-bit length follows an explicit header whose first eight bytes end in these four.
+fn has_long_header([first, second, third, fourth]: [u8; 4]) -> bool {
+    // VRs to come have the long form (PS3.5 7.1.2); its reserved bytes are zero.
+    let is_future_vr = first.is_ascii_uppercase() && second.is_ascii_uppercase() && [third, fourth] == [0, 0];
+    VR::from_binary([first, second]).map_or(is_future_vr, elements::has_long_length)
 }
 
 fn tag_of(order: ByteOrder, head: &[u8]) -> Tag {

@@ -137,6 +137,41 @@ fn the_first_element_outweighs_the_syntax() {
 }
 
 #[test]
+fn implicit_elements_among_explicit_ones() {
+    let (first, name) = (short(Tag(0x0008, 0x0060), "CS", b"OT"), short(NAME, "PN", b"A^B "));
+    let institution = |value: &[u8]| bare(Tag(0x0008, 0x0080), value.len() as u32, value);
+    let pixels = |length: u32| bare(elements::PIXEL_DATA, length, &vec![0; length as usize]);
+    let between = |element: Vec<u8>| [first.clone(), element, name.clone()].concat();
+    let item = |content: &[u8]| bare(ITEM, content.len() as u32, content);
+    let (implicit_item, end) = (item(&bare(NAME, 4, b"A^B ")), bare(SEQUENCE_END, 0, b""));
+    let private = Tag(0x0009, 0x1001);
+    let table: Vec<(&str, Vec<u8>, &str)> = vec![
+        ("text", between(institution(b"Field Hospital")), "CS=2 LO=14 PN=4"),
+        ("empty", between(institution(b"")), "CS=2 LO=0 PN=4"),
+        ("text that looks like a header", between(institution(b"CITYLO  ")), "CS=2 LO=8 PN=4"),
+        ("two", between([institution(b"AB"), bare(private, 2, b"xy")].concat()), "CS=2 LO=2 UN=2 PN=4"),
+        ("first", [institution(b"AB"), name.clone()].concat(), "LO=2 PN=4"),
+        ("last", [first.clone(), bare(NAME, 4, b"A^B ")].concat(), "CS=2 PN=4"),
+        ("beyond the lookahead", between(bare(private, 100_000, &[7; 100_000])), "CS=2 UN=0 PN=4"),
+        ("pixels", [first.clone(), pixels(0x8_0000)].concat(), "CS=2 OW=0"),
+        ("pixels whose length spells DS", [first.clone(), pixels(0x5344)].concat(), "CS=2 OW=0"),
+        ("in an explicit sequence", between(long(SEQUENCE, "SQ", 20, &implicit_item)), "CS=2 [ { PN=4 } ] PN=4"),
+        ("sequence", between(bare(SEQUENCE, 20, &implicit_item)), "CS=2 [ { PN=4 } ] PN=4"),
+        ("explicit inside", between(bare(private, UNDEFINED, &[item(&name), end].concat())), "CS=2 [ { PN=4 } ] PN=4"),
+        ("explicit, VR of NUL", between(short(private, "\0\0", b"xy")), "CS=2 UN=2 PN=4"),
+        ("explicit, future VR", between(long(private, "ZZ", 2, b"xy")), "CS=2 UN=2 PN=4"),
+    ];
+    for (what, bytes, expected) in table {
+        assert_eq!(story(&bytes, Encoding::EXPLICIT_LITTLE), expected, "{what}");
+    }
+    // In a large object the implicit reading of an unknown VR fits too, and must still lose.
+    for odd in [short(private, "  ", b"xy"), short(private, "\0\0", b"xy"), long(private, "ZZ", 2, b"xy")] {
+        let bytes = [between(odd), long(elements::PIXEL_DATA, "OB", 200_000, &[0; 200_000])].concat();
+        assert_eq!(story(&bytes, Encoding::EXPLICIT_LITTLE), "CS=2 UN=2 PN=4 OB=0");
+    }
+}
+
+#[test]
 fn nesting_is_bounded() {
     let mut bytes = Vec::new();
     for _ in 0..=DEPTH_MAX {

@@ -8,6 +8,9 @@ use crate::dicom::facts::{Damage, DicomDate, ObjectFacts};
 
 use super::catalogue::Description;
 
+/// How the note on an object with ambiguous text ends.
+pub const ASSUMED_NOTE: &str = "by assumption";
+
 fn date(date: Option<DicomDate>) -> String {
     date.map(|date| date.to_string()).unwrap_or_default()
 }
@@ -85,6 +88,9 @@ fn note(verdict: &CharsetVerdict) -> String {
             format!("declared {declared:?}, read as {} by the sender's setting", used(sets))
         }
         CharsetVerdict::Detected { declared, used: sets } => format!("declared {declared:?}, is {}", used(sets)),
+        CharsetVerdict::Assumed { declared, used: sets } => {
+            format!("declared {declared:?}, read as {} {ASSUMED_NOTE}", used(sets))
+        }
         CharsetVerdict::Undecodable { declared, .. } => format!("declared {declared:?}, and nothing fits"),
     }
 }

@@ -26,9 +26,9 @@ impl Archive {
     /// Writes a fresh head, and the data set byte for byte. Its name is durable when the caller has synced the directory.
     /// Blocks for the disk.
     pub fn write_file(&self, object: &ObjectRecord, path: &Path) -> anyhow::Result<()> {
-        let class = Uid::parse(&object.description.sop_class)?;
-        let instance = Uid::parse(&object.description.sop_instance)?;
-        let head = file_head(&class, &instance, &Uid::parse(&object.receipt.transfer_syntax)?, None);
+        // The UIDs of a quarantined object may be invalid.
+        let (class, instance) = (&object.description.sop_class, &object.description.sop_instance);
+        let head = file_head(class, instance, &Uid::parse(&object.receipt.transfer_syntax)?, None);
         let content = || Ok::<_, StoreError>(head.chain(self.pixels.reader(&ObjectHash::blake3(object.hash))?));
         let is_new = std::fs::symlink_metadata(path).is_err() && write_new(&mut content()?, path)?;
         ensure!(

@@ -2,12 +2,14 @@
 //! which one to set right (`character_set` under `[[dicom.sender]]`), once and not for each image.
 //!
 //! Not here: the judgement, which is `dicom::charset`'s, and the note on the object itself, which its description keeps.
-//! What an operator imported or another site sent has no device here to set right, and is not noted.
+//! What another site sent has no device here to set right, and is not noted; an import only if its text was ambiguous.
 
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
 use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord};
+use super::charsets;
+use super::describe::ASSUMED_NOTE;
 use crate::config::DicomConfig;
 
 /// Lines that are shown.
@@ -34,7 +36,8 @@ pub struct Flag {
 /// Notes a new object's sender if the object's text belied its declaration and no setting of the operator's decided.
 pub fn note(view: &dyn View, arriving: &ObjectRecord, batch: &mut Batch) -> Result<(), CatalogueError> {
     let (mut note, receipt) = (arriving.description.character_set_note.as_str(), &arriving.receipt);
-    if note.is_empty() || receipt.character_set.is_some() || receipt.calling_ae.is_empty() {
+    let is_unconfigured_device = receipt.character_set.is_none() && !receipt.calling_ae.is_empty();
+    if note.is_empty() || !(is_unconfigured_device || charsets::is_assumed(receipt)) {
         return Ok(());
     }
     let name = |note: &str| catalogue::key(b'f', &[receipt.calling_ae.as_bytes(), note.as_bytes()]);
@@ -67,14 +70,25 @@ pub fn warnings(view: &dyn View, dicom: &DicomConfig, now_ms: u64) -> Result<Vec
     let current = flags
         .into_iter()
         .filter(|flag| !answered(flag) && now_ms.saturating_sub(flag.last_received_ms) < FLAG_SHOWN_MS);
-    let sentence = |flag: Flag| {
-        format!(
-            "{} objects from {} do not match their declared character set ({}): check that names and descriptions \
-             display correctly, and set character_set for this sender under [[dicom.sender]]",
-            flag.objects, flag.calling_ae, flag.note
-        )
+    Ok(current.take(SHOWN_MAX).map(|flag| sentence(&flag)).collect())
+}
+
+fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> String {
+    const CHECK: &str = "check that names and descriptions display correctly";
+    if calling_ae.is_empty() {
+        return format!(
+            "{objects} imported objects have text in an ambiguous character set ({note}): {CHECK}, and that \
+             dicom.default_character_set suits this site"
+        );
+    }
+    let problem = match note.ends_with(ASSUMED_NOTE) {
+        true => "have text in an ambiguous character set",
+        false => "do not match their declared character set",
     };
-    Ok(current.take(SHOWN_MAX).map(sentence).collect())
+    format!(
+        "{objects} objects from {calling_ae} {problem} ({note}): {CHECK}, and set character_set for this sender under \
+         [[dicom.sender]]"
+    )
 }
 
 #[cfg(test)]

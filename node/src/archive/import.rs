@@ -1,78 +1,186 @@
-//! Import of files and directories by an operator on this machine.
+//! Imports files, directories, DICOMDIRs and ZIP archives for an operator on this machine.
 //!
-//! Each file is taken or refused alone, with its reason; nothing in a directory stops the others, and a directory that
-//! can't be read is refused like a file. Links are not followed, so a directory can't lead out of itself. Only a disk
-//! without room ends an import: the next file would not fit either.
+//! Each file is stored or refused on its own. Only a full disk ends an import, because the next file would not fit
+//! either. Files are recognised by their content, never by their name.
 
-use std::io::Read;
+mod input;
+mod listing;
+mod media;
+#[cfg(test)]
+mod tests;
+mod unzip;
+
+use std::collections::HashSet;
+use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures::StreamExt;
+use futures::{Stream, StreamExt};
+use tokio::task::spawn_blocking;
+use tokio_stream::wrappers::ReceiverStream;
 
 use super::Archive;
 use super::catalogue::Standing;
 use super::ingest::{Filed, IngestError, Origin};
 use crate::control::server::Reporter;
 use crate::control::wire::{ImportCall, ImportDone, Progress};
-use crate::dicom::part10::Part10;
+use input::{Input, Object};
+use unzip::{ZIP_LIMITS, Zip};
 
 /// Files that are read and written at once.
 const FILES_AT_ONCE: usize = 16;
-/// Objects up to this size are taken whole; larger ones in pieces of [`PIECE_BYTES`].
-const WHOLE_BYTES_MAX: u64 = 8 << 20;
-const PIECE_BYTES: usize = 1 << 20;
-/// Refusals that are listed; the rest is counted in the log.
+/// Refusals that are listed; the rest go to the log.
 const REFUSALS_MAX: usize = 10_000;
-/// Files of one import.
-const FILES_MAX: usize = 10_000_000;
+
+/// Paths that cannot be imported, with the reasons.
+type Refusals = Vec<(PathBuf, anyhow::Error)>;
+
+/// A file that lists or contains others.
+enum Container {
+    Dicomdir,
+    Zip,
+}
+
+/// What became of one file.
+enum Outcome {
+    Stored(Filed),
+    /// It is opened after the plain files.
+    Deferred(Container),
+    /// It was not tried, because the disk is full.
+    Skipped,
+}
+
+/// One running import.
+struct Import {
+    archive: Arc<Archive>,
+    reporter: Reporter,
+    done: ImportDone,
+    progress: Progress,
+    is_disk_full: Arc<AtomicBool>,
+    containers: Vec<(PathBuf, Container)>,
+    /// Fingerprints of the paths queued so far, so that a DICOMDIR does not queue them again.
+    queued: HashSet<[u8; 16]>,
+}
 
 impl Archive {
     pub async fn import(self: &Arc<Self>, call: ImportCall, reporter: Reporter) -> anyhow::Result<ImportDone> {
-        let (files, unread) = tokio::task::spawn_blocking(move || list(&call.paths)).await??;
-        let total = files.len() as u64;
-        let mut done = ImportDone::default();
-        for (path, why) in unread {
-            self.tally(&mut done, path, Err(why));
-        }
-        let no_room = OnceLock::new();
-        let mut results = futures::stream::iter(files)
-            .map(|path| async {
-                let result = match no_room.get() {
-                    None => Some(self.import_file(&path).await),
-                    Some(_) => None,
-                };
-                (path, result)
-            })
-            .buffer_unordered(FILES_AT_ONCE);
-        let mut count = 0;
-        while let Some((path, result)) = results.next().await {
-            count += 1;
-            match result {
-                Some(Err(error)) if is_for_want_of_room(&error) => {
-                    no_room.get_or_init(|| error.to_string());
-                    done.without_room += 1;
-                }
-                Some(result) => self.tally(&mut done, path, result),
-                None => done.without_room += 1,
+        let (files, refusals) = spawn_blocking(move || listing::list(&call.paths)).await??;
+        let mut import = Import::new(self.clone(), reporter);
+        import.files(files, refusals).await;
+        while let Some((path, container)) = import.containers.pop() {
+            let opened = match container {
+                Container::Dicomdir => import.dicomdir(path.clone()).await,
+                Container::Zip => import.zip(path.clone()).await,
+            };
+            if let Err(error) = opened {
+                import.refuse(path, &error);
             }
-            reporter.step(Progress {
-                stage: "importing".into(),
-                objects_done: count,
-                objects_total: total,
-                bytes_done: done.bytes,
-                bytes_total: 0,
-            });
         }
-        drop(results);
-        done.no_room = no_room.into_inner();
-        Ok(done)
+        Ok(import.done)
     }
 
-    fn tally(&self, done: &mut ImportDone, path: PathBuf, result: anyhow::Result<Option<Filed>>) {
-        match result {
-            Ok(None) => {}
-            Ok(Some(filed)) => {
+    async fn import_file(self: Arc<Self>, path: PathBuf) -> anyhow::Result<Outcome> {
+        let archive = self.clone();
+        let read = spawn_blocking(move || {
+            anyhow::Ok(match Input::open(File::open(path)?)? {
+                Input::Object(file) => Ok(file.read_object(&archive)?),
+                Input::Dicomdir(_) => Err(Container::Dicomdir),
+                Input::Zip => Err(Container::Zip),
+            })
+        });
+        match read.await?? {
+            Ok(object) => self.import_object(object).await,
+            Err(container) => Ok(Outcome::Deferred(container)),
+        }
+    }
+
+    async fn import_object(self: Arc<Self>, object: Object) -> anyhow::Result<Outcome> {
+        let filed = match object {
+            Object::Whole(syntax, data_set) => self.take(Origin::Import, syntax, None, data_set.into()).await?,
+            Object::Large(syntax, writer) => {
+                spawn_blocking(move || self.finish_large(Origin::Import, &syntax, None, *writer)).await??
+            }
+        };
+        Ok(Outcome::Stored(filed))
+    }
+}
+
+impl Import {
+    fn new(archive: Arc<Archive>, reporter: Reporter) -> Self {
+        Self {
+            archive,
+            reporter,
+            done: ImportDone::default(),
+            progress: Progress { stage: "importing".into(), ..Progress::default() },
+            is_disk_full: Arc::default(),
+            containers: Vec::new(),
+            queued: HashSet::new(),
+        }
+    }
+
+    async fn files(&mut self, files: Vec<PathBuf>, refusals: Refusals) {
+        for (path, error) in refusals {
+            self.refuse(path, &error);
+        }
+        self.queued.extend(files.iter().map(|path| fingerprint(path)));
+        self.progress.objects_total += files.len() as u64;
+        let (archive, is_disk_full) = (self.archive.clone(), self.is_disk_full.clone());
+        let import = move |path: PathBuf| {
+            let (archive, is_skipped) = (archive.clone(), is_disk_full.load(Ordering::Relaxed));
+            async move {
+                let outcome = if is_skipped { Ok(Outcome::Skipped) } else { archive.import_file(path.clone()).await };
+                (path, outcome)
+            }
+        };
+        self.tally_all(futures::stream::iter(files).map(import).buffer_unordered(FILES_AT_ONCE)).await;
+    }
+
+    async fn dicomdir(&mut self, path: PathBuf) -> anyhow::Result<()> {
+        let (mut files, refusals) = spawn_blocking(move || media::follow(&path)).await??;
+        files.retain(|file| self.queued.insert(fingerprint(file)));
+        self.files(files, refusals).await;
+        Ok(())
+    }
+
+    /// One thread unpacks the entries in turn, while several are being stored.
+    async fn zip(&mut self, path: PathBuf) -> anyhow::Result<()> {
+        let zip = spawn_blocking(move || Zip::open(path, ZIP_LIMITS)).await??;
+        self.progress.objects_total += zip.files() as u64;
+        let (sender, receiver) = tokio::sync::mpsc::channel(1);
+        let (archive, is_disk_full) = (self.archive.clone(), self.is_disk_full.clone());
+        let unpacking = spawn_blocking(move || zip.unpack(&archive, &is_disk_full, &sender));
+        let archive = self.archive.clone();
+        let import = move |(path, unpacked): unzip::Entry| {
+            let archive = archive.clone();
+            async move {
+                match unpacked {
+                    Ok(Some(object)) => (path, archive.import_object(object).await),
+                    Ok(None) => (path, Ok(Outcome::Skipped)),
+                    Err(error) => (path, Err(error)),
+                }
+            }
+        };
+        self.tally_all(ReceiverStream::new(receiver).map(import).buffer_unordered(FILES_AT_ONCE)).await;
+        for (path, error) in unpacking.await?? {
+            self.refuse(path, &error);
+        }
+        Ok(())
+    }
+
+    async fn tally_all(&mut self, mut outcomes: impl Stream<Item = (PathBuf, anyhow::Result<Outcome>)> + Unpin) {
+        while let Some((path, outcome)) = outcomes.next().await {
+            self.tally(path, outcome);
+            self.progress.objects_done += 1;
+            self.progress.bytes_done = self.done.bytes;
+            self.reporter.step(self.progress.clone());
+        }
+    }
+
+    fn tally(&mut self, path: PathBuf, outcome: anyhow::Result<Outcome>) {
+        let done = &mut self.done;
+        match outcome {
+            Ok(Outcome::Stored(filed)) => {
                 done.bytes += filed.bytes;
                 match filed.standing {
                     Standing::New => done.stored += 1,
@@ -81,98 +189,28 @@ impl Archive {
                     Standing::Quarantined(_) => done.quarantined += 1,
                 }
             }
-            Err(error) if done.refused.len() < REFUSALS_MAX => done.refused.push((path, format!("{error:#}"))),
-            Err(error) => tracing::warn!(path = %path.display(), %error, "failed to import a file"),
-        }
-    }
-
-    /// `None`: a DICOMDIR, which is no image; the files that it lists are imported by themselves.
-    async fn import_file(self: &Arc<Self>, path: &Path) -> anyhow::Result<Option<Filed>> {
-        let (archive, owned) = (self.clone(), path.to_owned());
-        let opened = tokio::task::spawn_blocking(move || open(&owned)).await??;
-        let (mut file, part10, bytes) = opened;
-        if part10.is_directory() {
-            return Ok(None);
-        }
-        if bytes > WHOLE_BYTES_MAX {
-            return tokio::task::spawn_blocking(move || archive.import_large(&mut file, &part10).map(Some)).await?;
-        }
-        let data_set = tokio::task::spawn_blocking(move || {
-            let mut data_set = Vec::with_capacity(bytes as usize);
-            file.read_to_end(&mut data_set).map(|_| data_set)
-        });
-        let data_set = data_set.await??;
-        Ok(Some(self.take(Origin::Import, part10.transfer_syntax, None, data_set.into()).await?))
-    }
-
-    fn import_large(&self, file: &mut std::fs::File, part10: &Part10) -> anyhow::Result<Filed> {
-        let mut writer = self.pixels().begin_large(&[]).map_err(IngestError::from)?;
-        let mut piece = vec![0; PIECE_BYTES];
-        loop {
-            match file.read(&mut piece)? {
-                0 => break,
-                read => writer.write(&piece[..read]).map_err(IngestError::from)?,
+            Ok(Outcome::Deferred(container)) => self.containers.push((path, container)),
+            Ok(Outcome::Skipped) => done.without_room += 1,
+            Err(error) if error.downcast_ref().is_some_and(IngestError::is_for_want_of_room) => {
+                self.is_disk_full.store(true, Ordering::Relaxed);
+                done.no_room.get_or_insert_with(|| error.to_string());
+                done.without_room += 1;
             }
+            Err(error) => self.refuse(path, &error),
         }
-        Ok(self.finish_large(Origin::Import, &part10.transfer_syntax, None, writer)?)
+    }
+
+    fn refuse(&mut self, path: PathBuf, error: &anyhow::Error) {
+        if self.done.refused.len() < REFUSALS_MAX {
+            // The answer is JSON, which cannot hold the GBK file names of some media.
+            self.done.refused.push((path.to_string_lossy().into_owned().into(), format!("{error:#}")));
+        } else {
+            tracing::warn!(path = %path.display(), %error, "failed to import a file");
+        }
     }
 }
 
-fn is_for_want_of_room(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<IngestError>().is_some_and(IngestError::is_for_want_of_room)
-}
-
-/// The file, positioned at its data set, and that one's length.
-fn open(path: &Path) -> anyhow::Result<(std::fs::File, Part10, u64)> {
-    let mut file = std::fs::File::open(path)?;
-    let (part10, length) = Part10::open(&mut file)?;
-    Ok((file, part10, length))
-}
-
-type Unread = Vec<(PathBuf, anyhow::Error)>;
-
-/// All files below `paths`, in a stable order, and what could not be looked into.
-fn list(paths: &[PathBuf]) -> anyhow::Result<(Vec<PathBuf>, Unread)> {
-    let (mut files, mut unread) = (Vec::new(), Vec::new());
-    let mut queue: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    while let Some(path) = queue.pop() {
-        match std::fs::symlink_metadata(&path).map(|metadata| metadata.file_type()) {
-            Ok(kind) if kind.is_file() => files.push(path),
-            Ok(kind) if kind.is_dir() => match entries(&path) {
-                Ok(inside) => queue.extend(inside),
-                Err(error) => unread.push((path, error.into())),
-            },
-            Ok(_) => {}
-            Err(error) => unread.push((path, error.into())),
-        }
-        anyhow::ensure!(files.len() <= FILES_MAX, "more than {FILES_MAX} files; import them in smaller batches");
-    }
-    Ok((files, unread))
-}
-
-/// What a directory has, last first.
-fn entries(directory: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let entries = std::fs::read_dir(directory)?;
-    let mut inside = entries.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
-    inside.sort_by(|a, b| b.cmp(a));
-    Ok(inside)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_directory_that_cannot_be_read_stops_nothing() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = |name: &str| folder.path().join(name);
-        for name in ["a", "c"] {
-            std::fs::create_dir(path(name)).expect("a folder");
-            std::fs::write(path(name).join("1.dcm"), "").expect("a file");
-        }
-        // Not there, and so unreadable to whoever runs this, the superuser included.
-        let (files, unread) = list(&[path("a"), path("b"), path("c")]).expect("a list");
-        assert_eq!(files, [path("a").join("1.dcm"), path("c").join("1.dcm")]);
-        assert_eq!(unread.iter().map(|(path, _)| path.clone()).collect::<Vec<_>>(), [path("b")]);
-    }
+fn fingerprint(path: &Path) -> [u8; 16] {
+    let hash = blake3::hash(path.as_os_str().as_encoded_bytes());
+    std::array::from_fn(|index| hash.as_bytes()[index])
 }

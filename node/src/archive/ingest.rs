@@ -13,16 +13,21 @@ use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Receipt as PackReceipt, ReceiptId, StoreError};
 
 use super::catalogue::{self, ObjectRecord, Receipt, Standing};
+pub use super::charsets::charset_policy;
 use super::{Archive, ArchiveError, describe, flags};
 use crate::config::SenderConfig;
-use crate::dicom::charset::{CharacterSets, CharsetPolicy};
+use crate::dicom::charset::Observation;
 use crate::dicom::dataset::DataSetError;
 use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
+use crate::dicom::identifiers::{ReceivedUid, Uid};
+use crate::dicom::source::{in_file, in_memory};
 use crate::dicom::syntax::TransferSyntax;
 
 /// Version of the receipts in the packs.
 const RECEIPT_VERSION: u8 = 1;
+
+/// The SOP class and instance that a C-STORE request named.
+pub type Announced = (ReceivedUid, ReceivedUid);
 
 /// Where an object comes from.
 #[derive(Clone, Debug)]
@@ -89,7 +94,7 @@ impl Archive {
         self: &Arc<Self>,
         origin: Origin,
         transfer_syntax: Uid,
-        announced: Option<(Uid, Uid)>,
+        announced: Option<Announced>,
         data_set: bytes::Bytes,
     ) -> Result<Filed, IngestError> {
         let archive = self.clone();
@@ -101,7 +106,7 @@ impl Archive {
         self: Arc<Self>,
         origin: Origin,
         transfer_syntax: Uid,
-        announced: Option<(Uid, Uid)>,
+        announced: Option<Announced>,
         data_set: bytes::Bytes,
     ) -> Result<Filed, IngestError> {
         let _keeping = self.keeping.read().await;
@@ -109,11 +114,11 @@ impl Archive {
         let archive = self.clone();
         let begun =
             tokio::task::spawn_blocking(move || archive.begin(origin, &transfer_syntax, announced, &data_set, sender));
-        let (record, bytes) = begun.await.map_err(|error| died(&error.to_string()))??;
+        let (record, observation) = begun.await.map_err(|error| died(&error.to_string()))??;
         let receipt: PackReceipt = receiver.await.map_err(|_| died("the pack writer stopped"))??;
-        let (archive, is_damaged) = (self.clone(), record.is_damaged);
+        let (archive, is_damaged, bytes) = (self.clone(), record.is_damaged, record.size);
         // Whoever closes a study holds the catalogue for as long as it takes to read it.
-        let filed = tokio::task::spawn_blocking(move || archive.file(&record, receipt.id));
+        let filed = tokio::task::spawn_blocking(move || archive.file_received(&record, receipt.id, observation));
         let standing = filed.await.map_err(|error| died(&error.to_string()))??;
         Ok(Filed { standing, is_damaged, bytes })
     }
@@ -123,13 +128,13 @@ impl Archive {
         &self,
         origin: Origin,
         transfer_syntax: &Uid,
-        announced: Option<(Uid, Uid)>,
+        announced: Option<Announced>,
         data_set: &[u8],
         done: tokio::sync::oneshot::Sender<Result<PackReceipt, StoreError>>,
-    ) -> Result<(ObjectRecord, u64), IngestError> {
+    ) -> Result<(ObjectRecord, Option<Observation>), IngestError> {
         let syntax = TransferSyntax::of(transfer_syntax);
         let mut receipt = self.receipt(origin, transfer_syntax);
-        let facts = ObjectFacts::of(data_set, &syntax, &charset_policy(receipt.character_set.as_deref()))?;
+        let facts = self.read_facts(in_memory(data_set, &syntax), &syntax, &mut receipt)?;
         check_announced(announced, &facts)?;
         receipt.sop_class = facts.sop_class.as_str().to_owned();
         receipt.sop_instance = facts.sop_instance.as_str().to_owned();
@@ -139,7 +144,7 @@ impl Archive {
         let hash = self.pixels.store(data_set, &encode(&receipt), done)?;
         let size = data_set.len() as u64;
         let is_damaged = describe::is_damaged(&facts);
-        Ok((ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged }, size))
+        Ok((ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged }, facts.charset_observation))
     }
 
     /// Ends an object that came in pieces: its facts are read back from the store once it is durable. One that is
@@ -148,7 +153,7 @@ impl Archive {
         &self,
         origin: Origin,
         transfer_syntax: &Uid,
-        announced: Option<(Uid, Uid)>,
+        announced: Option<Announced>,
         mut writer: tessera_storage::pixels::LargeWriter,
     ) -> Result<Filed, IngestError> {
         let keeping = self.keeping.blocking_read();
@@ -160,9 +165,8 @@ impl Archive {
         writer.set_envelope(&encode(&receipt))?;
         let done = writer.finish()?;
         let syntax = TransferSyntax::of(transfer_syntax);
-        let source = crate::dicom::source::in_file(self.pixels.reader(&done.hash)?, done.object_bytes, &syntax);
-        let facts = ObjectFacts::read(source, &syntax, &charset_policy(receipt.character_set.as_deref()));
-        let checked = facts.map_err(IngestError::from).and_then(|facts| {
+        let source = in_file(self.pixels.reader(&done.hash)?, done.object_bytes, &syntax);
+        let checked = self.read_facts(source, &syntax, &mut receipt).and_then(|facts| {
             check_announced(announced, &facts)?;
             Ok(facts)
         });
@@ -177,7 +181,7 @@ impl Archive {
         let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
         let (hash, size) = (*done.hash.digest(), done.object_bytes);
         let record = ObjectRecord { description, receipt, hash, size, is_damaged: describe::is_damaged(&facts) };
-        let standing = self.file(&record, done.id)?;
+        let standing = self.file_received(&record, done.id, facts.charset_observation)?;
         Ok(Filed { standing, is_damaged: record.is_damaged, bytes: done.object_bytes })
     }
 
@@ -248,6 +252,18 @@ impl Archive {
         &site.unwrap_or_else(|| self.config.default_site()).issuer
     }
 
+    /// Files an object that has just arrived, and remembers what its text proved about its sender.
+    fn file_received(
+        &self,
+        record: &ObjectRecord,
+        receipt: ReceiptId,
+        observation: Option<Observation>,
+    ) -> Result<Standing, ArchiveError> {
+        let standing = self.file(record, receipt)?;
+        self.learn_charset(&record.receipt, observation)?;
+        Ok(standing)
+    }
+
     /// Files a durable object in the catalogue, and tells the packs that it is filed.
     pub fn file(&self, record: &ObjectRecord, receipt: ReceiptId) -> Result<Standing, ArchiveError> {
         let standing = self.file_with(record, Batch::new())?;
@@ -276,29 +292,22 @@ fn died(why: &str) -> IngestError {
 }
 
 /// The data set is what the association said it would be.
-pub(super) fn check_announced(announced: Option<(Uid, Uid)>, facts: &ObjectFacts) -> Result<(), IngestError> {
+pub(super) fn check_announced(announced: Option<Announced>, facts: &ObjectFacts) -> Result<(), IngestError> {
     let Some((class, instance)) = announced else { return Ok(()) };
     check("SOP Class UID", &class, &facts.sop_class)?;
     check("SOP Instance UID", &instance, &facts.sop_instance)
 }
 
 /// What a receipt says that was announced; nothing for an import.
-pub(super) fn announced_in(receipt: &Receipt) -> Option<(Uid, Uid)> {
-    Uid::parse(&receipt.sop_class).ok().zip(Uid::parse(&receipt.sop_instance).ok())
+pub(super) fn announced_in(receipt: &Receipt) -> Option<Announced> {
+    ReceivedUid::from_value(receipt.sop_class.as_bytes()).zip(ReceivedUid::from_value(receipt.sop_instance.as_bytes()))
 }
 
-fn check(what: &'static str, announced: &Uid, data_set: &Uid) -> Result<(), IngestError> {
-    if announced == data_set {
+/// Invalid UIDs are not compared: toolkits shorten or replace them in the command, and the object must still be kept.
+fn check(what: &'static str, announced: &ReceivedUid, data_set: &ReceivedUid) -> Result<(), IngestError> {
+    if announced == data_set || !announced.is_valid() || !data_set.is_valid() {
         return Ok(());
     }
     let (announced, data_set) = (announced.as_str().to_owned(), data_set.as_str().to_owned());
     Err(IngestError::Mismatch { what, announced, data_set })
-}
-
-/// The operator's setting for a sender, as the configuration's `validate` let it pass.
-pub fn charset_policy(setting: Option<&str>) -> CharsetPolicy {
-    match setting.and_then(|text| CharacterSets::parse(text).ok()) {
-        Some(sets) => CharsetPolicy::Always(sets),
-        None => CharsetPolicy::Detect,
-    }
 }

@@ -20,7 +20,7 @@ use tessera_storage::engine::{Batch, View};
 use tessera_storage::pixels::{ObjectHash, RecordKind, Recovered, StoreError};
 
 use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Receipt};
-use super::ingest::{IngestError, announced_in, charset_policy, check_announced};
+use super::ingest::{IngestError, announced_in, check_announced};
 use super::{Archive, ArchiveError, describe};
 use crate::dicom::facts::ObjectFacts;
 use crate::dicom::identifiers::Uid;
@@ -219,14 +219,13 @@ impl Archive {
     fn read_again(
         &self,
         hash: &ObjectHash,
-        receipt: Receipt,
+        mut receipt: Receipt,
         check: impl FnOnce(&ObjectFacts) -> anyhow::Result<()>,
     ) -> anyhow::Result<ObjectRecord> {
         let syntax = TransferSyntax::of(&Uid::parse(&receipt.transfer_syntax)?);
         let reader = self.pixels.reader(hash)?;
         let size = reader.object_bytes();
-        let policy = charset_policy(receipt.character_set.as_deref());
-        let facts = ObjectFacts::read(in_file(reader, size, &syntax), &syntax, &policy).map_err(IngestError::from)?;
+        let facts = self.read_facts(in_file(reader, size, &syntax), &syntax, &mut receipt)?;
         check(&facts)?;
         let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
         let is_damaged = describe::is_damaged(&facts);
@@ -255,6 +254,7 @@ fn is_of_the_whole(error: &anyhow::Error) -> bool {
     let store = |error: &StoreError| ArchiveError::from(error.clone()).is_of_the_whole();
     let catalogue = |error: &CatalogueError| ArchiveError::from(error.clone()).is_of_the_whole();
     error.downcast_ref().is_some_and(ArchiveError::is_of_the_whole)
+        || matches!(error.downcast_ref(), Some(IngestError::Archive(error)) if error.is_of_the_whole())
         || error.downcast_ref().is_some_and(store)
         || error.downcast_ref().is_some_and(catalogue)
 }

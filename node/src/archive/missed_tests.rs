@@ -27,7 +27,7 @@ fn uid(text: &str) -> Uid {
 fn large(bench: &Bench, bytes: &[u8], syntax: &str, instance: &str) -> Result<(), IngestError> {
     let mut writer = bench.archive.pixels().begin_large(&[]).expect("room");
     writer.write(bytes).expect("it is written");
-    let announced = Some((uid("1.2.840.10008.5.1.4.1.1.2"), uid(instance)));
+    let announced = Some((uid("1.2.840.10008.5.1.4.1.1.2").into(), uid(instance).into()));
     bench.archive.finish_large(Origin::Import, &uid(syntax), announced, writer).map(drop)
 }
 
@@ -57,6 +57,18 @@ fn what_was_refused_is_not_filed_by_a_start() {
     let bench = bench.restart(engine());
     assert_eq!((objects(&bench), warnings(&bench)), (1, vec![]));
     assert!(catalogue::object(bench.view(), "1.2.3.1.3").expect("the catalogue").is_some());
+}
+
+#[test]
+fn invalid_uids_are_quarantined_also_by_a_start() {
+    let bench = Bench::new();
+    let quarantined = |bench: &Bench| catalogue::totals(bench.view()).expect("totals").quarantined;
+    bench.device_sends(&data_set("2.25.7c1e", "1.2.3.1.1", "small"));
+    large(&bench, &large_data_set(&"4".repeat(70)), EXPLICIT_LITTLE, &"4".repeat(64)).expect("it is kept");
+    arrives_before_a_kill(&bench, &large_data_set("2.25.5d2f"), "2.25.5d2f");
+    assert_eq!(quarantined(&bench), 2);
+    let bench = bench.restart(engine());
+    assert_eq!((objects(&bench), quarantined(&bench), warnings(&bench)), (0, 3, vec![]));
 }
 
 fn garbage() -> Vec<u8> {

@@ -94,29 +94,26 @@ const UNREAD_BY_PYNETDICOM: [&str; 20] = [
 
 const NO_SOP_CLASS: &str = "the data set has no SOP Class UID";
 const NO_STUDY: &str = "the data set has no Study Instance UID";
-const NO_UID: &str = "the data set has an invalid SOP Instance UID";
 const NO_DATA_SET: &str = "not a DICOM data set";
 const NO_FILE: &str = "not a DICOM file";
 /// Their file meta information names another object than the data set does, and pynetdicom announces what that says.
 const ANNOUNCED: &str = "SOP Instance UID differs between command and data set: ";
 
 /// Objects that can't be filed, and what their senders are told. storescu shows DCMTK's word for status C000 alone.
-const REFUSED_FROM_STORESCU: [(&str, &str); 5] = [
+const REFUSED_FROM_STORESCU: [(&str, &str); 4] = [
     ("JPEGLSNearLossless_08.dcm", "Error: CannotUnderstand"),
     ("JPEGLSNearLossless_16.dcm", "Error: CannotUnderstand"),
     ("SC_rgb_jls_lossy_line.dcm", "Error: CannotUnderstand"),
     ("SC_rgb_jls_lossy_sample.dcm", "Error: CannotUnderstand"),
-    ("bad_sequence.dcm", "Error: CannotUnderstand"),
 ];
 /// pynetdicom shows the status and the beginning of the reason.
-const REFUSED_FROM_PYNETDICOM: [(&str, &str, &str); 19] = [
+const REFUSED_FROM_PYNETDICOM: [(&str, &str, &str); 18] = [
     ("JPEGLSNearLossless_08.dcm", "C000", NO_STUDY),
     ("JPEGLSNearLossless_16.dcm", "C000", NO_STUDY),
     ("SC_rgb_jls_lossy_line.dcm", "C000", NO_STUDY),
     ("SC_rgb_jls_lossy_sample.dcm", "C000", NO_STUDY),
     ("UN_sequence.dcm", "C000", NO_DATA_SET),
     ("badVR.dcm", "A900", ANNOUNCED),
-    ("bad_sequence.dcm", "C000", NO_UID),
     ("chrJapMulti.dcm", "A900", ANNOUNCED),
     ("chrJapMultiExplicitIR6.dcm", "A900", ANNOUNCED),
     ("chrSQEncoding.dcm", "C000", NO_SOP_CLASS),
@@ -133,13 +130,13 @@ const REFUSED_FROM_PYNETDICOM: [(&str, &str, &str); 19] = [
 
 /// What an operator who imports the rest is told of each file that is no object.
 const NOT_IMPORTED: [(&str, &str); 19] = [
+    ("DICOMDIR-nooffset", "cannot read all of the DICOMDIR"),
     ("JPEGLSNearLossless_08.dcm", NO_STUDY),
     ("JPEGLSNearLossless_16.dcm", NO_STUDY),
     ("README", NO_FILE),
     ("SC_rgb_jls_lossy_line.dcm", NO_STUDY),
     ("SC_rgb_jls_lossy_sample.dcm", NO_STUDY),
     ("UN_sequence.dcm", NO_DATA_SET),
-    ("bad_sequence.dcm", NO_UID),
     ("chrSQEncoding.dcm", NO_SOP_CLASS),
     ("chrSQEncoding1.dcm", NO_SOP_CLASS),
     ("crayons.icc", NO_FILE),
@@ -153,11 +150,13 @@ const NOT_IMPORTED: [(&str, &str); 19] = [
     ("rtstruct.dump", NO_FILE),
     ("zipMR.gz", NO_FILE),
 ];
-/// Directories list objects and are none; an import passes over them.
+/// Directories list objects and are none; an import follows them to files that were sent already.
 const PASSED_OVER: &str = "DICOMDIR";
 
 /// Objects that are cut off behind their UIDs: kept, never indexed, and a warning to the sender.
 const PUT_ASIDE: [&str; 3] = ["MR_truncated.dcm", "emri_small_jpeg_2k_lossless_too_short.dcm", "rtplan_truncated.dcm"];
+/// Its UIDs are hexadecimal: quarantined, with success to the sender.
+const INVALID_UIDS: &str = "bad_sequence.dcm";
 
 /// Files that don't say their transfer syntax, and what they are in.
 const UNDECLARED: [(&str, &str); 4] = [
@@ -314,7 +313,7 @@ fn through_storescu(case: &Case) -> Holding {
         let file = case.of(path);
         let object = &objects[&file.travels_as];
         unchanged += usize::from(object.sha256 == case.sent[path].sha256);
-        if !PUT_ASIDE.contains(&file.name.as_str()) {
+        if !PUT_ASIDE.contains(&file.name.as_str()) && file.name != INVALID_UIDS {
             holding.entry(file.study.clone()).or_default().insert(object.sop_instance.clone(), object.clone());
         }
     }
@@ -362,7 +361,7 @@ fn through_pynetdicom(case: &Case) -> Holding {
     let mut holding = Holding::new();
     for path in answers.iter().filter(|(_, why)| is_stored(why)).map(|(path, _)| path).chain(&imported) {
         let file = case.of(path);
-        if PUT_ASIDE.contains(&file.name.as_str()) {
+        if PUT_ASIDE.contains(&file.name.as_str()) || file.name == INVALID_UIDS {
             continue;
         }
         let undeclared = UNDECLARED.iter().find(|(name, _)| *name == file.name);
@@ -408,7 +407,7 @@ fn check_again(case: &Case, holding: &Holding) {
         holding.values().flatten().map(|(uid, object)| (uid.as_str(), object)).collect();
     let mut variants = BTreeSet::new();
     let mut cut_off = BTreeSet::new();
-    for file in case.files.iter().filter(|file| is_stored(&answers[&file.file])) {
+    for file in case.files.iter().filter(|file| is_stored(&answers[&file.file]) && file.name != INVALID_UIDS) {
         let object = &case.sent[&file.file];
         match current.get(file.sop_instance.as_str()) {
             _ if PUT_ASIDE.contains(&file.name.as_str()) => drop(cut_off.insert((&file.sop_instance, object.bytes))),

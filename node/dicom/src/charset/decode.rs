@@ -12,7 +12,7 @@ use encoding_rs::{
 
 use super::repertoire::{CharacterSet, CharacterSets};
 
-const ESC: u8 = 0x1B;
+pub const ESC: u8 = 0x1B;
 
 /// What resets the sets inside a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,9 +94,7 @@ impl<'a> Machine<'a> {
 
     fn reset(&mut self) {
         self.g0 = CharacterSet::Ascii;
-        let has_g1 =
-            |set: &CharacterSet| !set.is_double_byte_g0() && !set.stands_alone() && *set != CharacterSet::Ascii;
-        self.g1 = self.sets.iter().find(has_g1).unwrap_or(CharacterSet::Ascii);
+        self.g1 = self.sets.initial_g1();
     }
 
     fn run(mut self, bytes: &[u8]) -> Decoded {
@@ -138,8 +136,11 @@ impl<'a> Machine<'a> {
 
     /// A run of bytes with the high bit, by G1.
     fn high(&mut self, rest: &[u8]) -> usize {
-        let length = rest.iter().position(|byte| *byte < 0x80).unwrap_or(rest.len());
-        let at_end = length == rest.len();
+        let length = match self.g1 {
+            CharacterSet::SimplifiedChinese => gb18030_run(rest),
+            _ => rest.iter().position(|byte| *byte < 0x80).unwrap_or(rest.len()),
+        };
+        let at_end = rest[length..].iter().all(|byte| matches!(byte, 0 | b' '));
         let run = &rest[..length];
         let text = match encoding_of(self.g1) {
             Some(encoding) => encoding.decode_without_bom_handling(run).0.into_owned(),
@@ -166,6 +167,20 @@ impl<'a> Machine<'a> {
         self.out.malformed += usize::from(malformed);
         self.out.text.push_str(&text);
         2
+    }
+}
+
+/// The length of the multi-byte characters that `bytes` begins with. Devices that declare GB 2312 also send GBK and
+/// GB18030, whose later bytes can be ASCII.
+fn gb18030_run(bytes: &[u8]) -> usize {
+    let mut length = 0;
+    loop {
+        length += match &bytes[length..] {
+            [0x81..=0xFE, b'0'..=b'9', 0x81..=0xFE, b'0'..=b'9', ..] => 4,
+            [0x81..=0xFE, 0x40..=0x7E | 0x80..=0xFE, ..] => 2,
+            [0x80..=0xFF, ..] => 1,
+            _ => return length,
+        };
     }
 }
 

@@ -1,25 +1,35 @@
-//! Does the declared character set fit the bytes? And if not, which does?
+//! Decides whether the declared character set fits an object's bytes and, if not, which set does.
 //!
-//! The wrong declarations that matter in practice: GBK bytes under ISO_IR 100 or under nothing (most Chinese
-//! modalities in their factory setting), UTF-8 bytes under ISO_IR 100, GBK or nothing, Latin-1 under nothing, escape
-//! sequences of sets that were not declared. Everything else (Korean, Japanese or Big5 bytes without a word) can't
-//! be told apart safely and is left to the operator's setting for the sender.
-//!
-//! The evidence is counted over all text of an object. Reading Latin-1 as Chinese would be as bad as the reverse,
-//! so evidence against is counted too: accented letters stand alone among ASCII letters, Chinese ones do not.
+//! The text is decoded as GB18030, UTF-8 and Latin-1, and [`super::plausibility`] scores the three results. Latin-1 is
+//! the factory setting of most modalities and accepts any bytes, so declaring it proves little. A multi-byte
+//! declaration that decodes without error is strong evidence. Undeclared Korean, Japanese and Big5 cannot be told from
+//! GBK and need the operator's setting for the sender.
 
-use super::CharsetVerdict;
-use super::decode::TextKind;
-use super::repertoire::{CharacterSet, CharacterSets, Declaration};
+use super::decode::{ESC, TextKind};
+use super::history::Observation;
+use super::plausibility;
+use super::repertoire::CharacterSet::{self, Ascii, Gb18030, Latin1, Utf8};
+use super::repertoire::{CharacterSets, Declaration};
+use super::{CharsetPolicy, CharsetVerdict};
 
 /// Text kept as evidence for one object, in bytes; only values that are not plain ASCII count.
 pub const SAMPLE_BYTES_MAX: usize = 16 << 10;
 
-/// Good Chinese characters that outweigh one piece of evidence against Chinese.
-const CHINESE_MAJORITY: usize = 3;
+/// The difference in cost at which one decoding is clearly better than another.
+const CLEAR_LEAD: u32 = 12;
 
-/// Two-byte UTF-8 characters that can't be an accident in single-byte text.
-const UTF8_PAIRS_MIN: usize = 4;
+/// The lead that UTF-8 needs over a GB18030 declaration that decodes without error. A name of up to three characters,
+/// one of them rare, cannot reach it.
+const OVERRULING_LEAD: u32 = 24;
+
+/// Values of this length may have been cut at a field's limit (16 bytes for SH), in the middle of a character.
+const TRUNCATED_BYTES_MIN: usize = 15;
+
+/// UTF-8 characters that cannot be an accident in text of another set.
+const UTF8_CHARACTERS_MIN: usize = 4;
+
+/// A decoding with fewer valid characters than this for each invalid one has failed.
+const VALID_PER_INVALID_MIN: usize = 3;
 
 /// Values of an object's text elements that are not plain ASCII.
 #[derive(Debug, Default)]
@@ -31,7 +41,7 @@ pub struct Samples {
 impl Samples {
     /// Keeps a value if it is of use and there is room.
     pub fn add(&mut self, value: &[u8], kind: TextKind) {
-        let plain = value.is_ascii() && !value.contains(&0x1B);
+        let plain = value.is_ascii() && !value.contains(&ESC);
         if plain || self.bytes >= SAMPLE_BYTES_MAX {
             return;
         }
@@ -40,190 +50,192 @@ impl Samples {
         self.values.push((value.to_vec(), kind));
     }
 
-    fn fit(&self, sets: &CharacterSets) -> Fit {
-        let mut fit = Fit::default();
+    fn any_byte(&self, test: impl Fn(&u8) -> bool) -> bool {
+        self.values.iter().flat_map(|(value, _)| value).any(test)
+    }
+
+    fn decode_as(&self, set: CharacterSet) -> Decoding {
+        let sets = CharacterSets::one(set);
+        let mut all =
+            Decoding { set, cost: 0, characters: 0, invalid: 0, is_exact: true, is_western: true, has_rare: false };
         for (value, kind) in &self.values {
             let decoded = sets.decode(value, *kind);
-            fit.malformed += decoded.malformed;
-            for set in decoded.undeclared {
-                if !fit.undeclared.contains(&set) {
-                    fit.undeclared.push(set);
-                }
+            let text = decoded.text.trim_end_matches(['\0', ' ']);
+            let is_cut_short = text.ends_with(char::REPLACEMENT_CHARACTER) && value.len() < TRUNCATED_BYTES_MIN;
+            all.cost += plausibility::cost(text);
+            if set == Utf8 && *kind == TextKind::Name {
+                all.cost += plausibility::cost_of_stray_letters(text);
+            }
+            all.characters += text.chars().filter(|c| !c.is_ascii()).count();
+            all.invalid += decoded.malformed + text.chars().filter(|c| ('\u{80}'..='\u{9F}').contains(c)).count();
+            all.is_exact &= decoded.malformed == 0 && !is_cut_short;
+            all.has_rare |= plausibility::has_rare(text);
+            all.is_western &= plausibility::is_western(text);
+        }
+        all
+    }
+}
+
+/// How all samples decode in one set.
+#[derive(Clone, Copy)]
+struct Decoding {
+    set: CharacterSet,
+    cost: u32,
+    /// Characters outside ASCII, and the invalid ones among them.
+    characters: usize,
+    invalid: usize,
+    /// No value has an error, except for truncation at a field's limit.
+    is_exact: bool,
+    is_western: bool,
+    has_rare: bool,
+}
+
+/// The decodings of one object in the three sets that detection knows, most plausible first.
+struct Ranking([Decoding; 3]);
+
+/// What the bytes and the declaration allow.
+enum Finding {
+    Settled(Decoding),
+    /// A multi-byte declaration decodes without error, but the rival reads better.
+    Doubted {
+        declared: CharacterSet,
+        rival: CharacterSet,
+    },
+    /// These sets read about equally well; the most plausible is first.
+    Open(Vec<CharacterSet>),
+}
+
+impl Ranking {
+    fn of(samples: &Samples) -> Self {
+        let mut decodings = [Gb18030, Utf8, Latin1].map(|set| samples.decode_as(set));
+        decodings.sort_by_key(|decoding| decoding.cost);
+        Self(decodings)
+    }
+
+    fn get(&self, set: CharacterSet) -> Decoding {
+        self.0.into_iter().find(|decoding| decoding.set == set).unwrap_or(self.0[0])
+    }
+
+    /// The set that the bytes alone prove.
+    fn clear_winner(&self) -> Option<CharacterSet> {
+        let [best, second, _] = self.0;
+        (best.invalid == 0 && second.cost - best.cost >= CLEAR_LEAD).then_some(best.set)
+    }
+
+    fn finding(&self, declared: CharacterSet) -> Finding {
+        if matches!(declared, Gb18030 | Utf8) && self.get(declared).is_exact {
+            return self.check_multi_byte(self.get(declared));
+        }
+        let [best, second, _] = self.0;
+        let close = self.0.iter().filter(|decoding| decoding.invalid == 0 && decoding.cost - best.cost < CLEAR_LEAD);
+        let close: Vec<CharacterSet> = close.map(|decoding| decoding.set).collect();
+        // Western text that reads best as it is never yields to a sender's habit or a site's default.
+        let is_western = best.is_western && best.cost < second.cost;
+        // Text that is valid UTF-8 by accident is uncommon; such text with a rare character hardly exists.
+        let is_utf8 = best.set == Utf8 && best.is_exact && best.characters > 1 && !best.has_rare && second.has_rare;
+        if is_western || is_utf8 || close.len() < 2 { Finding::Settled(best) } else { Finding::Open(close) }
+    }
+
+    /// Valid UTF-8 is too rare an accident for its declaration to be overruled by the bytes alone.
+    fn check_multi_byte(&self, declared: Decoding) -> Finding {
+        let rival = self.get(if declared.set == Utf8 { Gb18030 } else { Utf8 });
+        match declared.cost.saturating_sub(rival.cost) {
+            lead if lead < CLEAR_LEAD || !rival.is_exact => Finding::Settled(declared),
+            lead if lead >= OVERRULING_LEAD && rival.set == Utf8 => Finding::Settled(rival),
+            _ => Finding::Doubted { declared: declared.set, rival: rival.set },
+        }
+    }
+}
+
+/// Returns the verdict, and what the object proves about its sender.
+pub fn judge(
+    declaration: Declaration,
+    policy: &CharsetPolicy,
+    samples: &Samples,
+) -> (CharsetVerdict, Option<Observation>) {
+    let sets = declaration.sets().cloned().unwrap_or_else(|| CharacterSets::one(Ascii));
+    if samples.values.is_empty() {
+        return (CharsetVerdict::Declared { used: sets }, None);
+    }
+    let declared = declaration.into_text();
+    let Some(family) = sets.family().filter(|_| sets.first().stands_alone() || !samples.any_byte(|b| *b == ESC)) else {
+        return (judge_other_sets(declared, sets, samples), None);
+    };
+    let ranking = Ranking::of(samples);
+    let assumed = match ranking.finding(family) {
+        Finding::Settled(decoding) => {
+            let observation = Observation { declared: declared.clone(), used: CharacterSets::one(decoding.set) };
+            let is_proved = ranking.clear_winner() == Some(decoding.set);
+            return (settled(declared, sets, decoding), is_proved.then_some(observation));
+        }
+        Finding::Doubted { declared: set, rival } => choose(policy, &declared, &[set, rival], false),
+        Finding::Open(candidates) => choose(policy, &declared, &candidates, true),
+    };
+    (CharsetVerdict::Assumed { declared, used: CharacterSets::one(assumed) }, None)
+}
+
+fn settled(declared: String, sets: CharacterSets, decoding: Decoding) -> CharsetVerdict {
+    let has_failed = decoding.characters < decoding.invalid * (VALID_PER_INVALID_MIN + 1);
+    match (sets.family() == Some(decoding.set), CharacterSets::one(decoding.set)) {
+        (true, _) if decoding.invalid == 0 || decoding.set == Latin1 => CharsetVerdict::Declared { used: sets },
+        (true, _) => CharsetVerdict::Undecodable { declared, used: sets },
+        (false, _) if has_failed => undecodable(declared, sets),
+        (false, used) => CharsetVerdict::Detected { declared, used },
+    }
+}
+
+/// Chooses among at least two candidates; the first is the fallback. Unless the choice `is_open`, only what the sender
+/// did under the same declaration counts.
+fn choose(policy: &CharsetPolicy, declared: &str, candidates: &[CharacterSet], is_open: bool) -> CharacterSet {
+    let is_candidate = |set: &CharacterSet| candidates.contains(set);
+    let chosen = match policy {
+        CharsetPolicy::Assume(sets) => sets.family().filter(is_candidate),
+        CharsetPolicy::Infer { history, site_default } => {
+            let used = |declared| candidates.iter().copied().filter(|set| history.has_used(*set, declared)).collect();
+            let mut known: Vec<CharacterSet> = used(Some(declared));
+            if known.is_empty() && is_open {
+                known = used(None);
+            }
+            let remaining = if known.is_empty() { candidates } else { &known };
+            let default = site_default.family().filter(|set| is_open && remaining.contains(set));
+            default.or(remaining.first().copied())
+        }
+        _ => None,
+    };
+    chosen.or(candidates.first().copied()).unwrap_or(Gb18030)
+}
+
+/// Judges text with escape sequences, and declarations of sets that are not scored, such as Cyrillic or Korean.
+fn judge_other_sets(declared: String, sets: CharacterSets, samples: &Samples) -> CharsetVerdict {
+    let (mut used, mut malformed) = (sets.clone(), 0);
+    for (value, kind) in &samples.values {
+        let decoded = sets.decode(value, *kind);
+        malformed += decoded.malformed;
+        for set in decoded.undeclared {
+            if !used.contains(set) {
+                used.push(set);
             }
         }
-        fit
+    }
+    if is_clearly_utf8(samples) {
+        return CharsetVerdict::Detected { declared, used: CharacterSets::one(Utf8) };
+    }
+    match malformed {
+        0 if used == sets => CharsetVerdict::Declared { used },
+        0 => CharsetVerdict::Detected { declared, used },
+        _ => undecodable(declared, sets),
     }
 }
 
-#[derive(Default)]
-struct Fit {
-    malformed: usize,
-    undeclared: Vec<CharacterSet>,
-}
-
-impl Fit {
-    fn is_clean(&self) -> bool {
-        self.malformed == 0 && self.undeclared.is_empty()
-    }
-}
-
-pub fn judge(declaration: Declaration, samples: &Samples) -> CharsetVerdict {
-    let sets = declaration.sets().cloned().unwrap_or_else(|| CharacterSets::one(CharacterSet::Ascii));
-    if samples.values.is_empty() {
-        return CharsetVerdict::Declared { used: sets };
-    }
-    let fit = samples.fit(&sets);
-    match better(&sets, &fit, samples) {
-        Some(used) => CharsetVerdict::Detected { declared: declaration.into_text(), used },
-        None if fit.is_clean() => CharsetVerdict::Declared { used: sets },
-        None => fallback(declaration, sets, samples),
-    }
-}
-
-/// Sets that the bytes speak for more loudly than for the declared ones.
-fn better(sets: &CharacterSets, fit: &Fit, samples: &Samples) -> Option<CharacterSets> {
-    let utf8 = Utf8Evidence::of(samples);
-    let chinese = ChineseEvidence::of(samples);
-    let use_utf8 = Some(CharacterSets::one(CharacterSet::Utf8));
-    let use_chinese = Some(CharacterSets::one(CharacterSet::Gb18030));
-    match sets.first() {
-        CharacterSet::Utf8 if fit.is_clean() => None,
-        CharacterSet::Utf8 if chinese.is_plausible() => use_chinese,
-        CharacterSet::Gb18030 | CharacterSet::Gbk if utf8.is_chinese() => use_utf8,
-        CharacterSet::Gb18030 | CharacterSet::Gbk if !fit.is_clean() && utf8.is_convincing() => use_utf8,
-        set if set.stands_alone() => None,
-        _ if !fit.undeclared.is_empty() && fit.malformed == 0 => {
-            let mut used = sets.clone();
-            fit.undeclared.iter().for_each(|set| used.push(*set));
-            Some(used)
-        }
-        _ if samples.values.iter().any(|(value, _)| value.contains(&0x1B)) => None,
-        CharacterSet::Ascii | CharacterSet::Latin1 if utf8.is_chinese() || utf8.is_latin() => use_utf8,
-        CharacterSet::Ascii | CharacterSet::Latin1 if chinese.is_plausible() => use_chinese,
-        CharacterSet::Ascii | CharacterSet::Latin1 if utf8.valid => use_utf8,
-        _ if utf8.is_convincing() => use_utf8,
-        _ => None,
-    }
-}
-
-/// Nothing speaks loudly and the declaration doesn't fit: Latin-1 where it makes sense, replacement elsewhere.
-fn fallback(declaration: Declaration, sets: CharacterSets, samples: &Samples) -> CharsetVerdict {
-    let latin = CharacterSets::one(CharacterSet::Latin1);
-    let may_be_latin = matches!(sets.first(), CharacterSet::Ascii | CharacterSet::Utf8);
-    let controls = samples.values.iter().any(|(value, _)| value.iter().any(|b| (0x80..0xA0).contains(b) || *b == 0x1B));
-    let declared = declaration.into_text();
-    if may_be_latin && !controls {
-        return CharsetVerdict::Detected { declared, used: latin };
-    }
-    let used = if sets.first() == CharacterSet::Ascii && !sets.iter().any(|set| set != CharacterSet::Ascii) {
-        latin
-    } else {
-        sets
-    };
+/// Keeps the declaration. Without one, Latin-1 at least shows every byte.
+fn undecodable(declared: String, sets: CharacterSets) -> CharsetVerdict {
+    let used = if sets.iter().all(|set| set == Ascii) { CharacterSets::one(Latin1) } else { sets };
     CharsetVerdict::Undecodable { declared, used }
 }
 
-/// How the bytes read as UTF-8.
-struct Utf8Evidence {
-    valid: bool,
-    /// Characters of two bytes, those of them that are Latin letters and signs, and longer ones.
-    two_byte: usize,
-    latin: usize,
-    longer: usize,
-}
-
-impl Utf8Evidence {
-    fn of(samples: &Samples) -> Self {
-        let mut evidence = Self { valid: true, two_byte: 0, latin: 0, longer: 0 };
-        for (value, _) in &samples.values {
-            let text = match std::str::from_utf8(value) {
-                Ok(text) => text,
-                // A character that the sender cut off at the end of the value.
-                Err(e) if e.error_len().is_none() => std::str::from_utf8(&value[..e.valid_up_to()]).unwrap_or_default(),
-                Err(_) => return Self { valid: false, two_byte: 0, latin: 0, longer: 0 },
-            };
-            for character in text.chars() {
-                match character {
-                    '\0'..='\x7F' => {}
-                    '\u{80}'..='\u{7FF}' => evidence.two_byte += 1,
-                    _ => evidence.longer += 1,
-                }
-                evidence.latin += usize::from(matches!(character, '\u{A0}'..='\u{17F}'));
-            }
-        }
-        evidence
-    }
-
-    /// Long sequences only: what Chinese text looks like, and what GBK text practically never reads as.
-    fn is_chinese(&self) -> bool {
-        self.valid && self.longer > 0 && self.longer >= self.two_byte
-    }
-
-    /// All of it letters that Latin text has; GBK text practically never reads as that either.
-    fn is_latin(&self) -> bool {
-        self.valid && self.latin > 0 && self.latin == self.two_byte + self.longer
-    }
-
-    fn is_convincing(&self) -> bool {
-        self.valid && (self.longer > 0 || self.two_byte >= UTF8_PAIRS_MIN)
-    }
-}
-
-/// How the bytes read as GBK.
-#[derive(Default)]
-struct ChineseEvidence {
-    good: usize,
-    against: usize,
-}
-
-impl ChineseEvidence {
-    fn of(samples: &Samples) -> Self {
-        let mut evidence = Self::default();
-        for (value, _) in &samples.values {
-            evidence.scan(value);
-        }
-        evidence
-    }
-
-    fn is_plausible(&self) -> bool {
-        self.good > 0 && self.good >= CHINESE_MAJORITY * self.against
-    }
-
-    fn scan(&mut self, value: &[u8]) {
-        let mut at = 0;
-        while at < value.len() {
-            if value[at] < 0x80 {
-                at += 1;
-                continue;
-            }
-            let length = value[at..].iter().position(|byte| *byte < 0x80).unwrap_or(value.len() - at);
-            let before = at.checked_sub(1).and_then(|index| value.get(index));
-            self.run(&value[at..at + length], before, value.get(at + length));
-            at += length;
-        }
-    }
-
-    /// One run of high bytes between ASCII neighbours. GBK characters of two high bytes come in even runs.
-    fn run(&mut self, run: &[u8], before: Option<&u8>, after: Option<&u8>) {
-        let letter = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphabetic);
-        // A run that ends the value may be cut; one that ends in an ASCII byte may be a rarer GBK character.
-        let odd = run.len() % 2 == 1;
-        let hanzi = run.chunks_exact(2).filter(|pair| is_common(pair)).count();
-        let others = run.len() / 2 - hanzi;
-        match (odd, hanzi) {
-            (true, 0 | 1) if after.is_some() => self.against += 1,
-            (false, 1) if run.len() == 2 && (letter(before) || letter(after)) => self.against += 1,
-            (_, 0) => self.against += 1,
-            _ => {
-                self.good += hanzi;
-                self.against += others;
-            }
-        }
-    }
-}
-
-/// GB 2312's characters (levels 1 and 2) and its full-width punctuation: nearly all of what names and
-/// descriptions hold.
-fn is_common(pair: &[u8]) -> bool {
-    matches!(pair, [0xB0..=0xF7 | 0xA1 | 0xA3, 0xA1..=0xFE])
+/// Valid UTF-8 that is long, or has bytes that are control characters in every ISO 2022 set.
+fn is_clearly_utf8(samples: &Samples) -> bool {
+    let utf8 = samples.decode_as(Utf8);
+    let is_telling = utf8.characters >= UTF8_CHARACTERS_MIN || samples.any_byte(|byte| (0x80..0xA0).contains(byte));
+    utf8.is_exact && is_telling && !samples.any_byte(|byte| *byte == ESC)
 }

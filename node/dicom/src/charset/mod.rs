@@ -1,13 +1,14 @@
 //! Text of data sets as UTF-8: DICOM's character sets (PS3.3 C.12.1.1.2, PS3.5 section 6.1), and what to do when the
 //! declaration is missing or wrong.
 //!
-//! `repertoire` names the sets and reads declarations, `decode` turns bytes into text, `detect` judges whether
-//! the declaration fits the bytes. The verdict is made once an object, at ingest, over all of its text, and is
-//! kept with the object's facts: one name is too short to tell GBK from Latin-1, a whole object rarely is.
-//! The data set itself is never changed.
+//! `repertoire` names the sets and reads declarations, `decode` turns bytes into text, and `detect` judges whether the
+//! declaration fits the bytes, using `plausibility` and the sender's `history`. One verdict covers all text of an
+//! object. The data set itself is never changed.
 
 mod decode;
 mod detect;
+mod history;
+mod plausibility;
 mod repertoire;
 #[cfg(test)]
 mod tests;
@@ -16,9 +17,10 @@ use serde::{Deserialize, Serialize};
 
 pub use decode::TextKind;
 pub use detect::Samples;
+pub use history::{Observation, SenderHistory};
 pub use repertoire::{CharacterSet, CharacterSets, Declaration};
 
-/// What the operator has set for a sender (AE title) whose declarations can't be relied on.
+/// What is known of an object's character set besides its own bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CharsetPolicy {
@@ -29,6 +31,10 @@ pub enum CharsetPolicy {
     WhenMissing(CharacterSets),
     /// These sets whatever is declared.
     Always(CharacterSets),
+    /// As `Detect`; ambiguous bytes are read as the sender's earlier objects were, or else in the site's default.
+    Infer { history: SenderHistory, site_default: CharacterSets },
+    /// As `Detect`; ambiguous bytes are read in this set. Repeats what `Infer` chose when the object arrived.
+    Assume(CharacterSets),
 }
 
 /// How the text of an object is read, and why. Anything but `Declared` is shown to the operator as a flag.
@@ -43,11 +49,18 @@ pub enum CharsetVerdict {
     Detected { declared: String, used: CharacterSets },
     /// Nothing fits; `used` is applied with replacement characters.
     Undecodable { declared: String, used: CharacterSets },
+    /// The bytes are plausible in more than one set; the policy chose `used`.
+    Assumed { declared: String, used: CharacterSets },
 }
 
 impl CharsetVerdict {
     /// Judges an object by its declaration (value of 0008,0005 at the top level) and samples of its text.
     pub fn of(declared: &[u8], policy: &CharsetPolicy, samples: &Samples) -> Self {
+        Self::with_observation(declared, policy, samples).0
+    }
+
+    /// As [`Self::of`], and also returns what the object proves about its sender.
+    pub fn with_observation(declared: &[u8], policy: &CharsetPolicy, samples: &Samples) -> (Self, Option<Observation>) {
         let declaration = Declaration::parse(declared);
         let overriding = match policy {
             CharsetPolicy::Always(sets) => Some(sets),
@@ -56,10 +69,10 @@ impl CharsetVerdict {
         };
         match overriding {
             Some(sets) if declaration.sets() != Some(sets) => {
-                Self::Overridden { declared: declaration.into_text(), used: sets.clone() }
+                (Self::Overridden { declared: declaration.into_text(), used: sets.clone() }, None)
             }
-            Some(sets) => Self::Declared { used: sets.clone() },
-            None => detect::judge(declaration, samples),
+            Some(sets) => (Self::Declared { used: sets.clone() }, None),
+            None => detect::judge(declaration, policy, samples),
         }
     }
 
@@ -68,7 +81,8 @@ impl CharsetVerdict {
             Self::Declared { used }
             | Self::Overridden { used, .. }
             | Self::Detected { used, .. }
-            | Self::Undecodable { used, .. } => used,
+            | Self::Undecodable { used, .. }
+            | Self::Assumed { used, .. } => used,
         }
     }
 
@@ -84,7 +98,9 @@ impl CharsetVerdict {
         let declaration = Declaration::parse(declared);
         match self {
             Self::Overridden { used, .. } => used.clone(),
-            Self::Detected { declared, used } | Self::Undecodable { declared, used }
+            Self::Detected { declared, used }
+            | Self::Undecodable { declared, used }
+            | Self::Assumed { declared, used }
                 if declared == declaration.text() =>
             {
                 used.clone()

@@ -155,6 +155,20 @@ impl CharacterSets {
         self.0.contains(&set)
     }
 
+    /// The set that decodes bytes above 0x7F until an escape sequence selects another; ASCII if there is none.
+    pub(super) fn initial_g1(&self) -> CharacterSet {
+        self.iter().find(|set| !set.is_double_byte_g0() && !set.stands_alone() && *set != Ascii).unwrap_or(Ascii)
+    }
+
+    /// Which of GB18030, UTF-8, Latin-1 and ASCII these sets amount to in text without escape sequences.
+    pub fn family(&self) -> Option<CharacterSet> {
+        match if self.first().stands_alone() { self.first() } else { self.initial_g1() } {
+            Gb18030 | Gbk | SimplifiedChinese => Some(Gb18030),
+            set @ (Utf8 | Latin1 | Ascii) => Some(set),
+            _ => None,
+        }
+    }
+
     pub(super) fn push(&mut self, set: CharacterSet) {
         self.0.push(set);
     }

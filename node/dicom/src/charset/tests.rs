@@ -98,16 +98,41 @@ fn declarations_are_forgiven_their_spelling() {
 
 /// A verdict in one word and the sets used.
 fn judge(declared: &str, values: &[Vec<u8>]) -> String {
+    judge_with(&CharsetPolicy::Detect, declared, values)
+}
+
+fn samples(values: &[Vec<u8>]) -> Samples {
     let mut samples = Samples::default();
     for value in values {
         samples.add(value, TextKind::Name);
     }
-    let verdict = CharsetVerdict::of(declared.as_bytes(), &CharsetPolicy::Detect, &samples);
+    samples
+}
+
+/// The policy for a sender that has sent these values, each under its declaration.
+fn infer(sent: &[(&str, Vec<u8>)], site_default: &str) -> CharsetPolicy {
+    let mut history = SenderHistory::default();
+    for (declared, value) in sent {
+        let samples = samples(std::slice::from_ref(value));
+        let (_, observation) = CharsetVerdict::with_observation(declared.as_bytes(), &CharsetPolicy::Detect, &samples);
+        history.add(observation.expect("the bytes prove their set"));
+    }
+    CharsetPolicy::Infer { history, site_default: CharacterSets::parse(site_default).expect("a set") }
+}
+
+fn read(policy: &CharsetPolicy, declared: &str, value: &[u8]) -> String {
+    let verdict = CharsetVerdict::of(declared.as_bytes(), policy, &samples(&[value.to_vec()]));
+    verdict.used().text(value, TextKind::Name)
+}
+
+fn judge_with(policy: &CharsetPolicy, declared: &str, values: &[Vec<u8>]) -> String {
+    let verdict = CharsetVerdict::of(declared.as_bytes(), policy, &samples(values));
     let word = match verdict {
         CharsetVerdict::Declared { .. } => "declared",
         CharsetVerdict::Overridden { .. } => "overridden",
         CharsetVerdict::Detected { .. } => "detected",
         CharsetVerdict::Undecodable { .. } => "undecodable",
+        CharsetVerdict::Assumed { .. } => "assumed",
     };
     format!("{word} {}", verdict.used())
 }
@@ -153,6 +178,119 @@ fn latin_names_are_not_taken_for_chinese() {
     }
 }
 
+const SURNAMES: &str = "王李张刘陈杨黄赵吴周徐孙马朱胡郭何林高罗郑梁谢宋唐许韩邓冯曹彭曾肖田董潘袁蔡蒋余于杜叶程魏苏吕\
+                        丁任卢姚沈钟姜崔谭陆范汪廖石金韦贾夏付方邹熊白孟秦邱侯江尹薛闫雷龙史毛钱梅楼茅路濮岑臧宓缪覃";
+/// Frequent and rare; the last ones are outside GB 2312, and outside GBK.
+const GIVEN_NAMES: &str =
+    "伟芳娜敏静丽强磊军洋勇艳杰娟涛明超霞平刚小博斌冰波辨宝鑫婷琪昊璐玥喆珺堃昇頔赟镕旻祎犇燚䶮㼆𠮷";
+
+fn chinese_names() -> Vec<String> {
+    let mut names = Vec::new();
+    for surname in SURNAMES.chars() {
+        for given in GIVEN_NAMES.chars() {
+            names.extend([format!("{surname}{given}"), format!("{surname}^{given}"), format!("{surname}辨{given}")]);
+        }
+    }
+    names
+}
+
+#[test]
+fn short_and_rare_chinese_names_decode_as_sent() {
+    let (unknown, utf8_sender) = (infer(&[], "GB18030"), infer(&[("", "测试患者".into())], "GB18030"));
+    let mut wrong = Vec::new();
+    for name in chinese_names() {
+        let (as_gb, as_utf8) = (gb(&name), name.as_bytes());
+        let gb_cases = ["", "ISO_IR 100", "GB18030", "GBK", "\\ISO 2022 IR 58"].map(|set| (&unknown, set, &as_gb[..]));
+        let utf8_cases = [(&unknown, "ISO_IR 192", as_utf8), (&utf8_sender, "", as_utf8)];
+        for (policy, declared, bytes) in gb_cases.into_iter().chain(utf8_cases) {
+            let text = read(policy, declared, bytes);
+            wrong.extend((text != name).then(|| format!("{name} as {text} under {declared:?}")));
+        }
+        // A few UTF-8 names are also plausible in GB18030. The site's default takes those, and says so.
+        let verdict = judge_with(&unknown, "ISO_IR 100", &[as_utf8.to_vec()]);
+        wrong.extend((!verdict.ends_with("ISO_IR 192") && verdict != "assumed GB18030").then_some(name));
+    }
+    assert!(wrong.is_empty(), "{} names, such as {:?}", wrong.len(), &wrong[..wrong.len().min(40)]);
+}
+
+#[test]
+fn mixed_chinese_and_ascii_decodes_as_sent() {
+    let policy = infer(&[], "GB18030");
+    for text in
+        ["B超", "X线", "X光", "CT室", "胸CT", "CT和MR", "头颅MRI平扫", "Ⅱ型", "腰3-4", "阿依古丽·买买提", "頭部診斷"]
+    {
+        for declared in ["", "ISO_IR 100", "GB18030"] {
+            assert_eq!(read(&policy, declared, &gb(text)), text, "under {declared:?}");
+        }
+    }
+    assert_eq!(judge("ISO_IR 100", &[gb("张三"), gb("B超")]), "detected GB18030");
+    assert_eq!(judge("ISO_IR 100", &[gb("张三"), latin("30°")]), "detected GB18030");
+}
+
+#[test]
+fn a_correct_declaration_is_kept_when_the_bytes_look_like_utf8() {
+    let utf8_site = infer(&[("", "测试患者".into())], "ISO_IR 192");
+    for name in ["濮斌", "岑斌", "濮辨博", "陆平", "毛伟", "谢小"] {
+        let bytes = gb(name);
+        assert!(std::str::from_utf8(&bytes).err().is_none_or(|error| error.error_len().is_none()), "{name}");
+        for declared in ["GB18030", "GBK", "ISO 2022 IR 58"] {
+            assert_eq!(read(&utf8_site, declared, &bytes), name, "under {declared}");
+        }
+    }
+    for text in ["α", "5μm", "Иванов^Иван", "Nguyễn^Thị", "สมชาย", "ئابدۇللا", "བཀྲ་ཤིས"]
+    {
+        assert_eq!(read(&infer(&[], "GB18030"), "ISO_IR 192", text.as_bytes()), text);
+    }
+}
+
+#[test]
+fn western_text_survives_a_chinese_sender_and_site() {
+    let policy = infer(&[("ISO_IR 100", gb("测试患者")), ("", gb("测试患者"))], "GB18030");
+    let texts = "Müller José JOSÉ Öz Åse ASSUNÇÃO NÚÑEZ Ääni ÄÄNI GRÖßE Þórður Hämäläinen ANDRÉ^LUC O´Brien D’Arcy \
+                 Søren Françoise créée Çelik Gülçin 37°C 30° 5µm µGy cm² 512×512 ±2 Aquilion® Nº1";
+    for text in texts.split(' ') {
+        assert_eq!(judge_with(&policy, "ISO_IR 100", &[latin(text)]), "declared ISO_IR 100", "{text}");
+        assert_eq!(read(&policy, "", &latin(text)), text, "undeclared");
+        assert_eq!(read(&policy, "", text.as_bytes()), text, "undeclared UTF-8");
+    }
+}
+
+#[test]
+fn ambiguous_bytes_follow_the_sender_and_then_the_site() {
+    let (chinese, western) = (("ISO_IR 100", gb("测试患者")), ("ISO_IR 100", latin("Müller^Jürgen")));
+    let table = [
+        (vec![], "GB18030", "assumed GB18030"),
+        (vec![], "GBK", "assumed GB18030"),
+        (vec![], "ISO_IR 100", "assumed ISO_IR 100"),
+        (vec![western.clone()], "GB18030", "assumed ISO_IR 100"),
+        (vec![chinese.clone()], "ISO_IR 100", "assumed GB18030"),
+        (vec![("GB18030", gb("测试患者"))], "ISO_IR 100", "assumed GB18030"),
+        (vec![("GB18030", gb("测试患者")), western.clone()], "GB18030", "assumed ISO_IR 100"),
+        (vec![chinese, western], "GB18030", "assumed GB18030"),
+    ];
+    for (sent, site_default, expected) in table {
+        assert_eq!(judge_with(&infer(&sent, site_default), "ISO_IR 100", &[gb("X线")]), expected, "{sent:?}");
+    }
+    let pinned = CharsetPolicy::Assume(CharacterSets::one(CharacterSet::Latin1));
+    assert_eq!(judge_with(&pinned, "ISO_IR 100", &[gb("X线")]), "assumed ISO_IR 100");
+    assert_eq!(judge_with(&pinned, "ISO_IR 100", &[gb("张三")]), "detected GB18030");
+}
+
+#[test]
+fn a_doubtful_multi_byte_declaration_yields_only_to_the_same_mistake() {
+    // 鐭冲博 in GB18030.
+    let doubtful = ["石岩".as_bytes().to_vec()];
+    let mislabelled = ("GB18030", "测试患者".as_bytes().to_vec());
+    let table = [
+        (vec![mislabelled.clone()], "assumed ISO_IR 192"),
+        (vec![mislabelled, ("GB18030", gb("测试患者"))], "assumed GB18030"),
+        (vec![("ISO_IR 192", "测试患者".into())], "assumed GB18030"),
+    ];
+    for (sent, expected) in table {
+        assert_eq!(judge_with(&infer(&sent, "ISO_IR 192"), "GB18030", &doubtful), expected, "{sent:?}");
+    }
+}
+
 #[test]
 fn other_sets_are_left_alone() {
     let table: [(&str, &[u8]); 5] = [
@@ -176,7 +314,7 @@ fn odd_cases() {
         ("cut character, undeclared", "", cut[..7].to_vec(), "detected GB18030"),
         ("cut UTF-8", "ISO_IR 192", cut_utf8[..11].to_vec(), "declared ISO_IR 192"),
         ("undeclared escape", "ISO_IR 100", b"\x1b$)A\xd5\xc5".to_vec(), "detected ISO_IR 100\\ISO 2022 IR 58"),
-        ("control bytes", "", b"\x80\x81\x82".to_vec(), "undecodable ISO_IR 100"),
+        ("control bytes", "", b"\x81 \x8d ".to_vec(), "undecodable ISO_IR 100"),
         ("plain", "KLINGON", b"A^B".to_vec(), "declared ISO_IR 6"),
     ];
     for (what, declared, bytes, expected) in table {

@@ -5,7 +5,7 @@
 
 use dicom_core::header::Tag;
 
-use crate::dicom::identifiers::Uid;
+use crate::dicom::identifiers::ReceivedUid;
 use crate::dicom::source::SliceSource;
 use crate::dicom::status::Outcome;
 use crate::dicom::syntax::Encoding;
@@ -28,10 +28,10 @@ const NO_DATA_SET: u16 = 0x0101;
 pub enum Operation {
     Echo,
     Store {
-        sop_class: Uid,
-        sop_instance: Uid,
+        sop_class: ReceivedUid,
+        sop_instance: ReceivedUid,
     },
-    /// A C-STORE whose UIDs are missing or none.
+    /// A C-STORE whose UIDs are missing.
     BrokenStore,
     /// Asks to stop an operation; has no response of its own (PS3.7 9.3.2.3).
     Cancel,
@@ -77,8 +77,8 @@ impl Request {
         let operation = match field {
             C_ECHO_REQUEST => Operation::Echo,
             C_CANCEL_REQUEST => Operation::Cancel,
-            C_STORE_REQUEST => match (Uid::from_value(&sop_class), Uid::from_value(&sop_instance)) {
-                (Ok(sop_class), Ok(sop_instance)) => Operation::Store { sop_class, sop_instance },
+            C_STORE_REQUEST => match (ReceivedUid::from_value(&sop_class), ReceivedUid::from_value(&sop_instance)) {
+                (Some(sop_class), Some(sop_instance)) => Operation::Store { sop_class, sop_instance },
                 _ => Operation::BrokenStore,
             },
             _ => Operation::Unknown,
@@ -142,11 +142,12 @@ mod tests {
 
     #[test]
     fn requests_are_read() {
-        let uid = |text| Uid::parse(text).expect("a UID of the test");
-        let store = Operation::Store { sop_class: uid("1.2"), sop_instance: uid("1.2.3") };
+        let uid = |text: &str| ReceivedUid::from_value(text.as_bytes()).expect("a UID of the test");
+        let store = |class| Operation::Store { sop_class: uid(class), sop_instance: uid("1.2.3") };
         let table = [
-            (C_STORE_REQUEST, 0x0001, b"1.2\0", Some((store, true))),
-            (C_STORE_REQUEST, 0x0001, b"cat\0", Some((Operation::BrokenStore, true))),
+            (C_STORE_REQUEST, 0x0001, b"1.2\0", Some((store("1.2"), true))),
+            (C_STORE_REQUEST, 0x0001, b"cat\0", Some((store("cat"), true))),
+            (C_STORE_REQUEST, 0x0001, b"  \0\0", Some((Operation::BrokenStore, true))),
             (C_ECHO_REQUEST, NO_DATA_SET, b"1.2\0", Some((Operation::Echo, false))),
             (0x0020, 0x0000, b"1.2\0", Some((Operation::Unknown, true))),
             (C_CANCEL_REQUEST, NO_DATA_SET, b"1.2\0", Some((Operation::Cancel, false))),

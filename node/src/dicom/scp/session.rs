@@ -343,7 +343,7 @@ impl<'a> Session<'a> {
             },
             Operation::BrokenStore => Body::Dropped {
                 outcome: Outcome::NotUnderstood,
-                reason: "the command lacks a valid SOP class or instance UID".into(),
+                reason: "the command has no SOP class or instance UID".into(),
             },
             _ => Body::Dropped {
                 outcome: Outcome::UnknownOperation,

@@ -17,7 +17,7 @@ use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::dicom::identifiers::Uid;
+use crate::dicom::identifiers::ReceivedUid;
 use crate::dicom::sink::{BUFFERED_BYTES_MAX, Incoming, LargeObject, StoreOutcome};
 
 const CT: &str = "1.2.840.10008.5.1.4.1.1.2";
@@ -38,7 +38,7 @@ struct Gate {
     opened: oneshot::Receiver<()>,
 }
 
-fn outcome(instance: &Uid) -> StoreOutcome {
+fn outcome(instance: &ReceivedUid) -> StoreOutcome {
     let reason = "because of the test".to_owned();
     match instance.as_str().rsplit('.').next() {
         Some("1") => StoreOutcome::Quarantined,
@@ -233,7 +233,7 @@ async fn other_messages_are_answered() {
     let table = [
         (0x0030u16, "1.2", false, 0x0000u16),
         (0x0001, "1.2", false, 0xC000),
-        (0x0001, "cat", true, 0xC000),
+        (0x0001, "", true, 0xC000),
         // An object in the context that was agreed on for verification.
         (0x0001, "1.2", true, 0x0122),
         (0x0020, "1.2", true, 0x0211),
