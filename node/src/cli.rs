@@ -6,6 +6,7 @@
 mod consent;
 mod federation;
 mod help;
+mod identity;
 mod ledger;
 mod node;
 mod patients;
@@ -20,6 +21,7 @@ use clap::{Args, FromArgMatches, Parser, Subcommand};
 pub use consent::{Consent, Contract};
 pub use federation::{Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
 pub use help::command;
+pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
 pub use ledger::{Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDecide, RecoveryStatement, Verify};
 pub use node::{Init, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
@@ -61,7 +63,8 @@ pub fn parse() -> Cli {
 }
 
 /// How a patient is named on the command line.
-const PATIENT: &str = "Patient identifier: resident:NUMBER, hospital:ISSUER/NUMBER, passport:COUNTRY/NUMBER, \
+const PATIENT: &str = "Patient identifier: a resident ID number or a patient ID of this hospital as it is, or \
+                       resident:NUMBER, hospital:ISSUER/NUMBER, passport:COUNTRY/NUMBER, \
                        insurance:REGION/NUMBER, or KIND:NUMBER where KIND is household, officer, hk-macau, taiwan, \
                        foreign-resident or birth-certificate";
 const PURPOSE: &str = "Purpose of use: treatment, recognition, consultation, emergency, quality-review, research, \
@@ -87,10 +90,14 @@ pub enum Command {
     Status(Status),
     /// Diagnose problems with keys, disk space, clock, ports, DNS and connectivity
     Doctor(Status),
+    /// Replace a lost archive database; recovers the images, but not the crosswalk, lookup log or consent codes
+    RebuildArchive(Dir),
     /// Import DICOM files and directories into the archive
     Import(Import),
     /// Map hospital patient IDs to resident ID numbers and other identifiers
     Crosswalk(Crosswalk),
+    /// Review identity conflicts, correct a study or move it to another patient
+    Identity(Identity),
     /// List a patient's studies at all sites
     History(History),
     /// Show who looked up a patient at this node, and verify the lookup log

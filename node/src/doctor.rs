@@ -24,6 +24,7 @@ use crate::cli;
 use crate::config::{Config, is_everywhere};
 use crate::control::client::call;
 use crate::control::wire::{PeerShown, RelayShown, StatusDone};
+use crate::databases;
 use crate::founding::installed;
 use crate::home::{Home, Secrets};
 use crate::say::{self, say};
@@ -116,6 +117,8 @@ async fn examine(home: &Home) -> Vec<Check> {
         None => {
             let says = "not running: start it with `tessera node`, then run this again to check its membership status";
             checks.push(found("node", Finding::Attention, says));
+            let faults = databases::faults(home, genesis.federation_id());
+            checks.extend(faults.iter().map(|fault| found("database", Finding::Wrong, format!("{fault:#}"))));
             others_at_founding(&genesis, &own)
         }
     };

@@ -84,6 +84,10 @@ impl Home {
     pub fn pixels(&self) -> PathBuf {
         self.root.join("archive/pixels")
     }
+    /// Exists while `tessera rebuild-archive` creates the database.
+    pub fn rebuilding(&self) -> PathBuf {
+        self.root.join("archive/rebuilding")
+    }
     pub fn join_command(&self) -> PathBuf {
         self.root.join("federation/join")
     }
@@ -114,12 +118,24 @@ impl Home {
         self.root.join("unfinished")
     }
 
+    /// A path that a node creates only after its archive database: the pixel store's key check, a pack or a ledger.
+    pub fn evidence_of_earlier_start(&self) -> Option<PathBuf> {
+        let entries = |directory: PathBuf| fs::read_dir(directory).into_iter().flatten().flatten().map(|e| e.path());
+        let ledgers = entries(self.root.join("federation")).map(|federation| federation.join("ledger"));
+        let packs = entries(self.pixels().join("packs"));
+        std::iter::once(self.pixels().join("KEY")).chain(packs).chain(ledgers).find(|path| path.exists())
+    }
+
+    fn has_run(&self) -> bool {
+        self.database().exists() || self.evidence_of_earlier_start().is_some()
+    }
+
     /// Creates the directories and fresh keys; refuses a directory that already holds a node. One that was not made to
     /// its end ([`Making::finish`]) was of no use to anybody, and is made anew.
     pub fn create(&self) -> Result<(Secrets, Making), HomeError> {
         let files = [self.config(), self.secrets(), self.checkpoint_key(), self.join_command(), self.genesis()];
         let is_begun = self.check_finished().is_err();
-        if !is_begun && (self.database().exists() || files.iter().any(|file| file.exists())) {
+        if !is_begun && (self.has_run() || files.iter().any(|file| file.exists())) {
             return Err(HomeError::Exists(self.root.clone()));
         }
         if !is_begun {
@@ -199,7 +215,7 @@ impl Home {
 
     /// Refuses what [`Home::create`] began and nobody finished. A node that has run was finished, whatever lies there.
     pub fn check_finished(&self) -> Result<(), HomeError> {
-        let is_begun = self.unfinished().exists() && !self.database().exists();
+        let is_begun = self.unfinished().exists() && !self.has_run();
         if is_begun { Err(HomeError::Unfinished(self.root.clone())) } else { Ok(()) }
     }
 
@@ -254,7 +270,7 @@ pub fn sync_entry_of(path: &Path) -> Result<(), HomeError> {
 }
 
 /// Removes a file, durably.
-fn remove_if_there(path: &Path) -> Result<(), HomeError> {
+pub fn remove_if_there(path: &Path) -> Result<(), HomeError> {
     match fs::remove_file(path) {
         Ok(()) => sync_entry_of(path),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

@@ -9,6 +9,7 @@ mod commands;
 mod config;
 mod connections;
 mod control;
+mod databases;
 mod demo;
 mod dicom;
 mod doctor;

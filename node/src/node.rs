@@ -18,7 +18,6 @@ use tessera_consensus::replica::tiles::Tile;
 use tessera_consensus::wire::v1::Role;
 use tessera_storage::engine::Engine;
 use tessera_storage::pixels::SiteKey;
-use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -28,12 +27,14 @@ use crate::archive::{self, Archive, scrubbing};
 use crate::cli;
 use crate::config::Config;
 use crate::connections;
+use crate::control::identity::{IdentityDecideCall, IdentityListCall};
 use crate::control::server::{route, serve};
 use crate::control::wire::{
     ConsentCodeCall, ConsentGrantCall, ConsentRevokeCall, ContractCall, CrosswalkCall, EraseCall, FetchCall,
     HistoryCall, IdCall, ImportCall, LookupsCall, MembershipCall, ProposeCall, QuarantineDecideCall,
     QuarantineDecisionsCall, QuarantineListCall, QuarantineShowCall,
 };
+use crate::databases;
 use crate::dicom::identifiers::AeTitle;
 use crate::dicom::scp::{self, ScpConfig};
 use crate::ending::{self, Ending};
@@ -111,12 +112,10 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let config = Config::read(&home.config())?;
     let secrets = home.load_secrets()?;
     let (own, genesis) = founding::installed(&home)?;
-    std::fs::create_dir_all(home.database())?;
     let archive = {
         let (home, config, key) = (home.clone(), config.clone(), SiteKey::new(*secrets.site));
         tokio::task::spawn_blocking(move || {
-            let engine: Arc<dyn Engine> =
-                Arc::new(RocksEngine::open(&home.database(), &archive::TABLES, EngineOptions::default())?);
+            let engine: Arc<dyn Engine> = Arc::new(databases::open_archive(&home)?);
             Archive::open(engine, &home.pixels(), key, config)
         })
         .await??
@@ -208,6 +207,16 @@ fn control(member: Arc<Member>) -> Router {
         .route("/import", route(|m: M, call: ImportCall, r| async move { m.archive.import(call, r).await }))
         .route("/registered", route(|m: M, (): (), _| async move { m.await_registered().await }))
         .route("/crosswalk", route(|m: M, call: CrosswalkCall, _| async move { m.extend_crosswalk(call).await }))
+        .route(
+            "/identity/list",
+            route(|m: M, call: IdentityListCall, _| async move {
+                tokio::task::spawn_blocking(move || m.identity_list(&call)).await?
+            }),
+        )
+        .route(
+            "/identity/decide",
+            route(|m: M, call: IdentityDecideCall, r| async move { m.decide_identity(call, r).await }),
+        )
         .route("/history", route(|m: M, call: HistoryCall, _| async move { m.history(&call).await }))
         .route("/lookups", route(|m: M, call: LookupsCall, _| async move { m.lookups(call).await }))
         .route("/fetch", route(|m: M, call: FetchCall, r| async move { m.fetch_in_turn(call, r).await }))

@@ -25,11 +25,10 @@ use tessera_consensus::replica::{LedgerEntry, Replica};
 use tessera_consensus::wire::v1::{Genesis, SignedJoin};
 use tessera_consensus::{Epoch, FederationId, LedgerSize, UnixMillis};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
-use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
-use crate::archive;
 use crate::archive::ingest::now_ms;
 use crate::cli;
+use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::home::{Home, Secrets, hand_out, replace};
 use crate::member::open_ledger;
@@ -53,16 +52,26 @@ pub fn directory(home: &Home, federation: FederationId, epoch: Epoch) -> PathBuf
     if epoch == Epoch(0) { core } else { core.join(format!("epoch-{}", epoch.0)) }
 }
 
-/// Removes the Raft logs of all epochs but the present one and the one before.
-pub fn forget_logs(home: &Home, federation: FederationId, present: Epoch) -> anyhow::Result<()> {
-    let mut over = vec![Epoch(0)];
-    for entry in std::fs::read_dir(directory(home, federation, Epoch(0)))? {
+/// The epochs for which the core directory has files, in ascending order.
+pub fn epochs_on_disk(home: &Home, federation: FederationId) -> anyhow::Result<Vec<Epoch>> {
+    let first = directory(home, federation, Epoch(0));
+    if !first.try_exists()? {
+        return Ok(Vec::new());
+    }
+    let mut epochs = vec![Epoch(0)];
+    for entry in std::fs::read_dir(first)? {
         let name = entry?.file_name();
         let number = name.to_str().and_then(|name| name.strip_prefix("epoch-")?.parse().ok());
-        over.extend(number.map(Epoch));
+        epochs.extend(number.map(Epoch));
     }
+    epochs.sort_unstable();
+    Ok(epochs)
+}
+
+/// Removes the Raft logs of all epochs but the present one and the one before.
+pub fn forget_logs(home: &Home, federation: FederationId, present: Epoch) -> anyhow::Result<()> {
+    let mut over = epochs_on_disk(home, federation)?;
     over.retain(|epoch| *epoch < present);
-    over.sort_unstable();
     over.pop();
     for epoch in over {
         let log = directory(home, federation, epoch).join("raft");
@@ -91,8 +100,7 @@ impl Stopped {
         let home = Home::new(dir);
         let secrets = home.load_secrets()?;
         let (own, genesis) = installed(&home)?;
-        let archive = RocksEngine::open(&home.database(), &archive::TABLES, EngineOptions::default());
-        let archive = Arc::new(archive.context("cannot open the node's database: stop the node first")?);
+        let archive = Arc::new(open_archive(&home)?);
         let replica = open_ledger(&home, genesis)?;
         Ok(Self { home, secrets, own, replica, archive })
     }

@@ -50,7 +50,7 @@ pub enum EngineError {
          this directory?), then retry"
     )]
     Locked { directory: String },
-    #[error("the database is damaged: restore the directory from a backup or rejoin with an empty one ({detail})")]
+    #[error("the database is damaged ({detail}): check the disk; its data must be restored from a backup or a peer")]
     Corrupt { detail: String },
     #[error(
         "the database in {directory} has lost synced writes ({found} of {synced} remain): its write-ahead log is \

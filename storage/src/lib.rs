@@ -17,6 +17,8 @@ pub mod engine;
 mod flusher;
 #[cfg(feature = "rocksdb")]
 mod hot;
+#[cfg(feature = "rocksdb")]
+mod integrity;
 pub mod memory;
 pub mod pixels;
 #[cfg(feature = "rocksdb")]

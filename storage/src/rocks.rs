@@ -9,6 +9,8 @@
 //!   one. `TolerateCorruptedTailRecords` would go on with the next log file and leave a hole in the order.
 //! - Synced log files are tracked in the manifest, and the newest synced sequence number in a file beside the database
 //!   ([`crate::synced`]), so that a log that lost *synced* bytes, by rot say, is refused and not shortened.
+//! - A database is created only where none existed, and is checked read-only before RocksDB may write to it
+//!   (`integrity`).
 //! - Pipelined and unordered writes are off: tickets follow the order of the log.
 //! - Log files are not written again (`recycle_log_file_num`), though a sync would cost less: after a power cut old bytes in a page
 //!   that was lost can be taken for the end of a block, and what stands behind the hole is read.
@@ -18,6 +20,7 @@
 //! Not here: column families per caller, merge operators, TTL. Tables are fixed at open.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -32,6 +35,7 @@ use self_cell::self_cell;
 use crate::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables};
 use crate::flusher::Flusher;
 use crate::hot::HotRows;
+use crate::integrity;
 use crate::memory::DeadView;
 use crate::synced::{self, Synced};
 use crate::unwritten::{Tables, Unwritten};
@@ -112,16 +116,23 @@ struct Store {
     no_space: AtomicBool,
     /// What is left of [`START_BYTES`].
     start_bytes: AtomicU64,
+    /// After `db`, so that the directory stays locked until the database has closed.
+    _lock: File,
 }
 
 impl RocksEngine {
-    /// Opens or creates the database in `directory`. Tables that exist and are not listed (written by a newer
+    /// Opens the database in `directory`, or creates one if none [exists](Self::exists). A database that fails
+    /// [`Self::verify`] is refused and left untouched. Tables that exist and are not listed (written by a newer
     /// version, say) are kept and not accessible.
     pub fn open(directory: &Path, tables: &[Table], options: EngineOptions) -> Result<Self, EngineError> {
         check_tables(tables)?;
-        let database = database_options();
+        std::fs::create_dir_all(directory).map_err(|error| integrity::io_error(directory, &error))?;
+        let lock = integrity::lock(directory)?;
+        let mut database = database_options();
         let table_options = table_options(options.block_cache_bytes);
-        let existing = DB::list_cf(&database, directory).unwrap_or_default();
+        let exists = Self::exists(directory)?;
+        let existing = if exists { integrity::check(directory, &database, &table_options)? } else { Vec::new() };
+        database.create_if_missing(!exists);
         let names: BTreeSet<String> =
             existing.into_iter().chain(tables.iter().map(|table| (*table).to_owned())).collect();
         let descriptors = names.into_iter().map(|name| ColumnFamilyDescriptor::new(name, table_options.clone()));
@@ -137,16 +148,33 @@ impl RocksEngine {
             low_space: AtomicBool::new(false),
             no_space: AtomicBool::new(false),
             start_bytes: AtomicU64::new(0),
+            _lock: lock,
         });
         store.look_at_free_space()?;
         if store.low_space.load(Ordering::Relaxed) {
             store.start_bytes.store(START_BYTES, Ordering::Relaxed);
         }
-        let synced = store.check_synced()?;
+        let synced = Synced::open(directory).map_err(|error| store.synced_error(&error))?;
         let for_sync = Arc::clone(&store);
         let flusher =
             Flusher::start(options.lag_max, Box::new(move || for_sync.sync(options.sync.then_some(&synced))))?;
         Ok(Self { flusher, store, newest: ReadOptions::default() })
+    }
+
+    /// Whether `directory` holds a database, intact or not. The leftovers of an interrupted creation are none.
+    pub fn exists(directory: &Path) -> Result<bool, EngineError> {
+        integrity::holds_database(directory)
+    }
+
+    /// Checks, without writing, that no file of the database is missing or truncated and that every synced write is
+    /// there. Passes if no database exists. Data blocks are verified only when they are read.
+    pub fn verify(directory: &Path) -> Result<(), EngineError> {
+        if !Self::exists(directory)? {
+            return Ok(());
+        }
+        let _lock = integrity::lock(directory)?;
+        let table_options = table_options(EngineOptions::default().block_cache_bytes);
+        integrity::check(directory, &database_options(), &table_options).map(drop)
     }
 
     /// The database gets all that was submitted.
@@ -168,7 +196,6 @@ impl RocksEngine {
 
 fn database_options() -> Options {
     let mut options = Options::default();
-    options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_manual_wal_flush(true);
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
@@ -213,7 +240,7 @@ fn open_error(directory: &Path, error: &rocksdb::Error) -> EngineError {
     engine_error(error)
 }
 
-fn engine_error(error: &rocksdb::Error) -> EngineError {
+pub(crate) fn engine_error(error: &rocksdb::Error) -> EngineError {
     let detail = error.as_ref().to_owned();
     if detail.contains("No space left on device") || detail.contains("Disk quota exceeded") {
         return EngineError::DiskFull { detail };
@@ -225,15 +252,11 @@ fn engine_error(error: &rocksdb::Error) -> EngineError {
 }
 
 impl Store {
-    /// Whether all is here that was synced before.
-    fn check_synced(&self) -> Result<Synced, EngineError> {
-        let (file, synced) = Synced::open(&self.directory).map_err(|error| self.synced_error(&error))?;
-        let found = self.db.latest_sequence_number();
-        match synced.filter(|synced| *synced > found) {
-            Some(synced) => {
-                Err(EngineError::LostWrites { directory: self.directory.display().to_string(), found, synced })
-            }
-            None => Ok(file),
+    /// Notes how much of the manifest is durable. A failure only leaves an older note, which is still true; RocksDB may
+    /// have just replaced the manifest, or the process may be out of file descriptors.
+    fn note_manifest(&self, synced: &Synced) {
+        if let Ok((name, number)) = integrity::current_manifest(&self.directory) {
+            drop(synced.note_manifest(&self.directory.join(name), number));
         }
     }
 
@@ -248,6 +271,7 @@ impl Store {
         self.db.flush_wal(synced.is_some()).map_err(|error| engine_error(&error))?;
         if let Some(synced) = synced {
             synced.note(written).map_err(|error| self.synced_error(&error))?;
+            self.note_manifest(synced);
         }
         self.look_at_free_space()
     }

@@ -17,6 +17,8 @@ struct RocksDisk {
     directory: TempDir,
     /// Length of the newest log when everything in it was known to be synced.
     synced_log: Option<(PathBuf, u64)>,
+    /// The `SYNCED` file at that time. The flusher may sync more on its own, which the simulated power cut takes back.
+    synced_marks: Vec<u8>,
 }
 
 impl RocksDisk {
@@ -26,7 +28,7 @@ impl RocksDisk {
 
     fn on(directory: TempDir) -> Self {
         let engine = RocksEngine::open(directory.path(), conformance::TABLES, OPTIONS).unwrap();
-        Self { engine, directory, synced_log: None }
+        Self { engine, directory, synced_log: None, synced_marks: Vec::new() }
     }
 }
 
@@ -65,6 +67,7 @@ impl Disk for RocksDisk {
 
     fn sync(&mut self, newest: Ticket) {
         wait_durable(&self.engine, newest).unwrap();
+        self.synced_marks = fs::read(synced::path(self.directory.path())).unwrap();
         self.synced_log = newest_log(self.directory.path());
     }
 
@@ -78,6 +81,7 @@ impl Disk for RocksDisk {
             let kept = synced + bytes.saturating_sub(synced) * u64::from(survives) / 255;
             fs::OpenOptions::new().write(true).open(&log).unwrap().set_len(kept).unwrap();
         }
+        fs::write(synced::path(copy.path()), &self.synced_marks).unwrap();
         Self::on(copy)
     }
 }

@@ -11,7 +11,7 @@
 use std::fmt::Display;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -55,6 +55,7 @@ use super::seat::GUARD;
 use super::{Member, locked};
 use crate::archive::ingest::now_ms;
 use crate::connections::Places;
+use crate::databases::raft_log_error;
 use crate::home::{replace, sync_entry_of};
 use crate::recovery::{directory, forget_logs};
 use crate::runtimes;
@@ -315,10 +316,7 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         Ok(engine) => Arc::new(engine),
         // It confirmed what it no longer has.
         Err(error @ EngineError::LostWrites { .. }) => return lost(member, &error, false),
-        Err(error) if error.is_damage() => {
-            return Err(error).with_context(|| damaged_log(&raft_directory));
-        }
-        Err(error) => return Err(error).with_context(|| raft_directory.display().to_string()),
+        Err(error) => return Err(raft_log_error(&raft_directory, error)),
     };
     let starting = grpc::start(CoreSetup {
         seat,
@@ -391,14 +389,6 @@ async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
             bound => return bound,
         }
     }
-}
-
-fn damaged_log(directory: &Path) -> String {
-    format!(
-        "this core node's Raft log is corrupt. Stop the node, check the disk, delete the directory {} and restart: \
-         without its log the node stops being a voter and runs as a member",
-        directory.display()
-    )
 }
 
 fn count_sites(replica: &Replica) -> Result<(usize, Option<LedgerIndex>), EngineError> {

@@ -96,6 +96,11 @@ pub fn give_up_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, why: &str
     keep_seat(archive, vault, epoch, &Record::Lost { why: why.to_owned(), knows: true })
 }
 
+/// Gives a seat up for good when it is unknown whether the signing guard is current.
+pub fn forfeit_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, why: &str) -> anyhow::Result<()> {
+    keep_seat(archive, vault, epoch, &Record::Lost { why: why.to_owned(), knows: false })
+}
+
 fn keep_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, record: &Record) -> anyhow::Result<()> {
     let mut batch = Batch::new();
     vault.put(&mut batch, Shelf::Seat, &name(epoch), record);

@@ -2,13 +2,14 @@
 //! helps, where the operator looks; it is neither shown nor sent, and never goes into another state; everything else and
 //! everybody else goes on; and what the message says does help.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, B, C, D, Federation, Node, WORK_DEADLINE, files_below, flip, largest, python, python_program, run,
-    study_entries, wait_until, warns,
+    A, ALLIANCE, B, C, D, Federation, Node, Scratch, WORK_DEADLINE, files_below, flip, largest, python, python_program,
+    run, study_entries, wait_until, warns,
 };
 
 struct Large {
@@ -242,4 +243,119 @@ fn a_rotten_archive_database_is_refused_and_what_is_left_can_be_gone_on_with() {
     assert!(digests.iter().all(|digest| *digest == digests[0]), "{digests:?}");
     // The image itself was never lost: it lies in the packs.
     assert_eq!(states[D]["objects"], 1, "{:#}", states[D]);
+}
+
+fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let files = if folder.exists() { files_below(folder) } else { Vec::new() };
+    files.into_iter().map(|file| (file.clone(), std::fs::read(file).expect("a file"))).collect()
+}
+
+/// Starts the node twice, as a service manager would. Each start must name the database and the remedy, and leave the
+/// database as it is.
+fn assert_refused_and_untouched(node: &mut Node, database: &Path, remedy: &str) {
+    let before = contents(database);
+    for _ in 0..2 {
+        let said = node.start_in_vain();
+        assert!(said.contains(&database.display().to_string()) && said.contains(remedy), "{said}");
+    }
+    node.run(&["doctor"]).exits_with(1).says(remedy);
+    assert!(contents(database) == before, "{} was changed", database.display());
+}
+
+/// Deletes or empties each kind of file in turn, and restores the database afterwards.
+fn assert_every_damage_is_refused(node: &mut Node, database: &Path, remedy: &str) {
+    let intact = contents(database);
+    for (kind, is_deleted) in
+        ["CURRENT", "MANIFEST-", ".sst"].into_iter().flat_map(|kind| [(kind, true), (kind, false)])
+    {
+        let is_hit = |file: &&PathBuf| file.file_name().expect("a name").to_string_lossy().contains(kind);
+        let hit: Vec<&PathBuf> = intact.keys().filter(is_hit).collect();
+        assert!(!hit.is_empty(), "no {kind} in {}", database.display());
+        for file in &hit {
+            if is_deleted { std::fs::remove_file(file) } else { std::fs::write(file, b"") }.expect("damaged");
+        }
+        assert_refused_and_untouched(node, database, remedy);
+        hit.into_iter().for_each(|file| std::fs::write(file, &intact[file]).expect("restored"));
+    }
+}
+
+#[test]
+fn no_damaged_database_is_replaced_or_touched() {
+    let mut federation = Federation::found(&ALLIANCE[..=C], &[]);
+    let study = large(&federation, C, 51, 1);
+    federation.settle();
+    let node = &mut federation.nodes[C];
+    restart_twice(node);
+    let (archive, ledger) = (node.directory.join("archive/db"), ledger(node));
+    let federation_id = ledger.parent().and_then(Path::file_name).expect("the federation's folder");
+    let raft = node.directory.join("core").join(federation_id).join("raft");
+    assert_every_damage_is_refused(node, &archive, "Restore the node's directory from a backup");
+    assert_every_damage_is_refused(node, &ledger, &format!("delete the directory {}", ledger.display()));
+    assert_every_damage_is_refused(node, &raft, &format!("delete the directory {}", raft.display()));
+
+    // Commands that open the databases of a stopped node refuse as well.
+    let statement = federation.scratch.path().join("statement").display().to_string();
+    for database in [&archive, &ledger] {
+        let (current, moved) = (database.join("CURRENT"), federation.scratch.path().join("CURRENT"));
+        std::fs::rename(&current, &moved).expect("moved");
+        let before = contents(database);
+        node.run(&["recovery", "statement", "--reason", "a test", "--out", &statement])
+            .exits_with(1)
+            .says("CURRENT is missing");
+        assert!(contents(database) == before, "{} was changed", database.display());
+        std::fs::rename(&moved, &current).expect("restored");
+    }
+
+    // Nothing was lost, not even the seat.
+    node.start();
+    let states = federation.settle();
+    assert!(!warns(&states[C], "no longer a voter"), "{:#}", states[C]);
+    assert_eq!(get(&federation.nodes[C], &study, "").0, 200);
+
+    // The remedy for a damaged Raft log works.
+    federation.nodes[C].kill();
+    std::fs::remove_dir_all(&raft).expect("as the message says");
+    federation.nodes[C].start();
+    federation.nodes[C].await_status("the seat to be given up", |status| warns(status, "no longer a voter"));
+}
+
+#[test]
+fn a_lost_archive_database_is_rebuilt_only_on_request() {
+    let mut federation = Federation::found(&ALLIANCE[..=D], &[]);
+    let study = large(&federation, C, 61, 1);
+    federation.settle();
+    let node = &mut federation.nodes[C];
+    node.kill();
+    let archive = node.directory.join("archive/db");
+    node.run(&["rebuild-archive"]).exits_with(1).says("still holds one");
+    std::fs::remove_dir_all(&archive).expect("removed");
+    assert_refused_and_untouched(node, &archive, "tessera rebuild-archive");
+    assert!(!archive.exists());
+    std::fs::create_dir(&archive).expect("an empty folder");
+    assert_refused_and_untouched(node, &archive, "tessera rebuild-archive");
+
+    node.run(&["rebuild-archive"]).success().says("Not recovered: the crosswalk").says("no longer a voter");
+    node.start();
+    let states = federation.settle();
+    assert_eq!(states[C]["objects"], 1, "{:#}", states[C]);
+    assert!(warns(&states[C], "the archive database was rebuilt"), "{:#}", states[C]);
+    assert_eq!(federation.nodes[D].history(&study.patient).len(), 1, "the study is listed once");
+    federation.allow(C, D, &study.patient);
+    federation.settle();
+    let to = federation.scratch.path().join("rebuilt");
+    fetch(&federation.nodes[D], &study, &to).success();
+    assert_eq!(data_sets(&files_below(&to)), data_sets(std::slice::from_ref(&study.file)));
+}
+
+#[test]
+fn a_crash_while_the_first_database_is_created_does_not_block_the_next_start() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    let archive = node.directory.join("archive/db");
+    std::fs::create_dir_all(&archive).expect("a folder");
+    for name in ["LOG", "LOCK", "IDENTITY", "MANIFEST-000001", "000001.dbtmp"] {
+        std::fs::write(archive.join(name), b"torn").expect("written");
+    }
+    node.start();
+    assert_eq!(node.status().expect("it runs")["objects"], 0);
 }
