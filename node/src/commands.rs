@@ -2,6 +2,9 @@
 //! Words and columns are for people; `--json` is for programs, and its field names are kept.
 //! Not here: the work itself, which the running node does.
 
+mod consent;
+mod crosswalk;
+mod identity;
 mod ledger;
 mod membership;
 mod phantom;
@@ -9,16 +12,15 @@ mod quarantine;
 
 use std::path::PathBuf;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::cli::{self, Cli, Command, Consent, Contract, NodeNamed, Promote};
+use crate::cli::{self, Cli, Command, Contract, NodeNamed, Promote};
 use crate::config::Config;
 use crate::control::client::call;
 use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, ContractCall,
-    ContractShown, CrosswalkCall, CrosswalkDone, EraseCall, EraseDone, FetchCall, FetchDone, HistoryCall, HistoryDone,
-    IdCall, ImportCall, ImportDone, LookupsCall, LookupsDone, MembershipCall, Progress, ProposeCall, StatusDone,
+    ContractCall, ContractShown, EraseCall, EraseDone, FetchCall, FetchDone, HistoryCall, HistoryDone, ImportCall,
+    ImportDone, LookupsCall, LookupsDone, MembershipCall, Progress, ProposeCall, StatusDone,
 };
 use crate::home::Home;
 use crate::say::{self, say};
@@ -60,20 +62,19 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Bench(bench) => crate::bench::run(bench).await,
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,
+        Command::RebuildArchive(dir) => crate::databases::rebuild_archive(&dir),
         Command::Import(options) => import(options).await,
-        Command::Crosswalk(options) => crosswalk(options).await,
+        Command::Crosswalk(options) => crosswalk::run(options).await,
+        Command::Identity(options) => identity::run(options).await,
         Command::History(options) => history(options).await,
         Command::Lookups(options) => lookups(options).await,
         Command::Fetch(options) => fetch(options).await,
         Command::Erase(options) => erase(options).await,
-        Command::Consent(options) => consent(options).await,
+        Command::Consent(options) => consent::run(options).await,
         Command::Contract(options) => contract(options).await,
         Command::Quarantine(options) => quarantine::run(options).await,
     }
 }
-
-/// Bytes of a crosswalk that go to the node in one call, to the end of the line.
-const CROSSWALK_PART_BYTES: usize = 512 * 1024;
 
 fn socket(dir: &cli::Dir) -> PathBuf {
     Home::new(&dir.dir).socket()
@@ -171,47 +172,9 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
         anyhow::bail!("{} files were skipped: {why}. Then import the same paths again", done.without_room);
     }
     anyhow::ensure!(done.refused.is_empty(), "{} files were not imported; see the reasons above", done.refused.len());
+    let found = done.stored + done.known_already + done.variants + done.quarantined;
+    anyhow::ensure!(found > 0, "nothing was imported: no DICOM object was found; check the paths");
     Ok(())
-}
-
-async fn crosswalk(options: cli::Crosswalk) -> anyhow::Result<()> {
-    let text = std::fs::read_to_string(&options.file).with_context(|| options.file.display().to_string())?;
-    let (mut all, mut before) = (CrosswalkDone::default(), 0);
-    for part in parts(&text) {
-        let request = CrosswalkCall { csv: part.to_owned(), remove: options.remove };
-        let done: CrosswalkDone = call(&socket(&options.dir), "/crosswalk", &request, ignore).await?;
-        for (line, why) in &done.refused {
-            say::error(&format!("line {}: {why}", before + line));
-        }
-        for (line, why) in &done.doubtful {
-            say::error(&format!("line {}: accepted, but check the identifier: {why}", before + line));
-        }
-        before += part.lines().count() as u64;
-        all.add(&done);
-    }
-    let CrosswalkDone { rows, new, linked_patients, removed, refused, .. } = all;
-    match options.remove {
-        true => say!("{rows} rows, {removed} removed, {} not removed", refused.len()),
-        false => {
-            say!("{rows} rows, {new} new, {linked_patients} patients linked, {} rejected", refused.len());
-        }
-    }
-    Ok(())
-}
-
-/// A text in parts of whole lines, each small enough for one call.
-fn parts(text: &str) -> impl Iterator<Item = &str> {
-    let mut rest = text;
-    std::iter::from_fn(move || {
-        if rest.is_empty() {
-            return None;
-        }
-        let end = rest.len().min(CROSSWALK_PART_BYTES);
-        let end = rest.as_bytes()[end..].iter().position(|byte| *byte == b'\n').map_or(rest.len(), |at| end + at + 1);
-        let (part, after) = rest.split_at(end);
-        rest = after;
-        Some(part)
-    })
 }
 
 async fn history(options: cli::History) -> anyhow::Result<()> {
@@ -259,6 +222,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             say!("           {}  {}", study.patient_name, study.description);
         }
     }
+    done.hints.iter().for_each(|hint| say!("{hint}"));
     done.missing.iter().for_each(|missing| say!("missing: {missing}"));
     Ok(())
 }
@@ -322,58 +286,6 @@ async fn erase(options: cli::Erase) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn consent(options: Consent) -> anyhow::Result<()> {
-    match options {
-        Consent::Code { dir, id, to_site, purpose, study, days } => {
-            let request = ConsentCodeCall { id, to_site, purpose, study, days };
-            let done: ConsentCode = call(&socket(&dir), "/consent/code", &request, ignore).await?;
-            say!("{}", done.code);
-            say!(
-                "It confirms one grant to {} for {}, until {} at the latest. It must be used within {} days. Give it \
-                 only to the patient.",
-                done.to_site,
-                done.purpose,
-                done.until,
-                done.valid_days
-            );
-        }
-        Consent::Grant { dir, id, to_site, purpose, study, patient_code, days } => {
-            let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days };
-            told("consent", &call(&socket(&dir), "/consent/grant", &request, ignore).await?);
-        }
-        Consent::Revoke { dir, consent, id } => {
-            let request = ConsentRevokeCall { consent, id, user: own_name().unwrap_or_default() };
-            let done: ConsentDone = call(&socket(&dir), "/consent/revoke", &request, ignore).await?;
-            revoked(&done);
-            ensure!(done.denial.is_some() || done.undone.is_empty(), "other hospitals may still act on this consent");
-        }
-        Consent::List { dir, id, json: as_json } => {
-            let request = IdCall { id, user: own_name().unwrap_or_default() };
-            let shown: Vec<ConsentShown> = call(&socket(&dir), "/consent/list", &request, ignore).await?;
-            if as_json {
-                return json(&shown);
-            }
-            for c in shown {
-                say!("{}  {} to {} for {}", c.consent, c.decision, c.to_site, c.purposes.join(", "));
-                if !c.studies.is_empty() {
-                    say!("    only for study {}", c.studies.join(", "));
-                }
-                say!(
-                    "    recorded by {} on {}, {}, until {}",
-                    c.recorded_by,
-                    c.evidence,
-                    c.state,
-                    c.until.unwrap_or("revoked".into())
-                );
-                if let (Some(recorded), Some(effective)) = (c.recorded_at, c.effective_at_latest) {
-                    say!("    refused by every holder from {effective} at the latest (certified {recorded})");
-                }
-            }
-        }
-    }
-    Ok(())
-}
-
 async fn contract(options: Contract) -> anyhow::Result<()> {
     let shown: Vec<ContractShown> = match options {
         Contract::Propose { dir, with, purposes, hours, days } => {
@@ -399,38 +311,6 @@ async fn contract(options: Contract) -> anyhow::Result<()> {
         say!("    for {}, {} hours without contact with the core, until {}", c.purposes.join(", "), c.hours, c.until);
     }
     Ok(())
-}
-
-fn told(what: &str, done: &ConsentDone) {
-    say!("{what} {}: {}", done.consent, state(done));
-}
-
-fn state(done: &ConsentDone) -> String {
-    match (done.ledger_index, done.certified) {
-        (Some(index), true) => format!("certified as entry {index}"),
-        (Some(index), false) => {
-            format!("in the ledger as entry {index}, not certified yet; it takes effect once certified")
-        }
-        (None, _) => "pending in the outbox; check its state with `tessera consent list`".into(),
-    }
-}
-
-fn revoked(done: &ConsentDone) {
-    if done.denied {
-        told("revocation of the denial", done);
-        say!("once this entry is certified, each hospital that has it may again allow the access that was denied");
-        return;
-    }
-    say!("consent {}: this hospital no longer discloses anything under it", done.consent);
-    match &done.denial {
-        Some(denial) => say!("denial {denial} with the same scope, binding on every hospital: {}", state(done)),
-        None if done.undone.is_empty() => told("revocation of", done),
-        None => {}
-    }
-    if let (Some(recorded), Some(effective)) = (&done.recorded_at, &done.effective_at_latest) {
-        say!("recorded {recorded}; effective at the latest {effective}, even at hospitals that cannot be reached");
-    }
-    done.undone.iter().for_each(|undone| say!("not done: {undone}"));
 }
 
 /// The user's name on this machine.

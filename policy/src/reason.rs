@@ -71,8 +71,11 @@ impl ReasonCode {
     pub const fn sentence(self) -> &'static str {
         match self {
             Self::NoBasis => {
+                // Also sent in place of `PatientDenied`, so it gives that remedy without saying whether a denial exists.
                 "Nothing authorises this access. Ask the patient to confirm consent (code or QR), or have the holding \
-                 hospital record it. In an emergency, telephone the holding hospital."
+                 hospital record it. If the patient withdrew consent earlier and a denial was recorded, a new consent \
+                 is not enough: the patient must ask the hospital that recorded the denial to revoke it (`tessera \
+                 consent list` names both). In an emergency, telephone the holding hospital."
             }
             Self::GrantNotByPatient => {
                 "The consent was recorded outside the holding hospital and without proof from the patient. Ask the \
@@ -82,7 +85,10 @@ impl ReasonCode {
                 "The consent is recorded but not certified yet. Retry in a moment; if this persists, the node that \
                  recorded it has no connection to the core."
             }
-            Self::GrantRevoked => "The patient revoked the consent. A new consent is required.",
+            Self::GrantRevoked => {
+                "The patient revoked the consent. A new consent is required: the patient can get a new code from the \
+                 holding hospital, or have that hospital record the consent."
+            }
             Self::GrantEnded => "The consent has expired. A new consent is required.",
             Self::GrantUnproven => {
                 "The holding hospital could not verify the proof of consent. Ask the patient to confirm again."
@@ -93,7 +99,10 @@ impl ReasonCode {
             }
             Self::GrantOtherStudy => "The consent covers other studies. Ask the patient to consent to this one.",
             Self::GrantOtherSite => "The consent covers another site. Ask the patient to name your site.",
-            Self::PatientDenied => "The patient has denied access. Only the patient can change that.",
+            Self::PatientDenied => {
+                "The patient has denied access, and a new consent does not override that. To lift the denial, the \
+                 patient must ask the hospital that recorded it to revoke it (`tessera consent list` names both)."
+            }
             Self::Stale => {
                 "The holding hospital has been out of contact with the core for too long and may have missed \
                  revocations. Retry when it has reconnected. In an emergency, telephone it."
@@ -200,6 +209,14 @@ mod tests {
         for code in ReasonCode::ALL {
             let sentence = code.sentence();
             assert!(sentence.ends_with('.') && !sentence.contains("  ") && sentence.len() > 20, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_caused_by_a_denial_says_how_to_lift_it() {
+        let denied = Reason::of(ReasonCode::PatientDenied);
+        for sentence in [denied.sentence(), denied.for_requester().sentence()] {
+            assert!(sentence.contains("must ask the hospital that recorded"), "{sentence}");
         }
     }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 use rand::RngCore;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::kernel::Rejection;
@@ -33,7 +33,7 @@ use super::again::is_of_a_broken_disk;
 use super::lookups::{Asked, Occasion};
 use super::registrar::matter_of_consent;
 use super::vault::Shelf;
-use super::{Member, locked};
+use super::{Member, consent_code, locked};
 use crate::control::wire::{ConsentDone, ConsentGrantCall, ConsentShown, IdCall};
 use crate::founding::rng;
 
@@ -77,7 +77,7 @@ pub fn end_of_grant(from: UnixMillis, days: u32) -> anyhow::Result<UnixMillis> {
 pub fn granting(member: &Member, to_site: &str, purpose: &str, end: UnixMillis) -> anyhow::Result<ConsentTerms> {
     let grantee: SiteId = to_site.parse()?;
     ensure!(member.knows_site(&grantee)?, "{grantee} is not a site of this federation");
-    let purpose: Purpose = purpose.parse().map_err(|_| anyhow::anyhow!("unknown purpose {purpose}"))?;
+    let purpose: Purpose = purpose.parse().map_err(|_| anyhow!("unknown purpose {purpose}"))?;
     let grantee = Grantee::Site(policy_site(&grantee));
     let purposes = PurposeScope::Only(BTreeSet::from([purpose]));
     Ok(ConsentTerms::new(ConsentDecision::Grant, grantee, StudyScope::All, purposes, Some(policy_time(end)))?)
@@ -95,7 +95,7 @@ impl Member {
     /// A code that was given in here before answers with its consent: who asks again, because the first answer was lost,
     /// must hear the number under which it is taken back.
     pub async fn grant(self: &Arc<Self>, call: ConsentGrantCall) -> anyhow::Result<ConsentDone> {
-        let identifier = Identifier::parse(&call.id)?;
+        let identifier = self.consenting_patient(&call.id).await?;
         let terms = granting(self, &call.to_site, &call.purpose, end_of_grant(self.promised_from()?, call.days)?)?;
         let terms = for_study(terms, call.study.as_ref())?;
         let consent = match &call.patient_code {
@@ -191,11 +191,11 @@ impl Member {
     }
 
     fn code(&self, text: &str) -> anyhow::Result<(SiteId, PatientCode)> {
-        let (site, code) =
-            text.split_once('/').context("invalid patient code: enter it as issued, in the form SITE/CODE")?;
-        let site: SiteId = site.trim().parse()?;
-        ensure!(self.knows_site(&site)?, "{site} is not a site of this federation");
-        Ok((site, code.parse()?))
+        let refusal =
+            |cause: String| anyhow!("invalid patient code: {cause}. Enter it as issued, in the form SITE/CODE");
+        let (site, code) = consent_code::parse(text).map_err(|cause| refusal(cause.to_string()))?;
+        ensure!(self.knows_site(&site)?, refusal(format!("{site} is not a site of this federation")));
+        Ok((site, code))
     }
 
     /// What closes does not wait behind registrations; it takes back what another hospital recorded.
@@ -334,6 +334,8 @@ impl Member {
 
     /// Waits a while for the certificate; the answer says how far it came. What the ledger rejected is an error.
     pub async fn await_consent(&self, consent: ConsentId, revoked: bool) -> anyhow::Result<ConsentDone> {
+        let known = machine::consent(self.replica.view(), &consent)?;
+        self.bring_entries(known.and_then(|known| known.revoked).filter(|_| revoked)).await?;
         let mut progress = self.progress.subscribe();
         let deadline = tokio::time::Instant::now() + CERTIFICATION_WAIT;
         loop {
@@ -375,9 +377,11 @@ impl Member {
     }
 
     pub async fn consents(&self, call: IdCall) -> anyhow::Result<Vec<ConsentShown>> {
-        let asked = Identifier::parse(&call.id)?;
+        let asked = self.parse_patient(&call.id)?;
         let occasion = Asked { occasion: Occasion::Consents, user: &call.user };
         let person = self.person(&asked, occasion).await?;
+        let revocations: Vec<_> = person.found.consents.iter().filter_map(|consent| consent.revoked).collect();
+        self.bring_entries(revocations).await?;
         let in_ledger: BTreeSet<ConsentId> =
             person.found.consents.iter().map(|consent| consent.details.consent).collect();
         let confirmed = {
@@ -426,22 +430,26 @@ impl Member {
         let state = match (consent.revoked, consent.place.certified) {
             (Some(index), _) if self.is_certified(index) => "revoked".into(),
             (Some(_), _) => "revoked, not certified yet".into(),
-            (None, _) if self.is_revoked_here(&details.consent)? => "revoked here, not yet in the ledger".into(),
+            (None, _) if self.awaits_revocation(details)? => "revoked here, not yet in the ledger".into(),
             (None, true) if details.terms.is_expired(policy_time(self.recorded_now())) => "ended".into(),
             (None, true) => self.effect(details, confirmed),
             (None, false) => "not certified yet".into(),
         };
-        // From when on holders refuse: for a denial by its own entry, for a grant by its revocation's.
-        let refusing = match (consent.revoked, details.terms.decision()) {
-            (Some(index), ConsentDecision::Grant) => Some(index),
-            (None, ConsentDecision::Deny) => Some(consent.place.index),
-            _ => None,
-        };
         let mut shown = plainly(details, state);
-        if let Some(index) = refusing {
-            (shown.recorded_at, shown.effective_at_latest) = self.bounds(&details.consent, index)?;
-        }
+        (shown.recorded_at, shown.effective_at_latest) = match (consent.revoked, details.terms.decision()) {
+            (Some(index), ConsentDecision::Grant) => self.bounds(&details.consent, index)?,
+            (None, ConsentDecision::Deny) => self.bounds(&details.consent, consent.place.index)?,
+            // A holder that never hears of it goes on refusing, so lifting a denial has no deadline.
+            (Some(index), ConsentDecision::Deny) => (self.recorded_time(index)?.map(|at| super::rfc3339(at.0)), None),
+            (None, ConsentDecision::Grant) => (None, None),
+        };
         Ok(shown)
+    }
+
+    /// Whether a consent was revoked here. An attempt to revoke another site's denial has no effect.
+    fn awaits_revocation(&self, details: &ConsentDetails) -> anyhow::Result<bool> {
+        let may_revoke = details.terms.decision() == ConsentDecision::Grant || self.is_own(&details.author);
+        Ok(may_revoke && self.is_revoked_here(&details.consent)?)
     }
 
     /// What a certified consent that is not over does, as each holder judges it ([`super::holder`], invariants 2 and 3):

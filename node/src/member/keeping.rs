@@ -82,6 +82,26 @@ impl Member {
         }
     }
 
+    /// Fetches those of these entries that were pruned here. An entry that no peer supplies in time stays missing.
+    pub(super) async fn bring_entries(&self, indices: impl IntoIterator<Item = LedgerIndex>) -> anyhow::Result<()> {
+        let mut bundles: BTreeMap<u64, BTreeSet<LedgerIndex>> = BTreeMap::new();
+        for index in indices {
+            if matches!(self.replica.entry(index), Err(ReplicaError::Elsewhere { .. })) {
+                bundles.entry(Bundle::of(index)).or_default().insert(index);
+            }
+        }
+        let fetches = async {
+            for (number, wanted) in bundles {
+                let keep = |bundle: &Bundle| {
+                    self.replica.keep_entries(number, bundle.entries(), |index, _| wanted.contains(&index))
+                };
+                self.fetch_bundle(number, keep).await?;
+            }
+            anyhow::Ok(())
+        };
+        tokio::time::timeout(BROUGHT_WITHIN, fetches).await.unwrap_or(Ok(()))
+    }
+
     /// Fetches a bundle from whoever has it. Whether it was kept: where `keep` says no, something of it lacked.
     async fn fetch_bundle(
         &self,

@@ -10,6 +10,7 @@
 //!   sites; [`peers`]: the network
 //! - [`lookups`]: who looked whom up here; [`statistics`]: what a regulator counts; [`unreadable`]: who wrote what nobody
 //!   can read; [`clock`]: what this node believes of the time
+//! - [`identity`]: under which identifiers a study belongs
 //! - [`vault`]: what is kept about patients, sealed
 //!
 //! Decisions are made in `policy`, `consensus` and `federation`; here are the tasks that carry them out.
@@ -24,6 +25,7 @@ mod batch_ends;
 pub mod clock;
 pub mod codes;
 pub mod consent;
+mod consent_code;
 #[cfg(test)]
 mod consent_tests;
 pub mod contracts;
@@ -33,6 +35,9 @@ pub mod copies;
 mod copies_tests;
 pub mod core;
 pub mod crosswalk;
+mod denials;
+#[cfg(test)]
+mod denials_tests;
 pub mod earlier_lives;
 mod erasing;
 pub mod export;
@@ -43,6 +48,7 @@ pub mod history;
 mod history_tests;
 pub mod holder;
 pub mod host;
+mod identity;
 pub mod keeping;
 #[cfg(test)]
 mod keeping_tests;
@@ -63,6 +69,9 @@ pub mod rejected;
 pub mod relays;
 pub mod requester;
 pub mod revocation;
+mod revocation_times;
+#[cfg(test)]
+mod revocation_times_tests;
 pub mod rotation;
 #[cfg(test)]
 mod safety_tests;
@@ -103,7 +112,7 @@ use tessera_federation::retrieve::Identity;
 use tessera_federation::retrieve::wire::v1::Seen;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{AMENDMENT, CONSENT, DomainGenesis, ERASURE, REVOCATION, STUDY};
-use tessera_policy::{Crosswalk, Level, Rules};
+use tessera_policy::{Level, Rules};
 use tessera_storage::engine::{Ticket, wait_durable};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::sync::{Notify, mpsc, watch};
@@ -151,7 +160,7 @@ pub struct Member {
     pub progress: watch::Sender<Progress>,
     /// Running retrievals watch it.
     pub changes: watch::Sender<Changes>,
-    crosswalk: Mutex<Crosswalk>,
+    identities: identity::Identities,
     budget: Mutex<Budget>,
     clock: Mutex<TrustedClock>,
     reserved: Mutex<Reserved>,
@@ -232,7 +241,6 @@ pub fn open_ledger(home: &Home, genesis: Genesis) -> anyhow::Result<Replica> {
     let mut tables = replica::TABLES.to_vec();
     tables.push(tessera_consensus::raft::state_machine::RAFT_APPLIED);
     let ledger = home.ledger(federation);
-    std::fs::create_dir_all(&ledger)?;
     let engine =
         RocksEngine::open(&ledger, &tables, EngineOptions { lag_max: LEDGER_LAG_MAX, ..EngineOptions::default() })
             .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))?;
@@ -277,7 +285,7 @@ impl Member {
         let volumes = vault.get(&**archive.engine(), Shelf::Statistics, b"volumes")?.unwrap_or_default();
         Ok(Arc::new(Self {
             rules: rules(&config)?,
-            crosswalk: Mutex::new(crosswalk::load(&archive, &vault)?),
+            identities: identity::Identities::open(&archive, &vault)?,
             budget: Mutex::new(Budget::load(domain.oprf.budget, used)),
             clock: Mutex::new(clock::kept(&vault, &**archive.engine(), &replica)?),
             progress: watch::Sender::new(progress),
@@ -355,6 +363,7 @@ impl Member {
         let certificate = self.replica.certificate();
         if let Some(certificate) = &certificate {
             locked(&self.clock).certified(certificate.time(), clock::clocks());
+            self.note_deadline(certificate);
         }
         self.progress.send_modify(|progress| {
             progress.size = self.replica.size().0;

@@ -17,7 +17,7 @@ use tessera_federation::retrieve::groups::{GroupHash, GroupSet};
 use tessera_federation::retrieve::wire::v1::{Basis, Reading, RefusalCode, RetrievalId, StudyRef};
 use tessera_federation::retrieve::{Absent, Failure, Have, Intent, ObjectPlace, Selection, Summary};
 use tessera_federation::wire::v1::{Manifest, ManifestObject};
-use tessera_policy::{Identifier, Purpose};
+use tessera_policy::{Purpose, Uid};
 use tessera_storage::pixels::{ObjectHash, Partial, group_count};
 
 use super::copies::Fetched;
@@ -45,7 +45,7 @@ impl Member {
     /// The study's turn is the caller's.
     pub async fn fetch(self: &Arc<Self>, call: FetchCall, reporter: Reporter) -> anyhow::Result<FetchDone> {
         let begun = Instant::now();
-        let identifier = Identifier::parse(&call.id)?;
+        let identifier = self.parse_patient(&call.id)?;
         let person = self.person(&identifier, Asked { occasion: Occasion::Fetch, user: &call.user }).await?;
         let found = self.found_elsewhere(&person, &call)?;
         let site = found.details.site.clone();
@@ -80,7 +80,10 @@ impl Member {
         let summary = match fetch_through(self.peers()?.net(), ATTEMPTS, next).await {
             Ok(summary) => summary,
             Err(Failure::Refused(signed)) => {
-                let (code, reasons) = (signed.refusal.code, signed.refusal.reasons.clone());
+                let (code, mut reasons) = (signed.refusal.code, signed.refusal.reasons.clone());
+                if code == RefusalCode::DENIED {
+                    reasons.extend(self.denial_advice(&person, &Uid::parse(&call.study)?, purpose(&call)?)?);
+                }
                 bail!(HolderRefused { code, by: self.site_name(&site)?, why: code.advice().to_owned(), reasons })
             }
             Err(failure) => {
@@ -152,10 +155,12 @@ impl Member {
             None => Ok(()),
             Some(consent) => {
                 let why = "the holder was not contacted".to_owned();
-                let reason = format!(
-                    "the patient revoked consent {consent} at this hospital, and no other consent allows access"
-                );
-                bail!(self.refused_here(why, vec![reason]))
+                let mut reasons = vec![format!(
+                    "the patient revoked consent {consent} at this hospital, and no other consent allows access. To \
+                     allow it again, the patient must give a new consent, with a new code from the holding hospital"
+                )];
+                reasons.extend(self.denial_advice(person, study, purpose)?);
+                bail!(self.refused_here(why, reasons))
             }
         }
     }

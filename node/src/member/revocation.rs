@@ -6,26 +6,22 @@
 //! at every holder that finds it and needs no evidence: what is refused wrongly costs a question, what is sent wrongly
 //! stays known. The denial is this site's, so this site can take it back when the patient wants it.
 //!
-//! Effective: nobody counts the holders' confirmations yet, so the bound is the freshness limit. A holder that does
-//! not know of the revocation has no certificate dated after the moment of its certification, and sends nothing once
-//! its newest certificate is older than the limit. Where hospitals have a standing contract, that is the contract's.
+//! Not here: when it takes effect (`revocation_times`), and what a denial blocks (`denials`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use anyhow::{bail, ensure};
 use serde::{Deserialize, Serialize};
-use tessera_consensus::clock::CLOCK_SKEW_MS_MAX;
 use tessera_consensus::kernel::{self, Rejection};
-use tessera_consensus::{Lane, LedgerIndex, UnixMillis};
-use tessera_federation::machine::contracts::unaware_until;
+use tessera_consensus::{Lane, LedgerIndex};
 use tessera_federation::machine::rejections;
 use tessera_federation::machine::{self, ConsentRecord};
 use tessera_federation::outbox::{Draft, OutboxError};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, RevocationPublic};
-use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Identifier};
-use tessera_storage::engine::{Batch, Ticket, wait_durable};
+use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms};
+use tessera_storage::engine::{Batch, Ticket};
 
 use super::Member;
 use super::history::Person;
@@ -33,9 +29,6 @@ use super::lookups::{Asked, Occasion};
 use super::registrar::matter_of_consent;
 use super::vault::{Shelf, VaultError};
 use crate::control::wire::{ConsentDone, ConsentRevokeCall};
-
-/// The core's clocks may stand apart from each other, and the holder's from theirs.
-const SKEW_MS: u64 = 2 * CLOCK_SKEW_MS_MAX;
 
 /// The patient took this consent back here.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -65,10 +58,10 @@ impl Member {
                 ensure!(follows, "consent {consent} was not found in the ledger or on this node");
             }
         }
-        let mut done = self.await_consent(consent, true).await?;
-        let own = self.sent_consent(&consent)?;
-        done.denied = own.is_some_and(|own| own.details.terms.decision() == ConsentDecision::Deny);
-        Ok(done)
+        // Asked first: a denial that never reaches the ledger is forgotten while the answer is awaited.
+        let is_denial = self.looks_like_denial(&consent).await?;
+        let done = self.await_consent(consent, true).await?;
+        Ok(if is_denial { self.lifted(consent, &call, done).await } else { done })
     }
 
     pub fn revocation_draft(consent: ConsentId) -> Draft {
@@ -136,14 +129,19 @@ impl Member {
             ],
             ..ConsentDone::default()
         };
+        let is_a_denial = format!(
+            "cannot revoke {consent} here: it is a denial, and it stays in force. Only {author}, which recorded it, can \
+             lift it: the patient must ask there"
+        );
         let Some(id) = &call.id else {
+            ensure!(!self.looks_like_denial(&consent).await?, is_a_denial);
             return Ok(undone(format!(
                 "nothing was written to the ledger: only {author}, which recorded the consent, can revoke it. Specify \
                  the patient (--id) to record a denial that every hospital enforces"
             )));
         };
         let asked = Asked { occasion: Occasion::Revocation, user: &call.user };
-        let person = match self.person(&Identifier::parse(id)?, asked).await {
+        let person = match self.person(&self.parse_patient(id)?, asked).await {
             Ok(person) => person,
             Err(error) => return Ok(undone(format!("nothing was written to the ledger: {error:#}"))),
         };
@@ -151,10 +149,7 @@ impl Member {
         let Some((found, identifier)) = found.zip(person.consents_under.get(&consent)) else {
             return Ok(undone("nothing was written to the ledger: this patient has no such consent".into()));
         };
-        ensure!(
-            found.details.terms.decision() == ConsentDecision::Grant,
-            "consent {consent} is a denial; only {author}, which recorded it, can revoke it"
-        );
+        ensure!(found.details.terms.decision() == ConsentDecision::Grant, is_a_denial);
         let terms = denial(&found.details.terms)?;
         let denial = match self.own_denial(&person, &terms) {
             Some(denial) => denial,
@@ -230,7 +225,7 @@ impl Member {
     pub fn revocation_settled(&self, consent: ConsentId, outcome: Result<(), Rejection>) -> anyhow::Result<()> {
         let index = machine::consent(self.replica.view(), &consent)?.and_then(|record| record.revoked);
         match (outcome, index) {
-            // Its first certificate is the newest one now, or nearly so.
+            // Stores the deadline with the archive, where it survives the loss of the ledger.
             (Ok(()) | Err(rejections::ENDED_BEFORE), Some(index)) => self.bounds(&consent, index).map(drop),
             (Ok(()), None) => bail!("an accepted revocation is missing from the ledger state"),
             (Err(rejection), _) => {
@@ -239,29 +234,6 @@ impl Member {
                 Ok(self.archive.submit(batch)?)
             }
         }
-    }
-
-    /// When the entry at `index`, which takes `consent` back or denies, was recorded, and from when on no holder acts
-    /// against it, reachable or not. Nothing before it is certified.
-    pub fn bounds(&self, consent: &ConsentId, index: LedgerIndex) -> anyhow::Result<(Option<String>, Option<String>)> {
-        let newest = self.replica.certificate().filter(|certificate| certificate.checkpoint().size.contains(index));
-        let Some(newest) = newest else { return Ok((None, None)) };
-        let kept = self.vault.get(&**self.archive.engine(), Shelf::RevocationTimes, consent.as_bytes())?;
-        let (recorded, effective): (UnixMillis, UnixMillis) = match kept {
-            Some(times) => times,
-            None => {
-                let recorded = newest.time();
-                let unaware = unaware_until(self.replica.view(), recorded)?;
-                let effective = unaware.max(recorded.plus_ms(self.domain.freshness_limit_ms)).plus_ms(SKEW_MS);
-                let mut batch = Batch::new();
-                self.vault.put(&mut batch, Shelf::RevocationTimes, consent.as_bytes(), &(recorded, effective));
-                // What a patient was told must be told again.
-                let engine = &**self.archive.engine();
-                wait_durable(engine, engine.submit(batch)?)?;
-                (recorded, effective)
-            }
-        };
-        Ok((Some(super::rfc3339(recorded.0)), Some(super::rfc3339(effective.0))))
     }
 }
 

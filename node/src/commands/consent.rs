@@ -1,0 +1,119 @@
+//! `tessera consent`: calls the running node and prints its answers.
+
+use anyhow::ensure;
+
+use super::{ignore, json, own_name, socket};
+use crate::cli::Consent;
+use crate::control::client::call;
+use crate::control::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
+use crate::say::say;
+
+pub async fn run(options: Consent) -> anyhow::Result<()> {
+    match options {
+        Consent::Code { dir, id, to_site, purpose, study, days } => {
+            let request = ConsentCodeCall { id, to_site, purpose, study, days };
+            print_code(&call(&socket(&dir), "/consent/code", &request, ignore).await?);
+        }
+        Consent::Grant { dir, id, to_site, purpose, study, patient_code, days } => {
+            let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days };
+            print_state("consent", &call(&socket(&dir), "/consent/grant", &request, ignore).await?);
+        }
+        Consent::Revoke { dir, consent, id } => {
+            let request = ConsentRevokeCall { consent, id, user: own_name().unwrap_or_default() };
+            let done: ConsentDone = call(&socket(&dir), "/consent/revoke", &request, ignore).await?;
+            if done.denied {
+                print_lifted(&done)
+            } else {
+                print_revoked(&done)
+            }
+            ensure!(done.denial.is_some() || done.undone.is_empty(), "other hospitals may still act on this consent");
+        }
+        Consent::List { dir, id, json: as_json } => {
+            let request = IdCall { id, user: own_name().unwrap_or_default() };
+            let shown: Vec<ConsentShown> = call(&socket(&dir), "/consent/list", &request, ignore).await?;
+            if as_json {
+                return json(&shown);
+            }
+            shown.iter().for_each(print_listed);
+        }
+    }
+    Ok(())
+}
+
+fn print_code(done: &ConsentCode) {
+    say!("{}", done.code);
+    say!(
+        "It confirms one grant to {} for {}, until {} at the latest. It must be used within {} days. Give it only to \
+         the patient.",
+        done.to_site,
+        done.purpose,
+        done.until,
+        done.valid_days
+    );
+}
+
+fn print_listed(shown: &ConsentShown) {
+    say!("{}  {} to {} for {}", shown.consent, shown.decision, shown.to_site, shown.purposes.join(", "));
+    if !shown.studies.is_empty() {
+        say!("    only for study {}", shown.studies.join(", "));
+    }
+    let until = shown.until.as_deref().unwrap_or("revoked");
+    say!("    recorded by {} on {}, {}, until {until}", shown.recorded_by, shown.evidence, shown.state);
+    match (&shown.recorded_at, &shown.effective_at_latest) {
+        (Some(recorded), None) => say!("    lifted {recorded}"),
+        (_, Some(effective)) => {
+            say!("    refused by every holder from {effective} at the latest ({})", recorded(&shown.recorded_at));
+        }
+        (None, None) => {}
+    }
+}
+
+fn print_state(what: &str, done: &ConsentDone) {
+    say!("{what} {}: {}", done.consent, state(done));
+}
+
+fn print_lifted(done: &ConsentDone) {
+    print_state("revocation of the denial", done);
+    if let Some(recorded) = &done.recorded_at {
+        say!("recorded {recorded}; each hospital stops enforcing the denial when this entry reaches it");
+    }
+    if let Some(access) = &done.access {
+        say!("{access}");
+    }
+}
+
+fn print_revoked(done: &ConsentDone) {
+    say!("consent {}: this hospital no longer discloses anything under it", done.consent);
+    match &done.denial {
+        Some(denial) => say!("denial {denial} with the same scope, binding on every hospital: {}", state(done)),
+        None if done.undone.is_empty() => print_state("revocation of", done),
+        None => {}
+    }
+    if let Some(effective) = &done.effective_at_latest {
+        let recorded = recorded(&done.recorded_at);
+        say!("{recorded}; effective at the latest {effective}, even at hospitals that cannot be reached");
+    }
+    if let Some(denial) = &done.denial {
+        say!("the denial also overrides later consents; to lift it, run `tessera consent revoke {denial}` here");
+    }
+    done.undone.iter().for_each(|undone| say!("not done: {undone}"));
+}
+
+fn recorded(time: &Option<String>) -> String {
+    match time {
+        Some(time) => format!("recorded {time}"),
+        None => "recorded time unknown: this node has pruned the entry and could not fetch it".into(),
+    }
+}
+
+fn state(done: &ConsentDone) -> String {
+    match (done.ledger_index, done.certified) {
+        (Some(index), true) => format!("certified as entry {index}"),
+        (Some(index), false) => {
+            format!("in the ledger as entry {index}, not certified yet; it takes effect once certified")
+        }
+        (None, _) => "pending in the outbox; check its state with `tessera consent list`".into(),
+    }
+}
