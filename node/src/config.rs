@@ -17,7 +17,7 @@ use tessera_consensus::wire::v1::Role;
 use tessera_federation::net::proxy::{self, Proxy};
 use tessera_federation::net::{RELAYS_MAX, RelayBudget};
 
-use crate::dicom::charset::CharacterSets;
+use crate::dicom::charset::{CharacterSet, CharacterSets};
 
 /// Why a configuration was not accepted.
 #[derive(Debug, thiserror::Error)]
@@ -105,6 +105,12 @@ pub struct DicomConfig {
     /// Maximum total size of quarantined objects from unregistered senders, in bytes. Beyond it their objects are
     /// refused.
     pub unlisted_senders_bytes_max: u64,
+    /// Issuers of Patient ID (0010,0021) whose IDs mean the same person at every hospital, such as a regional patient
+    /// index. Any other issuer that a device supplies is local to the site that received the images.
+    pub shared_issuers: Vec<String>,
+    /// The character set assumed for text that is plausible in several, if the sender's earlier objects do not settle
+    /// it: `GB18030`, `ISO_IR 192` (UTF-8) or `ISO_IR 100` (Latin-1). It never overrides a correct declaration.
+    pub default_character_set: String,
 }
 
 impl Default for DicomConfig {
@@ -117,6 +123,8 @@ impl Default for DicomConfig {
             sender: Vec::new(),
             accept_unknown_senders: false,
             unlisted_senders_bytes_max: 10 << 30,
+            shared_issuers: Vec::new(),
+            default_character_set: "GB18030".into(),
         }
     }
 }
@@ -376,6 +384,12 @@ impl Config {
                 return invalid("dicom.sender.character_set", &format!("sender {}: {why}", sender.ae_title));
             }
         }
+        if let Some(why) = self.dicom.shared_issuers.iter().find_map(|name| tessera_policy::Issuer::parse(name).err()) {
+            return invalid("dicom.shared_issuers", &why.to_string());
+        }
+        if !is_detectable(&self.dicom.default_character_set) {
+            return invalid("dicom.default_character_set", "must be GB18030, ISO_IR 192 or ISO_IR 100");
+        }
         self.peer.validate()?;
         if !(100..=86_400_000).contains(&self.archive.quiet_period_ms) {
             return invalid("archive.quiet_period_ms", "must be between 100 (for trials) and 86400000 (one day)");
@@ -413,6 +427,11 @@ pub fn is_everywhere(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified())
 }
 
+/// Whether a setting names one of the character sets that ambiguous text can be in.
+fn is_detectable(setting: &str) -> bool {
+    CharacterSets::parse(setting).is_ok_and(|sets| sets.family().is_some_and(|set| set != CharacterSet::Ascii))
+}
+
 /// The sets that a sender's setting names. An empty word would mean ASCII, which no setting is needed for.
 pub fn character_set(setting: &str) -> Result<CharacterSets, String> {
     if setting.trim().is_empty() {
@@ -448,6 +467,8 @@ mod tests {
             (format!("{MINIMAL}[peer]\ncarried_connections_max = 0\n"), Some("peer.carried_connections_max")),
             (format!("{MINIMAL}[peer]\nrelays = ['a', 'b']\n"), None),
             (format!("{MINIMAL}[people]\nrole = 'radiologist'\n"), None),
+            (format!("{MINIMAL}[dicom]\ndefault_character_set = 'utf-8'\n"), None),
+            (format!("{MINIMAL}[dicom]\ndefault_character_set = 'Big5'\n"), Some("dicom.default_character_set")),
             (format!("{MINIMAL}{}", sender("GB18030")), None),
             (format!("{MINIMAL}{}", sender(r"\ISO 2022 IR 58")), None),
             (

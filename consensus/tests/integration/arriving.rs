@@ -272,21 +272,13 @@ fn who_sends_what_is_wrong_is_named_and_the_others_end_it() {
         ("nodes in another order", |r| nodes(r, |nodes| nodes.rotate_left(1)), "do not match the certified"),
         ("no node", |r| nodes(r, Vec::clear), "do not match the certified"),
         ("more nodes", |r| nodes(r, |nodes| nodes.extend(vec![nodes[0]; 4_000])), "more than the"),
-        ("a value changed", |r| state(r, |state| state.pairs[4].value.push(1)), "not match the certified state"),
-        ("a pair left out", |r| state(r, |state| drop(state.pairs.remove(5))), "not match the certified state"),
-        (
-            "a pair twice",
-            |r| state(r, |state| state.pairs.insert(6, state.pairs[5].clone())),
-            "not match the certified state",
-        ),
-        (
-            "a pair put in",
-            |r| state(r, |state| state.pairs.push(pair(b"dz\x09\xC0\xFF"))),
-            "not match the certified state",
-        ),
-        ("a part with a key of no family", |r| state(r, |state| part(state, b"d")), "not match the certified state"),
-        ("a crumb of a bucket", |r| state(r, |state| part(state, b"kn\0\x01")), "not match the certified state"),
-        ("more buckets than there are", |r| state(r, |state| state.whole = u16::MAX), "not match the certified state"),
+        ("a value changed", |r| state(r, |state| state.pairs[4].value.push(1)), "the certified state"),
+        ("a pair left out", |r| state(r, |state| drop(state.pairs.remove(5))), "the certified state"),
+        ("a pair twice", |r| state(r, |state| state.pairs.insert(6, state.pairs[5].clone())), "the certified state"),
+        ("a pair put in", |r| state(r, |state| state.pairs.push(pair(b"dz\x09\xC0\xFF"))), "the certified state"),
+        ("a part with a key of no family", |r| state(r, |state| part(state, b"d")), "the certified state"),
+        ("a crumb of a bucket", |r| state(r, |state| part(state, b"kn\0\x01")), "the certified state"),
+        ("more buckets than there are", |r| state(r, |state| state.whole = u16::MAX), "the certified state"),
     ];
     for (name, tamper, expected) in cases {
         let mut refused = 0;

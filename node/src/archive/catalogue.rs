@@ -9,7 +9,7 @@
 //! (see [`super::missed`]) · `f<sender>\0<note>` text that belies its character set (see [`super::flags`]) · `n` totals ·
 //! `u` bytes that unlisted senders have aside (see [`super::aside`]).
 //! `c`, `k` disclosure holds (see [`super::holds`]) · `e`, `t` a study's attributes (see [`super::summary`]) ·
-//! `j<site>` a site's issuer · `m` corrections (see [`super::correction`]).
+//! `b<sender>` the character sets that a sender has used · `j<site>` a site's issuer · `m` corrections (see [`super::correction`]).
 //! Copies of other sites' studies are not here: [`super::copies`].
 //! Values are canonical postcard behind a version byte.
 //!

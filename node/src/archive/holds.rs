@@ -98,7 +98,7 @@ pub(super) fn upgrade(engine: &dyn Engine) -> Result<(), CatalogueError> {
             summary::mark_stale(&mut batch, &catalogue::load::<ObjectRecord>(superseded)?.description.study);
         }
     }
-    batch.put(CATALOGUE, b"c".to_vec(), []);
+    batch.put(CATALOGUE, b"c", []);
     engine.submit(batch)?;
     Ok(())
 }

@@ -90,6 +90,11 @@ impl Archive {
             (Action::Release, Why::Quarantined(Quarantine::UnknownSender)) => {
                 self.as_from_known_sender(&item.record)?
             }
+            // This release may read what an earlier one could not.
+            (Action::Release, Why::Quarantined(Quarantine::Damaged)) => {
+                let ObjectRecord { hash, receipt, .. } = item.record.clone();
+                self.describe_again(&ObjectHash::blake3(hash), receipt).unwrap_or_else(|_| item.record.clone())
+            }
             _ => item.record.clone(),
         };
         let _writing = self.writing();

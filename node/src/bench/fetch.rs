@@ -76,7 +76,7 @@ async fn measure(
 /// Imports the study at the holder, and waits until the requester's replica shows it.
 async fn register(federation: &mut Federation, study: &Study, files: &Path) -> anyhow::Result<()> {
     for member in [HOLDER, REQUESTER] {
-        let call = CrosswalkCall { csv: study.crosswalk.clone(), remove: false };
+        let call = CrosswalkCall { csv: study.crosswalk.clone(), remove: false, ..CrosswalkCall::default() };
         let done: CrosswalkDone = federation.call(member, "/crosswalk", &call).await?;
         ensure!(done.refused.is_empty(), "crosswalk rows were refused: {:?}", done.refused);
     }

@@ -9,13 +9,14 @@ use super::{Dir, PATIENT, PURPOSE};
 #[derive(Args)]
 #[command(after_help = "\
     Objects that are already in the archive are skipped, so an import can be repeated.\n\
-    The exit code is 1 if any file was not imported.\n\n\
+    A DICOMDIR imports the files that it lists. A ZIP archive may have up to 100,000 entries and unpack to 16 GiB.\n\
+    The exit code is 1 if any file was not imported, or if no DICOM object was found.\n\n\
     Example:\n  \
-    tessera import /media/cdrom image.dcm")]
+    tessera import /media/cdrom/DICOMDIR study.zip image.dcm")]
 pub struct Import {
     #[command(flatten)]
     pub dir: Dir,
-    /// DICOM files or directories
+    /// DICOM files, directories, DICOMDIR files or ZIP archives
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
     /// Wait until the studies are registered, which happens once the quiet period has passed
@@ -25,19 +26,62 @@ pub struct Import {
 
 #[derive(Args)]
 #[command(after_help = "\
-    Each row maps a hospital's patient ID to another identifier, with name, sex and birth date if known:\n  \
-    SITEA,12345,resident,11010519491231002X\n  \
-    SITEA,12346,passport,CHN/E12345678,Doe^Jane,F,19500101\n\n\
+    The file is CSV in any usual encoding, xlsx or xls. Its header names the columns, in Chinese or English:\n  \
+    病人ID,姓名,性别,出生日期,身份证号\n  \
+    12345,张三,女,1949/12/31,11010519491231002X\n\n\
+    Without a header the columns are issuer, patient ID, kind, value and optionally name, sex, birth date:\n  \
+    COUNTY-A,12346,passport,CHN/E12345678,Doe^Jane,F,19500101\n\n\
     The kinds are those of `tessera history --id`. Loading a row again is harmless.\n\
-    Rejected rows are reported with their line number.")]
+    Rows that are refused or contradict the images are reported with their line and cause.\n\
+    The exit code is 1 if no row is usable, or if Excel has destroyed digits of an identifier.\n\n\
+    Examples:\n  \
+    tessera crosswalk --dry-run patients.xlsx\n  \
+    tessera crosswalk --strict --column patient-id=门诊号 export.csv")]
 pub struct Crosswalk {
     #[command(flatten)]
     pub dir: Dir,
-    /// CSV file with the columns issuer, PatientID, kind, value and optionally name, sex, birth date
+    /// CSV, xlsx or xls file with patient IDs and identifiers
     pub file: PathBuf,
-    /// Remove these rows; links that they created remain
+    /// Remove these rows and the links that rest on them
     #[arg(long)]
     pub remove: bool,
+    /// Report what would happen, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Change nothing and exit with 1 if any row is refused or contradicts the images
+    #[arg(long)]
+    pub strict: bool,
+    /// Print JSON instead of the summary
+    #[arg(long)]
+    pub json: bool,
+    /// Say what a column holds, by header or number; can be repeated. Roles: patient-id (the default), issuer, kind,
+    /// value, name, sex, birth-date, country, region, ignore, or a kind such as resident
+    #[arg(long, value_name = "ROLE=COLUMN")]
+    pub column: Vec<String>,
+    /// Issuer of all patient IDs [default: the issuer column, or else this site's issuer]
+    #[arg(long)]
+    pub issuer: Option<String>,
+    /// Kind of the identifiers for which the file states none
+    #[arg(long)]
+    pub kind: Option<String>,
+    /// Country of the passports for which the file states none, such as CHN
+    #[arg(long)]
+    pub country: Option<String>,
+    /// Region of the insurance numbers for which the file states none
+    #[arg(long)]
+    pub region: Option<String>,
+    /// Meaning of a date such as 01/02/1988 [default: what the column's other dates show]
+    #[arg(long, value_name = "ORDER", value_parser = ["dmy", "mdy"])]
+    pub date_order: Option<String>,
+    /// Sheet of a workbook, by name or number [default: the only one with patient data]
+    #[arg(long)]
+    pub sheet: Option<String>,
+    /// Encoding of a text file, such as gbk or big5 [default: detected]
+    #[arg(long)]
+    pub encoding: Option<String>,
+    /// Character between the fields of a text file [default: detected]
+    #[arg(long, value_name = "CHARACTER")]
+    pub separator: Option<char>,
 }
 
 #[derive(Args)]

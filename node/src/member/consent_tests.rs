@@ -65,7 +65,7 @@ async fn a_strangers_link_lends_no_consent() {
     world.members[B].link(&asked, &other).await.expect("a link");
     world.commit().await;
     assert!(!allows(&world, A, &asked).await, "Hospital B linked its victim to a consenting patient");
-    let row = |remove| CrosswalkCall { csv: "TRIAL,1,hospital,TRIAL/2".into(), remove };
+    let row = |remove| CrosswalkCall { csv: "TRIAL,1,hospital,TRIAL/2".into(), remove, ..CrosswalkCall::default() };
     world.members[A].extend_crosswalk(row(false)).await.expect("a row");
     world.members[A].link(&asked, &other).await.expect("a link");
     world.commit().await;

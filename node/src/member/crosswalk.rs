@@ -160,7 +160,9 @@ impl Member {
                 done.doubtful.extend(lookalikes.warning(self, &local)?.map(|warning| (rows[0].0, warning)));
             }
             changed_lines.extend(rows.iter().map(|(line, _)| *line));
-            if !dry_run {
+            if dry_run {
+                done.linked_patients += u64::from(!remove && self.would_link(&local, &after, &studies)?);
+            } else {
                 self.remember_dropped(&local, &before, &after)?;
                 self.change_rows(&mut changes, &before, &after);
                 let lines = || rows.iter().map(|(line, row)| (*line, row.parsed.identifier().clone())).collect();
@@ -266,6 +268,19 @@ impl Member {
         }
         done.linked_patients += u64::from(is_linked && !remove);
         Ok(())
+    }
+
+    /// Whether these rows would give one of a patient's registered studies a new link.
+    fn would_link(&self, local: &Identifier, rows: &[Row], studies: &[StudyRecord]) -> anyhow::Result<bool> {
+        let crosswalk = crosswalk_from(rows)?;
+        for StudyRecord { description, .. } in studies {
+            for other in links_for(&crosswalk, local, description).linked {
+                if !self.is_linked(local, &other)? && self.is_registered(&description.study)? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// The registrar resolves a study under the same lock: either it saw the new row, or the study is found here.

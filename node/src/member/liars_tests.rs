@@ -404,7 +404,7 @@ async fn gossiped_lies_are_named_and_what_follows_them_is_believed() {
         ("gossip: checkpoint: a cosignature attributed to", |note, round| {
             encode(&(1_u8, other_size(note, 1 + i64::from(round)), None::<u8>))
         }),
-        ("gossip: news: 102400 bytes", |_, round| vec![b'a' + (round % 26) as u8; 100 * 1024]),
+        ("gossip: checkpoint announcement: 102400 bytes", |_, round| vec![b'a' + (round % 26) as u8; 100 * 1024]),
     ];
     for (expected, lie) in cases {
         trial.grow().await;

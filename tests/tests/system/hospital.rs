@@ -253,14 +253,14 @@ fn odd_objects_hold_up_nothing_and_numbers_are_found_however_they_are_written() 
 #[test]
 fn a_crosswalk_of_any_size_is_taken_and_rows_can_be_taken_back() {
     let hospital = Hospital::new(&[]);
-    let rows: String = (0..60_000).map(|n| format!("HOSPITAL-A,number-{n},passport,CHN/G{n:08}\n")).collect();
+    let rows: String = (1..=60_000).map(|n| format!("HOSPITAL-A,number-{n},passport,CHN/G{n:08}\n")).collect();
     let file =
         hospital.scratch.file("large.csv", format!("# 60,000 patients\nissuer,patient_id,kind,value\n{rows}wrong\n"));
     let file = file.display().to_string();
     hospital.run(&["crosswalk", &file]).success().says("60001 rows, 60000 new").says("line 60003:");
     let wrong =
-        hospital.scratch.file("wrong.csv", "HOSPITAL-A,number-7,passport,CHN/G99999999\n").display().to_string();
-    hospital.run(&["crosswalk", &wrong]).success().says("until one is removed");
+        hospital.scratch.file("wrong.csv", "HOSPITAL-A,number-7,passport,CHN/G99999998\n").display().to_string();
+    hospital.run(&["crosswalk", &wrong]).exits_with(1).says("until one is removed");
     hospital.run(&["crosswalk", "--remove", &wrong]).success().says("1 removed");
     hospital.run(&["crosswalk", &file]).success().says("60001 rows, 0 new");
 }
