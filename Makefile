@@ -79,7 +79,7 @@ test: ## Everything that continuous integration checks
 
 # Runs a campaign of the simulator, and prints its summary or, if it fails, its whole output.
 campaign = log="$(TESSERA_CACHE)/campaign.txt"; echo "$(1) > $$log"; \
-	if $(1) > "$$log"; then tail -n 2 "$$log"; else cat "$$log"; exit 1; fi
+	if $(1) > "$$log" 2>&1; then tail -n 2 "$$log"; else cat "$$log"; exit 1; fi
 
 test-browser: ## Only the browser tests (Chromium and Playwright)
 test-network: ## Only the network fault tests (network namespaces)

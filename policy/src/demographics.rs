@@ -16,6 +16,7 @@ use std::fmt;
 const NAME_CHARS_MAX: usize = 194;
 /// Fewer Latin letters beside Chinese characters are a suffix, such as a twin's `A`, and not a transliteration.
 const TRANSLITERATION_LETTERS_MIN: usize = 4;
+const TITLES: [&str; 6] = ["MR", "MRS", "MS", "MISS", "DR", "PROF"];
 /// Devices write this year, or an earlier one, when the birth date is unknown.
 const UNKNOWN_BIRTH_YEAR: u16 = 1900;
 
@@ -134,7 +135,23 @@ impl Spelling {
             let joined = of.parts.concat();
             (0..one.parts.len()).any(|at| [&one.parts[at..], &one.parts[..at]].concat().concat() == joined)
         };
-        is_rotation(self, other) || is_rotation(other, self) || sorted(self) == sorted(other)
+        is_rotation(self, other)
+            || is_rotation(other, self)
+            || sorted(self) == sorted(other)
+            || self.extends(other)
+            || other.extends(self)
+    }
+
+    /// Whether this is the other name with initials, a title or an age added: `DOE^JANE^M`, `ZHANG SAN 45Y`.
+    fn extends(&self, other: &Self) -> bool {
+        let is_addition = |part: &String| {
+            let is_age = part.strip_suffix(['Y', 'M', 'D', '岁']).is_some_and(|age| age.parse::<u8>().is_ok());
+            is_age || TITLES.contains(&part.as_str()) || (part.len() == 1 && other.parts.len() >= 2)
+        };
+        let added: Vec<&String> = self.parts.iter().filter(|part| !other.parts.contains(part)).collect();
+        other.parts.iter().all(|part| self.parts.contains(part))
+            && !added.is_empty()
+            && added.into_iter().all(is_addition)
     }
 }
 
@@ -286,6 +303,10 @@ mod tests {
             ("ZHANG SAN 张三", "ZHANG^SAN", false),
             ("ZHANG SAN 张三", "李四", true),
             ("张三A", "张三B", true),
+            ("Doe^Jane", "Doe^Jane^M^Dr", false),
+            ("Doe^Jane^A", "Doe^Jane^B", true),
+            ("ZHANG SAN 45Y", "ZHANG^SAN", false),
+            ("张三 45岁", "张三", false),
             ("WANG XIAO", "WANG XIAO MING", true),
         ] {
             let (a, b) = (PersonName::read(a).unwrap(), PersonName::read(b).unwrap());

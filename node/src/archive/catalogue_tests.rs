@@ -49,6 +49,21 @@ fn quiet(archive: &Archive, now_ms: u64, after: &str) -> Vec<String> {
 }
 
 #[test]
+fn a_study_in_reception_takes_the_issuer_that_a_later_series_states() {
+    let bench = Bench::new();
+    let archive = &bench.archive;
+    for (instance, issuer) in [("1.2.1.1", &*archive.config().default_site().issuer), ("1.2.1.2", "HIS")] {
+        let mut object = record(archive, "1.2", instance, 1);
+        (object.description.issuer, object.description.patient_id) = (issuer.into(), "7".into());
+        assert_eq!(file(archive, &object), Standing::New);
+    }
+    let of = |issuer| {
+        catalogue::studies_of(&**archive.engine(), &catalogue::LocalPatient::of(issuer, "7"), 9).expect("read")
+    };
+    assert_eq!([of("HIS"), of(&archive.config().default_site().issuer)], [vec!["1.2".to_owned()], vec![]]);
+}
+
+#[test]
 fn a_study_that_came_while_the_clock_was_ahead_becomes_quiet() {
     let bench = Bench::new();
     let now = now_ms();

@@ -146,6 +146,7 @@ impl Archive {
         let mut totals = catalogue::totals(&*self.engine)?;
         totals.bytes = totals.bytes.saturating_sub(before.bytes) + study.bytes;
         catalogue::put_totals(&mut batch, &totals);
+        summary::mark_corrected(&mut batch, &first.study);
         holds::add_correction(&mut batch, &first.study);
         let verb = if study.patient == before.patient { "corrected" } else { "moved" };
         let (old, new) = (patient_line(&before.description), patient_line(&study.description));

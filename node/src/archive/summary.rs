@@ -2,7 +2,8 @@
 //!
 //! Blank attributes are filled from any object. Name, sex and birth date follow the newest identified object, so an
 //! emergency study that began as "Unknown" gets the patient's name. Catalogue keys: `e<study>` the distinct
-//! demographics of a study that has several, and `t<study>` a study to recompute because an object was replaced.
+//! demographics of a study that has several, `e<study>\0` a corrected study, and
+//! `t<study>` a study to recompute because an object was replaced.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use tessera_storage::engine::{Batch, Engine, View};
 
 use super::Archive;
 use super::catalogue::{
-    self, CATALOGUE, CatalogueError, Description, LocalPatient, ObjectRecord, SeriesRecord, StudyRecord, key,
+    self, CATALOGUE, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, SeriesRecord, StudyRecord, key,
 };
 use crate::config::Config;
 
@@ -50,6 +51,11 @@ fn site_issuer(view: &dyn View, site: &str) -> Result<String, CatalogueError> {
 /// Whether an object with the study's UID names the study's patient. The issuer may be missing on either side.
 pub fn is_same_patient(view: &dyn View, study: &StudyRecord, object: &Description) -> Result<bool, CatalogueError> {
     let patient = catalogue::patient_of(object);
+    // Workstations save screenshots and reports without patient data.
+    if patient.patient_id.is_empty() && demographics(&study.description).disagreements(&demographics(object)).is_empty()
+    {
+        return Ok(true);
+    }
     if patient == study.patient || patient.patient_id != study.patient.patient_id {
         return Ok(patient == study.patient);
     }
@@ -65,17 +71,32 @@ pub(super) fn add(
 ) -> Result<(), CatalogueError> {
     let (before, mut stated) = (index_keys(study), statements(view, study)?);
     let patient = catalogue::patient_of(object);
-    // An issuer that a device states says more than the default for a missing one.
-    if patient != study.patient && study.patient.issuer == site_issuer(view, &study.site)? {
+    // An issuer that a device states says more than the default for a missing one, but does not change a registered study.
+    let is_first_reception = study.phase == Phase::Receiving { revision: 0 };
+    let states_issuer = patient != study.patient && patient.patient_id == study.patient.patient_id;
+    if is_first_reception && states_issuer && study.patient.issuer == site_issuer(view, &study.site)? {
         study.description.issuer.clone_from(&object.issuer);
         study.patient = patient;
     }
-    merge(&mut study.description, object);
+    // A late object with the old data does not undo an operator's correction. It is a conflict until corrected too.
+    let contradicts = !demographics(&study.description).disagreements(&demographics(object)).is_empty();
+    if !(contradicts && view.get(CATALOGUE, &corrected_key(&object.study))?.is_some()) {
+        merge(&mut study.description, object);
+    }
     if note(&mut stated, demographics(object)) {
         store_statements(batch, study, &stated);
     }
     reindex(batch, before, study);
     Ok(())
+}
+
+fn corrected_key(study: &str) -> Vec<u8> {
+    key(b'e', &[study.as_bytes(), b""])
+}
+
+/// Records that an operator has set the study's patient attributes.
+pub(super) fn mark_corrected(batch: &mut Batch, study: &str) {
+    batch.put(CATALOGUE, corrected_key(study), []);
 }
 
 /// Recomputes the study and its series from `objects`, as a study of `patient`. The caller stores the study.
@@ -97,6 +118,7 @@ pub(super) fn rebuild(study: &mut StudyRecord, patient: LocalPatient, objects: &
     }
     if catalogue::patient_of(&study.description) != patient {
         study.description.issuer.clone_from(&patient.issuer);
+        study.description.patient_id.clone_from(&patient.patient_id);
     }
     study.patient = patient;
     study.bytes = objects.iter().map(|object| object.size).sum();

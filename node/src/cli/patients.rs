@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use clap::builder::PossibleValue;
 use clap::{Args, Subcommand};
 
 use super::{Dir, PATIENT, PURPOSE};
@@ -71,7 +72,7 @@ pub struct Crosswalk {
     #[arg(long)]
     pub region: Option<String>,
     /// Meaning of a date such as 01/02/1988 [default: what the column's other dates show]
-    #[arg(long, value_name = "ORDER", value_parser = ["dmy", "mdy"])]
+    #[arg(long, value_name = "ORDER", value_parser = [PossibleValue::new("dmy").help("Day first"), PossibleValue::new("mdy").help("Month first")])]
     pub date_order: Option<String>,
     /// Sheet of a workbook, by name or number [default: the only one with patient data]
     #[arg(long)]

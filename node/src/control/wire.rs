@@ -88,6 +88,9 @@ pub struct CrosswalkDone {
     pub removed: u64,
 }
 
+/// Part of the cause of a refused row whose number looks rounded and may be intact.
+pub const MAY_BE_REAL: &str = "but its check digit is right";
+
 impl CrosswalkDone {
     /// Adds the result of another part of the same file.
     pub fn add(&mut self, part: &CrosswalkDone) {

@@ -395,6 +395,14 @@ impl Member {
                 shown.state +=
                     &format!("; authorises nothing until {} revokes denial {consent}", self.site_name(author)?);
             }
+            let is_grant = consent.details.terms.decision() == ConsentDecision::Grant && consent.revoked.is_none();
+            if let Some(under) = person.consents_under.get(&consent.details.consent).filter(|_| is_grant)
+                && self.voids_grants(under)?
+            {
+                shown.state =
+                    "authorises nothing at this hospital: its identifier may be other people's too; record it again"
+                        .into();
+            }
             anyhow::Ok(shown)
         };
         let mut shown: Vec<ConsentShown> = person.found.consents.iter().map(shown).collect::<anyhow::Result<_>>()?;

@@ -19,7 +19,7 @@ use super::identity::rows::{Changes, Row, crosswalk_from};
 use super::links::Undoing;
 use crate::archive::catalogue::StudyRecord;
 use crate::archive::summary;
-use crate::control::wire::{CrosswalkCall, CrosswalkDone};
+use crate::control::wire::{CrosswalkCall, CrosswalkDone, MAY_BE_REAL};
 
 /// The rows of a call with their line numbers, by local patient ID.
 type Patients = BTreeMap<Identifier, Vec<(u64, Row)>>;
@@ -221,6 +221,12 @@ impl Member {
         }
         let row = self.with_confirmation(row)?;
         match row.parsed.defect() {
+            // One such number in eleven has a right check digit by chance, and so have a few real ones.
+            Some(Defect::Rounded) if !remove && unified.resident_facts().is_some() => {
+                bail!(
+                    "the number ends in 000, as after Excel's rounding, {MAY_BE_REAL}; if the document has it, use `tessera identity confirm`"
+                )
+            }
             Some(defect) if !remove => bail!(refusal(defect)),
             _ => Ok(row),
         }

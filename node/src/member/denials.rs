@@ -86,7 +86,7 @@ impl Member {
             self.vault.get(&**self.archive.engine(), Shelf::Consents, denial.as_bytes())?;
         let identifier = match stored {
             Some(identifier) => identifier,
-            None => Identifier::parse(call.id.as_ref().context("no patient was specified with --id")?)?,
+            None => self.parse_patient(call.id.as_ref().context("no patient was specified with --id")?)?,
         };
         let person = self.person(&identifier, Asked { occasion: Occasion::Revocation, user: &call.user }).await?;
         let lacks_pruned = self.lacks_old_entries() && !person.missing.is_empty();

@@ -68,6 +68,7 @@ impl Member {
             self.ensure_identifies(&queue[0]).await?;
         }
         let mut seen: BTreeSet<Identifier> = queue.iter().cloned().collect();
+        let mut own_only = BTreeSet::new();
         while let Some(identifier) = queue.pop_front() {
             let keys = match self.keys_of(&identifier, false).await {
                 Ok(keys) => keys,
@@ -83,6 +84,15 @@ impl Member {
             let (replica, with) = (self.replica.clone(), keys.clone());
             let mut found = tokio::task::spawn_blocking(move || history::look_up(&replica, &with)).await??;
             drop_unconfirmed(&identifier, &mut found);
+            if own_only.contains(&identifier) {
+                found.studies.retain(|study| self.is_own(&study.details.site));
+                found.links.clear();
+            }
+            // Release 8905e2b registered it under an issuer that other sites' patients share.
+            if let Some(unscoped) = self.not_yet_scoped(&identifier)?.filter(|unscoped| seen.insert(unscoped.clone())) {
+                own_only.insert(unscoped.clone());
+                queue.push_back(unscoped);
+            }
             for (other, site) in self.leads_from(&identifier, &found)? {
                 if seen.len() == IDENTIFIERS_MAX && !seen.contains(&other) {
                     let why = format!(

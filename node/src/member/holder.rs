@@ -49,6 +49,10 @@ impl Member {
         };
         let resolution = self.resolve(&study)?;
         let may_be_anothers = self.is_in_doubt(&study, &resolution)?;
+        if may_be_anothers {
+            // The cause may be the row of another patient ID, whose loading did not look at this study.
+            self.list_for_review(&study, &resolution)?;
+        }
         Ok((std::iter::once(resolution.local).chain(resolution.linked).collect(), may_be_anothers))
     }
 

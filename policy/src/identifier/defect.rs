@@ -15,6 +15,8 @@ const ROUNDED_DIGITS_MIN: usize = 17;
 const DOCUMENT_CHARS_MIN: usize = 4;
 /// Nobody who was born earlier holds a resident ID card.
 const BIRTH_YEAR_MIN: &str = "1880";
+/// Words that say that there is no number, even with digits beside them.
+const MISSING: [&str; 10] = ["暂无", "不详", "未知", "未提供", "无证", "待补", "NULL", "NONE", "UNKNOWN", "TEST"];
 /// What people type when a form insists on digits.
 const COUNTING: [&str; 4] =
     ["12345678901234567890", "123456789123456789", "01234567890123456789", "98765432109876543210"];
@@ -113,9 +115,13 @@ fn is_placeholder_document(value: &str) -> bool {
     if value.chars().count() < DOCUMENT_CHARS_MIN || is_repeated(&digits) || mostly_masked {
         return true;
     }
+    let says_none = value.strip_prefix('无').is_some_and(|rest| rest.is_ascii());
+    if says_none || MISSING.iter().any(|word| value.contains(word)) {
+        return true;
+    }
     let has_resident_form = value.len() == 18 && digits.len() >= 17;
     if !has_resident_form {
-        return COUNTING.iter().any(|counting| counting.starts_with(value));
+        return COUNTING.iter().any(|counting| counting.starts_with(value.trim_end_matches('X')));
     }
     // The check character may have been computed, and a 15-digit number has had its century inserted.
     let body = &value[..17];
@@ -152,7 +158,7 @@ mod tests {
                      insurance:510100/";
         let values = "无 暂无 不详 未提供 无身份证 N/A null None unknown X 0 1 000000000000000000 111111111111111110 \
                       99999999999999999X 111111111111111 123456789012345678 123456789012345 12345678 987654321 \
-                      E00000000 110105000000000000 110105xxxxxxxx0016 ００００００００ 0000-0000";
+                      E00000000 无123 未提供2024 123456789X 110105000000000000 110105xxxxxxxx0016 ００００００００ 0000-0000";
         for kind in kinds.split(' ') {
             for value in values.split(' ') {
                 assert_eq!(defect(&format!("{kind}{value}")), Some(Defect::Placeholder), "{kind}{value}");

@@ -1,7 +1,7 @@
 //! Corrections and moves: queries, files, history, links and other hospitals' working copies follow them.
 
 use serde_json::Value;
-use tessera_tests::{A, B, Node, curl, dcmtk, files_below, files_with};
+use tessera_tests::{A, B, Node, copy_directory, curl, dcmtk, files_below, files_with, put_back};
 
 use crate::identity::{FIRST, NONE, ONE, Pair, SECOND, TWO, image, with};
 
@@ -122,4 +122,32 @@ fn a_studys_attributes_follow_all_of_its_current_objects() {
     pair.decide(&["keep", "2.25.1"]).success();
     pair.fetch("2.25.1", SECOND).success().says("2 objects");
     assert_eq!(a.ask(&["quarantine"])["count"], 1);
+}
+
+#[test]
+fn a_correction_outlasts_late_objects_and_can_be_repeated_after_a_restore() {
+    let mut pair = linked_pair();
+    let misspelt = image("2.25.1", "A2", ["测试^误", TWO[1], TWO[2]]);
+    let screenshot = with(image("2.25.1", "", ["", "", ""]), "SeriesNumber", 9);
+    pair.send(A, &[misspelt.clone(), screenshot]);
+    assert_eq!((pair.issues(), &pair.at(B).history(SECOND)[0]["objects"]), (vec![], &Value::from(2)));
+
+    let (directory, backup) = (pair.at(A).directory.clone(), pair.0.scratch.path().join("backup"));
+    pair.0.nodes[A].kill();
+    copy_directory(&directory, &backup);
+    pair.0.nodes[A].start();
+    pair.decide(&["correct", "2.25.1", "--name", TWO[0]]).success();
+    pair.0.nodes[A].kill();
+    put_back(&backup.join("archive"), &directory.join("archive"));
+    pair.0.nodes[A].start();
+    pair.0.settle();
+    pair.decide(&["correct", "2.25.1", "--name", TWO[0]]).success();
+    assert_eq!(pair.studies(B, SECOND), ["2.25.1"]);
+
+    pair.send(A, &[with(misspelt, "SeriesNumber", 2)]);
+    assert_eq!(patient_in(&dicomweb(pair.at(A), "studies?PatientID=A2")), ["A2", TWO[0], "F"]);
+    assert_eq!((pair.studies(B, SECOND), pair.issues()), (vec!["2.25.1".to_owned()], vec!["conflict".to_owned()]));
+    pair.decide(&["correct", "2.25.1", "--name", TWO[0]]).success();
+    pair.allow(SECOND);
+    pair.fetch("2.25.1", SECOND).success().says("3 objects");
 }

@@ -121,9 +121,12 @@ fn a_mistyped_number_is_named_and_links_only_once_an_operator_confirms_it() {
     let pair = Pair::found();
     pair.send(A, &[image("2.25.1", "P243176", ONE)]);
     let (a, b, id) = (pair.at(A), pair.at(B), format!("resident:{MISTYPED}"));
-    for (typed, cause) in
-        [(&*id, "the check digit is wrong"), (MISTYPED, "the check digit is wrong"), (&FIRST[1..], "17 digits")]
-    {
+    for (typed, cause) in [
+        (&*id, "the check digit is wrong"),
+        (MISTYPED, "the check digit is wrong"),
+        (&FIRST[1..], "17 digits"),
+        ("0000001980010100O1", "mistyped"),
+    ] {
         b.run(&["history", "--id", typed]).exits_with(1).says(cause);
         a.run(&["consent", "code", "--id", typed, "--to-site", "hospital-b"]).exits_with(1).says(cause);
         b.run(&["consent", "grant", "--id", typed, "--to-site", "hospital-b"]).exits_with(1).says(cause);
@@ -178,25 +181,24 @@ fn a_devices_issuer_is_local_to_its_site_unless_it_is_configured_as_shared() {
     let pair = Pair(Federation::of(scratch, nodes, &[]));
     let under = |issuer: &str, study: &str, person| with(image(study, "1047", person), "IssuerOfPatientID", issuer);
     let without_issuer = |study: &str| with(image(study, "1047", ONE), "SeriesNumber", 2);
-    // The series without an issuer arrives after, and before, the one that has it.
-    let sent = [
-        under("DCM4CHEE", "2.25.1", ONE),
-        without_issuer("2.25.1"),
-        without_issuer("2.25.2"),
-        under("DCM4CHEE", "2.25.2", ONE),
-    ];
-    pair.send(A, &[&sent[..], &[under("EMPI", "2.25.5", ONE)]].concat());
+    // A series without an issuer follows one that has it, and the other way round. A registered study keeps its patient.
+    pair.send(A, &[under("DCM4CHEE", "2.25.1", ONE), without_issuer("2.25.1"), without_issuer("2.25.2")]);
+    pair.send(A, &[under("DCM4CHEE", "2.25.2", ONE), under("EMPI", "2.25.5", ONE)]);
+    assert_eq!(
+        (pair.studies(B, "hospital:SITEA/1047"), &pair.at(A).ask(&["quarantine"])["count"]),
+        (vec!["2.25.2".to_owned()], &json!(0))
+    );
     pair.send(B, &[under("DCM4CHEE", "2.25.3", TWO), under("EMPI", "2.25.6", ONE)]);
 
-    assert_eq!(pair.studies(A, "hospital:DCM4CHEE/1047"), ["2.25.1", "2.25.2"]);
+    assert_eq!(pair.studies(A, "hospital:DCM4CHEE/1047"), ["2.25.1"]);
     assert_eq!(pair.studies(B, "hospital:DCM4CHEE/1047"), ["2.25.3"]);
-    assert_eq!(pair.studies(B, "hospital:DCM4CHEE@HOSPITAL-A/1047"), ["2.25.1", "2.25.2"]);
+    assert_eq!(pair.studies(B, "hospital:DCM4CHEE@HOSPITAL-A/1047"), ["2.25.1"]);
     assert_eq!(pair.studies(B, "hospital:EMPI/1047"), ["2.25.5", "2.25.6"]);
     assert!(pair.at(A).history("hospital:DCM4CHEE/1047").iter().all(|study| study["objects"] == 2));
     pair.at(A).run(&["history", "--id", "1047"]).exits_with(1).says("several issuers");
 
     pair.load(A, &format!("DCM4CHEE,1047,resident,{FIRST}\n")).success();
-    assert_eq!(pair.studies(B, FIRST), ["2.25.1", "2.25.2"]);
+    assert_eq!(pair.studies(B, FIRST), ["2.25.1"]);
     pair.allow(FIRST);
     pair.fetch("2.25.1", FIRST).success();
 }
@@ -247,4 +249,20 @@ fn a_removed_row_takes_its_studies_out_of_that_history() {
     pair.at(A).run(&["crosswalk", "--remove", &file]).success();
     pair.0.settle();
     assert_eq!((pair.studies(B, FIRST), pair.studies(B, "hospital:SITEA/A1")), (vec![], vec!["2.25.1".to_owned()]));
+}
+
+#[test]
+fn an_accepted_change_of_name_links_the_earlier_study_to_a_row_with_the_new_name() {
+    let pair = Pair::found();
+    pair.send(A, &[image("2.25.1", "A1", ONE)]);
+    pair.load(A, &format!("SITEA,A1,resident,{FIRST},测试壹,F,19800101\n")).exits_with(1).says("in name");
+    assert_eq!(pair.studies(B, FIRST), NONE);
+    pair.decide(&["accept", "2.25.1"]).success();
+    assert_eq!((pair.studies(B, FIRST), pair.issues()), (vec!["2.25.1".to_owned()], vec![]));
+    pair.allow(FIRST);
+    pair.fetch("2.25.1", FIRST).success();
+
+    // A number that ends in 000 and has a right check digit is refused alone.
+    let rows = format!("SITEA,A2,resident,110101197001011000\nSITEA,A3,resident,{SECOND}\n");
+    pair.load(A, &rows).success().says("tessera identity confirm");
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::control::wire::CrosswalkDone;
+use crate::control::wire::{CrosswalkDone, MAY_BE_REAL};
 use crate::say;
 
 /// Lines that are printed for one kind of warning; the rest are counted.
@@ -69,7 +69,9 @@ impl Report {
 
     /// The number of rows that were refused, here or by the node, because a spreadsheet changed their digits.
     pub fn damaged_by_excel(&self) -> usize {
-        self.of(Class::Refused).filter(|finding| finding.cause.contains("Excel")).count()
+        self.of(Class::Refused)
+            .filter(|finding| finding.cause.contains("Excel") && !finding.cause.contains(MAY_BE_REAL))
+            .count()
     }
 
     fn counts(&self) -> CrosswalkDone {

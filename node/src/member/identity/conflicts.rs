@@ -30,6 +30,15 @@ pub(super) struct Group {
     pub statements: BTreeSet<Statement>,
 }
 
+impl Group {
+    /// Each statement of a study with each of the group's.
+    fn pairs_with(&self, study: &StudyRecord) -> impl Iterator<Item = (&Statement, &Statement)> {
+        let own = self.studies.iter().find(|(other, _)| other.description.study == study.description.study);
+        let own = own.into_iter().flat_map(|(_, stated)| stated);
+        own.flat_map(|mine| self.statements.iter().map(move |other| (mine, other)))
+    }
+}
+
 /// Whether the crosswalk suggests that a study was made with another person's documents.
 pub(super) fn may_be_borrowed(resolution: &Resolution) -> bool {
     let is_doubtful =
@@ -81,19 +90,30 @@ impl Member {
         Ok(())
     }
 
-    /// The fields in which the group casts doubt on a study's statements, apart from what an operator has accepted.
-    pub(super) fn conflicts(&self, own: &[Statement], group: &Group) -> anyhow::Result<BTreeSet<Disagreement>> {
-        let mut fields = BTreeSet::new();
-        for (mine, other) in own.iter().flat_map(|mine| group.statements.iter().map(move |other| (mine, other))) {
-            let differing = mine.said.conflicts(&other.said);
-            if !differing.iter().all(|field| fields.contains(field)) && !self.is_accepted(mine, other)? {
-                fields.extend(differing);
+    /// The first of these pairs in which the second statement casts doubt on the first, and that no operator has accepted.
+    fn first_conflict<'a>(
+        &self,
+        pairs: impl Iterator<Item = (&'a Statement, &'a Statement)>,
+    ) -> anyhow::Result<Option<Vec<Disagreement>>> {
+        for (mine, other) in pairs {
+            let fields = mine.said.conflicts(&other.said);
+            if !fields.is_empty() && !self.is_accepted(mine, other)? {
+                return Ok(Some(fields));
             }
         }
-        Ok(fields)
+        Ok(None)
     }
 
-    fn is_accepted(&self, one: &Statement, other: &Statement) -> anyhow::Result<bool> {
+    /// The fields in which a study first casts doubt on another statement of its group, or the other way round.
+    pub(super) fn conflict_with(
+        &self,
+        study: &StudyRecord,
+        group: &Group,
+    ) -> anyhow::Result<Option<Vec<Disagreement>>> {
+        self.first_conflict(group.pairs_with(study).flat_map(|(mine, other)| [(mine, other), (other, mine)]))
+    }
+
+    pub(super) fn is_accepted(&self, one: &Statement, other: &Statement) -> anyhow::Result<bool> {
         let name = acceptance_name(one, other);
         Ok(self.vault.get::<()>(&**self.archive.engine(), Shelf::SamePerson, &name)?.is_some())
     }
@@ -114,17 +134,12 @@ impl Member {
             return Ok(true);
         }
         let group = self.group_of(study, &resolution.local)?;
-        let own = group.studies.iter().find(|(other, _)| other.description.study == study.description.study);
-        Ok(!self.conflicts(own.map_or(&[], |(_, stated)| stated), &group)?.is_empty())
+        Ok(self.first_conflict(group.pairs_with(study))?.is_some())
     }
 
-    /// Whether a study, or another one under its identifiers, needs the operator's review.
+    /// Whether a study is in doubt, or casts doubt on another.
     pub(super) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
-        if may_be_borrowed(resolution) {
-            return Ok(true);
-        }
-        let group = self.group_of(study, &resolution.local)?;
-        let all: Vec<Statement> = group.statements.iter().cloned().collect();
-        Ok(!self.conflicts(&all, &group)?.is_empty())
+        Ok(may_be_borrowed(resolution)
+            || self.conflict_with(study, &self.group_of(study, &resolution.local)?)?.is_some())
     }
 }

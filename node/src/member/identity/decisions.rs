@@ -7,6 +7,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 use tessera_policy::{BirthDate, Defect, Demographics, Identifier, Issuer, Sex};
 use tessera_storage::engine::{Batch, wait_durable};
 
+use super::conflicts::Statement;
 use super::rows::Row;
 use crate::archive::catalogue::{self, Description, LocalPatient, StudyRecord};
 use crate::archive::correction::{log, patient_line};
@@ -168,7 +169,7 @@ impl Member {
         let is_move = move_to.is_some();
         let LocalPatient { issuer, patient_id } = move_to.unwrap_or_else(|| study.patient.clone());
         let correction = Correction {
-            patient_id: is_move.then_some(patient_id),
+            patient_id: Some(patient_id),
             issuer: Some(issuer),
             name,
             sex,
@@ -207,7 +208,7 @@ impl Member {
         Ok(IdentityDecideDone { outcome, notes })
     }
 
-    /// Records that the given studies, and the rows of their patient's IDs that have no studies, are of one person.
+    /// Records that the given studies, and their patient's crosswalk rows, are of one person.
     fn accept(&self, uids: &[String], ground: &Ground) -> anyhow::Result<IdentityDecideDone> {
         let first = self.own_study(uids.first().context("name the studies that are of one person")?)?;
         let local = self.resolve(&first)?.local;
@@ -220,6 +221,10 @@ impl Member {
             let (_, stated) =
                 study.with_context(|| format!("study {uid} is not filed under the same patient as the first"))?;
             statements.extend(stated.iter().cloned());
+            if let Some(local) = stated.first().map(|statement| &statement.local) {
+                let of_row = |row: &Row| Statement { local: local.clone(), said: row.parsed.demographics().clone() };
+                statements.extend(self.rows_of(local)?.iter().map(of_row));
+            }
         }
         let mut batch = Batch::new();
         let contradict = self.accept_statements(&mut batch, &statements);
@@ -236,6 +241,7 @@ impl Member {
         wait_durable(&**self.archive.engine(), self.archive.engine().submit(batch)?)?;
         let mut notes = Vec::new();
         for (study, _) in &group.studies {
+            self.revisit(study)?;
             if self.is_in_doubt(study, &self.resolve(study)?)? {
                 notes.push(format!("study {} still needs review; see `tessera identity`", study.description.study));
             }

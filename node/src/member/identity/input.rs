@@ -27,10 +27,11 @@ fn invalid(identifier: &Identifier, defect: Defect) -> anyhow::Error {
     }
 }
 
-/// Whether text without a kind looks like a resident ID number, possibly with a digit too many or too few.
+/// Whether text without a kind looks like a resident ID number, possibly mistyped.
 fn looks_like_resident(identifier: &Identifier) -> bool {
-    let digits = identifier.reveal().trim_end_matches('X');
-    (16..=19).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit())
+    let value = identifier.reveal();
+    let digits = value.bytes().filter(u8::is_ascii_digit).count();
+    digits >= 16 && value.len() <= 19 && value.starts_with(|first: char| first.is_ascii_digit())
 }
 
 fn has_kind(text: &str) -> bool {
@@ -135,6 +136,15 @@ impl Member {
         Err(invalid(identifier, defect))
     }
 
+    /// Whether this site ignores grants under an identifier, although release 8905e2b honoured them.
+    pub(in crate::member) fn voids_grants(&self, under: &Identifier) -> anyhow::Result<bool> {
+        if let Some(defect) = under.defect() {
+            let has_rows = self.crosswalk_around(under)?.locals_of(under).next().is_some();
+            return Ok(!defect.can_be_confirmed() || (has_rows && !self.is_confirmed_here(under)?));
+        }
+        Ok(!self.meanings(under)?.contains(under))
+    }
+
     /// Advice for a lookup of `typed` that found no study.
     pub(in crate::member) fn hints(&self, typed: &Identifier) -> anyhow::Result<Vec<String>> {
         let value = typed.reveal();
@@ -151,6 +161,17 @@ impl Member {
         if hints.is_empty() && !typed.kind().is_person_wide() && value != value.to_uppercase() {
             let upper = format!("hospital:{}/{}", typed.issuer(), value.to_uppercase());
             hints.push(format!("patient IDs are case-sensitive; did you mean {upper}?"));
+        }
+        let (issuer, is_local) = (typed.issuer(), !typed.kind().is_person_wide());
+        if hints.is_empty()
+            && is_local
+            && !issuer.as_str().contains('@')
+            && meant.contains(typed)
+            && issuer != self.identities.issuers.own()
+        {
+            hints.push(format!(
+                "if another hospital's device supplied the issuer {issuer}, add that site: {issuer}@SITE"
+            ));
         }
         Ok(hints)
     }

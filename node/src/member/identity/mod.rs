@@ -21,8 +21,9 @@ use std::sync::atomic::AtomicUsize;
 
 use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid};
 
+use self::conflicts::Statement;
 use self::issuers::Issuers;
-use self::rows::Rows;
+use self::rows::{Row, Rows};
 use super::Member;
 use super::vault::Vault;
 use crate::archive::catalogue::{self, Description, LocalPatient, StudyRecord};
@@ -61,11 +62,24 @@ impl Member {
     pub(super) fn resolve_at(&self, site: &str, d: &Description) -> anyhow::Result<Resolution> {
         let issuer = self.identities.issuers.of_study(site, &catalogue::patient_of(d).issuer);
         let crosswalk = match Identifier::hospital(issuer.clone(), &d.patient_id) {
-            Ok(local) => self.crosswalk_of(&local)?,
+            Ok(local) => self.crosswalk_for(&local, summary::demographics(d))?,
             Err(_) => Crosswalk::default(),
         };
         let examined = StudyDate::parse(&d.study_date).ok();
         Ok(crosswalk.resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &summary::demographics(d), examined))
+    }
+
+    /// A patient's rows as they apply to one study: without the demographics that an operator accepted as the same person's.
+    fn crosswalk_for(&self, local: &Identifier, said: Demographics) -> anyhow::Result<Crosswalk> {
+        let (mut rows, study) = (self.rows_of(local)?, Statement { local: local.clone(), said });
+        for row in &mut rows {
+            let of_row = Statement { local: local.clone(), said: row.parsed.demographics().clone() };
+            if !study.said.disagreements(&of_row.said).is_empty() && self.is_accepted(&study, &of_row)? {
+                let identifiers = row.fields[..4].to_vec();
+                *row = self.with_confirmation(Row::parse(identifiers, &self.identities.issuers)?)?;
+            }
+        }
+        rows::crosswalk_from(&rows)
     }
 
     /// This archive's studies with a local patient ID, as the ledger names it.
@@ -97,8 +111,12 @@ impl Member {
         }
         let mut studies = self.studies_of(local)?;
         studies.retain(|study| !summary::demographics(&study.description).is_unidentified());
-        let agrees = |study: &StudyRecord| links_for(crosswalk, local, &study.description).linked.contains(other);
-        Ok(studies.is_empty() || studies.iter().any(agrees))
+        for study in &studies {
+            if self.resolve(study)?.linked.contains(other) {
+                return Ok(true);
+            }
+        }
+        Ok(studies.is_empty())
     }
 
     /// The identifiers that rows pair with `identifier`, and whether each pairing is supported.

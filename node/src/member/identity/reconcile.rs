@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::Lane;
 use tessera_federation::RecordId;
-use tessera_federation::blind::{Binding, Part};
+use tessera_federation::blind::{Binding, KeyAsk, Part};
 use tessera_federation::history::{self, FoundStudy};
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
@@ -30,6 +30,9 @@ use crate::member::{Member, locked};
 const RULES_VERSION: u32 = 1;
 /// Studies that the scan checks in one round.
 const SCAN_PAGE: usize = 256;
+/// Identifier keys that the scan may use in a day: half of the smallest budget, so that clinical lookups go on.
+const SCAN_KEYS_PER_DAY: u64 = 1_000;
+const DAY_MS: u64 = 86_400_000;
 /// Paused studies that are counted to notice a new one.
 const PAUSED_COUNTED_MAX: usize = 1024;
 const SCAN: &[u8] = b"scan";
@@ -40,6 +43,10 @@ struct Scan {
     rules: (u32, String),
     /// The last study that was checked; `None` when all were.
     after: Option<String>,
+    /// The day, counted from 1970, and how many identifier keys the scan has caused to be requested on it.
+    spent: (u64, u64),
+    /// Some study had to wait for another day's keys, so the scan is repeated.
+    is_repeated: bool,
 }
 
 /// A study's withdrawn records.
@@ -57,15 +64,10 @@ impl Member {
     }
 
     /// Lists a study for review if it needs that, and reopens it if its ledger records are out of date.
-    fn revisit(&self, study: &StudyRecord) -> anyhow::Result<()> {
+    pub(super) fn revisit(&self, study: &StudyRecord) -> anyhow::Result<()> {
         let (uid, resolution) = (&study.description.study, self.resolve(study)?);
         self.list_for_review(study, &resolution)?;
-        let Some(known) = self.registration(uid)? else { return Ok(()) };
-        let mut is_outdated =
-            self.is_misplaced(&known, &resolution)? || !self.stale_links(&resolution.local)?.is_empty();
-        for other in &resolution.linked {
-            is_outdated = is_outdated || !self.is_linked(&resolution.local, other)?;
-        }
+        let is_outdated = self.is_outdated(study, &resolution)?;
         let _writing = self.archive.writing();
         if is_outdated && let Some(mut study) = catalogue::study(&**self.archive.engine(), uid)? {
             let mut batch = Batch::new();
@@ -83,22 +85,79 @@ impl Member {
         if self.identities.paused.swap(paused, Ordering::Relaxed) != paused {
             self.refuses_more();
         }
-        let rules = (RULES_VERSION, self.identities.issuers.fingerprint());
-        let scan = self.vault.get::<Scan>(view, Shelf::IdentityScan, SCAN)?.filter(|scan| scan.rules == rules);
-        let Some(after) = scan.map_or(Some(String::new()), |scan| scan.after) else { return Ok(()) };
-        let (studies, mut batch) = (catalogue::studies_after(view, &after, SCAN_PAGE)?, Batch::new());
+        let (rules, today) = ((RULES_VERSION, self.identities.issuers.fingerprint()), self.recorded_now().0 / DAY_MS);
+        let stored = self.vault.get::<Scan>(view, Shelf::IdentityScan, SCAN)?.filter(|scan| scan.rules == rules);
+        let mut scan =
+            stored.unwrap_or(Scan { rules, after: Some(String::new()), spent: (today, 0), is_repeated: false });
+        if scan.spent.0 != today {
+            scan.spent = (today, 0);
+            if scan.after.is_none() && std::mem::take(&mut scan.is_repeated) {
+                scan.after = Some(String::new());
+            }
+        }
+        if scan.after.is_some() { self.scan_page(scan) } else { Ok(()) }
+    }
+
+    fn scan_page(&self, mut scan: Scan) -> anyhow::Result<()> {
+        let after = scan.after.unwrap_or_default();
+        let (studies, mut batch) =
+            (catalogue::studies_after(&**self.archive.engine(), &after, SCAN_PAGE)?, Batch::new());
         for study in &studies {
             let stated = summary::demographics(&study.description);
             // A later object may have identified the patient.
             if stated.is_unidentified() || stated.name().is_none() {
                 summary::mark_stale(&mut batch, &study.description.study);
             }
-            self.revisit(study)?;
+            let resolution = self.resolve(study)?;
+            let keys = self.keys_lacking(study, &resolution)?;
+            if scan.spent.1 + keys > SCAN_KEYS_PER_DAY {
+                scan.is_repeated = true;
+                self.list_for_review(study, &resolution)?;
+            } else {
+                scan.spent.1 += keys;
+                self.revisit(study)?;
+            }
         }
-        let after = studies.last().filter(|_| studies.len() == SCAN_PAGE).map(|last| last.description.study.clone());
-        self.vault.put(&mut batch, Shelf::IdentityScan, SCAN, &Scan { rules, after });
+        scan.after = studies.last().filter(|_| studies.len() == SCAN_PAGE).map(|last| last.description.study.clone());
+        self.vault.put(&mut batch, Shelf::IdentityScan, SCAN, &scan);
         self.archive.submit(batch)?;
         Ok(self.archive.refresh_stale_studies()?)
+    }
+
+    /// At most how many keys it takes to bring a registered study's records up to date.
+    fn keys_lacking(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<u64> {
+        if !self.is_outdated(study, resolution)? {
+            return Ok(0);
+        }
+        let mut lacking = 0;
+        for identifier in resolution.linked.iter().chain([&resolution.local]) {
+            for year in self.domain.founding_year..=self.this_year() {
+                lacking += u64::from(self.kept_key(&KeyAsk { identifier: identifier.clone(), year })?.is_none());
+            }
+        }
+        Ok(lacking)
+    }
+
+    /// Whether a registered study's record or links differ from what its identifiers call for.
+    fn is_outdated(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
+        let Some(known) = self.registration(&study.description.study)? else { return Ok(false) };
+        for other in &resolution.linked {
+            if !self.is_linked(&resolution.local, other)? {
+                return Ok(true);
+            }
+        }
+        Ok(self.is_misplaced(&known, resolution)? || !self.stale_links(&resolution.local)?.is_empty())
+    }
+
+    /// The identifier without this site's scope, while studies of `local` are still registered under it.
+    pub(in crate::member) fn not_yet_scoped(&self, local: &Identifier) -> anyhow::Result<Option<Identifier>> {
+        let Some(unscoped) = self.identities.issuers.unscoped(local) else { return Ok(None) };
+        for study in self.studies_of(local)? {
+            if self.registration(&study.description.study)?.is_some_and(|known| known.identifier == unscoped) {
+                return Ok(Some(unscoped));
+            }
+        }
+        Ok(None)
     }
 
     /// Whether a study is registered under an identifier that is no longer its own.
@@ -180,7 +239,8 @@ impl Member {
         resolution: &Resolution,
     ) -> anyhow::Result<bool> {
         let uid = &study.description.study;
-        let (is_corrected, withdrawals) = (holds::is_corrected(&**self.archive.engine(), uid)?, self.withdrawals(uid)?);
+        let (is_corrected, mut withdrawals) =
+            (holds::is_corrected(&**self.archive.engine(), uid)?, self.withdrawals(uid)?);
         let known = match self.registration(uid)? {
             Some(known) if !self.was_erased(&known)? => known,
             _ => return self.end_correction(uid, is_corrected),
@@ -199,9 +259,14 @@ impl Member {
         }
         let keys = self.keys_of(&known.identifier, true).await?;
         let found = history::registered(&self.replica, &keys, &known.site, uid)?;
-        match found.filter(|found| found.withdrawn.is_none()) {
-            Some(found) => self.withdraw(&known, &found, withdrawals).await.map(|()| false),
-            None => {
+        match found {
+            Some(found) if found.withdrawn.is_none() => {
+                self.withdraw(&known, &found, withdrawals).await.map(|()| false)
+            }
+            _ => {
+                // After a restore from backup, the ledger's record may be a later one than this directory knows.
+                let later = found.map(|found| found.details.record).filter(|record| *record != known.record);
+                withdrawals.earlier.extend(later.map(|record| (known.identifier.clone(), record)));
                 // The denials of the patient whom a study was moved away from do not concern it.
                 if !is_corrected || known.patient == study.patient {
                     self.add_former(&resolution.local, &known.identifier)?;

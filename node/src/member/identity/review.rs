@@ -52,18 +52,26 @@ impl Member {
         Ok(needs_review)
     }
 
-    /// The marked studies that still need review.
-    fn marked_studies(&self, limit: usize) -> anyhow::Result<Vec<(StudyRecord, Resolution)>> {
-        let (view, mut marked) = (&**self.archive.engine(), Vec::new());
-        for uid in self.vault.all::<String>(view, Shelf::IdentityReview, limit)? {
-            let Some(study) = catalogue::study(view, &uid)? else { continue };
-            let resolution = self.resolve(&study)?;
-            // A mark that cannot be removed, on a full disk, is only evaluated once more next time.
-            if self.needs_review(&study, &resolution)? || self.list_for_review(&study, &resolution).unwrap_or(false) {
-                marked.push((study, resolution));
+    /// At most `limit` marked studies.
+    fn marked_studies(&self, limit: usize) -> anyhow::Result<Vec<StudyRecord>> {
+        let view = &**self.archive.engine();
+        let uids = self.vault.all::<String>(view, Shelf::IdentityReview, limit)?;
+        Ok(uids.iter().filter_map(|uid| catalogue::study(view, uid).transpose()).collect::<Result<_, _>>()?)
+    }
+
+    /// Evaluates a mark again, and removes it if it no longer applies.
+    fn is_still_marked(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
+        // A mark that cannot be removed, on a full disk, is only evaluated once more next time.
+        Ok(self.needs_review(study, resolution)? || self.list_for_review(study, resolution).unwrap_or(false))
+    }
+
+    fn has_conflicts(&self) -> anyhow::Result<bool> {
+        for study in self.marked_studies(SAMPLED_MAX)? {
+            if self.is_still_marked(&study, &self.resolve(&study)?)? {
+                return Ok(true);
             }
         }
-        Ok(marked)
+        Ok(false)
     }
 
     /// The warning of `tessera status`.
@@ -73,7 +81,7 @@ impl Member {
                 !holds::studies_with_resends(&**self.archive.engine(), 1)?.is_empty(),
                 "studies resent under another patient ID",
             ),
-            (!self.marked_studies(SAMPLED_MAX)?.is_empty(), "studies whose patient data conflict"),
+            (self.has_conflicts()?, "studies whose patient data conflict"),
             (!self.defective_rows(1)?.is_empty(), "crosswalk rows with invalid identifiers"),
         ];
         let kinds: Vec<&str> = found.iter().filter(|(is_found, _)| *is_found).map(|(_, kind)| *kind).collect();
@@ -124,22 +132,20 @@ impl Member {
 
     fn conflict_issues(&self) -> anyhow::Result<Vec<IdentityIssue>> {
         let (mut issues, mut listed) = (Vec::new(), BTreeSet::new());
-        for (study, resolution) in self.marked_studies(LISTED_MAX)? {
+        for study in self.marked_studies(LISTED_MAX)? {
+            let resolution = self.resolve(&study)?;
             let patient = resolution.local.reveal_command_form();
             if may_be_borrowed(&resolution) {
                 let detail = resolution.stopped.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
                 let (kind, patient) = (IssueKind::CrosswalkMismatch, patient.clone());
                 issues.push(IdentityIssue { kind, patient, detail, studies: vec![shown(&study)] });
             }
-            if listed.contains(&study.description.study) {
+            if listed.contains(&study.description.study) || !self.is_still_marked(&study, &resolution)? {
                 continue;
             }
             let group = self.group_of(&study, &resolution.local)?;
+            let Some(fields) = self.conflict_with(&study, &group)? else { continue };
             listed.extend(group.studies.iter().map(|(study, _)| study.description.study.clone()));
-            let fields = self.conflicts(&Vec::from_iter(group.statements.iter().cloned()), &group)?;
-            if fields.is_empty() {
-                continue;
-            }
             let fields: Vec<String> = fields.iter().map(Disagreement::to_string).collect();
             let locals: BTreeSet<String> =
                 group.statements.iter().map(|stated| stated.local.reveal_command_form()).collect();
