@@ -67,7 +67,12 @@ fn a_member_whose_ledger_has_no_room_goes_on_reading_and_follows_again_when_it_h
 
     federation.nodes[1].fill_small_disk(LEDGER, FILLER_MIB);
     let before = federation.nodes[1].status().expect("it answers");
-    federation.nodes[0].send(&[phantom.of("SITEA")]);
+    // A database notices a full disk after its next write, so the studies must not all arrive in one batch.
+    for study in phantom.examinations("SITEA") {
+        federation.nodes[0].send(&study.files);
+        federation.nodes[0]
+            .await_status("a registration", |status| status["outbox_pending"] == 0 && status["receiving"] == 0);
+    }
     wait_until("the member to find no room", WORK_DEADLINE, || {
         federation.nodes[1]
             .status()
