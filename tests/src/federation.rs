@@ -1,4 +1,4 @@
-//! A federation under test: several nodes on loopback, founded as the README says, by exchanging tickets.
+//! A federation under test: several nodes on loopback, founded as the manual says, by exchanging tickets.
 //!
 //! Every node has a directory, ports and a process of its own. Tests kill them, put old directories back, and wait
 //! for what all of them agree on. Not for a single node: that is `node`.

@@ -1,7 +1,7 @@
 //! One wrong byte in what a replica keeps: the audit finds it and names its place, whatever table it lies in.
 //!
 //! On an engine in memory, changed behind the replica's back. What a node does about a fault is shown on real processes
-//! and disks (`tests/tests/damage.rs`).
+//! and disks (`tests/tests/system/damage.rs`).
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! The membership as the ledger governs it: who may change it, and what becomes of whom it concerns.
 //!
 //! Entries are applied one by one to a replica, as Raft would. Connections, which follow the ledger, are the matter of
-//! `tests/tests/membership.rs`.
+//! `tests/tests/system/membership.rs`.
 
 use std::sync::Arc;
 

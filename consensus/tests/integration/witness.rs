@@ -1,6 +1,6 @@
 //! Witnesses: what one signs and what not, that no honest one can be convicted by it, and which signatures count.
 //!
-//! One replica stands for the core's and the member's ledger. Asking over a network is tried in `tests/tests/witnesses.rs`.
+//! One replica stands for the core's and the member's ledger. Asking over a network is tried in `tests/tests/system/witnesses.rs`.
 
 use std::sync::Arc;
 

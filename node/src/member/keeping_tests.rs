@@ -1,6 +1,6 @@
 //! What a node gave up is no less said for that: until it is here again, a holder refuses, and the page says what lacks.
 //!
-//! How it comes from others over a network is shown on real nodes (`tests/tests/keeping.rs`).
+//! How it comes from others over a network is shown on real nodes (`tests/tests/system/keeping.rs`).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! A core that is divided for good, and what its operators do about it: a new epoch, decided and begun as the README says.
+//! A core that is divided for good, and what its operators do about it: a new epoch, decided and begun as the manual says.
 //!
 //! They act when nothing else is wrong and has not been for a while, so that every node has heard of the newest certificate.
 //! One of them may not take part: the new core goes on without that node, which goes on talking until its operator gives in.

@@ -1,7 +1,7 @@
 //! A hospital whose node keeps no old entries of the ledger: it finds a patient's old examinations all the same, by fetching what it
 //! gave up, and has everything again when it is asked to.
 //!
-//! Real processes. What proves what came is in `consensus/tests/roles.rs`.
+//! Real processes. What proves what came is in `consensus/tests/integration/roles.rs`.
 
 use serde_json::Value;
 use tessera_tests::{A, ALLIANCE, D, Federation, Node, small_objects};

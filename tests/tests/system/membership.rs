@@ -1,7 +1,7 @@
 //! Hospitals that join a federation at work, and that are sent away: as many of the core's operators must approve as certify,
 //! and what the network does follows the entry.
 //!
-//! Real processes. Every rule of who may approve what is in `consensus/tests/membership.rs`.
+//! Real processes. Every rule of who may approve what is in `consensus/tests/integration/membership.rs`.
 
 use std::time::Duration;
 

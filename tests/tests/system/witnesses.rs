@@ -1,7 +1,7 @@
 //! Members who sign as witnesses for an exported ledger, and `tessera verify`, which says without any node whose signatures
 //! count, also when somebody changed them.
 //!
-//! Real processes. What a witness signs is in `consensus/tests/witness.rs`.
+//! Real processes. What a witness signs is in `consensus/tests/integration/witness.rs`.
 
 use std::path::Path;
 
