@@ -110,11 +110,13 @@ fn a_node_of_another_federation_is_refused_on_both_ports_though_it_knows_address
             federation.nodes[A].log().contains(sentence).then_some(())
         });
     }
-    // The rogue itself dialled, and got nowhere.
-    let status = rogue.status().expect("the rogue runs");
-    let peers = status["peers"].as_array().expect("peers");
-    let victim = peers.iter().find(|peer| peer["name"] == "hospital-a").expect("the rogue lists its victim");
-    assert_eq!(victim["connected"], false, "{status:#}");
+    // The dialler finishes the handshake first, so on every attempt it counts as connected until the refusal arrives.
+    let status = wait_until("the rogue to lose its connection", WORK_DEADLINE, || {
+        let status = rogue.status().expect("the rogue runs");
+        let peers = status["peers"].as_array().expect("peers");
+        let victim = peers.iter().find(|peer| peer["name"] == "hospital-a").expect("the rogue lists its victim");
+        (victim["connected"] == false).then(|| status.clone())
+    });
     assert!(status["certified_at"].is_null() && status["ledger_size"] == 0, "{status:#}");
     let after = federation.settle();
     assert_eq!(after[A]["state_digest"], before[A]["state_digest"], "the stranger left a trace in the ledger");
