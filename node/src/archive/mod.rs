@@ -19,10 +19,12 @@
 //! - [`sink`], [`import`]: the doors
 
 pub mod aside;
+#[path = "../../../federation/site/src/catalogue/records.rs"]
 pub mod catalogue;
 #[cfg(test)]
 mod catalogue_tests;
 pub mod charsets;
+#[path = "../../../federation/site/src/catalogue/copies.rs"]
 pub mod copies;
 pub mod copying;
 #[cfg(test)]
@@ -31,12 +33,14 @@ pub mod correction;
 pub mod describe;
 mod files;
 pub mod flags;
+#[path = "../../../federation/site/src/catalogue/holds.rs"]
 pub mod holds;
 pub mod import;
 pub mod ingest;
 pub mod missed;
 #[cfg(test)]
 mod missed_tests;
+#[path = "../../../federation/site/src/catalogue/quarantine.rs"]
 pub mod quarantine;
 #[cfg(test)]
 mod quarantine_tests;
@@ -45,9 +49,11 @@ pub mod review;
 pub mod scrubbing;
 pub mod sink;
 pub mod space;
+#[path = "../../../federation/site/src/catalogue/summary.rs"]
 pub mod summary;
 #[cfg(test)]
 pub mod testing;
+#[path = "../../../federation/site/src/catalogue/study_locks.rs"]
 pub mod turns;
 
 use std::collections::BTreeSet;

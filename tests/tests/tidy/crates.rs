@@ -8,15 +8,16 @@ use std::process::Command;
 use crate::tree::{NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 9] = [
+const MAY_KNOW: [(&str, &[&str]); 10] = [
     ("policy", &[]),
     ("storage", &[]),
     ("consensus", &["storage"]),
     ("federation", &["policy", "storage", "consensus"]),
-    ("simnet", &["policy", "storage", "consensus", "federation"]),
+    ("site", &["policy", "storage", "consensus", "federation"]),
+    ("simnet", &["policy", "storage", "consensus", "federation", "site"]),
     ("dicom", &["policy"]),
     ("table", &[]),
-    ("node", &["policy", "storage", "consensus", "federation", "dicom", "table"]),
+    ("node", &["policy", "storage", "consensus", "federation", "site", "dicom", "table"]),
     ("tests", &[]),
 ];
 
@@ -39,7 +40,7 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
             if !allowed.contains(&known) {
                 found.push(format!("{name}/Cargo.toml: [{section}] {dependency}: {name} may know only {allowed:?}"));
             }
-            if name == "simnet" {
+            if name == "simnet" || name == "site" {
                 found.extend(worldly_features(&section, &dependency, &value));
             }
         }

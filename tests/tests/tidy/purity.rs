@@ -7,9 +7,10 @@
 use crate::tree::Tree;
 
 /// Crate sources, and the modules in them that are drivers (compiled only with the feature of that name).
-const PURE: [(&str, &str); 3] = [("policy/src/", "-"), ("consensus/src/", "grpc"), ("federation/src/", "net")];
+const PURE: [(&str, &str); 4] =
+    [("policy/src/", "-"), ("consensus/src/", "grpc"), ("federation/src/", "net"), ("federation/site/src/", "-")];
 
-const FORBIDDEN: [(&str, &str); 14] = [
+const FORBIDDEN: [(&str, &str); 17] = [
     ("Instant::now", "time comes in as an input"),
     ("SystemTime", "time comes in as an input"),
     ("std::fs", "files belong to storage and node"),
@@ -22,6 +23,9 @@ const FORBIDDEN: [(&str, &str); 14] = [
     ("HashSet", "hash order differs between replicas: BTreeSet"),
     ("thread_rng", "randomness comes in as an input"),
     ("rand::rng(", "randomness comes in as an input"),
+    ("rand::random", "randomness comes in as an input"),
+    ("select!", "it polls in random order: select_biased!"),
+    ("wait_durable", "it blocks the simulator's only thread: await the ticket"),
     ("OsRng", "randomness comes in as an input"),
     ("from_os_rng", "randomness comes in as an input"),
 ];

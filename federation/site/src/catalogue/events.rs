@@ -1,0 +1,83 @@
+//! Notifies workers of catalogue changes. The engine is wrapped, so that no writer can forget to notify.
+
+use std::sync::Arc;
+
+use event_listener::Event;
+use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View};
+
+use super::CATALOGUE;
+
+#[derive(Default)]
+pub(super) struct Events {
+    /// A study received an object, or was reopened.
+    pub opened: Event,
+    pub closed: Event,
+    /// A resend hold was added or removed.
+    pub holds: Event,
+}
+
+pub(super) struct NotifyingEngine {
+    pub engine: Arc<dyn Engine>,
+    pub events: Arc<Events>,
+}
+
+impl View for NotifyingEngine {
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
+        self.engine.get(table, key)
+    }
+
+    fn scan(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
+        self.engine.scan(table, from, to, limit)
+    }
+
+    fn scan_back(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
+        self.engine.scan_back(table, from, to, limit)
+    }
+
+    fn scan_prefix(&self, table: Table, prefix: &[u8], limit: usize) -> Result<Pairs, EngineError> {
+        self.engine.scan_prefix(table, prefix, limit)
+    }
+}
+
+impl Engine for NotifyingEngine {
+    fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
+        let (mut opened, mut closed, mut holds) = (false, false, false);
+        for operation in batch.operations() {
+            match operation {
+                Operation::Put { table: CATALOGUE, key: [b'w', ..], .. } => opened = true,
+                Operation::Delete { table: CATALOGUE, key: [b'w', ..] } => closed = true,
+                Operation::Put { table: CATALOGUE, key: [b'c', ..], .. }
+                | Operation::Delete { table: CATALOGUE, key: [b'c', ..] } => holds = true,
+                _ => {}
+            }
+        }
+        let ticket = self.engine.submit(batch)?;
+        let events = &self.events;
+        for (happened, event) in [(opened, &events.opened), (closed, &events.closed), (holds, &events.holds)] {
+            if happened {
+                event.notify(usize::MAX);
+            }
+        }
+        Ok(ticket)
+    }
+
+    fn on_durable(&self, ticket: Ticket, done: DurableCallback) {
+        self.engine.on_durable(ticket, done);
+    }
+
+    fn durable(&self) -> Ticket {
+        self.engine.durable()
+    }
+
+    fn snapshot(&self) -> Box<dyn View> {
+        self.engine.snapshot()
+    }
+
+    fn check_room(&self) -> Result<(), EngineError> {
+        self.engine.check_room()
+    }
+
+    fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
+        self.engine.tidy(tables)
+    }
+}
