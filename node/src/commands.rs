@@ -215,7 +215,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             say!("           {link}");
         }
         if study.collides {
-            say!("           {}", crate::archive::copies::COLLIDES);
+            say!("           {}", crate::archive::messages::COLLIDES);
         }
         // Known where images are here; of what is elsewhere the ledger tells neither.
         if study.here || study.copy_here {

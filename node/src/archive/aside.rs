@@ -10,9 +10,9 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tessera_site::catalogue::{self, CatalogueError};
 use tessera_storage::engine::View;
 
-use super::catalogue::{self, CatalogueError};
 use super::ingest::{IngestError, Origin};
 use super::{Archive, ArchiveError};
 use crate::config::DicomConfig;
@@ -38,10 +38,10 @@ impl Room {
         if self.is_listed {
             return Ok(());
         }
-        let bytes = if self.bytes == 0 { catalogue::aside_bytes(bytes) } else { bytes };
+        let bytes = if self.bytes == 0 { catalogue::quarantine_bytes(bytes) } else { bytes };
         self.bytes += bytes;
         let coming = self.archive.coming_aside.fetch_add(bytes, Ordering::SeqCst) + bytes;
-        let kept = catalogue::unlisted_bytes(&*self.archive.engine).map_err(ArchiveError::from)?;
+        let kept = catalogue::unlisted_bytes(self.archive.catalogue.view()).map_err(ArchiveError::from)?;
         let bytes_max = self.archive.config.dicom.unlisted_senders_bytes_max;
         if kept.saturating_add(coming) > bytes_max { Err(IngestError::UnlistedFull { bytes_max }) } else { Ok(()) }
     }

@@ -3,11 +3,14 @@
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use futures::FutureExt;
+use tessera_site::catalogue::{
+    self, Description, Disposition, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, StudyRecord, quarantine,
+};
 use tessera_storage::engine::{Batch, EngineError, Pairs, Table, View};
 
-use super::catalogue::{self, Description, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, Standing, StudyRecord};
 use super::ingest::now_ms;
-use super::quarantine;
+use super::messages::reason_sentence;
 use super::releasing::Action;
 use super::sink::ArchiveSink;
 use super::testing::{Bench, config, data_set, engine, open_with};
@@ -39,13 +42,13 @@ fn record(archive: &Archive, study: &str, instance: &str, received_ms: u64) -> O
     }
 }
 
-fn file(archive: &Archive, record: &ObjectRecord) -> Standing {
+fn file(archive: &Archive, record: &ObjectRecord) -> Disposition {
     archive.file_with(record, Batch::new()).expect("filed")
 }
 
 fn quiet(archive: &Archive, now_ms: u64, after: &str) -> Vec<String> {
-    let quiet = archive.quiet_studies(now_ms, SECOND_MS, after).expect("the catalogue");
-    quiet.into_iter().map(|study| study.description.study).collect()
+    let quiet = archive.catalogue().quiet_studies(now_ms, SECOND_MS, after).expect("the catalogue");
+    quiet.studies.into_iter().map(|study| study.description.study).collect()
 }
 
 #[test]
@@ -55,7 +58,7 @@ fn a_study_in_reception_takes_the_issuer_that_a_later_series_states() {
     for (instance, issuer) in [("1.2.1.1", &*archive.config().default_site().issuer), ("1.2.1.2", "HIS")] {
         let mut object = record(archive, "1.2", instance, 1);
         (object.description.issuer, object.description.patient_id) = (issuer.into(), "7".into());
-        assert_eq!(file(archive, &object), Standing::New);
+        assert_eq!(file(archive, &object), Disposition::New);
     }
     let of = |issuer| {
         catalogue::studies_of(&**archive.engine(), &catalogue::LocalPatient::of(issuer, "7"), 9).expect("read")
@@ -71,6 +74,38 @@ fn a_study_that_came_while_the_clock_was_ahead_becomes_quiet() {
     assert!(quiet(&bench.archive, now, "").is_empty(), "the quiet period begins when the clock was set right");
     assert!(quiet(&bench.archive, now + SECOND_MS - 1, "").is_empty());
     assert_eq!(quiet(&bench.archive, now + SECOND_MS, ""), ["1.2"]);
+}
+
+#[test]
+fn the_next_study_to_become_quiet_sets_the_deadline() {
+    let bench = Bench::new();
+    for (study, received_ms) in [("1.1", 10_500), ("1.2", 10_000)] {
+        file(&bench.archive, &record(&bench.archive, study, &format!("{study}.1"), received_ms));
+    }
+    for (now_ms, count, next_ms) in [(10_999, 0, Some(11_000)), (11_000, 1, Some(11_500)), (11_500, 2, None)] {
+        let quiet = bench.archive.catalogue().quiet_studies(now_ms, SECOND_MS, "").expect("the catalogue");
+        assert_eq!((quiet.studies.len(), quiet.next_ms), (count, next_ms), "at {now_ms}");
+    }
+}
+
+#[test]
+fn listeners_are_notified_when_a_study_opens_or_closes() {
+    let bench = Bench::new();
+    let handle = bench.archive.catalogue();
+    let listen = || [handle.on_study_opened(), handle.on_study_closed(), handle.on_holds_changed()];
+    let listeners = listen();
+    handle.record_object(&record(&bench.archive, "1.2", "1.2.1", 1), 1).expect("recorded");
+    assert_eq!(listeners.map(|listener| listener.now_or_never().is_some()), [true, false, false]);
+
+    let (listeners, mut batch) = (listen(), Batch::new());
+    catalogue::close(&mut catalogue::study(bench.view(), "1.2").expect("the catalogue").expect("a study"), &mut batch);
+    bench.archive.engine().submit(batch).expect("submitted");
+    assert_eq!(listeners.map(|listener| listener.now_or_never().is_some()), [false, true, false]);
+
+    let (listeners, mut resend) = (listen(), record(&bench.archive, "1.2", "1.2.2", 2));
+    resend.description.patient_id = "another".into();
+    file(&bench.archive, &resend);
+    assert_eq!(listeners.map(|listener| listener.now_or_never().is_some()), [false, false, true]);
 }
 
 #[test]
@@ -95,16 +130,16 @@ fn a_study_takes_no_more_objects_than_a_manifest_lists() {
     let first = record(&bench.archive, "1.2", "1.2.1", 1);
     file(&bench.archive, &first);
     let study = catalogue::study(bench.view(), "1.2").expect("the catalogue").expect("the study");
-    for (objects, expected) in [(1, Standing::New), (0, Standing::Quarantined(Quarantine::StudyFull))] {
+    for (objects, expected) in [(1, Disposition::New), (0, Disposition::Quarantined(Quarantine::StudyFull))] {
         let mut batch = Batch::new();
         catalogue::put_study(&mut batch, &StudyRecord { objects: STUDY_OBJECTS_MAX as u32 - objects, ..study.clone() });
         bench.archive.submit(batch).expect("submitted");
-        assert_eq!(file(&bench.archive, &first), Standing::Known);
+        assert_eq!(file(&bench.archive, &first), Disposition::Known);
         assert_eq!(file(&bench.archive, &record(&bench.archive, "1.2", &format!("1.2.9{objects}"), 1)), expected);
     }
     let (aside, count) = quarantine::selected(bench.view(), &quarantine::Selection::All, 10).expect("the catalogue");
     assert_eq!(count, 1);
-    assert!(aside[0].why.sentence().contains(&STUDY_OBJECTS_MAX.to_string()));
+    assert!(reason_sentence(aside[0].reason).contains(&STUDY_OBJECTS_MAX.to_string()));
 }
 
 #[test]
@@ -113,10 +148,10 @@ fn what_is_handed_over_again_is_counted_once() {
     let mut aside = record(&bench.archive, "1.2", "1.2.1", 1);
     aside.receipt.known_sender = false;
     for _ in 0..2 {
-        assert_eq!(file(&bench.archive, &aside), Standing::Quarantined(Quarantine::UnknownSender));
+        assert_eq!(file(&bench.archive, &aside), Disposition::Quarantined(Quarantine::UnknownSender));
     }
     assert_eq!(catalogue::totals(bench.view()).expect("totals").quarantined, 1);
-    assert_eq!(catalogue::unlisted_bytes(bench.view()).expect("a count"), catalogue::aside_bytes(aside.size));
+    assert_eq!(catalogue::unlisted_bytes(bench.view()).expect("a count"), catalogue::quarantine_bytes(aside.size));
 }
 
 /// Counts the rows that are read.
@@ -150,7 +185,7 @@ impl View for Counting<'_> {
 fn put_aside(bench: &Bench, instances: &[&str]) -> (usize, usize) {
     let counting = Counting { view: bench.view(), rows: AtomicUsize::new(0) };
     let hashes = instances.iter().map(|instance| *blake3::hash(instance.as_bytes()).as_bytes()).collect();
-    let aside = catalogue::put_aside(&counting, &hashes).expect("the catalogue");
+    let aside = catalogue::quarantined_hashes(&counting, &hashes).expect("the catalogue");
     (aside.len(), counting.rows.into_inner())
 }
 
@@ -178,10 +213,10 @@ fn quarantined_bytes_are_found_without_reading_the_others() {
     assert_eq!(bench.view().scan_prefix(catalogue::CATALOGUE, b"h", 1000).expect("a scan"), by_bytes);
     // Each decision takes one of the two.
     let (items, _) = quarantine::selected(bench.view(), &quarantine::Selection::All, 1000).expect("the catalogue");
-    let ground = quarantine::Ground::new("operator-1", "a test").expect("a ground");
+    let justification = quarantine::Justification::new("operator-1", "a test").expect("a justification");
     for (item, left) in items.iter().filter(|item| item.record.description.sop_instance == "1.2.1.7").zip([1, 0]) {
         let discarded = |_: &_, became: Result<_, _>| assert!(became.is_ok());
-        bench.archive.decide(std::slice::from_ref(item), Action::Discard, &ground, discarded).expect("a disk");
+        bench.archive.decide(std::slice::from_ref(item), Action::Discard, &justification, discarded).expect("a disk");
         assert_eq!(put_aside(&bench, &["1.2.1.7"]), (left, left));
     }
     assert_eq!(put_aside(&bench, &["1.2.1.8"]), (1, 1));
@@ -203,7 +238,7 @@ fn unlisted_senders_fill_their_room_and_no_more() {
     let mut config = config();
     let listed = "ae_title = 'CT1'\naddress = '127.0.0.1'\n";
     config.dicom.sender = vec![toml::from_str(listed).expect("a sender")];
-    config.dicom.unlisted_senders_bytes_max = 3 * catalogue::aside_bytes(1_000);
+    config.dicom.unlisted_senders_bytes_max = 3 * catalogue::quarantine_bytes(1_000);
     let folder = tempfile::tempdir().expect("a folder");
     let archive = open_with(engine(), folder.path(), config.clone());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");

@@ -4,9 +4,9 @@
 //! and other sites' working copies then repeat it. Catalogue key: `b<AE title>\0<address>`.
 
 use serde::{Deserialize, Serialize};
+use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, Receipt};
 use tessera_storage::engine::{Batch, View};
 
-use super::catalogue::{self, CATALOGUE, CatalogueError, Receipt};
 use super::ingest::IngestError;
 use super::{Archive, ArchiveError};
 use crate::dicom::charset::{CharacterSet, CharacterSets, CharsetPolicy, CharsetVerdict, Observation, SenderHistory};
@@ -72,7 +72,7 @@ impl Archive {
         }
         let site_default = CharacterSets::parse(&self.config.dicom.default_character_set)
             .unwrap_or_else(|_| CharacterSets::one(CharacterSet::Gb18030));
-        Ok(CharsetPolicy::Infer { history: history(&*self.engine, receipt)?, site_default })
+        Ok(CharsetPolicy::Infer { history: history(self.catalogue.view(), receipt)?, site_default })
     }
 
     /// Adds what an object proved to its sender's history. Imports have no sender, and unlisted senders are not trusted.
@@ -83,14 +83,14 @@ impl Archive {
     ) -> Result<(), ArchiveError> {
         let is_device = receipt.known_sender && !receipt.calling_ae.is_empty();
         let Some(observation) = observation.filter(|_| is_device) else { return Ok(()) };
-        if history(&*self.engine, receipt)?.contains(&observation) {
+        if history(self.catalogue.view(), receipt)?.contains(&observation) {
             return Ok(());
         }
-        let _writing = self.writing();
+        let _writing = self.catalogue.lock();
         let mut batch = Batch::new();
-        let mut history = history(&*self.engine, receipt)?;
+        let mut history = history(self.catalogue.view(), receipt)?;
         if history == SenderHistory::default() {
-            evict_if_full(&*self.engine, &mut batch)?;
+            evict_if_full(self.catalogue.view(), &mut batch)?;
         }
         history.add(observation);
         catalogue::store(&mut batch, key(receipt), &SenderRecord { history, changed_ms: receipt.received_ms });

@@ -14,11 +14,11 @@ use std::sync::mpsc;
 use anyhow::Context;
 use tessera_consensus::wire::encode;
 use tessera_federation::wire::v1::{Manifest, ManifestObject, ObjectContent};
-use tessera_storage::engine::{Batch, wait_durable};
+use tessera_site::catalogue::copies::{self, CopyId, CopyState, ManifestMismatch};
+use tessera_site::catalogue::{self, CatalogueError, Description, ObjectRecord, Receipt};
+use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{ObjectHash, ReceiptId, StoreError};
 
-use super::catalogue::{self, CatalogueError, Description, ObjectRecord, Receipt};
-use super::copies::{self, CopyId, CopyRecord, CopyState, Ground, NotAsListed};
 use super::ingest::{charset_policy, now_ms};
 use super::{Archive, describe, locked, missed};
 use crate::dicom::charset::CharsetPolicy;
@@ -38,25 +38,16 @@ impl Archive {
         now_ms.saturating_add(u64::from(self.config.policy.working_copy_hours) * HOUR_MS)
     }
 
-    /// Notes a copy before the first of its objects comes, durably; one that is known is gone on with.
-    /// The study's turn is the caller's. Blocks for the disk.
+    /// Durably records a copy before its first object arrives, or resumes a known one. The caller holds the study's
+    /// lock. Blocks for the disk.
     pub fn begin_copy(&self, id: &CopyId, manifest: &Manifest) -> anyhow::Result<()> {
-        let known = copies::manifest(&*self.engine, id)?;
+        let known = copies::manifest(self.catalogue.view(), id)?;
         if known.as_ref().is_some_and(|known| known != manifest) {
-            self.give_up_copy(id)?;
+            self.evict_copy(id)?;
         }
         let now = now_ms();
-        let until = self.working_copy_until(now);
-        let ticket = {
-            let _writing = self.writing();
-            let mut batch = Batch::new();
-            match copies::copy(&*self.engine, id)? {
-                Some(copy) => copies::put(&mut batch, &CopyRecord { given_up_ms: until, ..copy }),
-                None => copies::begin(&mut batch, id, manifest, now, until),
-            }
-            self.engine.submit(batch)?
-        };
-        Ok(wait_durable(&*self.engine, ticket)?)
+        let ticket = self.catalogue.begin_copy(id, manifest, now, self.working_copy_until(now))?;
+        Ok(self.wait_durable(ticket)?)
     }
 
     /// Takes in an object of a copy that came whole. Bytes that are not what the manifest says are not kept.
@@ -72,7 +63,7 @@ impl Archive {
         let syntax = syntax_of(listed)?;
         let facts = ObjectFacts::read(in_memory(bytes, &syntax), &syntax, &charset_policy(character_set))?;
         let description = describe::from_facts(&facts, "");
-        copies::is_as_listed(study, listed, &description)?;
+        copies::check_against_manifest(study, listed, &description)?;
         let receipt = self.copy_receipt(id, listed, character_set)?;
         let done = self.pixels.store_and_wait(bytes, &encode(&receipt))?;
         anyhow::ensure!(
@@ -80,7 +71,7 @@ impl Archive {
             "the stored object's hash differs from the verified hash"
         );
         let (hash, size) = (*done.hash.digest(), done.object_bytes);
-        self.list_copied(id, ObjectRecord { description, receipt, hash, size, is_damaged: false })?;
+        self.catalogue.add_to_copy(id, &ObjectRecord { description, receipt, hash, size, is_damaged: false })?;
         self.pixels.settled(done.id);
         Ok(())
     }
@@ -118,9 +109,10 @@ impl Archive {
         character_set: Option<&str>,
     ) -> anyhow::Result<()> {
         let (description, size) = self.read_description(hash, &syntax_of(listed)?, &charset_policy(character_set))?;
-        copies::is_as_listed(study, listed, &description)?;
+        copies::check_against_manifest(study, listed, &description)?;
         let receipt = self.copy_receipt(id, listed, character_set)?;
-        self.list_copied(id, ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged: false })
+        let object = ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged: false };
+        Ok(self.catalogue.add_to_copy(id, &object)?)
     }
 
     /// The envelope of a copy's bytes in the packs: that they are a copy, and how the holder reads their text.
@@ -141,18 +133,6 @@ impl Archive {
         Ok(receipt)
     }
 
-    fn list_copied(&self, id: &CopyId, record: ObjectRecord) -> anyhow::Result<()> {
-        let _writing = self.writing();
-        anyhow::ensure!(
-            copies::copy(&*self.engine, id)?.is_some(),
-            "the working copy was evicted during the fetch; fetch it again"
-        );
-        let mut batch = Batch::new();
-        copies::put_object(&mut batch, id, &record);
-        self.engine.submit(batch)?;
-        Ok(())
-    }
-
     fn read_description(
         &self,
         hash: &ObjectHash,
@@ -165,70 +145,37 @@ impl Archive {
         Ok((describe::from_facts(&facts, ""), size))
     }
 
-    /// All objects are here: from now on the copy is shown, on this ground. Earlier revisions of it end.
-    pub fn complete_copy(&self, id: &CopyId, ground: Ground) -> anyhow::Result<CopyRecord> {
-        let _writing = self.writing();
-        let view = &*self.engine;
-        let mut copy =
-            copies::copy(view, id)?.context("the working copy was evicted during the fetch; fetch it again")?;
-        let listed = copies::manifest(view, id)?.map_or(0, |manifest| manifest.objects.len());
-        let objects = copies::objects(view, id, None)?;
-        anyhow::ensure!(
-            objects.len() == listed,
-            "the working copy has {} of {listed} objects; fetch it again",
-            objects.len()
-        );
-        copy.study = copies::described(id, &copy.study, &objects);
-        copy.state = CopyState::Complete;
-        copy.grounds.retain(|known| known.purpose != ground.purpose);
-        copy.grounds.push(ground);
-        let mut batch = Batch::new();
-        copies::put(&mut batch, &copy);
-        let same = |other: &CopyRecord| other.id.holder == id.holder && other.id.record == id.record;
-        for mut older in copies::of_study(view, &copy.study.description.study)? {
-            if same(&older) && older.id.revision < id.revision {
-                older.grounds.clear();
-                older.given_up_ms = 0;
-                copies::put(&mut batch, &older);
+    /// Evicts the expired copies, except those that are being fetched, and returns their IDs. Blocks for the disk.
+    pub fn evict_expired_copies(&self, now_ms: u64) -> anyhow::Result<Vec<CopyId>> {
+        let mut evicted = Vec::new();
+        for copy in copies::all(self.catalogue.view())?.into_iter().filter(|copy| copy.is_expired(now_ms)) {
+            let Some(_guard) = self.catalogue.try_lock_study(&copy.study.description.study) else { continue };
+            // It may have been fetched again before the lock was taken.
+            if copies::copy(self.catalogue.view(), &copy.id)?.is_some_and(|copy| copy.is_expired(now_ms)) {
+                self.evict_copy(&copy.id)?;
+                evicted.push(copy.id);
             }
         }
-        self.engine.submit(batch)?;
-        Ok(copy)
+        Ok(evicted)
     }
 
-    /// Gives up the copies whose time has passed, but those that a running fetch has. Returns which.
-    /// Blocks for the disk.
-    pub fn give_up_old_copies(&self, now_ms: u64) -> anyhow::Result<Vec<CopyId>> {
-        let mut given_up = Vec::new();
-        for copy in copies::all(&*self.engine)?.into_iter().filter(|copy| copy.is_over(now_ms)) {
-            let turn = self.turns.of(&copy.study.description.study);
-            let Ok(_turn) = turn.try_lock() else { continue };
-            // It may have been fetched again before the turn was ours.
-            if copies::copy(&*self.engine, &copy.id)?.is_some_and(|copy| copy.is_over(now_ms)) {
-                self.give_up_copy(&copy.id)?;
-                given_up.push(copy.id);
-            }
-        }
-        Ok(given_up)
-    }
-
-    /// Ends a copy: out of the catalogue, and its bytes out of the packs where nothing else is made of them.
-    /// The study's turn is the caller's.
-    fn give_up_copy(&self, id: &CopyId) -> anyhow::Result<()> {
-        let Some(mut copy) = copies::copy(&*self.engine, id)? else { return Ok(()) };
-        // From here on nobody is shown it; a crash leaves a partial copy, which is given up later.
-        (copy.state, copy.given_up_ms) = (CopyState::Partial, 0);
-        copy.grounds.clear();
+    /// Removes a copy from the catalogue, and deletes those of its bytes that nothing else uses.
+    /// The caller holds the study's lock.
+    fn evict_copy(&self, id: &CopyId) -> anyhow::Result<()> {
+        let Some(mut copy) = copies::copy(self.catalogue.view(), id)? else { return Ok(()) };
+        // Hide it first. A crash then leaves a partial copy, which is evicted later.
+        (copy.state, copy.evict_at_ms) = (CopyState::Partial, 0);
+        copy.authorisations.clear();
         let mut batch = Batch::new();
         copies::put(&mut batch, &copy);
-        self.engine.submit(batch)?;
-        let objects = copies::objects(&*self.engine, id, None)?;
+        self.catalogue.submit(batch)?;
+        let objects = copies::objects(self.catalogue.view(), id, None)?;
         let listed: BTreeSet<[u8; 32]> = objects.iter().map(|object| object.hash).collect();
         let objects: Vec<_> = objects.into_iter().map(|object| (vec![object.description], object.hash)).collect();
         for some in objects.chunks(FORGOTTEN_AT_ONCE) {
             self.forget_unneeded(Some(id), some)?;
         }
-        if let Some(manifest) = copies::manifest(&*self.engine, id)? {
+        if let Some(manifest) = copies::manifest(self.catalogue.view(), id)? {
             for hash in copies::hashes(&manifest).into_iter().map(ObjectHash::blake3) {
                 // One that another fetch has open stays.
                 drop(self.pixels.abandon_partial(&hash));
@@ -241,16 +188,16 @@ impl Archive {
                 }
             }
         }
-        let _writing = self.writing();
+        let _writing = self.catalogue.lock();
         let mut batch = Batch::new();
-        copies::delete(&*self.engine, &copy, &mut batch)?;
-        self.engine.submit(batch)?;
+        copies::delete(self.catalogue.view(), &copy, &mut batch)?;
+        self.catalogue.submit(batch)?;
         Ok(())
     }
 
     /// Forgets bytes that are not what a manifest or an association says, unless something here is made of them.
-    pub(super) fn forget_refused(&self, given_up: Option<&CopyId>, hash: &ObjectHash) -> anyhow::Result<()> {
-        self.forget_unneeded(given_up, &[(self.readings(hash)?, *hash.digest())])
+    pub(super) fn forget_refused(&self, evicted: Option<&CopyId>, hash: &ObjectHash) -> anyhow::Result<()> {
+        self.forget_unneeded(evicted, &[(self.readings(hash)?, *hash.digest())])
     }
 
     /// What these bytes are, by each way in which a data set may be written: whoever else sent them may have named
@@ -270,14 +217,14 @@ impl Archive {
     /// Forgets bytes unless something else here is made of them. What an object is, is said by its own bytes.
     pub(super) fn forget_unneeded(
         &self,
-        given_up: Option<&CopyId>,
+        evicted: Option<&CopyId>,
         objects: &[(Vec<Description>, [u8; 32])],
     ) -> anyhow::Result<()> {
         let _nothing_arrives = self.keeping.blocking_write();
-        let _writing = self.writing();
-        let view = &*self.engine;
+        let _writing = self.catalogue.lock();
+        let view = self.catalogue.view();
         let hashes: BTreeSet<[u8; 32]> = objects.iter().map(|(_, hash)| *hash).collect();
-        let mut kept = catalogue::put_aside(view, &hashes)?;
+        let mut kept = catalogue::quarantined_hashes(view, &hashes)?;
         kept.extend(missed::waiting(view, &hashes)?);
         let mut copied: BTreeMap<&str, BTreeSet<[u8; 32]>> = BTreeMap::new();
         let (sender, receiver) = mpsc::channel();
@@ -286,7 +233,7 @@ impl Archive {
             let mut needed = kept.contains(hash);
             for d in readings {
                 if !copied.contains_key(d.study.as_str()) {
-                    copied.insert(&d.study, self.copied(given_up, &d.study)?);
+                    copied.insert(&d.study, self.copied(evicted, &d.study)?);
                 }
                 let in_copy = copied.get(d.study.as_str()).is_some_and(|copied| copied.contains(hash));
                 needed = needed || in_copy || catalogue::is_own(view, &d.sop_instance, hash)?;
@@ -313,8 +260,8 @@ impl Archive {
     /// What the copies of a study, but one, are made of.
     fn copied(&self, but: Option<&CopyId>, study: &str) -> Result<BTreeSet<[u8; 32]>, CatalogueError> {
         let mut all = BTreeSet::new();
-        for copy in copies::of_study(&*self.engine, study)?.into_iter().filter(|copy| but != Some(&copy.id)) {
-            all.extend(copies::manifest(&*self.engine, &copy.id)?.iter().flat_map(copies::hashes));
+        for copy in copies::of_study(self.catalogue.view(), study)?.into_iter().filter(|copy| but != Some(&copy.id)) {
+            all.extend(copies::manifest(self.catalogue.view(), &copy.id)?.iter().flat_map(copies::hashes));
         }
         Ok(all)
     }
@@ -322,12 +269,12 @@ impl Archive {
     /// Files bytes that a crash kept from their copy, or forgets them when no copy lists them as what they are.
     pub(super) fn file_missed_copy(&self, hash: &ObjectHash, character_set: Option<&str>) -> anyhow::Result<()> {
         for description in self.readings(hash)? {
-            for copy in copies::of_study(&*self.engine, &description.study)? {
-                let Some(manifest) = copies::manifest(&*self.engine, &copy.id)? else { continue };
+            for copy in copies::of_study(self.catalogue.view(), &description.study)? {
+                let Some(manifest) = copies::manifest(self.catalogue.view(), &copy.id)? else { continue };
                 let all = manifest.objects.iter().filter(|listed| hash_of(listed) == Some(*hash.digest()));
                 for listed in all {
                     match self.list_stored(&copy.id, &description.study, listed, hash, character_set) {
-                        Err(error) if error.is::<NotAsListed>() || is_no_data_set(&error) => {}
+                        Err(error) if error.is::<ManifestMismatch>() || is_no_data_set(&error) => {}
                         taken => return taken,
                     }
                 }

@@ -2,13 +2,13 @@
 //! harm to what else is here, and the same after a crash.
 
 use tessera_policy::{Purpose, Uid as PolicyUid};
+use tessera_site::catalogue;
+use tessera_site::catalogue::copies::{self, Authorisation, CopyRecord, CopyState};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::ObjectHash;
 
-use super::catalogue;
-use super::copies::{self, CopyRecord, CopyState, Ground};
 use super::ingest::now_ms;
-use super::testing::{Bench, HOUR_MS, arrive, copy_id, data_set, engine, ground, manifest, whole};
+use super::testing::{Bench, HOUR_MS, arrive, authorisation, copy_id, data_set, engine, manifest, whole};
 
 const STUDY: &str = "1.2.3";
 
@@ -88,12 +88,12 @@ fn a_copy_is_shown_only_whole_and_for_its_time() {
     let id = copy_id("county-b", 1, 1);
     let manifest = manifest(&id, &sent);
     arrive(&bench.archive, &id, &manifest, &sent[..1]).expect("one arrives");
-    let early = bench.archive.complete_copy(&id, ground(Purpose::Treatment));
+    let early = bench.archive.catalogue().complete_copy(&id, authorisation(Purpose::Treatment));
     assert!(early.expect_err("not whole").to_string().contains("1 of 2"));
     let copy = copies::copy(bench.view(), &id).expect("the copy").expect("begun");
     assert!(copy.state == CopyState::Partial && !shown(&copy, None, 0));
     arrive(&bench.archive, &id, &manifest, &sent[1..]).expect("the other arrives");
-    let copy = bench.archive.complete_copy(&id, ground(Purpose::Treatment)).expect("whole");
+    let copy = bench.archive.catalogue().complete_copy(&id, authorisation(Purpose::Treatment)).expect("whole");
     assert_eq!((copy.study.objects, copy.study.series), (2, 1));
     // (purpose, hours from now, shown)
     let table =
@@ -110,11 +110,11 @@ fn a_copy_that_was_dated_by_a_clock_far_ahead_is_closed() {
     let id = copy_id("county-b", 1, 1);
     arrive(&bench.archive, &id, &manifest(&id, &sent), &sent).expect("all arrives");
     let year_ms = 365 * 24 * HOUR_MS;
-    let now = ground(Purpose::Treatment);
-    let ahead = Ground { fetched_ms: now.fetched_ms + year_ms, expires_ms: now.expires_ms + year_ms, ..now };
-    let copy = bench.archive.complete_copy(&id, ahead).expect("whole");
+    let now = authorisation(Purpose::Treatment);
+    let ahead = Authorisation { fetched_ms: now.fetched_ms + year_ms, expires_ms: now.expires_ms + year_ms, ..now };
+    let copy = bench.archive.catalogue().complete_copy(&id, ahead).expect("whole");
     assert!(!shown(&copy, None, 0), "its end is a year late");
-    let copy = bench.archive.complete_copy(&id, ground(Purpose::Treatment)).expect("fetched again");
+    let copy = bench.archive.catalogue().complete_copy(&id, authorisation(Purpose::Treatment)).expect("fetched again");
     assert!(shown(&copy, None, 0));
 }
 
@@ -133,14 +133,13 @@ fn what_is_given_up_is_forgotten_unless_something_else_is_made_of_it() {
     bench.device_sends(&sent[0]);
     // Another copy of the study lists the second, though it is not complete.
     arrive(&bench.archive, &c, &manifest(&c, &sent[1..2]), &[]).expect("begun");
-    assert!(bench.archive.give_up_old_copies(now_ms()).expect("nothing is old").is_empty());
+    assert!(bench.archive.evict_expired_copies(now_ms()).expect("nothing is old").is_empty());
     let later = now_ms() + 2 * HOUR_MS;
     {
-        let turn = bench.archive.turns().of(STUDY);
-        let _fetching = turn.try_lock().expect("free");
-        assert!(bench.archive.give_up_old_copies(later).expect("a fetch has it").is_empty());
+        let _fetching = bench.archive.catalogue().try_lock_study(STUDY).expect("free");
+        assert!(bench.archive.evict_expired_copies(later).expect("a fetch has it").is_empty());
     }
-    assert_eq!(bench.archive.give_up_old_copies(later).expect("given up"), std::slice::from_ref(&b));
+    assert_eq!(bench.archive.evict_expired_copies(later).expect("given up"), std::slice::from_ref(&b));
     assert_eq!(copies::copy(bench.view(), &b).expect("the copy"), None);
     assert_eq!(sent.iter().map(|sent| bench.has(sent)).collect::<Vec<_>>(), [true, true, false]);
     // What was forgotten can come again.
@@ -155,7 +154,7 @@ fn a_newer_revision_ends_the_older_and_keeps_what_both_have() {
     let (first, second) = (copy_id("county-b", 1, 1), copy_id("county-b", 1, 2));
     whole(&bench.archive, &first, &sent[..1]);
     whole(&bench.archive, &second, &sent);
-    assert_eq!(bench.archive.give_up_old_copies(now_ms()).expect("given up"), [first]);
+    assert_eq!(bench.archive.evict_expired_copies(now_ms()).expect("given up"), [first]);
     assert!(bench.has(&sent[0]) && bench.has(&sent[1]));
     assert!(copies::copy(bench.view(), &second).expect("the copy").is_some());
 }
@@ -183,6 +182,6 @@ fn after_a_crash_a_copy_is_still_a_copy() {
     assert!(catalogue::study(view, "1.2.4").expect("the catalogue").is_none(), "a copy is no own study");
     let copy = copies::copy(view, &kept).expect("the copy").expect("kept");
     assert_eq!((copy.state, copies::objects(view, &kept, None).expect("objects").len()), (CopyState::Partial, 2));
-    bench.archive.complete_copy(&kept, ground(Purpose::Treatment)).expect("all of it is here");
+    bench.archive.catalogue().complete_copy(&kept, authorisation(Purpose::Treatment)).expect("all of it is here");
     assert!(bench.has(&own) && bench.has(&listed) && !bench.has(&orphan), "what no copy lists is forgotten");
 }

@@ -3,10 +3,10 @@
 //! The issuer of a patient number is the data set's own (0010,0021), or the site's where the device says none: a
 //! number without an issuer means nothing in a federation.
 
+use tessera_site::catalogue::Description;
+
 use crate::dicom::charset::CharsetVerdict;
 use crate::dicom::facts::{Damage, DicomDate, ObjectFacts};
-
-use super::catalogue::Description;
 
 /// How the note on an object with ambiguous text ends.
 pub const ASSUMED_NOTE: &str = "by assumption";

@@ -15,10 +15,10 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use rustix::fs::{CWD, FlockOperation, RenameFlags, flock, renameat_with};
 use rustix::io::Errno;
+use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::{ObjectHash, StoreError};
 
 use super::Archive;
-use super::catalogue::ObjectRecord;
 use crate::dicom::identifiers::Uid;
 use crate::dicom::part10::file_head;
 

@@ -5,9 +5,9 @@
 //! What another site sent has no device here to set right, and is not noted; an import only if its text was ambiguous.
 
 use serde::{Deserialize, Serialize};
+use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord};
 use tessera_storage::engine::{Batch, View};
 
-use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord};
 use super::charsets;
 use super::describe::ASSUMED_NOTE;
 use crate::config::DicomConfig;
@@ -93,11 +93,11 @@ fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tessera_site::catalogue::{Description, Receipt};
     use tessera_storage::MemoryEngine;
     use tessera_storage::engine::Engine;
 
     use super::super::TABLES;
-    use super::super::catalogue::{Description, Receipt};
     use super::*;
     use crate::config::SenderConfig;
 

@@ -17,11 +17,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::{Stream, StreamExt};
+use tessera_site::catalogue::Disposition;
 use tokio::task::spawn_blocking;
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::Archive;
-use super::catalogue::Standing;
 use super::ingest::{Filed, IngestError, Origin};
 use crate::control::server::Reporter;
 use crate::control::wire::{ImportCall, ImportDone, Progress};
@@ -182,11 +182,11 @@ impl Import {
         match outcome {
             Ok(Outcome::Stored(filed)) => {
                 done.bytes += filed.bytes;
-                match filed.standing {
-                    Standing::New => done.stored += 1,
-                    Standing::Known => done.known_already += 1,
-                    Standing::Variant => done.variants += 1,
-                    Standing::Quarantined(_) => done.quarantined += 1,
+                match filed.disposition {
+                    Disposition::New => done.stored += 1,
+                    Disposition::Known => done.known_already += 1,
+                    Disposition::Variant => done.variants += 1,
+                    Disposition::Quarantined(_) => done.quarantined += 1,
                 }
             }
             Ok(Outcome::Deferred(container)) => self.containers.push((path, container)),

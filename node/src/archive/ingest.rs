@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tessera_consensus::wire::encode;
+use tessera_site::catalogue::{self, Disposition, ObjectRecord, Receipt};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Receipt as PackReceipt, ReceiptId, StoreError};
 
-use super::catalogue::{self, ObjectRecord, Receipt, Standing};
 pub use super::charsets::charset_policy;
 use super::{Archive, ArchiveError, describe, flags};
 use crate::config::SenderConfig;
@@ -77,7 +77,7 @@ impl From<StoreError> for IngestError {
 /// What became of an object that was kept.
 #[derive(Clone, Debug)]
 pub struct Filed {
-    pub standing: Standing,
+    pub disposition: Disposition,
     /// It is kept as it came, cut off or broken, whatever else is said of it.
     pub is_damaged: bool,
     pub bytes: u64,
@@ -119,8 +119,8 @@ impl Archive {
         let (archive, is_damaged, bytes) = (self.clone(), record.is_damaged, record.size);
         // Whoever closes a study holds the catalogue for as long as it takes to read it.
         let filed = tokio::task::spawn_blocking(move || archive.file_received(&record, receipt.id, observation));
-        let standing = filed.await.map_err(|error| died(&error.to_string()))??;
-        Ok(Filed { standing, is_damaged, bytes })
+        let disposition = filed.await.map_err(|error| died(&error.to_string()))??;
+        Ok(Filed { disposition, is_damaged, bytes })
     }
 
     /// Reads, checks, hashes, seals and queues: the part that costs processor time.
@@ -181,8 +181,8 @@ impl Archive {
         let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
         let (hash, size) = (*done.hash.digest(), done.object_bytes);
         let record = ObjectRecord { description, receipt, hash, size, is_damaged: describe::is_damaged(&facts) };
-        let standing = self.file_received(&record, done.id, facts.charset_observation)?;
-        Ok(Filed { standing, is_damaged: record.is_damaged, bytes: done.object_bytes })
+        let disposition = self.file_received(&record, done.id, facts.charset_observation)?;
+        Ok(Filed { disposition, is_damaged: record.is_damaged, bytes: done.object_bytes })
     }
 
     /// Gives up bytes that were kept only to be looked at. Nothing else would: what is in no list can't be discarded,
@@ -258,32 +258,29 @@ impl Archive {
         record: &ObjectRecord,
         receipt: ReceiptId,
         observation: Option<Observation>,
-    ) -> Result<Standing, ArchiveError> {
-        let standing = self.file(record, receipt)?;
+    ) -> Result<Disposition, ArchiveError> {
+        let disposition = self.file(record, receipt)?;
         self.learn_charset(&record.receipt, observation)?;
-        Ok(standing)
+        Ok(disposition)
     }
 
     /// Files a durable object in the catalogue, and tells the packs that it is filed.
-    pub fn file(&self, record: &ObjectRecord, receipt: ReceiptId) -> Result<Standing, ArchiveError> {
-        let standing = self.file_with(record, Batch::new())?;
+    pub fn file(&self, record: &ObjectRecord, receipt: ReceiptId) -> Result<Disposition, ArchiveError> {
+        let disposition = self.file_with(record, Batch::new())?;
         self.pixels.settled(receipt);
-        Ok(standing)
+        Ok(disposition)
     }
 
     /// As `file`, in one write with `batch`; the packs are not told.
-    pub(super) fn file_with(&self, record: &ObjectRecord, mut batch: Batch) -> Result<Standing, ArchiveError> {
-        let _writing = self.writing();
-        let standing = catalogue::standing(&*self.engine, record)?;
-        let mut totals = catalogue::totals(&*self.engine)?;
-        let at_ms = record.receipt.received_ms;
-        catalogue::record(&*self.engine, record, &standing, at_ms, &mut totals, &mut batch)?;
-        catalogue::put_totals(&mut batch, &totals);
-        if standing == Standing::New {
-            flags::note(&*self.engine, record, &mut batch)?;
+    pub(super) fn file_with(&self, record: &ObjectRecord, mut batch: Batch) -> Result<Disposition, ArchiveError> {
+        let _writing = self.catalogue.lock();
+        let disposition =
+            catalogue::classify_and_record(self.catalogue.view(), record, record.receipt.received_ms, &mut batch)?;
+        if disposition == Disposition::New {
+            flags::note(self.catalogue.view(), record, &mut batch)?;
         }
-        self.engine.submit(batch)?;
-        Ok(standing)
+        self.catalogue.submit(batch)?;
+        Ok(disposition)
     }
 }
 

@@ -16,10 +16,10 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::decode;
+use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Receipt};
 use tessera_storage::engine::{Batch, View};
 use tessera_storage::pixels::{ObjectHash, RecordKind, Recovered, StoreError};
 
-use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Receipt};
 use super::ingest::{IngestError, announced_in, check_announced};
 use super::{Archive, ArchiveError, describe};
 use crate::dicom::facts::ObjectFacts;
@@ -130,7 +130,7 @@ impl Archive {
 
     fn try_unfiled_again(&self) -> Result<(), ArchiveError> {
         loop {
-            let pairs = self.engine.scan_prefix(CATALOGUE, &[UNFILED], NOTES)?;
+            let pairs = self.catalogue.view().scan_prefix(CATALOGUE, &[UNFILED], NOTES)?;
             if pairs.is_empty() {
                 return Ok(());
             }
@@ -147,7 +147,7 @@ impl Archive {
     fn file_notes(&self, kind: u8, file: fn(&Self, &Note, Batch) -> anyhow::Result<()>) -> anyhow::Result<u64> {
         let mut done = 0;
         loop {
-            let notes = notes(&*self.engine, kind)?;
+            let notes = notes(self.catalogue.view(), kind)?;
             if notes.is_empty() {
                 return Ok(done);
             }

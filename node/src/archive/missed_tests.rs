@@ -6,12 +6,13 @@ use tessera_consensus::ids::HashAlgorithm;
 use tessera_consensus::wire::encode;
 use tessera_federation::wire::v1::{Manifest, ObjectContent};
 use tessera_policy::Uid as PolicyUid;
+use tessera_site::catalogue::{self, copies};
 use tessera_storage::engine::{Batch, wait_durable};
 use tessera_storage::pixels::ObjectHash;
 
 use super::ingest::{IngestError, Origin, now_ms};
+use super::missed;
 use super::testing::{Bench, HOUR_MS, arrive, copy_id, data_set, engine, manifest, whole};
-use super::{catalogue, copies, missed};
 use crate::dicom::identifiers::Uid;
 use crate::dicom::syntax::{DEFLATED, EXPLICIT_LITTLE};
 use crate::dicom::testing::DataSetBuilder;
@@ -133,7 +134,7 @@ fn what_was_given_up_stays_so_when_the_index_is_made_again() {
     let bench = Bench::new();
     let sent = data_set(STUDY, "1.2.3.1.1", "a copy");
     whole(&bench.archive, &copy_id("county-b", 1, 1), std::slice::from_ref(&sent));
-    bench.archive.give_up_old_copies(now_ms() + 2 * HOUR_MS).expect("given up");
+    bench.archive.evict_expired_copies(now_ms() + 2 * HOUR_MS).expect("given up");
     let own = data_set(STUDY, "1.2.3.1.2", "own, and discarded");
     bench.device_sends(&own);
     bench.archive.pixels().forget_and_wait(&ObjectHash::of(&own), b"").expect("forgotten");
@@ -221,7 +222,7 @@ fn bytes_that_a_holder_lied_about_hold_up_no_start_and_go_with_the_copy() {
         let bench = bench.restart(database);
         assert_eq!(warnings(&bench), Vec::<String>::new());
         assert_eq!(copies::objects(bench.view(), &id, None).expect("objects"), []);
-        bench.archive.give_up_old_copies(now_ms() + 2 * HOUR_MS).expect("given up");
+        bench.archive.evict_expired_copies(now_ms() + 2 * HOUR_MS).expect("given up");
         assert!(!bench.has(bytes), "sealed in the packs for ever");
     }
 }

@@ -3,29 +3,27 @@
 //! The packs of the pixel store are the truth about what was received: each record carries its receipt, and the
 //! catalogue is derived from them. A study is registered in the ledger by [`crate::member`], from the catalogue.
 //!
-//! - [`catalogue`]: the records and their keys
+//! The catalogue itself is [`tessera_site::catalogue`]. This module holds what touches pixels, files and DICOM.
+//!
 //! - `files`: objects as DICOM files outside
 //! - [`describe`]: from a data set to the catalogue's words
 //! - [`charsets`]: the character set of ambiguous text
 //! - [`flags`]: senders whose text belies their character set
 //! - [`ingest`]: what happens to one received object
 //! - [`missed`]: what a crash kept from the catalogue
-//! - [`copies`], [`copying`], [`turns`]: what was fetched from other sites, kept apart from the own studies
+//! - [`copying`]: what was fetched from other sites, kept apart from the own studies
 //! - [`aside`]: how much may be kept of senders that nobody listed
-//! - [`quarantine`], [`releasing`], [`review`]: what was put aside, and what a person decides about it
-//! - [`summary`], [`correction`], [`holds`]: whose a study is, changing that, and pausing disclosure meanwhile
+//! - [`releasing`], [`review`]: what was put aside, and what a person decides about it
+//! - [`correction`]: rewriting a study's objects with corrected patient attributes
+//! - [`messages`]: texts for operators about catalogue states
 //! - [`space`]: what nobody needs goes back to the file system
 //! - [`scrubbing`]: looking after the disk, and naming what is damaged
 //! - [`sink`], [`import`]: the doors
 
 pub mod aside;
-#[path = "../../../federation/site/src/catalogue/records.rs"]
-pub mod catalogue;
 #[cfg(test)]
 mod catalogue_tests;
 pub mod charsets;
-#[path = "../../../federation/site/src/catalogue/copies.rs"]
-pub mod copies;
 pub mod copying;
 #[cfg(test)]
 mod copying_tests;
@@ -33,15 +31,12 @@ pub mod correction;
 pub mod describe;
 mod files;
 pub mod flags;
-#[path = "../../../federation/site/src/catalogue/holds.rs"]
-pub mod holds;
 pub mod import;
 pub mod ingest;
+pub mod messages;
 pub mod missed;
 #[cfg(test)]
 mod missed_tests;
-#[path = "../../../federation/site/src/catalogue/quarantine.rs"]
-pub mod quarantine;
 #[cfg(test)]
 mod quarantine_tests;
 pub mod releasing;
@@ -49,30 +44,20 @@ pub mod review;
 pub mod scrubbing;
 pub mod sink;
 pub mod space;
-#[path = "../../../federation/site/src/catalogue/summary.rs"]
-pub mod summary;
 #[cfg(test)]
 pub mod testing;
-#[path = "../../../federation/site/src/catalogue/study_locks.rs"]
-pub mod turns;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tessera_storage::engine::{Batch, Engine, EngineError, Table};
+use tessera_site::catalogue::{CATALOGUE, Catalogue, CatalogueError, copies};
+use tessera_storage::engine::{Batch, Engine, EngineError, Table, Ticket, wait_durable};
 use tessera_storage::pixels::{PixelStore, Recovered, SiteKey, StoreError, StoreOptions};
 use tokio::sync::RwLock;
 
 use crate::config::Config;
-use catalogue::{CATALOGUE, CatalogueError, Phase, StudyRecord};
-use turns::Turns;
-
-/// Studies closed in one go.
-const CLOSING_MAX: usize = 1024;
-/// Studies in reception that are looked at.
-pub const RECEIVING_MAX: usize = 100_000;
 
 /// Commands on their way to the ledger; in the archive's database, so that a change and its command are one write.
 pub const OUTBOX: Table = "outbox";
@@ -119,17 +104,13 @@ impl ArchiveError {
 
 /// The archive of one node. Cheap to share; all methods may be called from any thread.
 pub struct Archive {
-    engine: Arc<dyn Engine>,
+    catalogue: Arc<Catalogue>,
     pixels: Arc<PixelStore>,
-    /// Held from the reading of the catalogue to the submit of its change: one writer, so that two associations
-    /// that bring the same new patient or study make one record of it.
-    writer: Mutex<()>,
     /// Shared from the writing of an object's bytes to the filing of it, alone while bytes are forgotten: what is being
-    /// taken in is never forgotten in between. Taken before `writer`.
+    /// taken in is never forgotten in between. Taken before the catalogue's writer lock.
     keeping: RwLock<()>,
     /// Packs of which nothing is needed any more: they go first when space is given back.
     emptied: Mutex<BTreeSet<u64>>,
-    turns: Turns,
     /// Bytes of objects of unlisted senders that are being received.
     coming_aside: AtomicU64,
     config: Config,
@@ -149,6 +130,8 @@ impl Archive {
         config: Config,
     ) -> anyhow::Result<Arc<Self>> {
         let options = StoreOptions { free_bytes_min: config.archive.free_bytes_min, ..Default::default() };
+        let catalogue = Catalogue::new(engine);
+        let engine = catalogue.engine().clone();
         // Called before the store can read objects: what was missed is noted durably, and filed below.
         let noting = engine.clone();
         let mut on_recovered = |recovered: Recovered| {
@@ -156,29 +139,30 @@ impl Archive {
             missed::note(&mut batch, &recovered);
             noting.submit(batch).map(drop).map_err(StoreError::from)
         };
-        let (store, report) = PixelStore::open(pixels, site_key, engine.clone(), options, &mut on_recovered)?;
+        let (store, report) = PixelStore::open(pixels, site_key, engine, options, &mut on_recovered)?;
         let archive = Arc::new(Self {
-            engine,
+            catalogue,
             pixels: Arc::new(store),
-            writer: Mutex::new(()),
             keeping: RwLock::new(()),
             emptied: Mutex::default(),
-            turns: Turns::default(),
             coming_aside: AtomicU64::new(0),
             config,
             condition: scrubbing::Condition::default(),
         });
-        catalogue::complete_by_bytes(&*archive.engine)?;
-        summary::record_site_issuers(&*archive.engine, &archive.config)?;
-        holds::upgrade(&*archive.engine)?;
+        let issuers: Vec<_> = archive.config.site.iter().map(|site| (site.id.clone(), site.issuer.clone())).collect();
+        archive.catalogue.upgrade(&issuers)?;
         let filed = archive.file_missed()?;
-        archive.refresh_stale_studies()?;
+        archive.catalogue.refresh_stale_studies()?;
         tracing::info!(filed, ?report, "archive opened");
         Ok(archive)
     }
 
+    pub fn catalogue(&self) -> &Arc<Catalogue> {
+        &self.catalogue
+    }
+
     pub fn engine(&self) -> &Arc<dyn Engine> {
-        &self.engine
+        self.catalogue.engine()
     }
 
     pub fn pixels(&self) -> &Arc<PixelStore> {
@@ -194,58 +178,20 @@ impl Archive {
         &self.condition
     }
 
-    /// Who is alone with a study.
-    pub fn turns(&self) -> &Turns {
-        &self.turns
-    }
-
-    /// The lock under which the catalogue is read and changed.
-    pub fn writing(&self) -> MutexGuard<'_, ()> {
-        locked(&self.writer)
-    }
-
-    /// Studies for which nothing arrived for `quiet_ms` and whose present revision is not closed yet: those behind the
-    /// UID `after` first, then from the beginning.
-    pub fn quiet_studies(&self, now_ms: u64, quiet_ms: u64, after: &str) -> Result<Vec<StudyRecord>, ArchiveError> {
-        let mut quiet = Vec::new();
-        for uid in catalogue::receiving_from(&*self.engine, after, RECEIVING_MAX)? {
-            if quiet.len() == CLOSING_MAX {
-                break;
-            }
-            let Some(study) = catalogue::study(&*self.engine, &uid)? else { continue };
-            if study.last_received_ms > now_ms {
-                self.received_at(&uid, now_ms)?;
-            } else if study.last_received_ms <= now_ms.saturating_sub(quiet_ms)
-                && matches!(study.phase, Phase::Receiving { .. })
-            {
-                quiet.push(study);
-            }
-        }
-        Ok(quiet)
-    }
-
-    /// The clock was ahead when the study came, and was set right: the quiet period begins now, not when the right
-    /// clock has come to where the wrong one stood.
-    fn received_at(&self, uid: &str, now_ms: u64) -> Result<(), ArchiveError> {
-        let _writing = self.writing();
-        let Some(study) = catalogue::study(&*self.engine, uid)? else { return Ok(()) };
-        let mut batch = Batch::new();
-        catalogue::put_study(
-            &mut batch,
-            &StudyRecord { last_received_ms: study.last_received_ms.min(now_ms), ..study },
-        );
-        self.submit(batch)
-    }
-
     /// An error once a write has failed: nothing may go on from there.
     pub fn check_alive(&self) -> Result<(), ArchiveError> {
-        self.engine.get(CATALOGUE, b"")?;
+        self.catalogue.view().get(CATALOGUE, b"")?;
         Ok(self.pixels.check_alive()?)
     }
 
     /// Submits a change of the catalogue.
     pub fn submit(&self, batch: Batch) -> Result<(), ArchiveError> {
-        self.engine.submit(batch)?;
+        self.catalogue.submit(batch)?;
         Ok(())
+    }
+
+    /// Blocks until a submitted change is durable.
+    fn wait_durable(&self, ticket: Ticket) -> Result<(), EngineError> {
+        wait_durable(&**self.engine(), ticket)
     }
 }

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
+use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
+use tessera_site::catalogue::{self, Phase, Quarantine};
 use tessera_storage::MemoryEngine;
 
-use super::catalogue::{self, Phase, Quarantine};
 use super::ingest::{Origin, now_ms};
-use super::quarantine::{self, Became, Decision, Ground, Item, ItemId, Selection, Why};
 use super::releasing::{Action, Undecided};
 use super::testing::{data_set, open};
 use super::{Archive, TABLES};
@@ -28,8 +28,8 @@ fn stranger() -> Origin {
     Origin::Association { calling_ae: "CT9".into(), called_ae: "TESSERA".into(), address }
 }
 
-fn ground() -> Ground {
-    Ground::new("operator-1", "the device is known").expect("a ground")
+fn justification() -> Justification {
+    Justification::new("operator-1", "the device is known").expect("a justification")
 }
 
 impl Bench {
@@ -59,10 +59,10 @@ impl Bench {
         items.remove(0)
     }
 
-    fn decides(&self, item: &Item, action: Action) -> Result<Became, Undecided> {
+    fn decides(&self, item: &Item, action: Action) -> Result<Outcome, Undecided> {
         let mut became = None;
         let items = std::slice::from_ref(item);
-        self.archive.decide(items, action, &ground(), |_, result| became = Some(result)).expect("a disk");
+        self.archive.decide(items, action, &justification(), |_, result| became = Some(result)).expect("a disk");
         became.expect("the item was decided about")
     }
 
@@ -97,15 +97,15 @@ fn an_unknown_senders_object_is_released_into_its_study_and_the_decision_is_kept
     let object = data_set(STUDY, INSTANCE, "one");
     bench.arrives(stranger(), &object);
     let item = bench.only_item();
-    assert_eq!(item.why, Why::Quarantined(Quarantine::UnknownSender));
+    assert_eq!(item.reason, Reason::Quarantined(Quarantine::UnknownSender));
     assert_eq!((bench.totals(), bench.current()), ((0, 0, 0, 1), None));
-    assert_eq!(bench.decides(&item, Action::Release).expect("released"), Became::Filed);
+    assert_eq!(bench.decides(&item, Action::Release).expect("released"), Outcome::Filed);
     assert_eq!((bench.totals(), bench.current()), ((1, 1, 0, 0), Some(hash(&object))));
     let study = catalogue::study(&**bench.archive.engine(), STUDY).expect("the catalogue").expect("a study");
     assert_eq!(study.phase, Phase::Receiving { revision: 0 });
     assert!(matches!(bench.decides(&item, Action::Discard), Err(Undecided::Gone)), "a decision is made once");
     let [(id, decision)]: [(ItemId, Decision); 1] = bench.decisions().try_into().expect("one decision");
-    assert_eq!((id, decision.ground, decision.became), (item.id(), ground(), Became::Filed));
+    assert_eq!((id, decision.justification, decision.outcome), (item.id(), justification(), Outcome::Filed));
     assert_eq!(decision.record, item.record);
 }
 
@@ -116,10 +116,10 @@ fn resends_of_an_unknown_sender_are_released_together() {
     bench.arrives(stranger(), &object);
     bench.arrives(Origin::Import, &object);
     let item = bench.only_item();
-    assert_eq!(bench.decides(&item, Action::Release).expect("released"), Became::KnownAlready);
+    assert_eq!(bench.decides(&item, Action::Release).expect("released"), Outcome::KnownAlready);
     bench.arrives(stranger(), &data_set(STUDY, INSTANCE, "other content"));
-    assert_eq!(bench.decides(&bench.only_item(), Action::Release).expect("released"), Became::Variant);
-    assert_eq!(bench.only_item().why, Why::Variant);
+    assert_eq!(bench.decides(&bench.only_item(), Action::Release).expect("released"), Outcome::Variant);
+    assert_eq!(bench.only_item().reason, Reason::Variant);
     assert_eq!(bench.totals(), (1, 1, 1, 0));
 }
 
@@ -130,14 +130,14 @@ fn a_variant_takes_the_place_of_the_object_and_can_be_taken_back() {
     bench.arrives(Origin::Import, &first);
     bench.arrives(Origin::Import, &second);
     let variant = bench.only_item();
-    assert_eq!((variant.why, bench.current()), (Why::Variant, Some(hash(&first))));
+    assert_eq!((variant.reason, bench.current()), (Reason::Variant, Some(hash(&first))));
     // As the registrar does once the study is quiet.
     let mut study = catalogue::study(&**bench.archive.engine(), STUDY).expect("the catalogue").expect("a study");
     let mut batch = tessera_storage::engine::Batch::new();
     assert_eq!(catalogue::close(&mut study, &mut batch), 1);
     bench.archive.submit(batch).expect("submitted");
 
-    assert_eq!(bench.decides(&variant, Action::Release).expect("released"), Became::InPlaceOf(hash(&first)));
+    assert_eq!(bench.decides(&variant, Action::Release).expect("released"), Outcome::InPlaceOf(hash(&first)));
     assert_eq!((bench.totals(), bench.current()), ((1, 1, 0, 0), Some(hash(&second))));
     let study = catalogue::study(&**bench.archive.engine(), STUDY).expect("the catalogue").expect("a study");
     assert_eq!((study.phase, study.objects), (Phase::Receiving { revision: 1 }, 1), "a new revision will say so");
@@ -145,7 +145,10 @@ fn a_variant_takes_the_place_of_the_object_and_can_be_taken_back() {
     // Nothing was deleted: the one that was superseded is still here, and comes back by the same way.
     assert!(catalogue::is_own(&**bench.archive.engine(), INSTANCE, &hash(&first)).expect("the catalogue"));
     bench.arrives(Origin::Import, &first);
-    assert_eq!(bench.decides(&bench.only_item(), Action::Release).expect("released"), Became::InPlaceOf(hash(&second)));
+    assert_eq!(
+        bench.decides(&bench.only_item(), Action::Release).expect("released"),
+        Outcome::InPlaceOf(hash(&second))
+    );
     assert_eq!((bench.current(), bench.decisions().len()), (Some(hash(&first)), 2));
     assert_eq!(bench.totals(), (1, 1, 0, 0));
 }
@@ -159,7 +162,7 @@ fn what_is_unsound_stays_and_can_be_discarded() {
     let refused = bench.decides(&item, Action::Release).expect_err("it collides");
     assert!(matches!(refused, Undecided::Unsound(Quarantine::ObjectOfAnotherStudy)), "{refused}");
     assert_eq!((bench.aside().len(), bench.decisions().len()), (1, 0));
-    assert_eq!(bench.decides(&item, Action::Discard).expect("discarded"), Became::Discarded);
+    assert_eq!(bench.decides(&item, Action::Discard).expect("discarded"), Outcome::Discarded);
     assert_eq!((bench.totals(), bench.aside().len()), ((1, 1, 0, 0), 0));
     // The same bytes once more, later, are another item.
     while now_ms() <= item.record.receipt.received_ms {
@@ -191,7 +194,7 @@ fn crash_around(action: Action, variant: bool) {
             bench.arrives(stranger(), &data_set(STUDY, INSTANCE, "second"));
         }
         let (item, before, first) = (bench.only_item(), disk.unsynced(), bench.current());
-        bench.archive.decide_one(&item, action, &ground()).expect("decided");
+        bench.archive.decide_one(&item, action, &justification()).expect("decided");
         assert_eq!(disk.unsynced(), before + 1, "a decision is one write");
         let wanted = (bench.totals(), bench.current());
         let bench = bench.restart(disk.crash(before + writes));
@@ -211,9 +214,9 @@ fn items_and_grounds_are_checked_where_they_come_in() {
         assert!(ItemId::parse(wrong).is_err(), "{wrong}");
     }
     assert!(ItemId::parse(" 0123456789ABCDEF ").is_ok());
-    assert!(Ground::new("operator-1", " ").is_err_and(|error| error == "the reason is required"));
-    assert!(Ground::new("", "a reason").is_err_and(|error| error == "the user name is required"));
-    assert!(Ground::new("operator-1", &"x".repeat(1001)).is_err());
+    assert!(Justification::new("operator-1", " ").is_err_and(|error| error.to_string() == "the reason is required"));
+    assert!(Justification::new("", "a reason").is_err_and(|error| error.to_string() == "the user name is required"));
+    assert!(Justification::new("operator-1", &"x".repeat(1001)).is_err());
 }
 
 #[test]

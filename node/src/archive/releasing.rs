@@ -10,13 +10,14 @@
 //! Each item is decided alone, in one write under the writer's lock; one that can't be is told, and stays. The caller is
 //! answered when all of it is durable.
 
-use tessera_storage::engine::{Batch, Ticket, wait_durable};
+use tessera_site::catalogue::quarantine::{self, Decision, Item, Justification, Outcome, Reason};
+use tessera_site::catalogue::{self, CatalogueError, Disposition, ObjectRecord, Quarantine, summary};
+use tessera_storage::engine::{Batch, Ticket};
 use tessera_storage::pixels::ObjectHash;
 
-use super::catalogue::{self, CatalogueError, ObjectRecord, Quarantine, Standing};
 use super::ingest::now_ms;
-use super::quarantine::{self, Became, Decision, Ground, Item, Why};
-use super::{Archive, flags, summary};
+use super::messages::quarantine_sentence;
+use super::{Archive, flags};
 
 /// What is to be done with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +33,7 @@ pub enum Undecided {
     Gone,
     #[error(
         "{}; it cannot be released: have it resent, or save it to a file, correct it and import the file",
-        .0.sentence()
+        quarantine_sentence(*.0)
     )]
     Unsound(Quarantine),
     #[error(
@@ -61,21 +62,21 @@ impl Archive {
         &self,
         items: &[Item],
         action: Action,
-        ground: &Ground,
-        mut done: impl FnMut(&Item, Result<Became, Undecided>),
+        justification: &Justification,
+        mut done: impl FnMut(&Item, Result<Outcome, Undecided>),
     ) -> Result<(), Undecided> {
         let mut last: Option<Ticket> = None;
         for item in items {
-            let decided = self.decide_one(item, action, ground);
+            let decided = self.decide_one(item, action, justification);
             if let Ok((_, ticket)) = &decided {
                 last = Some(*ticket);
             }
-            done(item, decided.map(|(became, _)| became));
+            done(item, decided.map(|(outcome, _)| outcome));
         }
-        self.refresh_stale_studies()?;
+        self.catalogue.refresh_stale_studies()?;
         // In the order in which they were submitted: the last one's durability is that of all.
         if let Some(ticket) = last {
-            wait_durable(&*self.engine, ticket)?;
+            self.wait_durable(ticket)?;
         }
         Ok(())
     }
@@ -84,49 +85,55 @@ impl Archive {
         &self,
         item: &Item,
         action: Action,
-        ground: &Ground,
-    ) -> Result<(Became, Ticket), Undecided> {
-        let record = match (action, item.why) {
-            (Action::Release, Why::Quarantined(Quarantine::UnknownSender)) => {
+        justification: &Justification,
+    ) -> Result<(Outcome, Ticket), Undecided> {
+        let record = match (action, item.reason) {
+            (Action::Release, Reason::Quarantined(Quarantine::UnknownSender)) => {
                 self.as_from_known_sender(&item.record)?
             }
             // This release may read what an earlier one could not.
-            (Action::Release, Why::Quarantined(Quarantine::Damaged)) => {
+            (Action::Release, Reason::Quarantined(Quarantine::Damaged)) => {
                 let ObjectRecord { hash, receipt, .. } = item.record.clone();
                 self.describe_again(&ObjectHash::blake3(hash), receipt).unwrap_or_else(|_| item.record.clone())
             }
             _ => item.record.clone(),
         };
-        let _writing = self.writing();
-        let item = quarantine::again(&*self.engine, item)?.ok_or(Undecided::Gone)?;
+        let _writing = self.catalogue.lock();
+        let item = quarantine::reload(self.catalogue.view(), item)?.ok_or(Undecided::Gone)?;
         let mut batch = Batch::new();
-        let mut totals = catalogue::totals(&*self.engine)?;
-        let aside = match item.why {
-            Why::Quarantined(_) => &mut totals.quarantined,
-            Why::Variant => &mut totals.variants,
+        let mut totals = catalogue::totals(self.catalogue.view())?;
+        let aside = match item.reason {
+            Reason::Quarantined(_) => &mut totals.quarantined,
+            Reason::Variant => &mut totals.variants,
         };
         *aside = aside.saturating_sub(1);
         let decided_ms = now_ms();
-        let became = match (action, item.why) {
-            (Action::Discard, _) => Became::Discarded,
-            (Action::Release, Why::Quarantined(_)) => {
+        let outcome = match (action, item.reason) {
+            (Action::Discard, _) => Outcome::Discarded,
+            (Action::Release, Reason::Quarantined(_)) => {
                 self.file_released(&record, decided_ms, &mut totals, &mut batch)?
             }
-            (Action::Release, Why::Variant) => self.put_in_place(&record, decided_ms, &mut totals, &mut batch)?,
+            (Action::Release, Reason::Variant) => self.put_in_place(&record, decided_ms, &mut totals, &mut batch)?,
         };
         catalogue::put_totals(&mut batch, &totals);
-        if item.why == Why::Quarantined(Quarantine::UnknownSender) {
-            catalogue::unlisted_left(&*self.engine, item.record.size, &mut batch)?;
+        if item.reason == Reason::Quarantined(Quarantine::UnknownSender) {
+            catalogue::subtract_unlisted_bytes(self.catalogue.view(), item.record.size, &mut batch)?;
         }
-        let decision =
-            Decision { ground: ground.clone(), decided_ms, became, why: item.why, record: item.record.clone() };
+        let decision = Decision {
+            justification: justification.clone(),
+            decided_ms,
+            outcome,
+            reason: item.reason,
+            record: item.record.clone(),
+        };
         quarantine::put_decision(&mut batch, &item, &decision);
         if action == Action::Discard {
             quarantine::put_discarded(&mut batch, &item);
         }
-        let ticket = self.engine.submit(batch)?;
-        tracing::debug!(item = item.id().as_str(), ?became, by = ground.by, "quarantine decision recorded");
-        Ok((became, ticket))
+        let ticket = self.catalogue.submit(batch)?;
+        let by = &justification.by;
+        tracing::debug!(item = item.id().as_str(), became = ?outcome, by, "quarantine decision recorded");
+        Ok((outcome, ticket))
     }
 
     /// The sender may be on the list by now, with a character set of its own.
@@ -148,21 +155,21 @@ impl Archive {
         at_ms: u64,
         totals: &mut catalogue::Totals,
         batch: &mut Batch,
-    ) -> Result<Became, Undecided> {
-        let view = &*self.engine;
-        let standing = catalogue::standing_by_content(view, record)?;
-        let became = match standing {
-            Standing::New => Became::Filed,
-            Standing::Known => Became::KnownAlready,
-            Standing::Variant => Became::Variant,
-            Standing::Quarantined(Quarantine::StudyOfAnotherPatient) => return Err(Undecided::OtherPatient),
-            Standing::Quarantined(why) => return Err(Undecided::Unsound(why)),
+    ) -> Result<Outcome, Undecided> {
+        let view = self.catalogue.view();
+        let disposition = catalogue::classify_by_content(view, record)?;
+        let outcome = match disposition {
+            Disposition::New => Outcome::Filed,
+            Disposition::Known => Outcome::KnownAlready,
+            Disposition::Variant => Outcome::Variant,
+            Disposition::Quarantined(Quarantine::StudyOfAnotherPatient) => return Err(Undecided::OtherPatient),
+            Disposition::Quarantined(why) => return Err(Undecided::Unsound(why)),
         };
-        catalogue::record(view, record, &standing, at_ms, totals, batch)?;
-        if standing == Standing::New {
+        catalogue::record(view, record, &disposition, at_ms, totals, batch)?;
+        if disposition == Disposition::New {
             flags::note(view, record, batch)?;
         }
-        Ok(became)
+        Ok(outcome)
     }
 
     fn put_in_place(
@@ -171,8 +178,8 @@ impl Archive {
         at_ms: u64,
         totals: &mut catalogue::Totals,
         batch: &mut Batch,
-    ) -> Result<Became, Undecided> {
-        let view = &*self.engine;
+    ) -> Result<Outcome, Undecided> {
+        let view = self.catalogue.view();
         let current = catalogue::object(view, &variant.description.sop_instance)?.ok_or(Undecided::NoObject)?;
         if current.description.series != variant.description.series {
             return Err(Undecided::OtherSeries);
@@ -184,6 +191,6 @@ impl Archive {
         }
         catalogue::supersede(view, &current, variant, at_ms, totals, batch)?;
         flags::note(view, variant, batch)?;
-        Ok(Became::InPlaceOf(current.hash))
+        Ok(Outcome::InPlaceOf(current.hash))
     }
 }

@@ -7,11 +7,12 @@ use std::fs::File;
 use std::sync::Arc;
 
 use anyhow::Context;
+use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
+use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
 use tessera_storage::pixels::ObjectHash;
 
 use super::Archive;
-use super::catalogue::{self, Description, ObjectRecord, Quarantine, Standing};
-use super::quarantine::{self, Became, Decision, Ground, Item, ItemId, Selection, Why};
+use super::messages::{quarantine_sentence, reason_sentence};
 use super::releasing::Action;
 use crate::control::server::Reporter;
 use crate::control::wire::{
@@ -25,8 +26,8 @@ use crate::member::rfc3339;
 pub const ITEMS_MAX: usize = 10_000;
 
 fn ids(texts: &[String]) -> anyhow::Result<BTreeSet<ItemId>> {
-    let parsed: Result<BTreeSet<_>, String> = texts.iter().map(|text| ItemId::parse(text)).collect();
-    let ids = parsed.map_err(anyhow::Error::msg)?;
+    let parsed: Result<BTreeSet<_>, _> = texts.iter().map(|text| ItemId::parse(text)).collect();
+    let ids = parsed.map_err(|error| anyhow::anyhow!("{error}; `tessera quarantine` lists the IDs"))?;
     anyhow::ensure!(ids.len() <= ITEMS_MAX, "at most {ITEMS_MAX} items at a time");
     Ok(ids)
 }
@@ -41,7 +42,7 @@ impl Archive {
         };
         let archive = self.clone();
         let limit = (call.limit as usize).min(ITEMS_MAX);
-        let selected = move || quarantine::selected(&*archive.engine, &selection, limit);
+        let selected = move || quarantine::selected(archive.catalogue.view(), &selection, limit);
         let (items, count) = tokio::task::spawn_blocking(selected).await??;
         Ok(QuarantineListDone { count, items: items.iter().map(shown).collect() })
     }
@@ -62,20 +63,20 @@ impl Archive {
     }
 
     fn items(&self, texts: &[String]) -> anyhow::Result<Vec<Item>> {
-        Ok(quarantine::selected(&*self.engine, &Selection::Items(ids(texts)?), ITEMS_MAX)?.0)
+        Ok(quarantine::selected(self.catalogue.view(), &Selection::Items(ids(texts)?), ITEMS_MAX)?.0)
     }
 
     fn shown_whole(&self, item: &Item) -> anyhow::Result<QuarantineShowDone> {
         let record = &item.record;
-        let current = catalogue::object(&*self.engine, &record.description.sop_instance)?;
+        let current = catalogue::object(self.catalogue.view(), &record.description.sop_instance)?;
         Ok(QuarantineShowDone {
             item: shown(item),
             series_uid: record.description.series.clone(),
             transfer_syntax: record.receipt.transfer_syntax.clone(),
             hash: ObjectHash::blake3(record.hash).to_string(),
             called_ae: record.receipt.called_ae.clone(),
-            differs: match (item.why, &current) {
-                (Why::Variant, Some(current)) => differences(current, record),
+            differs: match (item.reason, &current) {
+                (Reason::Variant, Some(current)) => differences(current, record),
                 _ => Vec::new(),
             },
             release: self.release_would(item)?,
@@ -83,20 +84,20 @@ impl Archive {
     }
 
     fn release_would(&self, item: &Item) -> anyhow::Result<String> {
-        if item.why == Why::Variant {
+        if item.reason == Reason::Variant {
             return Ok(
                 "it replaces the object with the same UID in a new revision of the study; that object is kept as \
                  superseded"
                     .into(),
             );
         }
-        Ok(match catalogue::standing_by_content(&*self.engine, &item.record)? {
-            Standing::New => "it is added to its study".into(),
-            Standing::Known => {
+        Ok(match catalogue::classify_by_content(self.catalogue.view(), &item.record)? {
+            Disposition::New => "it is added to its study".into(),
+            Disposition::Known => {
                 "it only leaves the quarantine, because the archive already has an identical object".into()
             }
-            Standing::Variant => "it becomes a variant of an object that is in the archive".into(),
-            Standing::Quarantined(why) => format!("not possible: {}", why.sentence()),
+            Disposition::Variant => "it becomes a variant of an object that is in the archive".into(),
+            Disposition::Quarantined(why) => format!("not possible: {}", quarantine_sentence(why)),
         })
     }
 
@@ -105,10 +106,11 @@ impl Archive {
         call: QuarantineDecideCall,
         reporter: Reporter,
     ) -> anyhow::Result<QuarantineDecideDone> {
-        let ground = Ground::new(&call.by, &call.reason).map_err(anyhow::Error::msg)?;
+        let justification = Justification::new(&call.by, &call.reason)?;
         let action = if call.release { Action::Release } else { Action::Discard };
         let archive = self.clone();
-        let done = tokio::task::spawn_blocking(move || archive.decide_all(&call.items, action, &ground, &reporter));
+        let done =
+            tokio::task::spawn_blocking(move || archive.decide_all(&call.items, action, &justification, &reporter));
         done.await?
     }
 
@@ -116,7 +118,7 @@ impl Archive {
         &self,
         numbers: &[String],
         action: Action,
-        ground: &Ground,
+        justification: &Justification,
         reporter: &Reporter,
     ) -> anyhow::Result<QuarantineDecideDone> {
         let mut done = QuarantineDecideDone::default();
@@ -129,13 +131,13 @@ impl Archive {
         }
         let total = items.len() as u64;
         let mut count = 0;
-        self.decide(&items, action, ground, |item, became| {
+        self.decide(&items, action, justification, |item, became| {
             match became {
-                Ok(Became::Filed) => done.filed += 1,
-                Ok(Became::KnownAlready) => done.known_already += 1,
-                Ok(Became::Variant) => done.variants += 1,
-                Ok(Became::InPlaceOf(_)) => done.replaced += 1,
-                Ok(Became::Discarded) => done.discarded += 1,
+                Ok(Outcome::Filed) => done.filed += 1,
+                Ok(Outcome::KnownAlready) => done.known_already += 1,
+                Ok(Outcome::Variant) => done.variants += 1,
+                Ok(Outcome::InPlaceOf(_)) => done.replaced += 1,
+                Ok(Outcome::Discarded) => done.discarded += 1,
                 Err(error) => done.refused.push((item.id().as_str().to_owned(), error.to_string())),
             }
             count += 1;
@@ -146,7 +148,7 @@ impl Archive {
         let QuarantineDecideDone { filed, known_already, variants, replaced, discarded, refused } = &done;
         let stay = refused.len();
         tracing::info!(
-            by = ground.by,
+            by = justification.by,
             filed,
             known_already,
             variants,
@@ -162,17 +164,17 @@ impl Archive {
         let archive = self.clone();
         let limit = (call.limit as usize).min(ITEMS_MAX);
         let (decisions, count) =
-            tokio::task::spawn_blocking(move || quarantine::decisions(&*archive.engine, limit)).await??;
+            tokio::task::spawn_blocking(move || quarantine::decisions(archive.catalogue.view(), limit)).await??;
         let decisions = decisions.into_iter().map(|(id, decision)| decision_shown(&id, &decision));
         Ok(QuarantineDecisionsDone { count, decisions: decisions.collect() })
     }
 }
 
 fn shown(item: &Item) -> QuarantineShown {
-    shown_as(&item.id(), item.why, &item.record)
+    shown_as(&item.id(), item.reason, &item.record)
 }
 
-fn shown_as(id: &ItemId, why: Why, record: &ObjectRecord) -> QuarantineShown {
+fn shown_as(id: &ItemId, why: Reason, record: &ObjectRecord) -> QuarantineShown {
     let (d, receipt) = (&record.description, &record.receipt);
     QuarantineShown {
         item: id.as_str().to_owned(),
@@ -184,9 +186,9 @@ fn shown_as(id: &ItemId, why: Why, record: &ObjectRecord) -> QuarantineShown {
         sop_instance: d.sop_instance.clone(),
         study_uid: d.study.clone(),
         why: match why {
-            Why::Quarantined(Quarantine::Damaged) => why.sentence().to_owned(),
-            _ if record.is_damaged => format!("{}; {}", why.sentence(), Quarantine::Damaged.sentence()),
-            _ => why.sentence().to_owned(),
+            Reason::Quarantined(Quarantine::Damaged) => reason_sentence(why).to_owned(),
+            _ if record.is_damaged => format!("{}; {}", reason_sentence(why), quarantine_sentence(Quarantine::Damaged)),
+            _ => reason_sentence(why).to_owned(),
         },
         bytes: record.size,
         patient: format!("{}/{}", d.issuer, d.patient_id),
@@ -198,15 +200,15 @@ fn shown_as(id: &ItemId, why: Why, record: &ObjectRecord) -> QuarantineShown {
 }
 
 fn decision_shown(id: &ItemId, decision: &Decision) -> DecisionShown {
-    let became = match decision.became {
-        Became::Filed => "released into its study".into(),
-        Became::KnownAlready => "released; the archive already had an identical object".into(),
-        Became::Variant => "released as a variant".into(),
-        Became::InPlaceOf(hash) => format!("released, replacing {}", ObjectHash::blake3(hash)),
-        Became::Discarded => "discarded".into(),
+    let became = match decision.outcome {
+        Outcome::Filed => "released into its study".into(),
+        Outcome::KnownAlready => "released; the archive already had an identical object".into(),
+        Outcome::Variant => "released as a variant".into(),
+        Outcome::InPlaceOf(hash) => format!("released, replacing {}", ObjectHash::blake3(hash)),
+        Outcome::Discarded => "discarded".into(),
     };
-    let item = shown_as(id, decision.why, &decision.record);
-    let Ground { by, reason } = decision.ground.clone();
+    let item = shown_as(id, decision.reason, &decision.record);
+    let Justification { by, reason } = decision.justification.clone();
     DecisionShown { decided: rfc3339(decision.decided_ms), by, reason, became, item }
 }
 

@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tessera_site::catalogue::{self, ObjectRecord, copies};
 use tessera_storage::pixels::{Damage, ObjectHash, ScrubCursor, ScrubReport};
 
-use super::catalogue::{self, ObjectRecord};
-use super::{Archive, TABLES, copies, locked};
+use super::{Archive, TABLES, locked};
 
 /// What looking after the disk may take of its bandwidth.
 pub const PACE_BYTES_PER_S: u64 = 8 * 1024 * 1024;

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tessera_site::catalogue::{Disposition, Quarantine};
 use tessera_storage::pixels::LargeWriter;
 
 use super::Archive;
 use super::aside::Room;
-use super::catalogue::{Quarantine, Standing};
 use super::ingest::{Filed, IngestError, Origin};
+use super::messages::quarantine_sentence;
 use crate::dicom::sink::{Incoming, LargeObject, StoreOutcome, StoreSink};
 
 /// The archive as the receiver sees it.
@@ -22,11 +23,13 @@ pub struct ArchiveSink(pub Arc<Archive>);
 pub fn outcome(result: Result<Filed, IngestError>) -> StoreOutcome {
     match result {
         // Whatever it is put aside for besides: the sender may hold a whole one.
-        Ok(filed) if filed.is_damaged => StoreOutcome::Damaged { reason: Quarantine::Damaged.sentence().into() },
-        Ok(filed) => match filed.standing {
-            Standing::New | Standing::Known => StoreOutcome::Stored,
-            Standing::Variant => StoreOutcome::Variant,
-            Standing::Quarantined(_) => StoreOutcome::Quarantined,
+        Ok(filed) if filed.is_damaged => {
+            StoreOutcome::Damaged { reason: quarantine_sentence(Quarantine::Damaged).into() }
+        }
+        Ok(filed) => match filed.disposition {
+            Disposition::New | Disposition::Known => StoreOutcome::Stored,
+            Disposition::Variant => StoreOutcome::Variant,
+            Disposition::Quarantined(_) => StoreOutcome::Quarantined,
         },
         Err(error) => refused(&error),
     }
@@ -124,22 +127,22 @@ impl LargeObject for Large {
 
 #[cfg(test)]
 mod tests {
+    use tessera_site::catalogue::CatalogueError;
     use tessera_storage::engine::EngineError;
     use tessera_storage::pixels::StoreError;
 
     use super::super::ArchiveError;
-    use super::super::catalogue::CatalogueError;
     use super::*;
 
     #[test]
     fn a_damaged_object_is_told_as_one_whatever_else_it_is_put_aside_for() {
-        for (standing, is_damaged, expected) in [
-            (Standing::New, false, 0x0000),
-            (Standing::Quarantined(Quarantine::UnknownSender), false, 0x0000),
-            (Standing::Quarantined(Quarantine::UnknownSender), true, 0xB007),
-            (Standing::Quarantined(Quarantine::Damaged), true, 0xB007),
+        for (disposition, is_damaged, expected) in [
+            (Disposition::New, false, 0x0000),
+            (Disposition::Quarantined(Quarantine::UnknownSender), false, 0x0000),
+            (Disposition::Quarantined(Quarantine::UnknownSender), true, 0xB007),
+            (Disposition::Quarantined(Quarantine::Damaged), true, 0xB007),
         ] {
-            let told = outcome(Ok(Filed { standing, is_damaged, bytes: 1 })).outcome();
+            let told = outcome(Ok(Filed { disposition, is_damaged, bytes: 1 })).outcome();
             assert_eq!(told.dimse(), expected, "{told:?}");
         }
     }

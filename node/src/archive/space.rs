@@ -8,14 +8,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_site::catalogue::{CATALOGUE, quarantine};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::StoreError;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::catalogue::CATALOGUE;
-use super::quarantine;
 use super::{Archive, locked};
 
 /// Bytes that are read, or copied, in a second: a fraction of what the slowest disk does.
@@ -119,7 +118,7 @@ impl Archive {
     /// Gives up the bytes of what was discarded, unless something else here is made of them.
     fn forget_discarded(&self) -> anyhow::Result<()> {
         loop {
-            let some = quarantine::discarded(&*self.engine, FORGOTTEN_AT_ONCE)?;
+            let some = quarantine::discarded(self.catalogue.view(), FORGOTTEN_AT_ONCE)?;
             if some.is_empty() {
                 return Ok(());
             }
@@ -137,9 +136,9 @@ impl Archive {
 
 #[cfg(test)]
 mod tests {
+    use tessera_site::catalogue::quarantine::{Justification, Selection};
     use tessera_storage::pixels::ObjectHash;
 
-    use super::super::quarantine::{Ground, Selection};
     use super::super::releasing::Action;
     use super::super::testing::{data_set, open};
     use super::*;
@@ -165,8 +164,8 @@ mod tests {
         };
         let (items, count) = quarantine::selected(&**archive.engine(), &Selection::All, 10).expect("a list");
         assert_eq!(count, 2);
-        let ground = Ground::new("operator-1", "a test").expect("a ground");
-        archive.decide(&items, Action::Discard, &ground, |_, became| assert!(became.is_ok())).expect("a disk");
+        let justification = Justification::new("operator-1", "a test").expect("a justification");
+        archive.decide(&items, Action::Discard, &justification, |_, became| assert!(became.is_ok())).expect("a disk");
         assert!(has(&gone) && has(&needed), "a decision deletes nothing yet");
         let forgetting = archive.clone();
         tokio::task::spawn_blocking(move || forgetting.forget_discarded()).await.expect("it ends").expect("forgotten");

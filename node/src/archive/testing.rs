@@ -10,11 +10,11 @@ use tessera_consensus::{Hash, UnixMillis};
 use tessera_federation::wire::v1::{self, Manifest, ManifestObject, ObjectContent};
 use tessera_federation::{DisclosureId, RecordId};
 use tessera_policy::{Purpose, Uid as PolicyUid};
+use tessera_site::catalogue::copies::{Authorisation, CopyId};
 use tessera_storage::MemoryEngine;
 use tessera_storage::engine::Engine;
 use tessera_storage::pixels::{ObjectHash, SiteKey};
 
-use super::copies::{CopyId, Ground};
 use super::ingest::{Origin, now_ms};
 use super::{Archive, TABLES, describe};
 use crate::config::Config;
@@ -90,11 +90,11 @@ pub fn manifest(id: &CopyId, data_sets: &[Vec<u8>]) -> Manifest {
     manifest.sorted()
 }
 
-/// A ground that lasts an hour.
-pub fn ground(purpose: Purpose) -> Ground {
+/// An authorisation that lasts an hour.
+pub fn authorisation(purpose: Purpose) -> Authorisation {
     let now = now_ms();
     let disclosure = DisclosureId::from_bytes([1; 16]);
-    Ground { purpose, disclosure, seen: 1, fetched_ms: now, expires_ms: now + HOUR_MS }
+    Authorisation { purpose, disclosure, seen: 1, fetched_ms: now, expires_ms: now + HOUR_MS }
 }
 
 /// The copy is begun, and these of its objects arrive.
@@ -109,10 +109,10 @@ pub fn arrive(archive: &Archive, id: &CopyId, manifest: &Manifest, data_sets: &[
     Ok(())
 }
 
-/// The whole copy is here, on a ground that lasts an hour.
+/// The whole copy is here, on an authorisation that lasts an hour.
 pub fn whole(archive: &Archive, id: &CopyId, data_sets: &[Vec<u8>]) {
     arrive(archive, id, &manifest(id, data_sets), data_sets).expect("all arrives");
-    archive.complete_copy(id, ground(Purpose::Treatment)).expect("it is complete");
+    archive.catalogue().complete_copy(id, authorisation(Purpose::Treatment)).expect("it is complete");
 }
 
 /// An archive with its own folder, and a runtime for its doors.

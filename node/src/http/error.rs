@@ -6,12 +6,12 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_site::catalogue::CatalogueError;
 
 use tessera_storage::pixels::StoreError;
 
 use super::HolderRefused;
 use crate::archive::ArchiveError;
-use crate::archive::catalogue::CatalogueError;
 
 /// When a transfer is likely to have ended.
 const BUSY_SECONDS: u32 = 5;

@@ -9,14 +9,15 @@
 use axum::body::Body;
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
+use tessera_site::catalogue::copies::{self, CopyRecord};
+use tessera_site::catalogue::{self, StudyRecord};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::error::HttpError;
 use super::stream::{Sink, StreamError};
 use super::{Federated, HolderRefused, Service, blocking, whose};
 use crate::archive::Archive;
-use crate::archive::catalogue::{self, StudyRecord};
-use crate::archive::copies::{self, CopyRecord};
+use crate::archive::messages::COLLIDES;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryStudy};
 
 /// Fetches at one time.
@@ -75,7 +76,10 @@ pub fn is_open(federated: &dyn Federated, copy: &CopyRecord) -> bool {
 }
 
 fn why_closed(federated: &dyn Federated, copy: &CopyRecord, purpose: Option<Purpose>) -> Option<String> {
-    federated.copy_closed(copy, purpose).unwrap_or_else(|error| Some(format!("{error:#}")))
+    match federated.copy_closed(copy, purpose) {
+        Ok(closed) => closed.map(|closed| closed.to_string()),
+        Err(error) => Some(format!("{error:#}")),
+    }
 }
 
 /// Why what was found a moment ago may not be shown any more; asked again while it is sent.
@@ -108,7 +112,7 @@ impl Candidates {
             false => None,
         };
         let mut copies = copies::newest_first(copies::of_study(view, study)?);
-        copies.retain(|copy| is_holder(&copy.id.holder) && !copy.grounds.is_empty());
+        copies.retain(|copy| is_holder(&copy.id.holder) && !copy.authorisations.is_empty());
         let judged = |copy| {
             let why = why_closed(federated, &copy, purpose);
             (copy, why)
@@ -132,7 +136,7 @@ impl Candidates {
     /// Without what is another patient's.
     fn of_patient(mut self, records: &[HistoryStudy]) -> Result<Self, HttpError> {
         if self.own.is_some() && !records.iter().any(|row| row.here) {
-            return Err(HttpError::Conflict(copies::COLLIDES.into()));
+            return Err(HttpError::Conflict(COLLIDES.into()));
         }
         self.copies.retain(|(copy, _)| whose::is_among(records, &copy.id));
         Ok(self)
@@ -196,16 +200,14 @@ impl Service {
 
     /// What may be shown of a study once those who are fetching it now have done so.
     pub async fn awaited(&self, study: &str, cause: &Cause) -> Result<Presence, HttpError> {
-        let turn = self.archive.turns().of(study);
-        let _turn = turn.lock().await;
+        let _guard = self.archive.catalogue().lock_study(study).await;
         self.presence(study, cause).await
     }
 
     /// Fetches a study unless it is here already; `None`: it is. With `newer`, what the holder has added since is fetched
     /// although a copy is here.
     pub async fn bring(&self, study: &str, cause: &Cause, newer: bool) -> Result<Option<FetchDone>, HttpError> {
-        let turn = self.archive.turns().of(study);
-        let _turn = turn.lock().await;
+        let _guard = self.archive.catalogue().lock_study(study).await;
         if !newer && matches!(self.presence(study, cause).await?, Presence::Here(_)) {
             return Ok(None);
         }

@@ -27,10 +27,10 @@ use std::sync::{Arc, Weak};
 use futures::future::BoxFuture;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::copies::{Closed, CopyRecord};
 
 use crate::archive::Archive;
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::copies::CopyRecord;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 
 pub use server::{Limits, serve};
@@ -43,7 +43,7 @@ pub trait Federated: Send + Sync + 'static {
     /// other error is a failure of ours, of the holder's node or of the line.
     fn fetch(&self, call: FetchCall) -> BoxFuture<'_, anyhow::Result<FetchDone>>;
     /// Why a copy may not be shown now, for a purpose or for any; `None`: it may. By the local replica; blocks for the disk.
-    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<String>>;
+    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;
     /// Whether two copies were fetched for one patient, by what is kept with them. Blocks for the disk.
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool;
     /// Whether a copy may have been fetched for the patient of a study of this archive. Blocks for the disk.

@@ -11,12 +11,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_storage::MemoryEngine;
 use tower::ServiceExt;
 
 use super::Federated;
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::copies::CopyRecord;
 use crate::archive::ingest::{Origin, now_ms};
 use crate::archive::{Archive, TABLES, testing as copied};
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, StatusDone};
@@ -81,7 +81,7 @@ pub struct Told {
     pub fetch_error: Mutex<Option<fn() -> anyhow::Error>>,
     pub arrives: Mutex<Option<Arrival>>,
     /// Why no copy may be shown.
-    pub closed: Mutex<Option<String>>,
+    pub closed: Mutex<Option<Closed>>,
     /// Copies are each another patient's.
     pub strangers: Mutex<bool>,
 }
@@ -110,8 +110,8 @@ impl Federated for Told {
         .boxed()
     }
 
-    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<String>> {
-        copy.closed(purpose, now_ms(), |_| Ok(self.closed.lock().expect("a lock").clone()))
+    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
+        copy.closed(purpose, now_ms(), |_| Ok(*self.closed.lock().expect("a lock")))
     }
 
     fn are_one_patients(&self, _: &CopyRecord, _: &CopyRecord) -> bool {

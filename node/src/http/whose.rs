@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use tessera_site::catalogue::copies::CopyId;
 use tokio::sync::OnceCell;
 
 use super::error::HttpError;
 use super::fetching::Cause;
 use super::{Federated, Service};
-use crate::archive::copies::CopyId;
 use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy};
 
 /// How long a patient's history may take; a viewer gives up soon after.

@@ -12,13 +12,13 @@ use tessera_consensus::replica::ReplicaError;
 use tessera_federation::history::PlaceError;
 use tessera_federation::outbox::OutboxError;
 use tessera_policy::Identifier;
+use tessera_site::catalogue::CatalogueError;
 use tessera_storage::engine::EngineError;
 
 use super::consent::{self, SentConsent, SentState};
 use super::vault::{Shelf, VaultError};
 use super::{Member, links};
 use crate::archive::ArchiveError;
-use crate::archive::catalogue::CatalogueError;
 
 /// How often it is looked whether something waits.
 const LOOK_EVERY: Duration = Duration::from_millis(250);

@@ -10,6 +10,7 @@ use tessera_federation::machine::{self, rejections};
 use tessera_federation::outbox::{Draft, OutboxError};
 use tessera_federation::wire::v1::{self, Tag};
 use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, PurposeScope, StudyScope};
+use tessera_site::catalogue::CatalogueError;
 use tessera_storage::engine::{Batch, EngineError};
 use tessera_storage::pixels::StoreError;
 
@@ -20,7 +21,6 @@ use super::testing::{A, B, C, World, patient, quiet_study};
 use super::vault::VaultError;
 use super::{Member, locked};
 use crate::archive::ArchiveError;
-use crate::archive::catalogue::CatalogueError;
 use crate::archive::ingest::now_ms;
 
 async fn records(member: &Member, patient: &Identifier) -> ConsentId {
@@ -153,8 +153,8 @@ async fn where_a_study_finds_no_place_it_is_told_once_and_not_tried_for_ever() {
     member.register_quiet().await.expect("registration goes on");
     let told = member.rejected_sentence().expect("the vault").expect("a sentence");
     assert!(told.contains("1.2.3") && told.contains("no slot that other hospitals would read is left"), "{told}");
-    let quiet = member.archive.quiet_studies(now_ms(), 1_000, "").expect("the catalogue");
-    assert_eq!(quiet.len(), 0, "it waits for a further image, or another year");
+    let quiet = member.archive.catalogue().quiet_studies(now_ms(), 1_000, "").expect("the catalogue");
+    assert_eq!(quiet.studies.len(), 0, "it waits for a further image, or another year");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

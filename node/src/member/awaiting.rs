@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
+use tessera_site::catalogue::{self, Phase, RECEIVING_MAX};
 
 use super::Member;
-use crate::archive::RECEIVING_MAX;
-use crate::archive::catalogue::{self, Phase};
 
 /// How long one study may take beyond the quiet period.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);

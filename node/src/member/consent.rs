@@ -176,7 +176,7 @@ impl Member {
         let ticket = {
             let _placing = locked(&self.placing);
             let place = self.consent_place(&key, &sent)?;
-            let _writing = self.archive.writing();
+            let _writing = self.archive.catalogue().lock();
             self.write_consent(&key, &sent, place)?
         };
         self.durable(ticket).await?;
@@ -235,7 +235,7 @@ impl Member {
 
     /// The ledger has settled a consent that this node wrote.
     pub fn consent_settled(&self, consent: ConsentId, outcome: Result<(), Rejection>) -> anyhow::Result<()> {
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         // Told before: after a crash the outbox says it again.
         let Some(mut sent) = self.sent_consent(&consent)? else { return Ok(()) };
         let mut batch = Batch::new();
@@ -294,7 +294,7 @@ impl Member {
 
     /// It was taken back before the ledger had it, and never gets there.
     fn give_up_consent(&self, consent: &ConsentId) -> anyhow::Result<()> {
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         let mut batch = Batch::new();
         self.vault.delete(&mut batch, Shelf::ConsentsSent, consent.as_bytes());
         Ok(self.archive.submit(batch)?)
@@ -314,7 +314,7 @@ impl Member {
         let _placing = locked(&self.placing);
         let Some(sent) = again()? else { return Ok(()) };
         let place = self.consent_place(key, &sent);
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         let Some(mut sent) = again()? else { return Ok(()) };
         match place {
             Ok(place) => {

@@ -17,6 +17,8 @@ use tessera_federation::history::{self, Cause, FoundConsent, FoundStudy, History
 use tessera_federation::wire::v1::{EvidenceProof, OprfSuite};
 use tessera_federation::{DisclosureId, policy_site};
 use tessera_policy::{ConsentDecision, ConsentId, Grantee, Purpose, Uid};
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::copies::{self, Authorisation, Closed, CopyId, CopyRecord};
 use tessera_storage::engine::Batch;
 use zeroize::Zeroizing;
 
@@ -24,8 +26,6 @@ use super::history::Person;
 use super::requester::purpose;
 use super::vault::Shelf;
 use super::{Member, locked};
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::copies::{self, CopyId, CopyRecord, Ground};
 use crate::archive::ingest::now_ms;
 use crate::control::wire::FetchCall;
 
@@ -87,7 +87,7 @@ impl Member {
         let partial_until = person.is_partial.then_some(now + PARTIAL_COPY_MS);
         let ends = [granted_until, partial_until].into_iter().flatten();
         let expires_ms = ends.fold(self.archive.working_copy_until(now), u64::min);
-        let ground = Ground { purpose, disclosure, seen, fetched_ms: now, expires_ms };
+        let ground = Authorisation { purpose, disclosure, seen, fetched_ms: now, expires_ms };
         let secret = |key: &IdentifierKey| KeptKey { year: key.year(), secret: key.secret_bytes().to_vec() };
         let keys: Vec<KeptKey> = person.keys.iter().map(secret).collect();
         let mut batch = Batch::new();
@@ -95,7 +95,7 @@ impl Member {
         self.archive.submit(batch)?;
         locked(&self.concerns).remove(copy);
         let (archive, id) = (self.archive.clone(), copy.clone());
-        tokio::task::spawn_blocking(move || archive.complete_copy(&id, ground)).await??;
+        tokio::task::spawn_blocking(move || archive.catalogue().complete_copy(&id, ground)).await??;
         Ok(())
     }
 
@@ -152,19 +152,17 @@ impl Member {
     }
 
     /// Why a copy may not be shown now, for a purpose or for any; `None`: it may. Reads the local replica only.
-    pub fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<String>> {
+    pub fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
         copy.closed(purpose, now_ms().max(self.surely().0), |ground| Ok(self.closes(&*self.concerns(copy)?, ground)))
     }
 
-    fn closes(&self, concerns: &Concerns, ground: &Ground) -> Option<String> {
+    fn closes(&self, concerns: &Concerns, ground: &Authorisation) -> Option<Closed> {
         if concerns.withdrawn {
-            return Some("the holder has withdrawn the study".into());
+            return Some(Closed::Withdrawn);
         }
         // Where the disk can't say, it is taken as begun.
         if !self.last_year_here().is_ok_and(|last| concerns.newest_year >= last) {
-            return Some(
-                "a new year has begun, and its consents cannot be read with the keys stored for this copy".into(),
-            );
+            return Some(Closed::NewYear);
         }
         concerns.consents.iter().find_map(|consent| {
             let Concern { id, denies, recorded, revoked } = consent;
@@ -176,9 +174,9 @@ impl Member {
                 None => self.revoked_here_at(id).map_or(true, |at| at.is_some_and(|at| at >= ground.seen)),
             };
             if taken_back {
-                return Some(format!("consent {id} was revoked after it was fetched"));
+                return Some(Closed::Revoked(*id));
             }
-            (*denies && *recorded >= ground.seen).then(|| format!("the patient has since denied access (denial {id})"))
+            (*denies && *recorded >= ground.seen).then_some(Closed::Denied(*id))
         })
     }
 
@@ -266,7 +264,7 @@ impl Member {
 
     fn give_up_old_copies(&self) -> anyhow::Result<()> {
         // Not by the wall clock, which may have jumped: a copy that is past its time is closed meanwhile.
-        let given_up = self.archive.give_up_old_copies(self.surely().0)?;
+        let given_up = self.archive.evict_expired_copies(self.surely().0)?;
         let mut batch = Batch::new();
         for copy in &given_up {
             self.vault.delete(&mut batch, Shelf::CopyKeys, &copy.bytes());

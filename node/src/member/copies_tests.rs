@@ -3,13 +3,13 @@
 
 use tessera_federation::DisclosureId;
 use tessera_policy::{ConsentId, Identifier, Purpose, Uid};
+use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_storage::engine::Batch;
 
 use super::consent::DAY_MS;
 use super::copies::Fetched;
 use super::testing::{A, B, NOBODY, World, patient};
 use super::vault::Shelf;
-use crate::archive::copies::{self, CopyId};
 use crate::archive::ingest::now_ms;
 use crate::archive::testing::{self as copied, HOUR_MS};
 use crate::control::wire::{ConsentRevokeCall, FetchCall};
@@ -123,6 +123,6 @@ async fn a_copy_ends_with_the_first_grant_that_it_may_rest_on() {
     world.grants_for(A, &shared, HOUR_MS, None).await;
     let copy = arrives(&world, &shared).await;
     let record = copies::copy(&**world.members[B].archive.engine(), &copy).expect("reads").expect("a copy");
-    let lasts = record.grounds[0].expires_ms - record.grounds[0].fetched_ms;
+    let lasts = record.authorisations[0].expires_ms - record.authorisations[0].fetched_ms;
     assert!(lasts <= HOUR_MS, "{lasts} ms");
 }

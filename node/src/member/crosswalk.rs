@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use tessera_policy::{Defect, Demographics, Identifier, Inserted, Resolution, UnlinkedReason};
+use tessera_site::catalogue::{StudyRecord, summary};
 use tessera_storage::engine::Ticket;
 
 use self::unknown_patients::Lookalikes;
@@ -17,8 +18,6 @@ use super::Member;
 use super::identity::links_for;
 use super::identity::rows::{Changes, Row, crosswalk_from};
 use super::links::Undoing;
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::summary;
 use crate::control::wire::{CrosswalkCall, CrosswalkDone, MAY_BE_REAL};
 
 /// The rows of a call with their line numbers, by local patient ID.
@@ -291,7 +290,7 @@ impl Member {
 
     /// The registrar resolves a study under the same lock: either it saw the new row, or the study is found here.
     fn is_registered(&self, study: &str) -> anyhow::Result<bool> {
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         Ok(self.registration(study)?.is_some())
     }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use tessera_site::catalogue::Description;
+
 use super::*;
-use crate::archive::catalogue::Description;
 use crate::member::testing::{A, B, NOBODY, World, quiet_study};
 
 const RESIDENT: &str = "TRIAL,1,resident,110101199003070003";

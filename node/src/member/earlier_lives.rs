@@ -14,11 +14,12 @@ use tessera_federation::history::FoundStudy;
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{STUDY, StudyDetails, StudyPublic, Tag};
+use tessera_site::catalogue;
 use tessera_storage::engine::{Batch, EngineError};
 
 use super::vault::{Shelf, Vault, VaultError};
 use super::{Member, locked, rfc3339};
-use crate::archive::{Archive, catalogue};
+use crate::archive::Archive;
 
 /// Lost registrations that are counted; beyond it the sentence says "at least".
 const LOST_COUNTED_MAX: usize = 10_000;

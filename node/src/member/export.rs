@@ -8,9 +8,9 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use tessera_site::catalogue::copies::{self, CopyId};
 
 use crate::archive::Archive;
-use crate::archive::copies::{self, CopyId};
 use crate::dicom::identifiers::Uid;
 
 /// Writes a copy's objects as DICOM files, one for each SOP instance. Blocks for the disk.

@@ -10,12 +10,12 @@ use tessera_federation::RecordId;
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::history::{self, FoundLink, FoundStudy, History};
 use tessera_policy::{ConsentId, Identifier, PersonName};
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 
 use super::Member;
 use super::identity::input::CONFIRMED;
 use super::lookups::{Asked, Occasion};
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::copies::{self, CopyId, CopyRecord, Shown};
 use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy};
 
 /// Numbers of one person that are followed: each costs questions to the core, and any member can write a link.

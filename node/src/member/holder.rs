@@ -13,10 +13,10 @@ use tessera_policy::{
     ConsentDecision, ConsentId, Decision, Defect, Identifier, KnownConsent, Modality, Purpose, ReleaseState,
     StudyFacts, Uid, UserAssertion, VisibilityClass,
 };
+use tessera_site::catalogue::{self, holds};
 
 use super::Member;
 use super::registrar::Registration;
-use crate::archive::{catalogue, holds};
 
 const PAUSED: &str =
     "the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";

@@ -21,6 +21,7 @@ use tessera_federation::retrieve::{Allowed, Facts, HolderView, Identity, NewDisc
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, Manifest};
 use tessera_policy::{Decision, Reason, ReasonCode};
+use tessera_site::catalogue;
 use tessera_storage::engine::{Batch, wait_durable};
 use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, StoreError, group_bytes};
 
@@ -28,7 +29,6 @@ use super::Member;
 use super::holder::{Decided, Question};
 use super::registrar::{Registration, matter_of_nothing};
 use super::vault::Shelf;
-use crate::archive::catalogue;
 use crate::archive::ingest::now_ms;
 
 /// This node at the holder's end of a retrieval.

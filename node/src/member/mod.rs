@@ -113,12 +113,12 @@ use tessera_federation::retrieve::wire::v1::Seen;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{AMENDMENT, CONSENT, DomainGenesis, ERASURE, REVOCATION, STUDY};
 use tessera_policy::{Level, Rules};
+use tessera_site::catalogue::copies::CopyId;
 use tessera_storage::engine::{Ticket, wait_durable};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::archive::Archive;
-use crate::archive::copies::CopyId;
 use crate::config::Config;
 use crate::home::{Home, Secrets};
 use crate::recovery;

@@ -25,13 +25,12 @@ use tessera_federation::wire::v1::{
 use tessera_policy::{
     BodyRegion, ConsentId, Identifier, Modality, ReleaseState, Resolution, StudyDate, Uid, VisibilityClass,
 };
+use tessera_site::catalogue::{self, LocalPatient, StudyRecord, holds};
 use tessera_storage::engine::Batch;
 
 use super::Member;
 use super::locked;
 use super::vault::Shelf;
-use crate::archive::catalogue::{self, LocalPatient, StudyRecord};
-use crate::archive::holds;
 use crate::archive::ingest::now_ms;
 use crate::founding::rng;
 
@@ -137,7 +136,9 @@ impl Member {
     pub async fn register_quiet(self: &Arc<Self>) -> anyhow::Result<()> {
         let after = locked(&self.registered_last).clone();
         let mut failures = Vec::new();
-        for study in self.archive.quiet_studies(now_ms(), self.config.archive.quiet_period_ms, &after)? {
+        for study in
+            self.archive.catalogue().quiet_studies(now_ms(), self.config.archive.quiet_period_ms, &after)?.studies
+        {
             *locked(&self.registered_last) = study.description.study.clone();
             failures.extend(self.register(study).await.err());
             if failures.len() == FAILURES_MAX {
@@ -199,7 +200,7 @@ impl Member {
         let is_reserved = |tag: &Tag| self.is_reserved(Lane::Bulk, tag);
         // Before the catalogue is held: others may have made a chain long.
         let free = history::next_free(&self.replica, key, &site, v1::STUDY, &is_reserved);
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         // Objects may have arrived meanwhile; then the study is not quiet and comes again.
         let Some(now) = catalogue::study(&**self.archive.engine(), &uid)?.filter(|now| *now == study) else {
             return Ok(());
@@ -291,7 +292,7 @@ impl Member {
     }
 
     pub(super) fn close_only(&self, uid: &str) -> anyhow::Result<()> {
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         if let Some(mut study) = catalogue::study(&**self.archive.engine(), uid)? {
             let mut batch = Batch::new();
             catalogue::close(&mut study, &mut batch);
@@ -429,7 +430,7 @@ impl Member {
     /// Puts a study back into reception, so that the next round registers it under another tag. Told a second time,
     /// after a crash, it does nothing once that has happened.
     fn open_again(&self, uid: &str, rejected: &Tag) -> anyhow::Result<()> {
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         if self.registration(uid)?.is_none_or(|known| known.tag != *rejected) {
             return Ok(());
         }

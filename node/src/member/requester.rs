@@ -1,8 +1,8 @@
 //! This node as a requester: fetching an examination from its holder, checked and resumable.
 //!
 //! Objects lie in the pixel store's partial area until they are whole; a fetch that was killed goes on from there.
-//! What arrives is a working copy of the holder's ([`crate::archive::copies`]), never this hospital's own examination,
-//! and is not registered; it is shown only when all of it is here.
+//! What arrives is a working copy of the holder's ([`tessera_site::catalogue::copies`]), never this hospital's own
+//! examination, and is not registered; it is shown only when all of it is here.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,6 +18,7 @@ use tessera_federation::retrieve::wire::v1::{Basis, Reading, RefusalCode, Retrie
 use tessera_federation::retrieve::{Absent, Failure, Have, Intent, ObjectPlace, Selection, Summary};
 use tessera_federation::wire::v1::{Manifest, ManifestObject};
 use tessera_policy::{Purpose, Uid};
+use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_storage::pixels::{ObjectHash, Partial, group_count};
 
 use super::copies::Fetched;
@@ -25,7 +26,6 @@ use super::export::export;
 use super::history::Person;
 use super::lookups::{Asked, Occasion};
 use super::{Member, clock, locked};
-use crate::archive::copies::{self, CopyId};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, Progress};
 use crate::http::HolderRefused;
@@ -37,8 +37,7 @@ impl Member {
     /// Fetches when nobody else is at this study: two at once would write the same partial objects, and who comes second
     /// finds what the first has brought.
     pub async fn fetch_in_turn(self: &Arc<Self>, call: FetchCall, reporter: Reporter) -> anyhow::Result<FetchDone> {
-        let turn = self.archive.turns().of(&call.study);
-        let _turn = turn.lock().await;
+        let _guard = self.archive.catalogue().lock_study(&call.study).await;
         self.fetch(call, reporter).await
     }
 
@@ -101,7 +100,7 @@ impl Member {
         let record =
             copies::copy(&**self.archive.engine(), &copy)?.context("the working copy was evicted during the fetch")?;
         if let Some(why) = self.copy_closed(&record, Some(purpose(&call)?))? {
-            bail!(self.refused_here("the study was fetched, but access has since ended".into(), vec![why]));
+            bail!(self.refused_here("the study was fetched, but access has since ended".into(), vec![why.to_string()]));
         }
         let elapsed_ms = begun.elapsed().as_millis() as u64;
         let files = match &call.to {

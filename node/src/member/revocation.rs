@@ -98,7 +98,7 @@ impl Member {
     /// The grant is still on its way: its revocation follows it as soon as the ledger has it. `false`: it is not.
     pub(super) async fn revoke_when_taken(&self, consent: ConsentId) -> anyhow::Result<bool> {
         let ticket = {
-            let _writing = self.archive.writing();
+            let _writing = self.archive.catalogue().lock();
             let Some(mut sent) = self.sent_consent(&consent)? else { return Ok(false) };
             sent.revoke = true;
             let mut batch = Batch::new();

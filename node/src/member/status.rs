@@ -7,12 +7,12 @@ use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::machine;
 use tessera_federation::wire::v1;
+use tessera_site::catalogue::{self, Totals, copies};
 
 use super::core::CoreHandle;
 use super::{Member, locked};
-use crate::archive::catalogue::{self, Totals};
 use crate::archive::ingest::now_ms;
-use crate::archive::{aside, copies, flags, missed};
+use crate::archive::{aside, flags, missed};
 use crate::control::wire::{PeerShown, StatusDone};
 
 /// Studies in reception that are counted.

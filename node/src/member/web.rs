@@ -8,10 +8,10 @@ use anyhow::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_policy::Purpose;
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::copies::{Closed, CopyRecord};
 
 use super::Member;
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::copies::CopyRecord;
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 use crate::http::{Federated, Limits, router, serve};
@@ -27,7 +27,7 @@ impl Federated for Web {
         async move { self.0.fetch(call, Reporter::silent()).await }.boxed()
     }
 
-    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<String>> {
+    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
         self.0.copy_closed(copy, purpose)
     }
 

@@ -1,4 +1,4 @@
-//! Holds that pause the disclosure of a study while it may be filed under the wrong patient.
+//! Holds that pause the disclosure of a study while it may be catalogued under the wrong patient.
 //!
 //! Catalogue keys: `c<study>\0<quarantine key>` an object of the study was resent under another patient ID and awaits
 //! review; `k<study>` the study was corrected and its old ledger record is not withdrawn yet; `c` alone marks a
@@ -6,19 +6,16 @@
 
 use tessera_storage::engine::{Batch, Engine, View};
 
-use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, key};
-use super::quarantine::{self, Item, Why};
-use super::summary;
-
-/// Records that the upgrade reads at a time.
-const PAGE: usize = 1024;
+use super::keys::{self, CATALOGUE, PAGE, key};
+use super::quarantine::{self, Item, Reason};
+use super::{CatalogueError, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, queries, summary};
 
 fn resend_prefix(study: &str) -> Vec<u8> {
     key(b'c', &[study.as_bytes(), b""])
 }
 
 fn resend_key(object: &ObjectRecord) -> Vec<u8> {
-    [resend_prefix(&object.description.study), catalogue::quarantine_key(object)].concat()
+    [resend_prefix(&object.description.study), keys::quarantine_key(object)].concat()
 }
 
 fn correction_key(study: &str) -> Vec<u8> {
@@ -78,12 +75,12 @@ pub(super) fn upgrade(engine: &dyn Engine) -> Result<(), CatalogueError> {
         return Ok(());
     }
     let mut resent = Vec::new();
-    let is_resend = |item: &Item| item.why == Why::Quarantined(Quarantine::StudyOfAnotherPatient);
+    let is_resend = |item: &Item| item.reason == Reason::Quarantined(Quarantine::StudyOfAnotherPatient);
     quarantine::walk(engine, |item| resent.extend(is_resend(&item).then_some(item.record)))?;
     let mut batch = Batch::new();
     for object in resent {
         // One that only lacks the issuer can simply be released now.
-        if let Some(study) = catalogue::study(engine, &object.description.study)?
+        if let Some(study) = queries::study(engine, &object.description.study)?
             && !summary::is_same_patient(engine, &study, &object.description)?
         {
             add_resend(&mut batch, &object);
@@ -95,7 +92,7 @@ pub(super) fn upgrade(engine: &dyn Engine) -> Result<(), CatalogueError> {
     {
         from = [last.as_slice(), b"\0"].concat();
         for (_, superseded) in &page {
-            summary::mark_stale(&mut batch, &catalogue::load::<ObjectRecord>(superseded)?.description.study);
+            summary::mark_stale(&mut batch, &keys::load::<ObjectRecord>(superseded)?.description.study);
         }
     }
     batch.put(CATALOGUE, b"c", []);

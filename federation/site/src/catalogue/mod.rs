@@ -1,1 +1,46 @@
-//! The catalogue of a site's archive.
+//! The catalogue: the index of a site's own objects and studies, its quarantine, and its working copies.
+//!
+//! Functions read from a [`View`](tessera_storage::engine::View) and add their changes to a batch, so that a caller
+//! can combine them with vault and outbox changes in one write. [`Catalogue`] owns the engine and the locks.
+//! The key layout is documented in `keys.rs`; working copies have their own table, see [`copies`].
+//!
+//! Invariants (DESIGN section 8, *Resends*):
+//! - Receiving an object never overwrites or deletes another.
+//! - A received object is exactly one of current, variant, quarantined and superseded, or it was discarded by a
+//!   decision that stays on record.
+//! - Only an operator moves a study to another patient. An object that names another patient under a known Study
+//!   Instance UID is quarantined.
+
+mod arrival;
+pub mod copies;
+mod copy_lifecycle;
+pub mod corrections;
+mod error;
+mod events;
+mod handle;
+pub mod holds;
+mod keys;
+mod phases;
+pub mod quarantine;
+mod queries;
+mod records;
+mod study_locks;
+pub mod summary;
+
+pub use arrival::{
+    Disposition, classify, classify_and_record, classify_by_content, put_totals, quarantine_bytes, record,
+    subtract_unlisted_bytes, supersede,
+};
+pub use error::CatalogueError;
+pub use handle::Catalogue;
+pub use keys::{CATALOGUE, key, load, read, read_all, store};
+pub use phases::{QuietStudies, RECEIVING_MAX, close, put_study, reopen};
+pub use queries::{
+    is_own, issuers, object, objects_of, objects_of_hashes, quarantined_hashes, receiving, receiving_from, series_of,
+    studies_after, studies_by_date, studies_of, study, totals, unlisted_bytes, zero_padded_lengths,
+};
+pub use records::{
+    Description, LocalPatient, ObjectRecord, Phase, Quarantine, Receipt, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord,
+    Totals, patient_of,
+};
+pub use study_locks::StudyGuard;

@@ -1,29 +1,33 @@
-//! What was put aside, and the record of what people decided about it.
+//! Objects that await an operator's review, and the record of the decisions on them.
 //!
-//! Put aside are the quarantined (unknown senders, damaged data sets, collisions) and the variants of known objects. A
-//! person looks at an item, and releases it into the archive or discards it: [`super::releasing`]. Each decision is
-//! kept for good, with who, when, why and the item itself; it is one write with what it does, so that a crash leaves
-//! either the item or the decision. What a start hands over once more after that is known by its receipt.
+//! An *item* is a quarantined object (unlisted sender, damaged data set, UID collision) or a variant of a known object.
+//! An operator releases it into the archive or discards it. Each decision is kept permanently with its author, time,
+//! reason and item. It is written in one batch with its effect, so a crash leaves either the item or the decision.
+//! An object that crash recovery replays after a decision is recognised by its receipt.
 //!
-//! The bytes of what was discarded are given up some time later, by [`super::space`].
+//! The node deletes the bytes of discarded items later, in the background.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
-use tessera_storage::engine::{Batch, View};
+use tessera_storage::engine::{Batch, Engine, View};
 
-use super::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Quarantine, Receipt};
-use super::holds;
+use super::keys::{self, CATALOGUE, PAGE};
+use super::{CatalogueError, ObjectRecord, Quarantine, Receipt, holds};
 
-/// Items that a walk reads at a time.
-const PAGE: usize = 1024;
-/// Hexadecimal digits of an item's number.
+/// Hexadecimal digits in an item's ID.
 const ID_DIGITS: usize = 16;
-/// Characters of a person's name, and of a reason.
+/// The most characters in a justification's user name and reason.
 const BY_CHARS_MAX: usize = 64;
 const REASON_CHARS_MAX: usize = 1000;
+/// The most decisions read for one item key. There are few, because each needs another receipt of the same bytes.
+const DECISIONS_OF_ITEM_MAX: usize = 10_000;
 
-/// The number by which people name an item.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid item ID {0:?}")]
+pub struct InvalidItemId(String);
+
+/// The ID by which operators name an item: a hash of its key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ItemId(String);
 
@@ -34,14 +38,10 @@ impl ItemId {
         Self(digits)
     }
 
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, InvalidItemId> {
         let digits = text.trim().to_ascii_lowercase();
-        let is_number = digits.len() == ID_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if is_number {
-            Ok(Self(digits))
-        } else {
-            Err(format!("invalid item ID {text:?}; `tessera quarantine` lists the IDs"))
-        }
+        let is_valid = digits.len() == ID_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if is_valid { Ok(Self(digits)) } else { Err(InvalidItemId(text.to_owned())) }
     }
 
     pub fn as_str(&self) -> &str {
@@ -49,27 +49,18 @@ impl ItemId {
     }
 }
 
-/// Why something is put aside.
+/// Why an item awaits review.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Why {
+pub enum Reason {
     Quarantined(Quarantine),
     Variant,
 }
 
-impl Why {
-    pub fn sentence(self) -> &'static str {
-        match self {
-            Why::Quarantined(quarantine) => quarantine.sentence(),
-            Why::Variant => "its SOP Instance UID already exists with different content; both are kept",
-        }
-    }
-}
-
-/// One object that was put aside.
+/// An object that awaits review.
 #[derive(Clone, Debug)]
 pub struct Item {
     pub(super) key: Vec<u8>,
-    pub why: Why,
+    pub reason: Reason,
     pub record: ObjectRecord,
 }
 
@@ -79,17 +70,17 @@ impl Item {
     }
 }
 
-/// Which items are meant.
+/// A filter on items.
 #[derive(Clone, Debug)]
 pub enum Selection {
     All,
-    /// Of one calling AE title.
+    /// The items from one calling AE title.
     From(String),
     Items(BTreeSet<ItemId>),
 }
 
 impl Selection {
-    fn has(&self, item: &Item) -> bool {
+    fn contains(&self, item: &Item) -> bool {
         match self {
             Self::All => true,
             Self::From(title) => item.record.receipt.calling_ae == *title,
@@ -98,7 +89,7 @@ impl Selection {
     }
 }
 
-/// Shows every item that is put aside to `visit`, variants first, then the quarantined in the order of their arrival.
+/// Calls `visit` for every item: variants first, then quarantined objects in order of arrival.
 pub(super) fn walk(view: &dyn View, mut visit: impl FnMut(Item)) -> Result<(), CatalogueError> {
     for (kind, end) in [(b"v", b"w"), (b"q", b"r")] {
         let mut from = kind.to_vec();
@@ -121,14 +112,14 @@ pub(super) fn walk(view: &dyn View, mut visit: impl FnMut(Item)) -> Result<(), C
 
 fn load(key: Vec<u8>, value: &[u8]) -> Result<Item, CatalogueError> {
     if key.first() == Some(&b'v') {
-        return Ok(Item { key, why: Why::Variant, record: catalogue::load(value)? });
+        return Ok(Item { key, reason: Reason::Variant, record: keys::load(value)? });
     }
-    let (why, record): (Quarantine, ObjectRecord) = catalogue::load(value)?;
-    Ok(Item { key, why: Why::Quarantined(why), record })
+    let (reason, record): (Quarantine, ObjectRecord) = keys::load(value)?;
+    Ok(Item { key, reason: Reason::Quarantined(reason), record })
 }
 
-/// The item as it is now, if it is still put aside.
-pub(super) fn again(view: &dyn View, item: &Item) -> Result<Option<Item>, CatalogueError> {
+/// Reads an item again. Returns `None` if it has been decided on meanwhile.
+pub fn reload(view: &dyn View, item: &Item) -> Result<Option<Item>, CatalogueError> {
     item_at(view, &item.key)
 }
 
@@ -136,21 +127,21 @@ pub(super) fn item_at(view: &dyn View, key: &[u8]) -> Result<Option<Item>, Catal
     view.get(CATALOGUE, key)?.map(|value| load(key.to_vec(), &value)).transpose()
 }
 
-/// The newest `limit` items of a selection, newest first, and how many it has.
+/// Returns the newest `limit` items of a selection, newest first, and the selection's total count.
 pub fn selected(view: &dyn View, selection: &Selection, limit: usize) -> Result<(Vec<Item>, u64), CatalogueError> {
     let (mut items, mut count) = (VecDeque::new(), 0);
     let mut variants = Vec::new();
     walk(view, |item| {
-        if !selection.has(&item) {
+        if !selection.contains(&item) {
             return;
         }
         count += 1;
-        if item.why == Why::Variant {
+        if item.reason == Reason::Variant {
             variants.push(item);
         } else {
             items.push_back(item);
         }
-        // Variants come first, and not in their order.
+        // Variants are not stored in order of arrival, so they are sorted before being truncated.
         if variants.len() >= 2 * limit.max(1) {
             newest_first(&mut variants, limit);
         }
@@ -168,18 +159,26 @@ fn newest_first(items: &mut Vec<Item>, limit: usize) {
     items.truncate(limit);
 }
 
-/// Who decides, and why.
+/// Who made a decision, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ground {
+pub struct Justification {
     pub by: String,
     pub reason: String,
 }
 
-impl Ground {
-    pub fn new(by: &str, reason: &str) -> Result<Self, String> {
-        let checked = |what: &str, text: &str, max: usize| match text.trim() {
-            "" => Err(format!("{what} is required")),
-            text if text.chars().count() > max => Err(format!("{what} must have at most {max} characters")),
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum JustificationError {
+    #[error("{field} is required")]
+    Missing { field: &'static str },
+    #[error("{field} must have at most {chars_max} characters")]
+    TooLong { field: &'static str, chars_max: usize },
+}
+
+impl Justification {
+    pub fn new(by: &str, reason: &str) -> Result<Self, JustificationError> {
+        let checked = |field: &'static str, text: &str, chars_max: usize| match text.trim() {
+            "" => Err(JustificationError::Missing { field }),
+            text if text.chars().count() > chars_max => Err(JustificationError::TooLong { field, chars_max }),
             text => Ok(text.to_owned()),
         };
         Ok(Self {
@@ -189,69 +188,66 @@ impl Ground {
     }
 }
 
-/// What became of an item by a decision.
+/// The effect of a decision on an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Became {
-    /// An object of its study.
+pub enum Outcome {
+    /// It was added to its study.
     Filed,
-    /// The same bytes are in the archive already; nothing but the item is gone.
+    /// The archive already has the same bytes, so only the item was removed.
     KnownAlready,
-    /// Put aside once more, as a variant of an object that came meanwhile.
+    /// It awaits review again, as a variant of an object that arrived meanwhile.
     Variant,
-    /// The object of its SOP Instance UID, in the place of the one with this hash.
+    /// It replaced the object with the same SOP Instance UID, which had this hash.
     InPlaceOf([u8; 32]),
     Discarded,
 }
 
-/// A decision, as it is kept.
+/// A stored decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Decision {
-    pub ground: Ground,
+    pub justification: Justification,
     pub decided_ms: u64,
-    pub became: Became,
-    pub why: Why,
-    /// What was decided about, as it was put aside.
+    pub outcome: Outcome,
+    pub reason: Reason,
+    /// The object as it was while it awaited review.
     pub record: ObjectRecord,
 }
 
-/// A key of decisions: the length keeps one item's apart from those of another whose key begins alike.
-fn decision_key(aside: &[u8]) -> Vec<u8> {
-    // Keys of items are some hundred bytes.
-    [&b"a"[..], &(aside.len() as u16).to_be_bytes(), aside].concat()
+/// Returns the key prefix of an item's decisions. The length separates items whose keys share a prefix.
+fn decision_key(item_key: &[u8]) -> Vec<u8> {
+    // An item's key has at most a few hundred bytes.
+    [&b"a"[..], &(item_key.len() as u16).to_be_bytes(), item_key].concat()
 }
 
-/// The item leaves the list, and the decision is kept, in one write with what it does.
-pub(super) fn put_decision(batch: &mut Batch, item: &Item, decision: &Decision) {
+/// Removes the item and stores the decision. The caller adds the decision's effect to the same batch.
+pub fn put_decision(batch: &mut Batch, item: &Item, decision: &Decision) {
     batch.delete(CATALOGUE, item.key.clone());
     holds::remove_resend(batch, item);
-    if let Some(by_bytes) = catalogue::by_bytes(&item.key) {
-        batch.delete(CATALOGUE, by_bytes);
+    if let Some(index_key) = keys::hash_index_key(&item.key) {
+        batch.delete(CATALOGUE, index_key);
     }
     let key = [decision_key(&item.key), decision.decided_ms.to_be_bytes().to_vec()].concat();
-    catalogue::store(batch, key, decision);
+    keys::store(batch, key, decision);
 }
 
-/// What was discarded waits under `g<key>` until its bytes are given up.
-pub(super) fn put_discarded(batch: &mut Batch, item: &Item) {
-    catalogue::store(batch, [&b"g"[..], &item.key].concat(), &item.record);
+/// Queues a discarded item under `g<key>` until its bytes are deleted.
+pub fn put_discarded(batch: &mut Batch, item: &Item) {
+    keys::store(batch, [&b"g"[..], &item.key].concat(), &item.record);
 }
 
-/// Discarded items whose bytes are to be given up, with their keys.
-pub(super) fn discarded(view: &dyn View, limit: usize) -> Result<Vec<(Vec<u8>, ObjectRecord)>, CatalogueError> {
+/// Returns at most `limit` discarded items whose bytes await deletion, with their keys.
+pub fn discarded(view: &dyn View, limit: usize) -> Result<Vec<(Vec<u8>, ObjectRecord)>, CatalogueError> {
     let waiting = view.scan_prefix(CATALOGUE, b"g", limit)?;
-    waiting.into_iter().map(|(key, value)| Ok((key, catalogue::load(&value)?))).collect()
+    waiting.into_iter().map(|(key, value)| Ok((key, keys::load(&value)?))).collect()
 }
 
-/// Decisions about one item are few: each needs another receipt of the same bytes.
-const DECISIONS_OF_ITEM_MAX: usize = 10_000;
-
-/// Whether it was decided about what came with this very receipt.
-pub(super) fn is_decided(view: &dyn View, aside: &[u8], receipt: &Receipt) -> Result<bool, CatalogueError> {
-    let decisions: Vec<Decision> = catalogue::read_all(view, &decision_key(aside), DECISIONS_OF_ITEM_MAX)?;
+/// Whether a decision exists on the object that came with this receipt.
+pub(super) fn is_decided(view: &dyn View, item_key: &[u8], receipt: &Receipt) -> Result<bool, CatalogueError> {
+    let decisions: Vec<Decision> = keys::read_all(view, &decision_key(item_key), DECISIONS_OF_ITEM_MAX)?;
     Ok(decisions.iter().any(|decision| decision.record.receipt == *receipt))
 }
 
-/// The newest `limit` decisions with their items' numbers, newest first, and how many there are.
+/// Returns the newest `limit` decisions with their item IDs, newest first, and the total count.
 pub fn decisions(view: &dyn View, limit: usize) -> Result<(Vec<(ItemId, Decision)>, u64), CatalogueError> {
     let (mut all, mut count, mut from) = (Vec::new(), 0, b"a".to_vec());
     loop {
@@ -259,7 +255,7 @@ pub fn decisions(view: &dyn View, limit: usize) -> Result<(Vec<(ItemId, Decision
         count += page.len() as u64;
         for (key, value) in &page {
             let item = key.get(3..key.len().saturating_sub(8)).ok_or(CatalogueError::Damaged)?;
-            all.push((ItemId::of(item), catalogue::load::<Decision>(value)?));
+            all.push((ItemId::of(item), keys::load::<Decision>(value)?));
         }
         all.sort_by_key(|(_, decision)| std::cmp::Reverse(decision.decided_ms));
         all.truncate(limit);
@@ -267,5 +263,31 @@ pub fn decisions(view: &dyn View, limit: usize) -> Result<(Vec<(ItemId, Decision
             Some((last, _)) if page.len() == PAGE => from = [last.as_slice(), b"\0"].concat(),
             _ => return Ok((all, count)),
         }
+    }
+}
+
+/// Builds the index of quarantined objects by hash, which earlier releases did not write. It must exist before any
+/// bytes are deleted, because it protects those of quarantined objects.
+pub(super) fn build_hash_index(engine: &dyn Engine) -> Result<(), CatalogueError> {
+    let complete = keys::key(b'h', &[]);
+    if engine.get(CATALOGUE, &complete)?.is_some() {
+        return Ok(());
+    }
+    let mut from = b"q".to_vec();
+    loop {
+        let page = engine.scan(CATALOGUE, &from, Some(b"r"), PAGE)?;
+        let mut batch = Batch::new();
+        for (item_key, _) in &page {
+            batch.put(CATALOGUE, keys::hash_index_key(item_key).ok_or(CatalogueError::Damaged)?, []);
+        }
+        match page.last() {
+            Some((last, _)) if page.len() == PAGE => from = [last.as_slice(), b"\0"].concat(),
+            _ => {
+                batch.put(CATALOGUE, complete, []);
+                engine.submit(batch)?;
+                return Ok(());
+            }
+        }
+        engine.submit(batch)?;
     }
 }

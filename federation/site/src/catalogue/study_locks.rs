@@ -1,26 +1,58 @@
-//! Turns at a study: whoever fetches it, and whoever gives up a copy of it, is alone with it; the others wait.
-//! Not for reading: what is complete is read without a turn. A turn is held from the question whether something is here
-//! to the answer, so that of many who ask at once one fetches and the others find it.
+//! Per-study locks, which serialise the fetching and eviction of a study's working copies.
+//!
+//! Reading a complete copy needs no lock. A fetch holds it from checking whether the study is present until the copy is
+//! complete, so that one of several concurrent requests fetches and the others find the result.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use tokio::sync::Mutex as Turn;
+use futures::lock::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 #[derive(Default)]
-pub struct Turns(Mutex<BTreeMap<String, Weak<Turn<()>>>>);
+pub(super) struct StudyLocks(Mutex<BTreeMap<String, Weak<AsyncMutex<()>>>>);
 
-impl Turns {
-    /// The turn at a study, to be locked.
-    pub fn of(&self, study: &str) -> Arc<Turn<()>> {
-        let mut turns = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // Only those that somebody waits for are kept, so the map is as small as the number of requests.
-        turns.retain(|_, turn| turn.strong_count() > 0);
-        if let Some(turn) = turns.get(study).and_then(Weak::upgrade) {
-            return turn;
+/// Holds a study's lock until it is dropped.
+#[must_use = "the study is unlocked when the guard is dropped"]
+pub struct StudyGuard {
+    uid: String,
+    lock: Weak<AsyncMutex<()>>,
+    _guard: OwnedMutexGuard<()>,
+}
+
+impl StudyGuard {
+    /// The Study Instance UID of the locked study.
+    pub fn uid(&self) -> &str {
+        &self.uid
+    }
+
+    /// Whether another task is waiting for the lock.
+    pub fn is_contended(&self) -> bool {
+        self.lock.strong_count() > 1
+    }
+}
+
+impl StudyLocks {
+    pub async fn lock(&self, uid: &str) -> StudyGuard {
+        let mutex = self.mutex(uid);
+        let lock = Arc::downgrade(&mutex);
+        StudyGuard { uid: uid.to_owned(), lock, _guard: mutex.lock_owned().await }
+    }
+
+    pub fn try_lock(&self, uid: &str) -> Option<StudyGuard> {
+        let mutex = self.mutex(uid);
+        let guard = mutex.try_lock_owned()?;
+        Some(StudyGuard { uid: uid.to_owned(), lock: Arc::downgrade(&mutex), _guard: guard })
+    }
+
+    fn mutex(&self, uid: &str) -> Arc<AsyncMutex<()>> {
+        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // Only locks that are held or awaited stay, so the number of requests bounds the map.
+        locks.retain(|_, lock| lock.strong_count() > 0);
+        if let Some(mutex) = locks.get(uid).and_then(Weak::upgrade) {
+            return mutex;
         }
-        let turn = Arc::new(Turn::new(()));
-        turns.insert(study.to_owned(), Arc::downgrade(&turn));
-        turn
+        let mutex = Arc::new(AsyncMutex::new(()));
+        locks.insert(uid.to_owned(), Arc::downgrade(&mutex));
+        mutex
     }
 }

@@ -2,19 +2,21 @@
 //!
 //! Blank attributes are filled from any object. Name, sex and birth date follow the newest identified object, so an
 //! emergency study that began as "Unknown" gets the patient's name. Catalogue keys: `e<study>` the distinct
-//! demographics of a study that has several, `e<study>\0` a corrected study, and
-//! `t<study>` a study to recompute because an object was replaced.
+//! demographics of a study that has several, `e<study>\0` a corrected study, `t<study>` a study to recompute because an
+//! object was replaced, and `j<site>` a site's default issuer.
 
 use std::collections::BTreeMap;
 
+use tessera_consensus::SiteId;
 use tessera_policy::Demographics;
 use tessera_storage::engine::{Batch, Engine, View};
 
-use super::Archive;
-use super::catalogue::{
-    self, CATALOGUE, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, SeriesRecord, StudyRecord, key,
+use super::keys::{self, CATALOGUE, key};
+use super::records::insert_bounded;
+use super::{
+    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, SeriesRecord, StudyRecord, patient_of,
+    phases, queries,
 };
-use crate::config::Config;
 
 /// Distinct demographics that are kept for one study. Two that contradict each other are enough for a conflict.
 const STATEMENTS_MAX: usize = 16;
@@ -25,19 +27,22 @@ pub fn demographics(description: &Description) -> Demographics {
     Demographics::read(&description.patient_name, &description.sex, &description.birth_date)
 }
 
-/// What the study's objects say about the patient: at least one statement.
+/// Returns the distinct demographics that the study's objects state. There is at least one.
 pub fn statements(view: &dyn View, study: &StudyRecord) -> Result<Vec<Demographics>, CatalogueError> {
-    let several = catalogue::read(view, &key(b'e', &[study.description.study.as_bytes()]))?;
+    let several = keys::read(view, &key(b'e', &[study.description.study.as_bytes()]))?;
     Ok(several.unwrap_or_else(|| vec![demographics(&study.description)]))
 }
 
 /// Stores each site's issuer, which objects without an Issuer of Patient ID are given.
-pub(super) fn record_site_issuers(engine: &dyn Engine, config: &Config) -> Result<(), CatalogueError> {
-    for site in &config.site {
-        let (key, issuer) = (key(b'j', &[site.id.as_str().as_bytes()]), LocalPatient::of(&site.issuer, "").issuer);
-        if catalogue::read::<String>(engine, &key)?.as_ref() != Some(&issuer) {
+pub(super) fn record_site_issuers(
+    engine: &dyn Engine,
+    site_issuers: &[(SiteId, String)],
+) -> Result<(), CatalogueError> {
+    for (site, issuer) in site_issuers {
+        let (key, issuer) = (key(b'j', &[site.as_str().as_bytes()]), LocalPatient::of(issuer, "").issuer);
+        if keys::read::<String>(engine, &key)?.as_ref() != Some(&issuer) {
             let mut batch = Batch::new();
-            catalogue::store(&mut batch, key, &issuer);
+            keys::store(&mut batch, key, &issuer);
             engine.submit(batch)?;
         }
     }
@@ -45,12 +50,12 @@ pub(super) fn record_site_issuers(engine: &dyn Engine, config: &Config) -> Resul
 }
 
 fn site_issuer(view: &dyn View, site: &str) -> Result<String, CatalogueError> {
-    Ok(catalogue::read(view, &key(b'j', &[site.as_bytes()]))?.unwrap_or_default())
+    Ok(keys::read(view, &key(b'j', &[site.as_bytes()]))?.unwrap_or_default())
 }
 
 /// Whether an object with the study's UID names the study's patient. The issuer may be missing on either side.
 pub fn is_same_patient(view: &dyn View, study: &StudyRecord, object: &Description) -> Result<bool, CatalogueError> {
-    let patient = catalogue::patient_of(object);
+    let patient = patient_of(object);
     // Workstations save screenshots and reports without patient data.
     if patient.patient_id.is_empty() && demographics(&study.description).disagreements(&demographics(object)).is_empty()
     {
@@ -70,8 +75,8 @@ pub(super) fn add(
     batch: &mut Batch,
 ) -> Result<(), CatalogueError> {
     let (before, mut stated) = (index_keys(study), statements(view, study)?);
-    let patient = catalogue::patient_of(object);
-    // An issuer that a device states says more than the default for a missing one, but does not change a registered study.
+    let patient = patient_of(object);
+    // An explicit issuer replaces the site's default, unless the study has already been registered.
     let is_first_reception = study.phase == Phase::Receiving { revision: 0 };
     let states_issuer = patient != study.patient && patient.patient_id == study.patient.patient_id;
     if is_first_reception && states_issuer && study.patient.issuer == site_issuer(view, &study.site)? {
@@ -83,7 +88,7 @@ pub(super) fn add(
     if !(contradicts && view.get(CATALOGUE, &corrected_key(&object.study))?.is_some()) {
         merge(&mut study.description, object);
     }
-    if note(&mut stated, demographics(object)) {
+    if add_statement(&mut stated, demographics(object)) {
         store_statements(batch, study, &stated);
     }
     reindex(batch, before, study);
@@ -110,20 +115,20 @@ pub(super) fn rebuild(study: &mut StudyRecord, patient: LocalPatient, objects: &
     let (mut stated, mut series) = (Vec::new(), BTreeMap::new());
     for ObjectRecord { description, .. } in by_arrival {
         merge(&mut study.description, description);
-        note(&mut stated, demographics(description));
-        catalogue::collect(&mut study.modalities, &description.modality);
-        catalogue::collect(&mut study.body_parts, &description.body_part);
+        add_statement(&mut stated, demographics(description));
+        insert_bounded(&mut study.modalities, &description.modality);
+        insert_bounded(&mut study.body_parts, &description.body_part);
         let record = || SeriesRecord { description: description.clone(), objects: 0 };
         series.entry(description.series.as_str()).or_insert_with(record).objects += 1;
     }
-    if catalogue::patient_of(&study.description) != patient {
+    if patient_of(&study.description) != patient {
         study.description.issuer.clone_from(&patient.issuer);
         study.description.patient_id.clone_from(&patient.patient_id);
     }
     study.patient = patient;
     study.bytes = objects.iter().map(|object| object.size).sum();
     for (uid, record) in series {
-        catalogue::store(batch, key(b'r', &[study.description.study.as_bytes(), uid.as_bytes()]), &record);
+        keys::store(batch, key(b'r', &[study.description.study.as_bytes(), uid.as_bytes()]), &record);
     }
     store_statements(batch, study, &stated);
     reindex(batch, before, study);
@@ -136,7 +141,7 @@ fn merge(study: &mut Description, object: &Description) {
     let supersedes = !stated.is_unidentified() && !known.disagreements(&stated).is_empty();
     let Description { patient_name, sex, birth_date, .. } = study;
     for (field, value) in [(patient_name, &object.patient_name), (sex, &object.sex), (birth_date, &object.birth_date)] {
-        // An unidentified patient's sex and birth date are estimates, so they go even where nothing replaces them.
+        // An unidentified patient's sex and birth date are estimates, so they are cleared even without a new value.
         if is_identified_now || (supersedes && !value.is_empty()) || (may_fill && field.is_empty()) {
             field.clone_from(value);
         }
@@ -153,8 +158,8 @@ fn merge(study: &mut Description, object: &Description) {
     others.into_iter().filter(|(field, _)| field.is_empty()).for_each(|(field, value)| field.clone_from(value));
 }
 
-/// Adds a statement, and returns whether the list changed. Those of an unidentified patient go once there is a name.
-fn note(stated: &mut Vec<Demographics>, statement: Demographics) -> bool {
+/// Adds a statement, and returns whether the list changed. A named statement replaces those of an unidentified patient.
+fn add_statement(stated: &mut Vec<Demographics>, statement: Demographics) -> bool {
     let is_named = |statement: &Demographics| statement.name().is_some() && !statement.is_unidentified();
     if stated.contains(&statement) || (statement.is_unidentified() && stated.iter().any(is_named)) {
         return false;
@@ -170,7 +175,7 @@ fn note(stated: &mut Vec<Demographics>, statement: Demographics) -> bool {
 fn store_statements(batch: &mut Batch, study: &StudyRecord, stated: &Vec<Demographics>) {
     let key = key(b'e', &[study.description.study.as_bytes()]);
     if stated.len() > 1 {
-        catalogue::store(batch, key, stated);
+        keys::store(batch, key, stated);
     } else {
         batch.delete(CATALOGUE, key);
     }
@@ -194,32 +199,33 @@ fn reindex(batch: &mut Batch, before: [Vec<u8>; 2], study: &StudyRecord) {
     }
 }
 
-/// Schedules a study for [`Archive::refresh_stale_studies`], so that replacing many objects costs one recomputation.
+/// Schedules a study for [`Catalogue::refresh_stale_studies`], so that replacing many objects costs one recomputation.
 pub fn mark_stale(batch: &mut Batch, study: &str) {
     batch.put(CATALOGUE, key(b't', &[study.as_bytes()]), []);
 }
 
-impl Archive {
+impl Catalogue {
     /// Recomputes the studies that were marked stale. One whose patient attributes change is registered again.
+    /// Takes the writer lock.
     pub fn refresh_stale_studies(&self) -> Result<(), CatalogueError> {
         loop {
-            let stale = self.engine.scan_prefix(CATALOGUE, b"t", PAGE)?;
+            let stale = self.view().scan_prefix(CATALOGUE, b"t", PAGE)?;
             if stale.is_empty() {
                 return Ok(());
             }
             for (mark, _) in stale {
-                let _writing = self.writing();
+                let _writing = self.lock();
                 let (uid, mut batch) = (String::from_utf8_lossy(&mark[1..]).into_owned(), Batch::new());
-                if let Some(mut study) = catalogue::study(&*self.engine, &uid)? {
-                    let (patient, before) = (study.patient.clone(), statements(&*self.engine, &study)?);
-                    rebuild(&mut study, patient, &catalogue::objects_of(&*self.engine, &uid, None)?, &mut batch);
+                if let Some(mut study) = queries::study(self.view(), &uid)? {
+                    let (patient, before) = (study.patient.clone(), statements(self.view(), &study)?);
+                    rebuild(&mut study, patient, &queries::objects_of(self.view(), &uid, None)?, &mut batch);
                     match before == [demographics(&study.description)] {
-                        true => catalogue::put_study(&mut batch, &study),
-                        false => catalogue::reopen(&mut study, &mut batch),
+                        true => phases::put_study(&mut batch, &study),
+                        false => phases::reopen(&mut study, &mut batch),
                     }
                 }
                 batch.delete(CATALOGUE, mark);
-                self.engine.submit(batch)?;
+                self.submit(batch)?;
             }
         }
     }
@@ -249,7 +255,7 @@ mod tests {
             let (mut study, mut stated) = (describe(objects[0]), Vec::new());
             for object in objects.iter().copied().map(describe) {
                 merge(&mut study, &object);
-                note(&mut stated, demographics(&object));
+                add_statement(&mut stated, demographics(&object));
             }
             assert_eq!([&*study.patient_name, &study.sex, &study.birth_date], expected, "{objects:?}");
             assert_eq!(stated.len(), statements, "{objects:?}");

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::html::{count, date, escape, moment, name, size, span};
 use super::page::view_link;
 use super::table::{Column, table};
-use crate::archive::copies::COLLIDES;
+use crate::archive::messages::COLLIDES;
 use crate::control::wire::{FetchDone, HistoryDone, HistoryStudy, NAMES_DISAGREE};
 
 const COLUMNS: [Column; 9] = [

@@ -19,13 +19,13 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
 use tessera_policy::UserId;
+use tessera_site::catalogue::{self, StudyRecord, copies};
 
 use super::error::HttpError;
 use super::fetching::Cause;
 use super::{Shared, blocking};
 use crate::archive::Archive;
-use crate::archive::catalogue::{self, StudyRecord};
-use crate::archive::copies;
+use crate::archive::messages::COLLIDES;
 use crate::control::wire::{FetchDone, HistoryCall, HistoryDone, StatusDone};
 use crate::dicom::identifiers::Uid;
 
@@ -167,7 +167,7 @@ async fn fetch(State(service): State<Shared>, Json(form): Json<FetchForm>) -> Re
 fn fetched(collides: anyhow::Result<bool>, done: Option<FetchDone>) -> FetchAnswer {
     const NOT_OPENED: &str = "Fetched, but not opened";
     match (collides, done) {
-        (Ok(true), _) => FetchAnswer { opened: false, title: NOT_OPENED.into(), text: copies::COLLIDES.into() },
+        (Ok(true), _) => FetchAnswer { opened: false, title: NOT_OPENED.into(), text: COLLIDES.into() },
         (Err(error), _) => {
             let text = format!("cannot verify that the Study Instance UID refers to this patient's study: {error:#}");
             FetchAnswer { opened: false, title: NOT_OPENED.into(), text }

@@ -2,9 +2,10 @@
 //! regulator's node has neither archive nor search; its page counts.
 //! Not here: where the values come from, and a patient's history. Every value goes through [`escape`].
 
+use tessera_site::catalogue::{Phase, StudyRecord};
+
 use super::html::{count, date, escape, moment, name, size, span};
 use super::table::{Column, table};
-use crate::archive::catalogue::{Phase, StudyRecord};
 use crate::control::wire::{PeerShown, StatusDone, VolumeShown};
 
 /// Peers that are listed; a federation may have a thousand.

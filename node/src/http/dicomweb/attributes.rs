@@ -9,9 +9,9 @@ use dicom_core::dictionary::{DataDictionary, DataDictionaryEntry};
 use dicom_core::header::VR;
 use dicom_dictionary_std::StandardDataDictionary;
 use serde_json::{Value, json};
+use tessera_site::catalogue::{Description, ObjectRecord, SeriesRecord, StudyRecord};
 
 use super::matching::{DateRange, Pattern, Rule, TimeRange, list};
-use crate::archive::catalogue::{Description, ObjectRecord, SeriesRecord, StudyRecord};
 use crate::dicom::json_values;
 
 /// A tag as one number, group first.

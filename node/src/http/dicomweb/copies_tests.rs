@@ -1,17 +1,16 @@
 //! Working copies as a client of DICOMweb meets them: whole or not at all, for their time and purpose, and never in place
 //! of the hospital's own study.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use futures::StreamExt;
 use serde_json::{Value, json};
-use tessera_policy::Purpose;
+use tessera_policy::{ConsentId, Purpose};
+use tessera_site::catalogue::copies::{Authorisation, Closed};
 
-use crate::archive::copies::Ground;
 use crate::archive::ingest::now_ms;
-use crate::archive::testing::{arrive, copy_id, data_set, ground, manifest, whole};
+use crate::archive::testing::{arrive, authorisation, copy_id, data_set, manifest, whole};
 use crate::control::wire::HistoryStudy;
 use crate::dicom::syntax::EXPLICIT_LITTLE;
 use crate::http::testing::{Web, no_consent, record_at};
@@ -19,6 +18,7 @@ use crate::http::testing::{Web, no_consent, record_at};
 const DEADLINE: Duration = Duration::from_secs(30);
 const STUDY: &str = "/dicom-web/studies/1.2.3";
 const CAUSE: &str = "?patient=resident:110105&purpose=treatment&user=li.wei";
+const REVOKED: Closed = Closed::Revoked(ConsentId::from_bytes([1; 16]));
 
 fn sent() -> Vec<Vec<u8>> {
     (1..=3).map(|n| data_set("1.2.3", &format!("1.2.3.1.{n}"), "of b")).collect()
@@ -52,13 +52,11 @@ async fn part_of_a_study_is_never_served_and_a_fetch_goes_on_from_it() {
 async fn a_request_waits_for_the_running_fetch() {
     let web = Web::new();
     let (id, sent) = (copy_id("county-b", 1, 1), sent());
-    let turn = web.archive.turns().of("1.2.3");
-    let fetching = turn.lock().await;
+    let fetching = web.archive.catalogue().lock_study("1.2.3").await;
     arrive(&web.archive, &id, &manifest(&id, &sent), &sent[..1]).expect("one of three arrives");
     let mut request = std::pin::pin!(web.get(STUDY, &[]));
     let deadline = tokio::time::Instant::now() + DEADLINE;
-    // Once the request has the turn in its hands it waits for it.
-    while Arc::strong_count(&turn) == 1 {
+    while !fetching.is_contended() {
         assert!(futures::poll!(request.as_mut()).is_pending(), "nothing is answered while the fetch runs");
         assert!(tokio::time::Instant::now() < deadline, "the request does not wait");
         tokio::task::yield_now().await;
@@ -71,21 +69,21 @@ async fn a_request_waits_for_the_running_fetch() {
 
 #[tokio::test]
 async fn a_copy_whose_ground_is_gone_is_asked_for_again_or_refused() {
-    let over = |ground: Ground| Ground { expires_ms: now_ms() - 1, ..ground };
-    // (ground, what the ledger has against it, parameters, part of the refusal; "": it is served)
+    let over = |authorisation: Authorisation| Authorisation { expires_ms: now_ms() - 1, ..authorisation };
+    // (authorisation, what the ledger has against it, parameters, part of the refusal; "": it is served)
     let table = [
-        (ground(Purpose::Treatment), None, "", ""),
-        (ground(Purpose::Treatment), None, "?purpose=treatment", ""),
-        (ground(Purpose::Treatment), None, "?purpose=research", "another purpose"),
-        (over(ground(Purpose::Treatment)), None, "", "it has expired"),
-        (ground(Purpose::Treatment), Some("consent 01 was revoked"), "", "consent 01 was revoked"),
+        (authorisation(Purpose::Treatment), None, "", ""),
+        (authorisation(Purpose::Treatment), None, "?purpose=treatment", ""),
+        (authorisation(Purpose::Treatment), None, "?purpose=research", "another purpose"),
+        (over(authorisation(Purpose::Treatment)), None, "", "it has expired"),
+        (authorisation(Purpose::Treatment), Some(REVOKED), "", "consent 01010101010101010101010101010101 was revoked"),
     ];
-    for (ground, closed, parameters, refusal) in table {
+    for (authorisation, closed, parameters, refusal) in table {
         let web = Web::new();
         let (id, sent) = (copy_id("county-b", 1, 1), sent());
         arrive(&web.archive, &id, &manifest(&id, &sent), &sent).expect("all arrives");
-        web.archive.complete_copy(&id, ground).expect("complete");
-        *web.told.closed.lock().expect("a lock") = closed.map(str::to_owned);
+        web.archive.catalogue().complete_copy(&id, authorisation).expect("complete");
+        *web.told.closed.lock().expect("a lock") = closed;
         *web.told.fetch_error.lock().expect("a lock") = Some(no_consent);
         web.told.history.lock().expect("a lock").studies = vec![record_at("county-b", 1)];
         let listed = web.get("/dicom-web/studies?StudyInstanceUID=1.2.3", &[]).await.json();
@@ -328,7 +326,7 @@ async fn a_copy_that_is_closed_while_it_is_sent_goes_no_further() {
         let mut body = web.open(&path).await;
         // The queue between writer and client is shorter than the study, so the writer waits for the client now.
         let first = body.next().await.expect("a chunk").expect("open still");
-        *web.told.closed.lock().expect("a lock") = Some("consent 01 was revoked".into());
+        *web.told.closed.lock().expect("a lock") = Some(REVOKED);
         let rest: Vec<_> = body.collect().await;
         assert!(!first.is_empty() && rest.last().is_some_and(Result::is_err), "{path}: broken off");
         assert!(rest.len() < objects.len() / 2, "{path}: {} chunks", rest.len());

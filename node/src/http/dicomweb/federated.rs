@@ -13,12 +13,13 @@ use super::attributes::{
 use super::query::Query;
 use super::search::{self, Found, IsOpen};
 use crate::archive::Archive;
-use crate::archive::catalogue::{self, Description, LocalPatient, StudyRecord};
-use crate::archive::copies::{self, Shown};
+use crate::archive::messages::COLLIDES;
 use crate::control::wire::{HistoryDone, HistoryStudy};
 use crate::http::error::HttpError;
 use crate::http::{Client, Service, whose};
 use tessera_policy::IdentifierKind;
+use tessera_site::catalogue::copies::{self, Shown};
+use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
 
 /// A patient as QIDO names one: a number and who issued it.
 #[derive(Clone)]
@@ -112,7 +113,7 @@ pub fn merge(
     // By the number here it is the patient's whoever linked what.
     let elsewhere = rows.iter().filter(|(_, uid, _)| !locals.contains(uid));
     warnings.extend(elsewhere.filter_map(|(_, uid, _)| by_link(uid, by_uid.get(uid.as_str())?)));
-    warnings.extend(colliding.into_iter().map(|uid| format!("study {uid} is {}", copies::COLLIDES)));
+    warnings.extend(colliding.into_iter().map(|uid| format!("study {uid} is {}", COLLIDES)));
     rows.sort_by(|a, b| (&b.0, &a.1).cmp(&(&a.0, &b.1)));
     let rows = search::page(rows, query, &mut warnings);
     Ok(Found { items: rows.into_iter().map(|(_, _, item)| item).collect(), warnings })

@@ -11,12 +11,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
+use tessera_site::catalogue::ObjectRecord;
 
 use super::metadata::syntax_of;
 use super::retrieve::{reader, source};
 use super::{Pairs, Target, ensure_here};
 use crate::archive::Archive;
-use crate::archive::catalogue::ObjectRecord;
 use crate::dicom::bulk::{self, BulkPath, BulkValue};
 use crate::dicom::frames::FrameTable;
 use crate::dicom::json_values::{swap_words, word_bytes};

@@ -6,12 +6,12 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::ObjectHash;
 
 use super::retrieve::{reader, source};
 use super::{Pairs, Target, ensure_here, must_take_json, root};
 use crate::archive::Archive;
-use crate::archive::catalogue::ObjectRecord;
 use crate::archive::ingest::charset_policy;
 use crate::dicom::bulk::BulkPath;
 use crate::dicom::facts::ObjectFacts;

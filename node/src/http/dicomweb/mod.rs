@@ -27,6 +27,8 @@ use axum::extract::{Path, Query as Parameters, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use tessera_site::catalogue::copies::{self, CopyRecord};
+use tessera_site::catalogue::{self, ObjectRecord};
 
 use self::attributes::{Level, Place, SERIES_INSTANCE_UID, STUDY_INSTANCE_UID};
 use self::federated::PatientAsked;
@@ -35,8 +37,6 @@ use self::search::{Among, Found};
 use super::error::HttpError;
 use super::fetching::{self, Cause, Held, Presence};
 use super::{Client, Service, Shared, blocking_for_client, negotiation, origin};
-use crate::archive::catalogue::{self, ObjectRecord};
-use crate::archive::copies::{self, CopyRecord};
 use crate::dicom::identifiers::Uid;
 
 pub use frames::FrameTables;

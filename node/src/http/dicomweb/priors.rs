@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_policy::{Demographics, is_placeholder_patient_id};
+use tessera_site::catalogue::copies::{self, CopyRecord};
+use tessera_site::catalogue::{self, StudyRecord};
 use tessera_storage::engine::View;
 
 use super::attributes::{Level, Place, study_item};
 use super::query::{Query, RESULTS_MAX};
 use super::search::{self, Found};
-use crate::archive::catalogue::{self, StudyRecord};
-use crate::archive::copies::{self, CopyRecord};
 use crate::http::error::HttpError;
 use crate::http::fetching::{self, Cause, Held, Presence};
 use crate::http::{Federated, Service, Shared, blocking, whose};

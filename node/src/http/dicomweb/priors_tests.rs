@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 
 use axum::http::StatusCode;
+use tessera_site::catalogue::copies::Closed;
 
 use crate::archive::ingest::Origin;
 use crate::archive::testing::{config, copy_id, whole};
@@ -113,7 +114,7 @@ async fn a_working_copy_is_a_prior_only_with_proof() {
         whole(&web.archive, &copy_id("county-b", 1, 1), &[data_set(("1.2.3", "", "1047", "张三", sex))]);
         web.told.history.lock().expect("a lock").studies = vec![record_at("county-b", if in_history { 1 } else { 2 })];
         *web.told.strangers.lock().expect("a lock") = strangers;
-        *web.told.closed.lock().expect("a lock") = closed.then(|| "revoked".to_owned());
+        *web.told.closed.lock().expect("a lock") = closed.then_some(Closed::Withdrawn);
         *web.told.keyless.lock().expect("a lock") = keyless;
         let expected: &[&str] = if is_listed { &["1.1", "1.2.3"] } else { &["1.1"] };
         assert_eq!(listed(&web, "priorsOf=1.1").await, expected, "{case:?}");
@@ -128,7 +129,7 @@ async fn an_open_working_copy_has_no_priors_by_its_patient_id() {
     assert_eq!(listed(&web, "priorsOf=2.1").await, ["2.1", "3.1"]);
     *web.told.strangers.lock().expect("a lock") = true;
     assert_eq!(listed(&web, "priorsOf=2.1").await, ["2.1"]);
-    *web.told.closed.lock().expect("a lock") = Some("revoked".into());
+    *web.told.closed.lock().expect("a lock") = Some(Closed::Withdrawn);
     assert_eq!(listed(&web, "priorsOf=2.1").await, [""; 0]);
 }
 

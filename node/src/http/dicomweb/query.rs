@@ -6,11 +6,12 @@
 
 use std::collections::BTreeSet;
 
+use tessera_site::catalogue::Description;
+
 use super::attributes::{
     self, Attribute, ISSUER_OF_PATIENT_ID, Level, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, TagNumber,
 };
 use super::matching::{DateRange, Rule, list};
-use crate::archive::catalogue::Description;
 use crate::http::error::HttpError;
 use crate::http::fetching::Cause;
 

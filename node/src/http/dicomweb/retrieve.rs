@@ -7,10 +7,10 @@ use std::io::Read;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
+use tessera_site::catalogue::ObjectRecord;
 
 use super::{Pairs, Target, ensure_here};
 use crate::archive::Archive;
-use crate::archive::catalogue::ObjectRecord;
 use crate::dicom::identifiers::Uid;
 use crate::dicom::part10::file_head;
 use crate::http::error::HttpError;

@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
+use tessera_site::catalogue::{self, LocalPatient, StudyRecord};
 use tessera_storage::engine::View;
 
 use super::attributes::{
@@ -16,8 +18,6 @@ use super::attributes::{
 use super::matching::Rule;
 use super::query::Query;
 use crate::archive::Archive;
-use crate::archive::catalogue::{self, LocalPatient, StudyRecord};
-use crate::archive::copies::{self, CopyId, CopyRecord, CopyState};
 use crate::http::Client;
 use crate::http::error::HttpError;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::{Identifier, Issuer};
+use tessera_site::catalogue::{self, LocalPatient};
 
-use crate::archive::catalogue::{self, LocalPatient};
 use crate::member::Member;
 
 /// Issuers of the archive that are tried for each row.

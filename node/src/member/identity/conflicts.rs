@@ -6,10 +6,9 @@ use std::collections::{BTreeSet, VecDeque};
 
 use tessera_consensus::wire::encode;
 use tessera_policy::{Demographics, Disagreement, Identifier, Resolution, UnlinkedReason};
+use tessera_site::catalogue::{StudyRecord, summary};
 use tessera_storage::engine::Batch;
 
-use crate::archive::catalogue::StudyRecord;
-use crate::archive::summary;
 use crate::member::Member;
 use crate::member::vault::Shelf;
 

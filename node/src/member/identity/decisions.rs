@@ -5,15 +5,14 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use tessera_policy::{BirthDate, Defect, Demographics, Identifier, Issuer, Sex};
+use tessera_site::catalogue::corrections::{log, patient_line};
+use tessera_site::catalogue::quarantine::Justification;
+use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord, holds, summary};
 use tessera_storage::engine::{Batch, wait_durable};
 
 use super::conflicts::Statement;
 use super::rows::Row;
-use crate::archive::catalogue::{self, Description, LocalPatient, StudyRecord};
-use crate::archive::correction::{log, patient_line};
 use crate::archive::ingest::now_ms;
-use crate::archive::quarantine::Ground;
-use crate::archive::{holds, summary};
 use crate::control::identity::{Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone};
 use crate::control::server::Reporter;
 use crate::control::wire::{CrosswalkCall, CrosswalkLine, Progress};
@@ -67,7 +66,7 @@ impl Member {
         call: IdentityDecideCall,
         reporter: Reporter,
     ) -> anyhow::Result<IdentityDecideDone> {
-        let ground = Ground::new(&call.by, &call.reason).map_err(anyhow::Error::msg)?;
+        let ground = Justification::new(&call.by, &call.reason)?;
         if let IdentityAction::Confirm { patient, id } = &call.action {
             return self.confirm(patient, id, &ground).await;
         }
@@ -82,7 +81,7 @@ impl Member {
     fn decide_on_studies(
         &self,
         action: IdentityAction,
-        ground: &Ground,
+        ground: &Justification,
         reporter: &Reporter,
     ) -> anyhow::Result<IdentityDecideDone> {
         match action {
@@ -160,7 +159,7 @@ impl Member {
         study: &StudyRecord,
         move_to: Option<LocalPatient>,
         attributes: Attributes,
-        ground: &Ground,
+        ground: &Justification,
         reporter: &Reporter,
     ) -> anyhow::Result<IdentityDecideDone> {
         let site = self.config.site.iter().find(|site| site.id.as_str() == study.site);
@@ -209,7 +208,7 @@ impl Member {
     }
 
     /// Records that the given studies, and their patient's crosswalk rows, are of one person.
-    fn accept(&self, uids: &[String], ground: &Ground) -> anyhow::Result<IdentityDecideDone> {
+    fn accept(&self, uids: &[String], ground: &Justification) -> anyhow::Result<IdentityDecideDone> {
         let first = self.own_study(uids.first().context("name the studies that are of one person")?)?;
         let local = self.resolve(&first)?.local;
         let group = self.group_of(&first, &local)?;
@@ -234,6 +233,7 @@ impl Member {
         );
         log(
             &mut batch,
+            now_ms(),
             ground,
             &local.reveal_command_form(),
             format!("accepted {} studies as one person's, among them {}", uids.len(), uids[0]),
@@ -250,7 +250,12 @@ impl Member {
     }
 
     /// Links a patient ID to a number that breaks the rules of its kind and is on the patient's document all the same.
-    async fn confirm(self: &Arc<Self>, patient: &str, id: &str, ground: &Ground) -> anyhow::Result<IdentityDecideDone> {
+    async fn confirm(
+        self: &Arc<Self>,
+        patient: &str,
+        id: &str,
+        ground: &Justification,
+    ) -> anyhow::Result<IdentityDecideDone> {
         let (local, identifier) = (self.parse_patient(patient)?, self.parse_patient(id)?.unified());
         ensure!(!local.kind().is_person_wide(), "--patient must be a patient ID of this hospital");
         let defect = identifier.defect().context("this number is valid; load it with `tessera crosswalk`")?;
@@ -261,7 +266,13 @@ impl Member {
         let row = Row::parse(fields.to_vec(), &self.identities.issuers)?.parsed;
         let mut batch = Batch::new();
         self.store_confirmation(&mut batch, &row);
-        log(&mut batch, ground, &row.local().reveal_command_form(), format!("confirmed {written} although {defect}"));
+        log(
+            &mut batch,
+            now_ms(),
+            ground,
+            &row.local().reveal_command_form(),
+            format!("confirmed {written} although {defect}"),
+        );
         self.archive.submit(batch)?;
         let lines = vec![CrosswalkLine { line: 1, fields }];
         let loaded = self.extend_crosswalk(CrosswalkCall { lines, ..CrosswalkCall::default() }).await?;

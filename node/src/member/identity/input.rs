@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use anyhow::{anyhow, bail};
 use tessera_federation::history;
 use tessera_policy::{Defect, EvidenceClass, Identifier, IdentifierKind, Issuer};
+use tessera_site::catalogue;
 
 use super::issuers::ISSUERS_MAX;
-use crate::archive::catalogue;
 use crate::member::Member;
 
 /// The evidence class of a link whose identifier has a defect and was confirmed by an operator.

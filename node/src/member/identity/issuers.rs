@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::{ISSUER_CHARS_MAX, Identifier, Issuer};
+use tessera_site::catalogue::{self, CatalogueError};
 use tessera_storage::engine::View;
 
-use crate::archive::catalogue::{self, CatalogueError};
 use crate::config::Config;
 
 /// Issuers in the catalogue that are searched.

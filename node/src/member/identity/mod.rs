@@ -20,14 +20,14 @@ pub(super) mod rows;
 use std::sync::atomic::AtomicUsize;
 
 use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid};
+use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord, summary};
 
 use self::conflicts::Statement;
 use self::issuers::Issuers;
 use self::rows::{Row, Rows};
 use super::Member;
 use super::vault::Vault;
-use crate::archive::catalogue::{self, Description, LocalPatient, StudyRecord};
-use crate::archive::{Archive, summary};
+use crate::archive::Archive;
 
 /// Studies of one patient ID that are looked at.
 const STUDIES_MAX: usize = 10_000;

@@ -5,9 +5,9 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tessera_policy::{Decision, Identifier};
+use tessera_site::catalogue::Description;
 
 use super::rows::{Changes, Row};
-use crate::archive::catalogue::Description;
 use crate::control::wire::CrosswalkCall;
 use crate::member::holder::Question;
 use crate::member::testing::{A, World, image_of, quiet_object};

@@ -16,10 +16,9 @@ use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, AmendmentChange, AmendmentDetails, AmendmentPublic, Tag};
 use tessera_policy::{Identifier, Resolution, UnlinkedReason};
+use tessera_site::catalogue::{self, StudyRecord, holds, summary};
 use tessera_storage::engine::Batch;
 
-use crate::archive::catalogue::{self, StudyRecord};
-use crate::archive::{holds, summary};
 use crate::founding::rng;
 use crate::member::links::Undoing;
 use crate::member::registrar::{Registration, matter_of_nothing};
@@ -68,7 +67,7 @@ impl Member {
         let (uid, resolution) = (&study.description.study, self.resolve(study)?);
         self.list_for_review(study, &resolution)?;
         let is_outdated = self.is_outdated(study, &resolution)?;
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         if is_outdated && let Some(mut study) = catalogue::study(&**self.archive.engine(), uid)? {
             let mut batch = Batch::new();
             catalogue::reopen(&mut study, &mut batch);
@@ -121,7 +120,7 @@ impl Member {
         scan.after = studies.last().filter(|_| studies.len() == SCAN_PAGE).map(|last| last.description.study.clone());
         self.vault.put(&mut batch, Shelf::IdentityScan, SCAN, &scan);
         self.archive.submit(batch)?;
-        Ok(self.archive.refresh_stale_studies()?)
+        Ok(self.archive.catalogue().refresh_stale_studies()?)
     }
 
     /// At most how many keys it takes to bring a registered study's records up to date.

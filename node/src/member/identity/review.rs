@@ -6,13 +6,12 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::{Disagreement, Resolution};
+use tessera_site::catalogue::corrections::{self, patient_line};
+use tessera_site::catalogue::{self, StudyRecord, holds};
 use tessera_storage::engine::Batch;
 
 use super::conflicts::may_be_borrowed;
 use super::rows::Row;
-use crate::archive::catalogue::{self, StudyRecord};
-use crate::archive::correction::{self, patient_line};
-use crate::archive::holds;
 use crate::control::identity::{
     IdentityDecision, IdentityIssue, IdentityListCall, IdentityListDone, IssueKind, IssueStudy,
 };
@@ -94,14 +93,14 @@ impl Member {
         let (view, limit) = (&**self.archive.engine(), (call.limit as usize).min(LISTED_MAX));
         let mut done = IdentityListDone::default();
         if call.decided {
-            let shown = |logged: correction::LoggedDecision| IdentityDecision {
+            let shown = |logged: corrections::LoggedDecision| IdentityDecision {
                 decided: rfc3339(logged.decided_ms),
-                by: logged.ground.by,
-                reason: logged.ground.reason,
+                by: logged.justification.by,
+                reason: logged.justification.reason,
                 subject: logged.subject,
                 what: logged.what,
             };
-            done.decisions = correction::logged(view, limit + 1)?.into_iter().map(shown).collect();
+            done.decisions = corrections::logged(view, limit + 1)?.into_iter().map(shown).collect();
         } else {
             for uid in holds::studies_with_resends(view, limit + 1)? {
                 done.issues.extend(self.resend_issue(&uid)?);

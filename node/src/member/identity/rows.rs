@@ -219,7 +219,7 @@ impl Member {
     }
 
     pub(in crate::member) fn add_former(&self, local: &Identifier, former: &Identifier) -> anyhow::Result<()> {
-        let _writing = self.archive.writing();
+        let _writing = self.archive.catalogue().lock();
         let mut all = self.former_identifiers(local)?;
         if former == local || all.contains(former) {
             return Ok(());

@@ -1,0 +1,235 @@
+//! Classifies an arriving object and records it as new, a variant or quarantined.
+
+use std::collections::BTreeSet;
+
+use tessera_storage::engine::{Batch, View};
+
+use super::keys::{
+    CATALOGUE, hash_index_key, key, object_key, quarantine_key, read, receiving_key, store, superseded_key, variant_key,
+};
+use super::records::insert_bounded;
+use super::{
+    CatalogueError, ObjectRecord, Phase, Quarantine, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord, Totals, holds,
+    object, patient_of, put_study, quarantine, study, summary, totals, unlisted_bytes,
+};
+
+/// A generous estimate of the disk space that a quarantined object's records take.
+const QUARANTINE_RECORD_BYTES: u64 = 4096;
+
+/// How an arriving object relates to what the archive already holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Disposition {
+    New,
+    /// The archive already has the same bytes.
+    Known,
+    /// A known SOP Instance UID with different content. Both objects are kept for review.
+    Variant,
+    Quarantined(Quarantine),
+}
+
+/// Decides the disposition of an arriving object.
+pub fn classify(view: &dyn View, arriving: &ObjectRecord) -> Result<Disposition, CatalogueError> {
+    if !arriving.receipt.known_sender {
+        return Ok(Disposition::Quarantined(Quarantine::UnknownSender));
+    }
+    classify_by_content(view, arriving)
+}
+
+/// Like [`classify`], but ignores whether the sender is listed.
+pub fn classify_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<Disposition, CatalogueError> {
+    let description = &arriving.description;
+    if arriving.is_damaged {
+        return Ok(Disposition::Quarantined(Quarantine::Damaged));
+    }
+    let uids = [&description.study, &description.series, &description.sop_instance, &description.sop_class];
+    if uids.iter().any(|uid| tessera_policy::Uid::parse(uid).is_err()) {
+        return Ok(Disposition::Quarantined(Quarantine::InvalidUid));
+    }
+    let study = study(view, &description.study)?;
+    if let Some(known) = &study
+        && !summary::is_same_patient(view, known, description)?
+    {
+        // A device may send the original of a moved study again.
+        let is_original = view.get(CATALOGUE, &superseded_key(arriving))?.is_some();
+        return Ok(if is_original {
+            Disposition::Known
+        } else {
+            Disposition::Quarantined(Quarantine::StudyOfAnotherPatient)
+        });
+    }
+    let is_full = study.is_some_and(|known| known.objects as usize >= STUDY_OBJECTS_MAX);
+    Ok(match object(view, &description.sop_instance)? {
+        None if is_full => Disposition::Quarantined(Quarantine::StudyFull),
+        None => Disposition::New,
+        Some(known) if known.description.study != description.study => {
+            Disposition::Quarantined(Quarantine::ObjectOfAnotherStudy)
+        }
+        Some(known)
+            if known.hash == arriving.hash && known.receipt.transfer_syntax == arriving.receipt.transfer_syntax =>
+        {
+            Disposition::Known
+        }
+        Some(_) => Disposition::Variant,
+    })
+}
+
+/// Adds everything that records `arriving` to the batch, including the totals. The caller holds the writer lock.
+pub fn classify_and_record(
+    view: &dyn View,
+    arriving: &ObjectRecord,
+    at_ms: u64,
+    batch: &mut Batch,
+) -> Result<Disposition, CatalogueError> {
+    let disposition = classify(view, arriving)?;
+    let mut totals = totals(view)?;
+    record(view, arriving, &disposition, at_ms, &mut totals, batch)?;
+    put_totals(batch, &totals);
+    Ok(disposition)
+}
+
+/// Adds the changes that record `arriving` to the batch, and updates `totals`.
+///
+/// Idempotent: an object that crash recovery replays is recorded once, and an earlier decision on it stands.
+pub fn record(
+    view: &dyn View,
+    arriving: &ObjectRecord,
+    disposition: &Disposition,
+    at_ms: u64,
+    totals: &mut Totals,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    match disposition {
+        Disposition::Known => {}
+        Disposition::Variant => {
+            let variant = variant_key(arriving);
+            if is_first_receipt(view, &variant, arriving)? {
+                totals.variants += 1;
+                store(batch, variant, arriving);
+            }
+        }
+        Disposition::Quarantined(reason) => {
+            let item_key = quarantine_key(arriving);
+            if is_first_receipt(view, &item_key, arriving)? {
+                totals.quarantined += 1;
+                if let Some(index_key) = hash_index_key(&item_key) {
+                    batch.put(CATALOGUE, index_key, []);
+                }
+                if *reason == Quarantine::StudyOfAnotherPatient {
+                    holds::add_resend(batch, arriving);
+                }
+                store(batch, item_key, &(*reason, arriving));
+                if *reason == Quarantine::UnknownSender {
+                    let bytes = unlisted_bytes(view)? + quarantine_bytes(arriving.size);
+                    store(batch, b"u".to_vec(), &bytes);
+                }
+            }
+        }
+        Disposition::New => record_new(view, arriving, at_ms, totals, batch)?,
+    }
+    Ok(())
+}
+
+/// Whether nothing is stored under `item_key` and this receipt has been neither decided on nor superseded.
+fn is_first_receipt(view: &dyn View, item_key: &[u8], arriving: &ObjectRecord) -> Result<bool, CatalogueError> {
+    let superseded: Option<ObjectRecord> = read(view, &superseded_key(arriving))?;
+    let known = view.get(CATALOGUE, item_key)?.is_some() || superseded.is_some_and(|it| it.receipt == arriving.receipt);
+    Ok(!known && !quarantine::is_decided(view, item_key, &arriving.receipt)?)
+}
+
+pub fn put_totals(batch: &mut Batch, totals: &Totals) {
+    store(batch, b"n".to_vec(), totals);
+}
+
+/// Frees the quota of an unlisted sender's object that leaves the quarantine.
+pub fn subtract_unlisted_bytes(view: &dyn View, object_bytes: u64, batch: &mut Batch) -> Result<(), CatalogueError> {
+    let bytes = unlisted_bytes(view)?.saturating_sub(quarantine_bytes(object_bytes));
+    store(batch, b"u".to_vec(), &bytes);
+    Ok(())
+}
+
+/// Returns the disk space of a quarantined object, including its records.
+pub fn quarantine_bytes(object_bytes: u64) -> u64 {
+    object_bytes.saturating_add(QUARANTINE_RECORD_BYTES)
+}
+
+fn record_new(
+    view: &dyn View,
+    arriving: &ObjectRecord,
+    at_ms: u64,
+    totals: &mut Totals,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    let d = &arriving.description;
+    let (study_uid, series_uid) = (d.study.as_bytes(), d.series.as_bytes());
+    let series_key = key(b'r', &[study_uid, series_uid]);
+    let series: Option<SeriesRecord> = read(view, &series_key)?;
+    let new_series = series.is_none();
+    let mut series = series.unwrap_or_else(|| SeriesRecord { description: d.clone(), objects: 0 });
+    series.objects += 1;
+    let known = study(view, &d.study)?;
+    totals.studies += u64::from(known.is_none());
+    totals.objects += 1;
+    totals.bytes += arriving.size;
+    let mut study = known.unwrap_or_else(|| new_study(arriving));
+    study.objects += 1;
+    study.series += u32::from(new_series);
+    study.bytes += arriving.size;
+    mark_receiving(&mut study, arriving, at_ms, batch);
+    store(batch, object_key(&d.sop_instance), arriving);
+    store(batch, series_key, &series);
+    batch.put(CATALOGUE, key(b'i', &[study_uid, series_uid, d.sop_instance.as_bytes()]), []);
+    summary::add(view, &mut study, d, batch)?;
+    put_study(batch, &study);
+    Ok(())
+}
+
+/// Reopens the study for a new or replaced object, which its next revision will include.
+fn mark_receiving(study: &mut StudyRecord, arriving: &ObjectRecord, at_ms: u64, batch: &mut Batch) {
+    let revision = match study.phase {
+        Phase::Receiving { revision } | Phase::Complete { revision } => revision,
+    };
+    study.phase = Phase::Receiving { revision };
+    study.last_received_ms = study.last_received_ms.max(at_ms);
+    insert_bounded(&mut study.modalities, &arriving.description.modality);
+    insert_bounded(&mut study.body_parts, &arriving.description.body_part);
+    batch.put(CATALOGUE, receiving_key(&arriving.description.study), []);
+}
+
+/// Makes a variant the current object, and keeps the previous one as superseded. Both must be in the same series.
+pub fn supersede(
+    view: &dyn View,
+    current: &ObjectRecord,
+    variant: &ObjectRecord,
+    at_ms: u64,
+    totals: &mut Totals,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    let mut study = study(view, &current.description.study)?.ok_or(CatalogueError::Damaged)?;
+    study.bytes = study.bytes.saturating_sub(current.size) + variant.size;
+    totals.bytes = totals.bytes.saturating_sub(current.size) + variant.size;
+    mark_receiving(&mut study, variant, at_ms, batch);
+    // The variant may itself have been superseded earlier and then resent.
+    batch.delete(CATALOGUE, superseded_key(variant));
+    store(batch, superseded_key(current), current);
+    store(batch, object_key(&variant.description.sop_instance), variant);
+    summary::mark_stale(batch, &study.description.study);
+    put_study(batch, &study);
+    Ok(())
+}
+
+fn new_study(first: &ObjectRecord) -> StudyRecord {
+    StudyRecord {
+        description: first.description.clone(),
+        patient: patient_of(&first.description),
+        site: first.receipt.site.clone(),
+        modalities: BTreeSet::new(),
+        body_parts: BTreeSet::new(),
+        series: 0,
+        objects: 0,
+        bytes: 0,
+        first_received_ms: first.receipt.received_ms,
+        last_received_ms: first.receipt.received_ms,
+        phase: Phase::Receiving { revision: 0 },
+        fetched_from: first.receipt.fetched_from.clone(),
+    }
+}

@@ -1,0 +1,83 @@
+//! Begins, fills and completes a working copy. Each step takes the writer lock; the caller holds the study's lock.
+
+use tessera_federation::wire::v1::Manifest;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::copies::{self, Authorisation, CopyId, CopyRecord, CopyState};
+use super::records::insert_bounded;
+use super::{Catalogue, CatalogueError, ObjectRecord, Phase, StudyRecord, patient_of};
+
+impl Catalogue {
+    /// Records a new copy, or postpones the eviction of a known one so that its fetch can resume. The ticket must be
+    /// durable before the first object is stored. A known copy keeps its manifest, so evict it first if that differs.
+    pub fn begin_copy(
+        &self,
+        id: &CopyId,
+        manifest: &Manifest,
+        now_ms: u64,
+        evict_at_ms: u64,
+    ) -> Result<Ticket, CatalogueError> {
+        let _writing = self.lock();
+        let mut batch = Batch::new();
+        match copies::copy(self.view(), id)? {
+            Some(copy) => copies::put(&mut batch, &CopyRecord { evict_at_ms, ..copy }),
+            None => copies::begin(&mut batch, id, manifest, now_ms, evict_at_ms),
+        }
+        Ok(self.submit(batch)?)
+    }
+
+    /// Lists an object in a copy. The caller has stored it and checked it against the manifest.
+    pub fn add_to_copy(&self, id: &CopyId, object: &ObjectRecord) -> Result<(), CatalogueError> {
+        let _writing = self.lock();
+        copies::copy(self.view(), id)?.ok_or(CatalogueError::CopyEvicted)?;
+        let mut batch = Batch::new();
+        copies::put_object(&mut batch, id, object);
+        self.submit(batch)?;
+        Ok(())
+    }
+
+    /// Marks a copy as complete, so that it is shown under `authorisation`, and expires its earlier revisions.
+    pub fn complete_copy(&self, id: &CopyId, authorisation: Authorisation) -> Result<CopyRecord, CatalogueError> {
+        let _writing = self.lock();
+        let view = self.view();
+        let mut copy = copies::copy(view, id)?.ok_or(CatalogueError::CopyEvicted)?;
+        let listed = copies::manifest(view, id)?.map_or(0, |manifest| manifest.objects.len());
+        let objects = copies::objects(view, id, None)?;
+        if objects.len() != listed {
+            return Err(CatalogueError::CopyIncomplete { present: objects.len(), listed });
+        }
+        summarise(&mut copy.study, id.revision, &objects);
+        copy.state = CopyState::Complete;
+        copy.authorisations.retain(|known| known.purpose != authorisation.purpose);
+        copy.authorisations.push(authorisation);
+        let mut batch = Batch::new();
+        copies::put(&mut batch, &copy);
+        for mut other in copies::of_study(view, &copy.study.description.study)? {
+            if other.id.holder == id.holder && other.id.record == id.record && other.id.revision < id.revision {
+                other.authorisations.clear();
+                other.evict_at_ms = 0;
+                copies::put(&mut batch, &other);
+            }
+        }
+        self.submit(batch)?;
+        Ok(copy)
+    }
+}
+
+/// Derives a copy's study record from its objects, which are ordered by series.
+fn summarise(study: &mut StudyRecord, revision: u32, objects: &[ObjectRecord]) {
+    if let Some(first) = objects.first() {
+        study.description = first.description.clone();
+        study.patient = patient_of(&first.description);
+    }
+    study.phase = Phase::Complete { revision };
+    // The manifest bounds both counts.
+    study.objects = objects.len() as u32;
+    study.series = objects.chunk_by(|a, b| a.description.series == b.description.series).count() as u32;
+    study.bytes = objects.iter().map(|object| object.size).sum();
+    for object in objects {
+        insert_bounded(&mut study.modalities, &object.description.modality);
+        insert_bounded(&mut study.body_parts, &object.description.body_part);
+        study.last_received_ms = study.last_received_ms.max(object.receipt.received_ms);
+    }
+}

@@ -1,0 +1,107 @@
+//! Records operators' decisions on which patient a study belongs to.
+//!
+//! A correction replaces every object of a study with a corrected copy. One write makes the copies current, keeps the
+//! originals as superseded and pauses disclosure until the old ledger record is withdrawn. Catalogue key:
+//! `m<time><subject>` the log of decisions.
+
+use serde::{Deserialize, Serialize};
+use tessera_storage::engine::{Batch, Ticket, View};
+
+use super::keys::{self, CATALOGUE};
+use super::quarantine::Justification;
+use super::{
+    Catalogue, CatalogueError, Description, ObjectRecord, holds, patient_of, put_totals, queries, reopen, summary,
+};
+
+/// An operator's decision on patient identity.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LoggedDecision {
+    pub decided_ms: u64,
+    pub justification: Justification,
+    /// The Study Instance UID or patient ID that the decision concerns.
+    pub subject: String,
+    pub what: String,
+}
+
+/// The result of a correction.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Corrected {
+    pub objects: u64,
+    /// Resent objects that joined the study, and those that are now variants of its objects.
+    pub released: u64,
+    pub variants: u64,
+}
+
+/// Adds a decision to the log.
+pub fn log(batch: &mut Batch, now_ms: u64, justification: &Justification, subject: &str, what: String) {
+    let decision =
+        LoggedDecision { decided_ms: now_ms, justification: justification.clone(), subject: subject.to_owned(), what };
+    let key = [&b"m"[..], &decision.decided_ms.to_be_bytes(), subject.as_bytes()].concat();
+    keys::store(batch, key, &decision);
+}
+
+/// Returns the newest `limit` decisions, newest first.
+pub fn logged(view: &dyn View, limit: usize) -> Result<Vec<LoggedDecision>, CatalogueError> {
+    view.scan_back(CATALOGUE, b"m", Some(b"n"), limit)?.iter().map(|(_, value)| keys::load(value)).collect()
+}
+
+/// Formats a study's patient as one line. The log stores this text.
+pub fn patient_line(description: &Description) -> String {
+    let Description { issuer, patient_id, patient_name, sex, birth_date, .. } = description;
+    let stated = [patient_name, sex, birth_date].map(|field| if field.is_empty() { "-" } else { field });
+    format!("{issuer}/{patient_id} ({})", stated.join(", "))
+}
+
+impl Catalogue {
+    /// Replaces a study's objects with their corrected `copies`, which are in the same order. Fails if `originals` are
+    /// no longer the study's current objects. Takes the writer lock.
+    pub fn replace_objects(
+        &self,
+        originals: &[ObjectRecord],
+        copies: &[ObjectRecord],
+        justification: &Justification,
+        now_ms: u64,
+    ) -> Result<Ticket, CatalogueError> {
+        let first = &copies.first().ok_or(CatalogueError::EmptyStudy)?.description;
+        let _writing = self.lock();
+        if queries::objects_of(self.view(), &first.study, None)? != originals {
+            return Err(CatalogueError::ChangedDuringCorrection);
+        }
+        let mut study = queries::study(self.view(), &first.study)?.ok_or(CatalogueError::Damaged)?;
+        let (before, mut batch) = (study.clone(), Batch::new());
+        for (original, copy) in originals.iter().zip(copies) {
+            keys::store(&mut batch, keys::superseded_key(original), original);
+            keys::store(&mut batch, keys::object_key(&copy.description.sop_instance), copy);
+        }
+        summary::rebuild(&mut study, patient_of(first), copies, &mut batch);
+        reopen(&mut study, &mut batch);
+        let mut totals = queries::totals(self.view())?;
+        totals.bytes = totals.bytes.saturating_sub(before.bytes) + study.bytes;
+        put_totals(&mut batch, &totals);
+        summary::mark_corrected(&mut batch, &first.study);
+        holds::add_correction(&mut batch, &first.study);
+        let verb = if study.patient == before.patient { "corrected" } else { "moved" };
+        let (old, new) = (patient_line(&before.description), patient_line(&study.description));
+        log(&mut batch, now_ms, justification, &first.study, format!("{verb} from {old} to {new}"));
+        Ok(self.submit(batch)?)
+    }
+
+    /// Keeps a study with its patient although it was resent under another, and lifts the hold. The resent objects
+    /// stay in the quarantine. Returns their number, or `None` if no resend awaits review.
+    pub fn keep_with_patient(
+        &self,
+        study: &str,
+        justification: &Justification,
+        now_ms: u64,
+    ) -> Result<Option<(u64, Ticket)>, CatalogueError> {
+        let resends = holds::resends(self.view(), study)?;
+        if resends.is_empty() {
+            return Ok(None);
+        }
+        let mut batch = Batch::new();
+        resends.iter().for_each(|item| holds::remove_resend(&mut batch, item));
+        let what = format!("kept with its patient despite {} resent objects", resends.len());
+        log(&mut batch, now_ms, justification, study, what);
+        Ok(Some((resends.len() as u64, self.submit(batch)?)))
+    }
+}

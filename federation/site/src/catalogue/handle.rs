@@ -1,0 +1,87 @@
+//! The shared handle that owns the catalogue's engine and locks.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use event_listener::EventListener;
+use tessera_consensus::SiteId;
+use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, View};
+
+use super::events::{Events, NotifyingEngine};
+use super::study_locks::{StudyGuard, StudyLocks};
+use super::{CatalogueError, Disposition, ObjectRecord, classify_and_record, holds, quarantine, summary};
+
+/// A site's catalogue. No method waits for durability; those that need it return the ticket.
+pub struct Catalogue {
+    engine: Arc<dyn Engine>,
+    events: Arc<Events>,
+    writer: Mutex<()>,
+    study_locks: StudyLocks,
+}
+
+impl Catalogue {
+    /// Takes over the engine. All writers must use [`Self::engine`] from here on, or listeners miss their changes.
+    pub fn new(engine: Arc<dyn Engine>) -> Arc<Self> {
+        let events = Arc::new(Events::default());
+        let engine = Arc::new(NotifyingEngine { engine, events: events.clone() });
+        Arc::new(Self { engine, events, writer: Mutex::new(()), study_locks: StudyLocks::default() })
+    }
+
+    /// Adds the keys that earlier releases did not write, and stores each site's default issuer. Call it at startup,
+    /// before any object is recorded or deleted.
+    pub fn upgrade(&self, site_issuers: &[(SiteId, String)]) -> Result<(), CatalogueError> {
+        quarantine::build_hash_index(&*self.engine)?;
+        summary::record_site_issuers(&*self.engine, site_issuers)?;
+        holds::upgrade(&*self.engine)
+    }
+
+    pub fn engine(&self) -> &Arc<dyn Engine> {
+        &self.engine
+    }
+
+    pub fn view(&self) -> &dyn View {
+        &*self.engine
+    }
+
+    /// Takes the writer lock. Hold it from reading the catalogue until the change is submitted, so that two
+    /// associations that bring the same new study create one record. It is not reentrant.
+    pub fn lock(&self) -> MutexGuard<'_, ()> {
+        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
+        self.engine.submit(batch)
+    }
+
+    /// Completes when a study next receives an object or is reopened. Listen before reading, or a change may be missed.
+    pub fn on_study_opened(&self) -> EventListener {
+        self.events.opened.listen()
+    }
+
+    /// Completes when a study is next closed.
+    pub fn on_study_closed(&self) -> EventListener {
+        self.events.closed.listen()
+    }
+
+    /// Completes when a resend hold is next added or removed.
+    pub fn on_holds_changed(&self) -> EventListener {
+        self.events.holds.listen()
+    }
+
+    /// Waits for the exclusive right to fetch or evict copies of a study.
+    pub async fn lock_study(&self, uid: &str) -> StudyGuard {
+        self.study_locks.lock(uid).await
+    }
+
+    /// Like [`Self::lock_study`], but returns `None` if the study is locked.
+    pub fn try_lock_study(&self, uid: &str) -> Option<StudyGuard> {
+        self.study_locks.try_lock(uid)
+    }
+
+    /// Classifies and records an object that arrived at `at_ms`. Takes the writer lock.
+    pub fn record_object(&self, object: &ObjectRecord, at_ms: u64) -> Result<(Disposition, Ticket), CatalogueError> {
+        let _writing = self.lock();
+        let mut batch = Batch::new();
+        let disposition = classify_and_record(self.view(), object, at_ms, &mut batch)?;
+        Ok((disposition, self.submit(batch)?))
+    }
+}

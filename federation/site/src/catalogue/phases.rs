@@ -1,0 +1,83 @@
+//! Closes and reopens studies. A study is *quiet*, and taken as complete, when no object has arrived for a while.
+
+use tessera_storage::engine::Batch;
+
+use super::keys::{CATALOGUE, receiving_key, store, study_key};
+use super::{Catalogue, CatalogueError, Phase, StudyRecord, receiving_from, study};
+
+/// The most receiving studies that one scan reads.
+pub const RECEIVING_MAX: usize = 100_000;
+/// The most quiet studies that one call returns.
+const QUIET_MAX: usize = 1024;
+
+/// The studies that can be closed now, and when to look again.
+#[derive(Debug, Default)]
+pub struct QuietStudies {
+    pub studies: Vec<StudyRecord>,
+    /// The earliest wall time at which another open study becomes quiet, or the present if `studies` was truncated.
+    pub next_ms: Option<u64>,
+}
+
+pub fn put_study(batch: &mut Batch, record: &StudyRecord) {
+    store(batch, study_key(&record.description.study), record);
+}
+
+/// Closes the open revision of a study, and returns its number.
+pub fn close(record: &mut StudyRecord, batch: &mut Batch) -> u32 {
+    let revision = match record.phase {
+        Phase::Receiving { revision } => revision + 1,
+        Phase::Complete { revision } => revision,
+    };
+    record.phase = Phase::Complete { revision };
+    batch.delete(CATALOGUE, receiving_key(&record.description.study));
+    put_study(batch, record);
+    revision
+}
+
+/// Reopens a closed study although no object has arrived, so that it is registered again.
+pub fn reopen(record: &mut StudyRecord, batch: &mut Batch) {
+    if let Phase::Complete { revision } = record.phase {
+        record.phase = Phase::Receiving { revision: revision.saturating_sub(1) };
+    }
+    batch.put(CATALOGUE, receiving_key(&record.description.study), []);
+    put_study(batch, record);
+}
+
+impl Catalogue {
+    /// Returns the open studies that received nothing for `quiet_ms`, starting after the UID `after` and wrapping
+    /// around. May take the writer lock.
+    pub fn quiet_studies(&self, now_ms: u64, quiet_ms: u64, after: &str) -> Result<QuietStudies, CatalogueError> {
+        let uids = receiving_from(self.view(), after, RECEIVING_MAX)?;
+        let mut quiet = QuietStudies::default();
+        for uid in &uids {
+            if quiet.studies.len() == QUIET_MAX {
+                return Ok(QuietStudies { next_ms: Some(now_ms), ..quiet });
+            }
+            let Some(study) = study(self.view(), uid)? else { continue };
+            if study.last_received_ms > now_ms {
+                self.restart_quiet_period(uid, now_ms)?;
+            } else if study.last_received_ms <= now_ms.saturating_sub(quiet_ms) {
+                quiet.studies.extend(matches!(study.phase, Phase::Receiving { .. }).then_some(study));
+                continue;
+            }
+            let quiet_at_ms = study.last_received_ms.min(now_ms).saturating_add(quiet_ms);
+            quiet.next_ms = Some(quiet.next_ms.map_or(quiet_at_ms, |next_ms| next_ms.min(quiet_at_ms)));
+        }
+        // With no study to advance past, an immediate retry would only repeat the same truncated scan.
+        if uids.len() == RECEIVING_MAX && !quiet.studies.is_empty() {
+            quiet.next_ms = Some(now_ms);
+        }
+        Ok(quiet)
+    }
+
+    /// Starts the quiet period now for a study that arrived while the clock was ahead. Otherwise it would stay open
+    /// until the corrected clock reached that time.
+    fn restart_quiet_period(&self, uid: &str, now_ms: u64) -> Result<(), CatalogueError> {
+        let _writing = self.lock();
+        let Some(study) = study(self.view(), uid)? else { return Ok(()) };
+        let mut batch = Batch::new();
+        put_study(&mut batch, &StudyRecord { last_received_ms: study.last_received_ms.min(now_ms), ..study });
+        self.submit(batch)?;
+        Ok(())
+    }
+}

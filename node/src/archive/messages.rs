@@ -1,0 +1,29 @@
+//! Texts for operators about catalogue states. They name commands and settings, which the catalogue does not know.
+
+use tessera_site::catalogue::Quarantine;
+use tessera_site::catalogue::quarantine::Reason;
+
+/// Why a study is not opened when another patient's study has the same UID.
+pub const COLLIDES: &str = "not opened: this archive has a study with the same Study Instance UID that belongs to \
+                            another patient or is not linked to this identifier; notify both hospitals' operators, and \
+                            save the study as files with tessera fetch --to";
+
+/// Explains why an object is quarantined.
+pub fn quarantine_sentence(quarantine: Quarantine) -> &'static str {
+    match quarantine {
+        Quarantine::UnknownSender => "unregistered sender: its AE title and address are not listed in [dicom.sender]",
+        Quarantine::Damaged => "the data set is truncated or malformed; resend it",
+        Quarantine::StudyOfAnotherPatient => "its Study Instance UID belongs to another patient in this archive",
+        Quarantine::ObjectOfAnotherStudy => "its SOP Instance UID belongs to another study in this archive",
+        Quarantine::InvalidUid => "a UID is not valid: it must have at most 64 characters, only digits and dots",
+        Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
+    }
+}
+
+/// Explains why an item awaits review.
+pub fn reason_sentence(reason: Reason) -> &'static str {
+    match reason {
+        Reason::Quarantined(quarantine) => quarantine_sentence(quarantine),
+        Reason::Variant => "its SOP Instance UID already exists with different content; both are kept",
+    }
+}
