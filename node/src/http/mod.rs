@@ -10,6 +10,7 @@
 mod console;
 mod dicomweb;
 mod error;
+#[path = "../archive/access/presence.rs"]
 mod fetching;
 mod guard;
 mod negotiation;
@@ -19,6 +20,7 @@ mod stream;
 #[cfg(test)]
 mod testing;
 mod viewer;
+#[path = "../archive/access/patient_match.rs"]
 mod whose;
 
 use std::path::PathBuf;

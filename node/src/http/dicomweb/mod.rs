@@ -7,18 +7,24 @@
 //!
 //! All text is UTF-8; objects go out byte for byte as they came in.
 
+#[path = "../../archive/query/attributes.rs"]
 mod attributes;
 #[cfg(test)]
 mod copies_tests;
+#[path = "../../archive/query/patient_studies.rs"]
 mod federated;
 mod frames;
+#[path = "../../archive/query/matching.rs"]
 mod matching;
 mod metadata;
+#[path = "../../archive/access/priors.rs"]
 mod priors;
 #[cfg(test)]
 mod priors_tests;
+#[path = "../../archive/query/conditions.rs"]
 mod query;
 mod retrieve;
+#[path = "../../archive/query/search.rs"]
 mod search;
 #[cfg(test)]
 mod tests;
