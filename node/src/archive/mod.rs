@@ -5,6 +5,7 @@
 //!
 //! The catalogue itself is [`tessera_site::catalogue`]. This module holds what touches pixels, files and DICOM.
 //!
+//! - [`access`], [`query`]: what gateways may show, and searching it
 //! - `files`: objects as DICOM files outside
 //! - [`describe`]: from a data set to the catalogue's words
 //! - [`charsets`]: the character set of ambiguous text
@@ -20,6 +21,7 @@
 //! - [`scrubbing`]: looking after the disk, and naming what is damaged
 //! - [`sink`], [`import`]: the doors
 
+pub mod access;
 pub mod aside;
 #[cfg(test)]
 mod catalogue_tests;
@@ -39,6 +41,7 @@ pub mod missed;
 mod missed_tests;
 #[cfg(test)]
 mod quarantine_tests;
+pub mod query;
 pub mod releasing;
 pub mod review;
 pub mod scrubbing;

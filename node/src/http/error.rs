@@ -6,15 +6,18 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use tessera_federation::retrieve::wire::v1::RefusalCode;
-use tessera_site::catalogue::CatalogueError;
-
 use tessera_storage::pixels::StoreError;
 
-use super::HolderRefused;
 use crate::archive::ArchiveError;
+use crate::archive::access::{AccessError, HolderRefused};
+use crate::archive::query::QueryError;
 
 /// When a transfer is likely to have ended.
 const BUSY_SECONDS: u32 = 5;
+/// How a request asks for a study of another site.
+const HOW_TO_FETCH: &str = "specify the patient, purpose and user to fetch it: \
+                            ?patient=resident:NUMBER&purpose=treatment&user=NAME (or the headers Tessera-Patient, \
+                            Tessera-Purpose and Tessera-User)";
 
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
@@ -91,9 +94,42 @@ impl From<ArchiveError> for HttpError {
     }
 }
 
-impl From<CatalogueError> for HttpError {
-    fn from(error: CatalogueError) -> Self {
-        Self::Internal(error.to_string())
+impl From<AccessError> for HttpError {
+    fn from(error: AccessError) -> Self {
+        tracing::debug!(code = error.code(), "study not served");
+        let text = error.to_string();
+        match error {
+            AccessError::UnknownPurpose(_) => Self::BadRequest(text),
+            AccessError::AmbiguousStudy => Self::Conflict(format!(
+                "{text}: specify the patient (?patient=resident:NUMBER) or the holder (?holder=SITE)"
+            )),
+            AccessError::UidCollision => Self::Conflict(text),
+            AccessError::OtherPatient | AccessError::ObjectNotFound => Self::NotFound(text),
+            AccessError::NotHeld => Self::NotFound(format!("{text}. If another site does, {HOW_TO_FETCH}")),
+            AccessError::CopyClosed(_) => Self::Refused(format!("{text}; {HOW_TO_FETCH}")),
+            AccessError::ClosedAfterFetch(_) => Self::Refused(text),
+            AccessError::HolderRefused(refused) => Self::HolderRefused(refused),
+            AccessError::PatientUnverified(_) | AccessError::FetchFailed(_) | AccessError::MissingAfterFetch => {
+                Self::Elsewhere(text)
+            }
+            AccessError::Internal(_) => Self::Internal(text),
+        }
+    }
+}
+
+impl From<QueryError> for HttpError {
+    fn from(error: QueryError) -> Self {
+        tracing::debug!(code = error.code(), "search failed");
+        let text = error.to_string();
+        match error {
+            QueryError::UnknownAttribute(_) | QueryError::InvalidValue { .. } | QueryError::OffsetTooLarge => {
+                Self::BadRequest(text)
+            }
+            QueryError::OpenStudyCount => Self::BadRequest(format!("{text}, separated by commas")),
+            QueryError::Cancelled => Self::ClientLeft,
+            QueryError::Access(error) => error.into(),
+            QueryError::Internal(_) => Self::Internal(text),
+        }
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::error::HttpError;
+use crate::archive::access::CopyUnavailable;
 use crate::dicom::frames::FrameReadError;
 use crate::dicom::source::SourceError;
 
@@ -56,7 +57,7 @@ pub enum StreamError {
     #[error("the client read too slowly for {} s", .0.as_secs())]
     Idle(Duration),
     #[error("access to the working copy ended during the transfer: {0}")]
-    Closed(String),
+    Closed(CopyUnavailable),
     #[error("{0}")]
     Source(String),
 }

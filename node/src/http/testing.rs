@@ -11,12 +11,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
-use tessera_site::catalogue::StudyRecord;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
+use tessera_site::catalogue::{StudyGuard, StudyRecord};
 use tessera_storage::MemoryEngine;
 use tower::ServiceExt;
 
-use super::Federated;
+use crate::archive::access::{Access, Federated, HolderRefused};
 use crate::archive::ingest::{Origin, now_ms};
 use crate::archive::{Archive, TABLES, testing as copied};
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, StatusDone};
@@ -64,7 +64,7 @@ pub fn record_at(holder: &str, record: u8) -> HistoryStudy {
 
 fn refused(code: RefusalCode, why: &str, reasons: &[&str]) -> anyhow::Error {
     let reasons = reasons.iter().map(|reason| (*reason).to_owned()).collect();
-    super::HolderRefused { code, by: "乙县医院".into(), why: why.into(), reasons }.into()
+    HolderRefused { code, by: "乙县医院".into(), why: why.into(), reasons }.into()
 }
 
 /// The data sets that arrive, and the archive that takes them.
@@ -94,7 +94,8 @@ impl Federated for Told {
         async move { if keyless { Err(anyhow::anyhow!("no core node answered")) } else { Ok(history) } }.boxed()
     }
 
-    fn fetch(&self, call: FetchCall) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
+    fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
+        assert_eq!(guard.uid(), call.study);
         self.asked.lock().expect("a lock").push(format!("{} {} {} {}", call.study, call.id, call.purpose, call.user));
         let error = *self.fetch_error.lock().expect("a lock");
         let arrives = self.arrives.lock().expect("a lock").clone();
@@ -190,7 +191,7 @@ impl Web {
         let engine = Arc::new(MemoryEngine::open(&TABLES).expect("an engine").auto_flush(true));
         let archive = copied::open_with(engine, folder.path(), config);
         let told = Arc::new(Told::default());
-        let router = super::router(archive.clone(), told.clone(), None);
+        let router = super::router(Access::new(archive.clone(), told.clone()), None);
         Self { archive, told, router, _folder: folder }
     }
 

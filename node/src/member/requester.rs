@@ -26,9 +26,9 @@ use super::export::export;
 use super::history::Person;
 use super::lookups::{Asked, Occasion};
 use super::{Member, clock, locked};
+use crate::archive::access::HolderRefused;
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, Progress};
-use crate::http::HolderRefused;
 
 /// Attempts while the line breaks, within 8 s if it is gone for good; what has arrived stays.
 const ATTEMPTS: u32 = 5;

@@ -8,13 +8,14 @@ use anyhow::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_policy::Purpose;
-use tessera_site::catalogue::StudyRecord;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
+use tessera_site::catalogue::{StudyGuard, StudyRecord};
 
 use super::Member;
+use crate::archive::access::{Access, Federated};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
-use crate::http::{Federated, Limits, router, serve};
+use crate::http::{Limits, router, serve};
 
 struct Web(Arc<Member>);
 
@@ -23,7 +24,7 @@ impl Federated for Web {
         async move { self.0.history(&call).await }.boxed()
     }
 
-    fn fetch(&self, call: FetchCall) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
+    fn fetch<'a>(&'a self, call: FetchCall, _guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
         async move { self.0.fetch(call, Reporter::silent()).await }.boxed()
     }
 
@@ -57,7 +58,7 @@ pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
     let Some(listen) = member.config.http.listen else { return Ok(()) };
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[http] listen {listen}"))?;
     let viewer = member.config.http.viewer.clone();
-    let routes = router(member.archive.clone(), Arc::new(Web(member.clone())), viewer);
+    let routes = router(Access::new(member.archive.clone(), Arc::new(Web(member.clone()))), viewer);
     tokio::spawn(serve(listener, routes, Limits::default()));
     Ok(())
 }

@@ -1,117 +1,137 @@
-//! Whose a study is that a request names together with a patient: what is here under its UID is shown only as far as it is
-//! that patient's. A UID alone says nothing of that: this hospital and another, or two others, may have used the same one.
+//! Checks that a requested study belongs to the named patient. Study UIDs can collide across sites, so only that
+//! patient's data is returned.
 //!
-//! By the numbers here a study of this hospital is told at once, also while cut off from the core (P6). Everything else
-//! is told by the patient's records. To look them up is a disclosure that is written down, and may ask the core; a viewer
-//! asks dozens of times for one study, so what was found for a study, a patient and a user is good for a while. Not
-//! here: whether a copy may be shown at all ([`super::fetching`]).
+//! This site's own studies are matched by local identifiers, which works while the core is unreachable (P6). Everything
+//! else is matched against the patient's records in the ledger. That lookup is logged as a disclosure and may contact
+//! the core, and a viewer sends dozens of requests for a study, so its result is cached by study, patient and user.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use tessera_site::catalogue::copies::CopyId;
+use tessera_site::catalogue::copies::{self, CopyId, OfPatient};
+use tessera_site::catalogue::{CatalogueError, StudyRecord};
 use tokio::sync::OnceCell;
 
-use super::error::HttpError;
-use super::fetching::Cause;
-use super::{Federated, Service};
+use super::{Access, AccessError, RequestContext};
 use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy};
 
-/// How long a patient's history may take; a viewer gives up soon after.
-const HISTORY_DEADLINE: Duration = Duration::from_secs(30);
-/// How long it is good that the patient has records of the study. What closes a copy is looked at each time all the same.
-const RECORDS_GOOD: Duration = Duration::from_secs(300);
-/// How long it is good that there are none, or that they could not be looked up.
-const NOTHING_GOOD: Duration = Duration::from_secs(10);
-/// Answers that are kept; beyond it the oldest goes.
-const KEPT_MAX: usize = 1024;
+/// The timeout of a history lookup. A viewer gives up soon after.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a lookup that found records is cached. Whether a copy is closed is still checked on every request.
+const FOUND_TTL: Duration = Duration::from_secs(300);
+/// How long a lookup that failed or found nothing is cached.
+const NOT_FOUND_TTL: Duration = Duration::from_secs(10);
+/// The most cached lookups. The oldest is evicted first.
+const CACHED_MAX: usize = 1024;
 
-/// The patient's records of one study: which sites have it, each under which record.
-pub type Records = Arc<Vec<HistoryStudy>>;
+/// A patient's ledger records, one for each study and holder.
+pub(super) type Records = Arc<Vec<HistoryStudy>>;
 
-/// A study (`None`: all of the patient's), a patient, a user.
-type Asked = (Option<String>, String, String);
-
-struct Answer {
-    since: Instant,
-    /// Empty while the first who asked waits; the others wait with that one. An error is the reason, for people.
-    found: OnceCell<Result<Records, String>>,
+#[derive(PartialEq, Eq, PartialOrd, Ord, Clone)]
+struct LookupKey {
+    /// `None` for all of the patient's studies.
+    study: Option<String>,
+    patient: String,
+    user: String,
 }
 
-impl Answer {
-    fn is_good(answer: &Arc<Self>, now: Instant) -> bool {
-        let good = match answer.found.get() {
-            // Good as long as somebody waits for it.
-            None => return Arc::strong_count(answer) > 1,
-            Some(Ok(records)) if !records.is_empty() => RECORDS_GOOD,
-            Some(_) => NOTHING_GOOD,
+struct Lookup {
+    started: Instant,
+    /// Empty while the lookup runs; concurrent requests wait for it. An error is a text for the user.
+    result: OnceCell<Result<Records, String>>,
+}
+
+impl Lookup {
+    fn is_fresh(lookup: &Arc<Self>, now: Instant) -> bool {
+        let ttl = match lookup.result.get() {
+            // An unfinished lookup stays for as long as a request waits for it.
+            None => return Arc::strong_count(lookup) > 1,
+            Some(Ok(records)) if !records.is_empty() => FOUND_TTL,
+            Some(_) => NOT_FOUND_TTL,
         };
-        now.duration_since(answer.since) < good
+        now.duration_since(lookup.started) < ttl
     }
 }
 
-/// What was found lately.
 #[derive(Default)]
-pub struct Answers(Mutex<BTreeMap<Asked, Arc<Answer>>>);
+pub(super) struct LookupCache(Mutex<BTreeMap<LookupKey, Arc<Lookup>>>);
 
-impl Answers {
-    /// The answer that is good now, or a new one that is still to be found.
-    fn of(&self, asked: Asked, now: Instant) -> Arc<Answer> {
-        let mut answers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        answers.retain(|_, answer| Answer::is_good(answer, now));
-        if answers.len() >= KEPT_MAX && !answers.contains_key(&asked) {
-            let oldest = answers.iter().min_by_key(|(_, answer)| answer.since).map(|(asked, _)| asked.clone());
-            oldest.map(|oldest| answers.remove(&oldest));
+impl LookupCache {
+    /// Returns the fresh lookup for a key, or a new one that has yet to run.
+    fn entry(&self, key: LookupKey, now: Instant) -> Arc<Lookup> {
+        let mut lookups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        lookups.retain(|_, lookup| Lookup::is_fresh(lookup, now));
+        if lookups.len() >= CACHED_MAX && !lookups.contains_key(&key) {
+            let oldest = lookups.iter().min_by_key(|(_, lookup)| lookup.started).map(|(key, _)| key.clone());
+            oldest.map(|oldest| lookups.remove(&oldest));
         }
-        let new = || Arc::new(Answer { since: now, found: OnceCell::new() });
-        Arc::clone(answers.entry(asked).or_insert_with(new))
+        let new = || Arc::new(Lookup { started: now, result: OnceCell::new() });
+        Arc::clone(lookups.entry(key).or_insert_with(new))
     }
 }
 
-/// A patient's history, or why there is none.
-pub async fn history(federated: &dyn Federated, id: String, user: String) -> Result<HistoryDone, String> {
-    match tokio::time::timeout(HISTORY_DEADLINE, federated.history(HistoryCall { id, user })).await {
-        Ok(Ok(history)) => Ok(history),
-        Ok(Err(error)) => Err(format!("{error:#}")),
-        Err(_) => Err(format!("timed out after {} s waiting for the patient's key", HISTORY_DEADLINE.as_secs())),
-    }
-}
-
-/// Whether the patient's records say that this copy is the patient's.
-pub fn is_among<'a>(records: impl IntoIterator<Item = &'a HistoryStudy>, copy: &CopyId) -> bool {
+/// Whether a patient's records include the one that a copy was fetched from.
+pub(super) fn lists_copy<'a>(records: impl IntoIterator<Item = &'a HistoryStudy>, copy: &CopyId) -> bool {
     let record = copy.record.to_string();
     records.into_iter().any(|study| study.site == copy.holder.as_str() && study.record == record)
 }
 
-impl Service {
-    /// The records that the patient of a request has of a study; at least one.
-    pub async fn records(&self, study: &str, cause: &Cause) -> Result<Records, HttpError> {
-        match self.cached_records(Some(study), &cause.patient, &cause.user).await {
-            Ok(records) if records.is_empty() => Err(HttpError::NotFound(
-                "no study with this Study Instance UID was found under this identifier; the study held here under that \
-                 UID belongs to another patient or is not linked to this identifier"
-                    .into(),
-            )),
-            Ok(records) => Ok(records),
-            Err(why) => Err(HttpError::Elsewhere(format!(
-                "a study with this UID is held here but not shown: cannot verify that it belongs to this patient: {why}"
-            ))),
+impl Access {
+    /// Whether another patient's study prevents opening this patient's by its UID.
+    pub async fn collides(&self, study: &str, context: &RequestContext) -> anyhow::Result<bool> {
+        let history = self.history(HistoryCall { id: context.patient.clone(), user: context.user.clone() }).await?;
+        Ok(history.studies.iter().any(|row| row.study_uid == study && row.collides))
+    }
+
+    /// Looks up a patient's history, without the cache. An error is a text for the user.
+    pub(in crate::archive) async fn history_with_timeout(
+        &self,
+        id: String,
+        user: String,
+    ) -> Result<HistoryDone, String> {
+        match tokio::time::timeout(HISTORY_TIMEOUT, self.history(HistoryCall { id, user })).await {
+            Ok(Ok(history)) => Ok(history),
+            Ok(Err(error)) => Err(format!("{error:#}")),
+            Err(_) => Err(format!("timed out after {} s waiting for the patient's key", HISTORY_TIMEOUT.as_secs())),
         }
     }
 
-    /// All records of a patient, or why they cannot be looked up.
-    pub async fn all_records(&self, patient: &str, user: &str) -> Result<Records, String> {
+    /// Finds what may be shown of a patient's study, given the patient's `records` of it. `is_local` says whether the
+    /// catalogue has the study under the patient's own ID. Blocks for the disk.
+    pub(in crate::archive) fn study_of_patient(
+        &self,
+        study: &str,
+        is_local: bool,
+        records: &[&HistoryStudy],
+    ) -> Result<OfPatient, CatalogueError> {
+        let is_own = |_: &StudyRecord| is_local || records.iter().any(|record| record.here);
+        let is_patients = |copy: &CopyId| lists_copy(records.iter().copied(), copy);
+        copies::of_patient(self.view(), study, is_own, is_patients, &|copy| self.is_open(copy))
+    }
+
+    /// Returns the records that the request's patient has of a study. There is at least one.
+    pub(super) async fn study_records(&self, study: &str, context: &RequestContext) -> Result<Records, AccessError> {
+        match self.cached_records(Some(study), &context.patient, &context.user).await {
+            Ok(records) if records.is_empty() => Err(AccessError::OtherPatient),
+            Ok(records) => Ok(records),
+            Err(reason) => Err(AccessError::PatientUnverified(reason)),
+        }
+    }
+
+    /// Returns all records of a patient. An error is a text for the user.
+    pub(super) async fn all_records(&self, patient: &str, user: &str) -> Result<Records, String> {
         self.cached_records(None, patient, user).await
     }
 
     async fn cached_records(&self, study: Option<&str>, patient: &str, user: &str) -> Result<Records, String> {
-        let answer = self.answers.of((study.map(str::to_owned), patient.to_owned(), user.to_owned()), Instant::now());
+        let key = LookupKey { study: study.map(str::to_owned), patient: patient.to_owned(), user: user.to_owned() };
+        let lookup = self.lookups.entry(key, Instant::now());
         let look_up = || async {
-            let mut found = history(&*self.federated, patient.to_owned(), user.to_owned()).await?;
+            let mut found = self.history_with_timeout(patient.to_owned(), user.to_owned()).await?;
             found.studies.retain(|row| study.is_none_or(|study| row.study_uid == study));
             Ok(Arc::new(found.studies))
         };
-        answer.found.get_or_init(look_up).await.clone()
+        lookup.result.get_or_init(look_up).await.clone()
     }
 }

@@ -1,24 +1,15 @@
-//! The attributes that QIDO-RS answers with and matches on (PS3.18 tables 10.6.3-3 to 10.6.3-5), in one table: what is
-//! matched is what is shown.
-//!
-//! Values come from the catalogue, decoded to UTF-8; (0008,0005) therefore always says ISO_IR 192.
-
-use std::collections::BTreeMap;
+//! The catalogued attributes of studies, series and instances. One table serves both matching and results, so that what
+//! is matched is what is shown.
 
 use dicom_core::dictionary::{DataDictionary, DataDictionaryEntry};
 use dicom_core::header::VR;
 use dicom_dictionary_std::StandardDataDictionary;
-use serde_json::{Value, json};
-use tessera_site::catalogue::{Description, ObjectRecord, SeriesRecord, StudyRecord};
+use tessera_site::catalogue::Description;
 
-use super::matching::{DateRange, Pattern, Rule, TimeRange, list};
-use crate::dicom::json_values;
+use super::matching::{DateRange, PATTERN_CHARS_MAX, Pattern, Rule, TimeRange, list};
 
 /// A tag as one number, group first.
 pub type TagNumber = u32;
-
-/// A data set of an answer; ordered by tag, since keys have eight digits.
-pub type Item = BTreeMap<String, Value>;
 
 pub const STUDY_INSTANCE_UID: TagNumber = 0x0020_000D;
 pub const SERIES_INSTANCE_UID: TagNumber = 0x0020_000E;
@@ -36,7 +27,7 @@ pub enum Level {
     Instance,
 }
 
-enum Reading {
+enum Getter {
     Text(fn(&Description) -> &str),
     Count(fn(&Description) -> u32),
 }
@@ -46,15 +37,15 @@ pub struct Attribute {
     pub tag: TagNumber,
     pub vr: VR,
     pub level: Level,
-    reading: Reading,
+    getter: Getter,
 }
 
-const fn text(tag: TagNumber, vr: VR, level: Level, reading: fn(&Description) -> &str) -> Attribute {
-    Attribute { tag, vr, level, reading: Reading::Text(reading) }
+const fn text(tag: TagNumber, vr: VR, level: Level, getter: fn(&Description) -> &str) -> Attribute {
+    Attribute { tag, vr, level, getter: Getter::Text(getter) }
 }
 
-const fn count(tag: TagNumber, vr: VR, level: Level, reading: fn(&Description) -> u32) -> Attribute {
-    Attribute { tag, vr, level, reading: Reading::Count(reading) }
+const fn count(tag: TagNumber, vr: VR, level: Level, getter: fn(&Description) -> u32) -> Attribute {
+    Attribute { tag, vr, level, getter: Getter::Count(getter) }
 }
 
 const ATTRIBUTES: [Attribute; 28] = [
@@ -93,32 +84,41 @@ pub fn attribute(tag: TagNumber) -> Option<&'static Attribute> {
     ATTRIBUTES.iter().find(|attribute| attribute.tag == tag)
 }
 
+/// Returns the attributes of `level` and of the levels above it.
+pub fn down_to(level: Level) -> impl Iterator<Item = &'static Attribute> {
+    ATTRIBUTES.iter().filter(move |attribute| attribute.level <= level)
+}
+
+pub enum AttributeValue<'a> {
+    /// Empty if absent.
+    Text(&'a str),
+    Count(Option<u32>),
+}
+
 impl Attribute {
-    pub fn value(&self, description: &Description) -> String {
-        match self.reading {
-            Reading::Text(read) => read(description).to_owned(),
-            // Zero stands for absent.
-            Reading::Count(read) => {
-                Some(read(description)).filter(|n| *n > 0).map(|n| n.to_string()).unwrap_or_default()
-            }
+    pub fn value<'a>(&self, description: &'a Description) -> AttributeValue<'a> {
+        match self.getter {
+            Getter::Text(get) => AttributeValue::Text(get(description)),
+            // The catalogue stores an absent count as zero.
+            Getter::Count(get) => AttributeValue::Count(Some(get(description)).filter(|count| *count > 0)),
         }
     }
 
-    fn field(&self, description: &Description) -> Value {
-        let value = match self.reading {
-            Reading::Text(read) => json_values::texts(self.vr, read(description)),
-            Reading::Count(read) => Some(read(description)).filter(|n| *n > 0).map(|n| json!([n])),
-        };
-        json_values::field(self.vr, value.map(|value| ("Value", value)))
+    /// Returns the value as text, for matching. It is empty if absent.
+    pub(super) fn text(&self, description: &Description) -> String {
+        match self.value(description) {
+            AttributeValue::Text(text) => text.to_owned(),
+            AttributeValue::Count(count) => count.map(|count| count.to_string()).unwrap_or_default(),
+        }
     }
 }
 
-/// The rule for a value that a client gave; the error says what is wrong with it.
-pub fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<Rule, String> {
-    if value.chars().count() > super::matching::PATTERN_CHARS_MAX && vr != VR::UI {
-        return Err(format!("the value exceeds {} characters", super::matching::PATTERN_CHARS_MAX));
+/// Parses a client's value into a matching rule. The error says what is wrong with the value.
+pub(super) fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<Rule, String> {
+    if value.chars().count() > PATTERN_CHARS_MAX && vr != VR::UI {
+        return Err(format!("the value exceeds {PATTERN_CHARS_MAX} characters"));
     }
-    // Descriptions are read by people, who don't mind the case; codes and numbers are not.
+    // Study and series descriptions are free text. Codes and identifiers are case-sensitive.
     const IGNORES_CASE: [TagNumber; 2] = [0x0008_1030, 0x0008_103E];
     match vr {
         VR::UI => Ok(Rule::OneOf(list(value))),
@@ -134,146 +134,13 @@ pub fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<Rule, St
     }
 }
 
-/// The tag of a keyword (`PatientID`) or of eight digits (`00100020`).
+/// Returns the tag for a keyword (`PatientID`) or for eight hexadecimal digits (`00100020`).
 pub fn tag_of(name: &str) -> Option<TagNumber> {
     if name.len() == 8 && name.bytes().all(|b| b.is_ascii_hexdigit()) {
         return u32::from_str_radix(name, 16).ok();
     }
     let tag = StandardDataDictionary.by_name(name)?.tag();
     Some(u32::from(tag.0) << 16 | u32::from(tag.1))
-}
-
-/// Whether an answer can have an attribute, on whatever level.
-pub fn is_kept(tag: TagNumber) -> bool {
-    // What answers have besides the description, as the functions below put it.
-    const BESIDES: [TagNumber; 10] = [
-        0x0008_0005,
-        0x0008_0054,
-        0x0008_0056,
-        MODALITIES_IN_STUDY,
-        0x0008_0080,
-        0x0008_1190,
-        0x0008_3002,
-        0x0020_1206,
-        0x0020_1208,
-        0x0020_1209,
-    ];
-    attribute(tag).is_some() || BESIDES.contains(&tag)
-}
-
-pub fn key(tag: TagNumber) -> String {
-    format!("{tag:08X}")
-}
-
-/// Puts a value that the description does not have.
-pub fn put(item: &mut Item, tag: TagNumber, vr: VR, value: Value) {
-    item.insert(key(tag), json_values::field(vr, Some(("Value", value))));
-}
-
-fn describe(item: &mut Item, description: &Description, level: Level) {
-    for attribute in ATTRIBUTES.iter().filter(|attribute| attribute.level == level) {
-        item.insert(key(attribute.tag), attribute.field(description));
-    }
-}
-
-/// Where an answer points to: this node, which also gets what is elsewhere.
-pub struct Place<'a> {
-    /// `http://host/dicom-web`
-    pub root: &'a str,
-    pub ae_title: &'a str,
-}
-
-impl Place<'_> {
-    fn put(&self, item: &mut Item, path: &str) {
-        put(item, 0x0008_1190, VR::UR, json!([format!("{}{path}", self.root)]));
-        put(item, 0x0008_0054, VR::AE, json!([self.ae_title]));
-    }
-}
-
-fn begin() -> Item {
-    let mut item = Item::new();
-    put(&mut item, 0x0008_0005, VR::CS, json!(["ISO_IR 192"]));
-    item
-}
-
-/// A study of this archive. `holder` is the name of the site that has the original. A copy's patient has the number under
-/// which somebody asked (`asked`: number and issuer) or none: viewers ask for the patient's other studies by it, and at this
-/// hospital somebody else has the holder's.
-pub fn study_item(record: &StudyRecord, holder: &str, asked: Option<(&str, &str)>, place: &Place<'_>) -> Item {
-    let mut item = begin();
-    let mut description = record.description.clone();
-    if record.fetched_from.is_some() {
-        let (patient_id, issuer) = asked.unwrap_or_default();
-        (description.patient_id, description.issuer) = (patient_id.to_owned(), issuer.to_owned());
-    }
-    describe(&mut item, &description, Level::Study);
-    put(&mut item, MODALITIES_IN_STUDY, VR::CS, json!(record.modalities));
-    put(&mut item, 0x0008_0056, VR::CS, json!(["ONLINE"]));
-    put(&mut item, 0x0008_0080, VR::LO, json!([holder]));
-    put(&mut item, 0x0020_1206, VR::IS, json!([record.series]));
-    put(&mut item, 0x0020_1208, VR::IS, json!([record.objects]));
-    place.put(&mut item, &format!("/studies/{}", record.description.study));
-    item
-}
-
-pub fn series_item(record: &SeriesRecord, place: &Place<'_>) -> Item {
-    let mut item = begin();
-    describe(&mut item, &record.description, Level::Study);
-    describe(&mut item, &record.description, Level::Series);
-    put(&mut item, 0x0020_1209, VR::IS, json!([record.objects]));
-    put(&mut item, 0x0008_0056, VR::CS, json!(["ONLINE"]));
-    place.put(&mut item, &format!("/studies/{}/series/{}", record.description.study, record.description.series));
-    item
-}
-
-pub fn instance_item(record: &ObjectRecord, place: &Place<'_>) -> Item {
-    let mut item = begin();
-    let d = &record.description;
-    for level in [Level::Study, Level::Series, Level::Instance] {
-        describe(&mut item, d, level);
-    }
-    put(&mut item, 0x0008_0056, VR::CS, json!(["ONLINE"]));
-    put(&mut item, 0x0008_3002, VR::UI, json!([record.receipt.transfer_syntax]));
-    place.put(&mut item, &format!("/studies/{}/series/{}/instances/{}", d.study, d.series, d.sop_instance));
-    item
-}
-
-/// A study that another site holds: what the ledger says of it, and nothing more.
-pub struct Elsewhere<'a> {
-    pub study_uid: &'a str,
-    pub study_date: &'a str,
-    pub modalities: &'a [String],
-    pub body_region: &'a str,
-    pub objects: u32,
-    /// Names of the sites that hold it.
-    pub holders: Vec<&'a str>,
-    pub patient_id: &'a str,
-    pub issuer: &'a str,
-    /// Another patient's study is here under its UID: no address of this node means this one.
-    pub collides: bool,
-}
-
-pub fn elsewhere_item(study: &Elsewhere<'_>, place: &Place<'_>) -> Item {
-    let mut item = begin();
-    let known = Description {
-        study: study.study_uid.to_owned(),
-        study_date: study.study_date.to_owned(),
-        patient_id: study.patient_id.to_owned(),
-        issuer: study.issuer.to_owned(),
-        ..Default::default()
-    };
-    describe(&mut item, &known, Level::Study);
-    put(&mut item, MODALITIES_IN_STUDY, VR::CS, json!(study.modalities));
-    put(&mut item, 0x0008_0056, VR::CS, json!(["NEARLINE"]));
-    put(&mut item, 0x0008_0080, VR::LO, json!(study.holders));
-    if !study.body_region.is_empty() {
-        put(&mut item, 0x0018_0015, VR::CS, json!([study.body_region]));
-    }
-    put(&mut item, 0x0020_1208, VR::IS, json!([study.objects]));
-    if !study.collides {
-        place.put(&mut item, &format!("/studies/{}", study.study_uid));
-    }
-    item
 }
 
 #[cfg(test)]
@@ -306,14 +173,5 @@ mod tests {
             let entry = StandardDataDictionary.by_tag(tag).expect("a standard attribute");
             assert_eq!(entry.vr().relaxed(), attribute.vr, "{}", entry.alias());
         }
-    }
-
-    #[test]
-    fn an_absent_value_has_no_value() {
-        let field = attribute(0x0028_0010).expect("Rows").field(&Description::default());
-        assert_eq!(field, json!({"vr": "US"}));
-        let name = Description { patient_name: "Wang=王".into(), ..Default::default() };
-        let field = attribute(0x0010_0010).expect("a name").field(&name);
-        assert_eq!(field["Value"][0], json!({"Alphabetic": "Wang", "Ideographic": "王"}));
     }
 }

@@ -1,26 +1,24 @@
-//! A search request: its parameters (PS3.18 section 8.3.4) as checked conditions.
+//! The validated conditions of a search.
 //!
-//! A parameter that is no attribute at all is refused, since leaving it out would answer another question. An attribute that
-//! the catalogue does not have is left out, as the standard wants, and so are parameters that say what headers say; the
-//! answer tells.
+//! A name that is not a DICOM attribute is rejected, because ignoring it would answer a different question. An
+//! attribute that the catalogue lacks is ignored, as the standard requires, and reported in a warning.
 
 use std::collections::BTreeSet;
 
-use tessera_site::catalogue::Description;
+use tessera_site::catalogue::{Description, StudyRecord};
 
 use super::attributes::{
     self, Attribute, ISSUER_OF_PATIENT_ID, Level, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, TagNumber,
 };
 use super::matching::{DateRange, Rule, list};
-use crate::http::error::HttpError;
-use crate::http::fetching::Cause;
+use super::{QueryError, Warning};
 
-/// Results of one answer; further ones by `offset`.
-pub const RESULTS_MAX: usize = 1000;
-/// How far an answer may be behind the first result: what is skipped is read too. As many as are searched.
-pub const OFFSET_MAX: usize = 20_000;
-/// Studies that `priorsOf` may name.
-const OPEN_STUDIES_MAX: usize = 16;
+/// The most results on one page.
+const RESULTS_MAX: usize = 1000;
+/// The largest offset in a search across studies, where skipped results are read too.
+pub(super) const OFFSET_MAX: usize = 20_000;
+/// The most open studies in a query for priors.
+pub(super) const OPEN_STUDIES_MAX: usize = 16;
 
 #[derive(Debug, Clone)]
 pub struct Condition {
@@ -28,80 +26,43 @@ pub struct Condition {
     pub rule: Rule,
 }
 
-/// A search.
+/// A search. The default matches everything and asks for the first page.
 #[derive(Clone)]
 pub struct Query {
-    pub conditions: Vec<Condition>,
-    pub limit: usize,
+    conditions: Vec<Condition>,
+    limit: usize,
     pub offset: usize,
-    /// Attributes that could not be matched, for the warning.
-    pub left_out: Vec<String>,
-    /// Attributes that the answer should have and the catalogue does not.
-    pub not_kept: Vec<String>,
-    pub cause: Cause,
-    /// The studies that are open in the viewer; empty in a standard search.
-    pub priors_of: BTreeSet<String>,
+    /// The names of ignored conditions, for a warning.
+    pub unmatched: Vec<String>,
+    /// The names of requested attributes that the results lack, for a warning.
+    pub not_catalogued: Vec<String>,
+    /// The studies that are open in the viewer. Empty in a standard search.
+    priors_of: BTreeSet<String>,
 }
 
-impl Query {
-    pub fn parse(parameters: &[(String, String)]) -> Result<Self, HttpError> {
-        let fuzzy = parameters.iter().any(|(name, value)| name == "fuzzymatching" && value == "true");
-        let mut query = Self {
+impl Default for Query {
+    fn default() -> Self {
+        Self {
             conditions: Vec::new(),
             limit: RESULTS_MAX,
             offset: 0,
-            left_out: Vec::new(),
-            not_kept: Vec::new(),
-            cause: Cause::default(),
+            unmatched: Vec::new(),
+            not_catalogued: Vec::new(),
             priors_of: BTreeSet::new(),
-        };
-        for (name, value) in parameters {
-            query.parameter(name, value, fuzzy)?;
         }
-        Ok(query)
     }
+}
 
-    fn parameter(&mut self, name: &str, value: &str, fuzzy: bool) -> Result<(), HttpError> {
-        let number = || {
-            let wrong = || HttpError::BadRequest(format!("{name} must be a number, such as {name}=50"));
-            value.parse::<usize>().map_err(|_| wrong())
-        };
-        match name {
-            "limit" => self.limit = number()?.min(RESULTS_MAX),
-            "offset" => self.offset = number()?,
-            "fuzzymatching" => {}
-            "includefield" => self.include(value),
-            // The standard's other ways to say what headers say (PS3.18 section 8.3.3).
-            "accept" | "charset" => self.left_out.push(name.to_owned()),
-            "patient" => self.cause.patient = value.to_owned(),
-            "purpose" => self.cause.purpose = value.to_owned(),
-            "user" => self.cause.user = value.to_owned(),
-            "holder" => self.cause.holder = Some(value.to_owned()),
-            "priorsOf" => self.priors_of = open_studies(value)?,
-            _ => self.attribute(name, value, fuzzy)?,
-        }
-        Ok(())
-    }
-
-    /// For a search among all studies: what lies before the page is looked at each time.
-    pub fn check_offset(&self) -> Result<(), HttpError> {
-        if self.offset > OFFSET_MAX {
-            let text = format!("offset must be at most {OFFSET_MAX}; use a StudyDate range instead");
-            return Err(HttpError::BadRequest(text));
-        }
-        Ok(())
-    }
-
-    fn attribute(&mut self, name: &str, value: &str, fuzzy: bool) -> Result<(), HttpError> {
-        // An attribute of a sequence's items: none of them is in the catalogue.
+impl Query {
+    /// Adds a condition on the attribute with this keyword or hexadecimal tag. With `fuzzy`, a person name matches on
+    /// any part.
+    pub fn add_condition(&mut self, name: &str, value: &str, fuzzy: bool) -> Result<(), QueryError> {
+        // The catalogue has no attributes from inside sequences.
         if name.contains('.') && name.split('.').all(|part| attributes::tag_of(part).is_some()) {
-            self.left_out.push(name.to_owned());
+            self.unmatched.push(name.to_owned());
             return Ok(());
         }
-        let Some(tag) = attributes::tag_of(name) else {
-            let text = format!("unknown DICOM attribute {name:?}; use a keyword (PatientID) or a tag (00100020)");
-            return Err(HttpError::BadRequest(text));
-        };
+        let tag = attributes::tag_of(name).ok_or_else(|| QueryError::UnknownAttribute(name.to_owned()))?;
         // An empty value matches everything (PS3.4 C.2.2.2.3).
         if value.trim().is_empty() || value == "*" {
             return Ok(());
@@ -111,132 +72,136 @@ impl Query {
             return Ok(());
         }
         let Some(known) = attributes::attribute(tag) else {
-            self.left_out.push(name.to_owned());
+            self.unmatched.push(name.to_owned());
             return Ok(());
         };
         let rule = attributes::rule(tag, known.vr, value.trim(), fuzzy);
-        let rule = rule.map_err(|why| HttpError::BadRequest(format!("invalid value for {name}: {why}")))?;
+        let rule = rule.map_err(|problem| QueryError::InvalidValue { attribute: name.to_owned(), problem })?;
         self.conditions.push(Condition { tag, rule });
         Ok(())
     }
 
-    /// Notes what of a list of attributes the answer won't have.
-    fn include(&mut self, value: &str) {
-        let is_kept = |name: &str| name == "all" || attributes::tag_of(name).is_some_and(attributes::is_kept);
-        self.not_kept.extend(list(value).into_iter().filter(|name| !is_kept(name)));
-    }
-
-    /// Restricts the search to what the path names.
-    pub fn within(&mut self, tag: TagNumber, uid: &str) {
+    /// Restricts the search to one study or series.
+    pub fn restrict_to(&mut self, tag: TagNumber, uid: &str) {
         self.conditions.push(Condition { tag, rule: Rule::OneOf([uid.to_owned()].into()) });
     }
 
-    pub fn rule(&self, tag: TagNumber) -> Option<&Rule> {
+    /// Sets the page size, which is capped at [`RESULTS_MAX`].
+    pub fn set_limit(&mut self, limit: usize) {
+        self.limit = limit.min(RESULTS_MAX);
+    }
+
+    /// Asks for these open studies and their priors, instead of all studies.
+    pub fn set_priors_of(&mut self, open_studies: BTreeSet<String>) -> Result<(), QueryError> {
+        if !(1..=OPEN_STUDIES_MAX).contains(&open_studies.len()) {
+            return Err(QueryError::OpenStudyCount);
+        }
+        self.priors_of = open_studies;
+        Ok(())
+    }
+
+    pub fn asks_for_priors(&self) -> bool {
+        !self.priors_of.is_empty()
+    }
+
+    pub(super) fn priors_of(&self) -> &BTreeSet<String> {
+        &self.priors_of
+    }
+
+    pub fn limit(&self) -> usize {
+        self.limit
+    }
+
+    pub fn conditions(&self) -> &[Condition] {
+        &self.conditions
+    }
+
+    /// Checks the offset of a search across studies.
+    pub fn check_offset(&self) -> Result<(), QueryError> {
+        if self.offset > OFFSET_MAX { Err(QueryError::OffsetTooLarge) } else { Ok(()) }
+    }
+
+    fn rule(&self, tag: TagNumber) -> Option<&Rule> {
         self.conditions.iter().find(|condition| condition.tag == tag).map(|condition| &condition.rule)
     }
 
+    /// The value of a condition without wildcards.
     pub fn exact(&self, tag: TagNumber) -> Option<&str> {
         self.rule(tag).and_then(Rule::exact)
     }
 
-    pub fn dates(&self) -> Option<&DateRange> {
+    /// The values of a condition that lists all that it accepts.
+    pub(super) fn listed_values(&self, tag: TagNumber) -> Option<&BTreeSet<String>> {
+        match self.rule(tag) {
+            Some(Rule::OneOf(values)) => Some(values),
+            _ => None,
+        }
+    }
+
+    pub(super) fn dates(&self) -> Option<&DateRange> {
         match self.rule(attributes::STUDY_DATE) {
             Some(Rule::Dates(range)) => Some(range),
             _ => None,
         }
     }
 
-    /// Whether all conditions up to `level` hold; those on other levels are for others to check.
-    pub fn holds(&self, description: &Description, level: Level) -> bool {
-        self.at(level).all(|(condition, attribute)| condition.rule.matches(&attribute.value(description)))
+    pub(super) fn matches_study(&self, study: &StudyRecord) -> bool {
+        self.matches(&study.description, Level::Study) && self.matches_modalities(study.modalities.iter())
     }
 
-    /// As `holds`, for an answer that was found by the patient's number already.
-    pub fn holds_besides_patient(&self, description: &Description, level: Level) -> bool {
-        let mut others =
-            self.at(level).filter(|(condition, _)| !matches!(condition.tag, PATIENT_ID | ISSUER_OF_PATIENT_ID));
-        others.all(|(condition, attribute)| condition.rule.matches(&attribute.value(description)))
+    /// Whether the conditions on attributes of exactly this level hold.
+    pub(super) fn matches(&self, description: &Description, level: Level) -> bool {
+        self.conditions_at(level).all(|(condition, attribute)| condition.rule.matches(&attribute.text(description)))
     }
 
-    /// Whether a study with these modalities is asked for; a series' Modality counts, since users put it there.
-    pub fn holds_modalities<'a>(&self, modalities: impl Iterator<Item = &'a String> + Clone) -> bool {
+    /// Like [`Self::matches`], for a study that is already known to be the patient's, perhaps under another ID.
+    pub(super) fn matches_except_patient(&self, description: &Description, level: Level) -> bool {
+        self.conditions_at(level)
+            .filter(|(condition, _)| !matches!(condition.tag, PATIENT_ID | ISSUER_OF_PATIENT_ID))
+            .all(|(condition, attribute)| condition.rule.matches(&attribute.text(description)))
+    }
+
+    /// Whether a study with these modalities matches. The series attribute Modality counts too, because users enter it.
+    pub(super) fn matches_modalities<'a>(&self, modalities: impl Iterator<Item = &'a String> + Clone) -> bool {
         let rules = [MODALITIES_IN_STUDY, MODALITY].into_iter().filter_map(|tag| self.rule(tag));
         rules.into_iter().all(|rule| modalities.clone().any(|modality| rule.matches(modality)))
     }
 
-    fn at(&self, level: Level) -> impl Iterator<Item = (&Condition, &'static Attribute)> {
-        let known = |condition: &Condition| attributes::attribute(condition.tag);
-        let conditions = self.conditions.iter().filter_map(move |c| known(c).map(|attribute| (c, attribute)));
+    pub(super) fn conditions_at(&self, level: Level) -> impl Iterator<Item = (&Condition, &'static Attribute)> {
+        let conditions = self.conditions.iter().filter_map(|it| Some((it, attributes::attribute(it.tag)?)));
         conditions.filter(move |(_, attribute)| attribute.level == level)
     }
-}
 
-fn open_studies(value: &str) -> Result<BTreeSet<String>, HttpError> {
-    let uids = list(value);
-    if !(1..=OPEN_STUDIES_MAX).contains(&uids.len()) {
-        let text = format!("priorsOf must name 1 to {OPEN_STUDIES_MAX} Study Instance UIDs, separated by commas");
-        return Err(HttpError::BadRequest(text));
+    /// Reports what a search at `level` ignores, which includes the conditions on lower levels.
+    pub(super) fn warnings(&self, level: Level) -> Vec<Warning> {
+        let below = self.conditions.iter().filter_map(|condition| attributes::attribute(condition.tag));
+        let below = below.filter(|attribute| attribute.level > level && attribute.tag != MODALITY);
+        let unmatched: Vec<String> =
+            self.unmatched.iter().cloned().chain(below.map(|attribute| format!("{:08X}", attribute.tag))).collect();
+        let mut warnings = Vec::new();
+        if !unmatched.is_empty() {
+            warnings.push(Warning::Unmatched(unmatched));
+        }
+        if !self.not_catalogued.is_empty() {
+            warnings.push(Warning::NotCatalogued(self.not_catalogued.clone()));
+        }
+        warnings
     }
-    Ok(uids)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parse(pairs: &[(&str, &str)]) -> Result<Query, String> {
-        let pairs: Vec<_> = pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-        Query::parse(&pairs).map_err(|error| error.to_string())
-    }
-
     #[test]
-    fn what_is_wrong_is_said() {
-        let table = [
-            ("limit", "x", "limit must be a number"),
-            ("offset", "-1", "offset must be a number"),
-            ("PatientsName", "A", "unknown DICOM attribute"),
-            ("00400275.Nothing", "A", "unknown DICOM attribute"),
-            ("StudyTime", "10:15", "HHMMSS"),
-            ("StudyDate", "2026", "YYYYMMDD"),
-        ];
-        for (name, value, expected) in table {
-            let error = parse(&[(name, value)]).err().unwrap_or_default();
-            assert!(error.contains(expected), "{name}: {error}");
+    fn a_condition_applies_only_at_its_own_level() {
+        let mut query = Query::default();
+        for (name, value) in [("Modality", "CT"), ("PatientID", "H-1")] {
+            query.add_condition(name, value, false).expect("a condition");
         }
-        let far = parse(&[("offset", "20001")]).expect("a query, within one study");
-        assert!(far.check_offset().expect_err("not among all").to_string().contains("at most 20000"));
-    }
-
-    #[test]
-    fn conditions_are_gathered() {
-        let query = parse(&[
-            ("00100020", "H-1"),
-            ("IssuerOfPatientID", "HOSP-A"),
-            ("PatientName", ""),
-            ("limit", "5000"),
-            ("includefield", "all"),
-            ("PatientWeight", "70"),
-            ("00400275.00400009", "SPS-1"),
-            ("RequestAttributesSequence.ScheduledProcedureStepID", "SPS-1"),
-            ("accept", "application/dicom+json"),
-            ("includefield", "00081030,PatientWeight"),
-            ("includefield", "NumberOfStudyRelatedSeries"),
-        ])
-        .expect("a query");
-        assert_eq!((query.exact(PATIENT_ID), query.exact(ISSUER_OF_PATIENT_ID)), (Some("H-1"), Some("HOSP-A")));
-        assert_eq!((query.conditions.len(), query.limit), (2, RESULTS_MAX));
-        let sequence = "RequestAttributesSequence.ScheduledProcedureStepID";
-        assert_eq!(query.left_out, ["PatientWeight", "00400275.00400009", sequence, "accept"]);
-        assert_eq!(query.not_kept, ["PatientWeight"]);
-        assert_eq!(parse(&[("PatientID", "H*")]).expect("a query").exact(PATIENT_ID), None);
-    }
-
-    #[test]
-    fn an_old_search_by_an_exact_name_of_the_patient_still_uses_its_level() {
-        let query = parse(&[("Modality", "CT"), ("PatientID", "H-1")]).expect("a query");
         let d = Description { patient_id: "H-1".into(), modality: "MR".into(), ..Default::default() };
-        assert!(query.holds(&d, Level::Study) && !query.holds(&d, Level::Series));
+        assert!(query.matches(&d, Level::Study) && !query.matches(&d, Level::Series));
         let other = Description { patient_id: "H-2".into(), ..Default::default() };
-        assert!(!query.holds(&other, Level::Study) && query.holds_besides_patient(&other, Level::Study));
+        assert!(!query.matches(&other, Level::Study) && query.matches_except_patient(&other, Level::Study));
     }
 }

@@ -1,20 +1,19 @@
-//! Matching of attributes, PS3.4 C.2.2.2: lists of UIDs, wildcards, ranges of dates, person names.
+//! Attribute matching as in PS3.4 C.2.2.2: UID lists, wildcards, date and time ranges, and person names.
 //!
-//! Names match without regard to case, in any of their component groups, with `^` and blank taken alike: a
-//! clinician who types a name as it is written must find it. Numbers of patients match exactly: two that differ only
-//! in case are two patients.
+//! Names match case-insensitively in any component group, and `^` equals a space, so that a clinician can type a name
+//! as it is written. Patient IDs match exactly: two that differ only in case are different patients.
 
 use std::collections::BTreeSet;
 
 use crate::dicom::charset::name_groups;
 
-/// Characters of one pattern; longer ones match nothing that fits into an attribute.
+/// The most characters in a pattern. No attribute value is long enough to need more.
 pub const PATTERN_CHARS_MAX: usize = 256;
 
 /// How one attribute is matched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rule {
-    /// One of these, exactly.
+    /// Equal to one of these values.
     OneOf(BTreeSet<String>),
     Dates(DateRange),
     Times(TimeRange),
@@ -26,17 +25,17 @@ impl Rule {
     pub fn matches(&self, value: &str) -> bool {
         match self {
             Self::OneOf(values) => values.contains(value),
-            Self::Dates(range) => range.holds(value),
-            Self::Times(range) => range.holds(value),
+            Self::Dates(range) => range.contains(value),
+            Self::Times(range) => range.contains(value),
             Self::Text(pattern) => pattern.matches(value),
             Self::Name(pattern) => {
-                name_groups(value).iter().any(|group| pattern.matches(&as_typed(group)))
-                    || pattern.matches(&as_typed(value))
+                name_groups(value).iter().any(|group| pattern.matches(&normalise_name(group)))
+                    || pattern.matches(&normalise_name(value))
             }
         }
     }
 
-    /// The one value that is asked for, without wildcards.
+    /// Returns the value of a text rule that has no wildcards.
     pub fn exact(&self) -> Option<&str> {
         match self {
             Self::Text(pattern) if !pattern.has_wildcard() => Some(&pattern.text),
@@ -45,8 +44,8 @@ impl Rule {
     }
 }
 
-/// A name as people type it: blanks for carets, none at the end of a group, no empty groups at the end.
-fn as_typed(name: &str) -> String {
+/// Writes a name as people type it: spaces for carets, and no trailing spaces or empty groups.
+fn normalise_name(name: &str) -> String {
     let text: String = name.chars().map(|c| if c == '^' { ' ' } else { c }).collect();
     let groups: Vec<&str> = text.split('=').map(str::trim_end).collect();
     groups.join("=").trim_end_matches('=').to_owned()
@@ -66,9 +65,9 @@ impl Pattern {
         Self { text: text.to_owned(), folded, ignores_case }
     }
 
-    /// A pattern for a person name; `fuzzy`: any part of it that begins so.
+    /// Builds a pattern for a person name. With `fuzzy`, text without wildcards matches anywhere in the name.
     pub fn name(text: &str, fuzzy: bool) -> Self {
-        let typed = as_typed(text);
+        let typed = normalise_name(text);
         let wild = typed.contains(['*', '?']);
         Self::new(&if fuzzy && !wild { format!("*{typed}*") } else { typed }, true)
     }
@@ -77,7 +76,7 @@ impl Pattern {
         self.folded.iter().any(|c| matches!(c, '*' | '?'))
     }
 
-    /// Goes back to the last star only, so it takes at most pattern × value steps.
+    /// Backtracks only to the last star, so it takes at most pattern × value steps.
     pub fn matches(&self, value: &str) -> bool {
         let (pattern, value) = (&self.folded, fold(value, self.ignores_case));
         let (mut p, mut v) = (0, 0);
@@ -129,13 +128,13 @@ impl DateRange {
         fits.then(|| Self { from: end(from, "00000000"), to: end(to, "99999999") })
     }
 
-    fn holds(&self, date: &str) -> bool {
+    fn contains(&self, date: &str) -> bool {
         !date.is_empty() && *self.from <= *date && *date <= *self.to
     }
 }
 
-/// Times of the day, both ends included (PS3.4 C.2.2.2.5). What an end leaves out is open: `1015` as an end is all of
-/// that minute, and as a single value it means the same.
+/// Times of day, both ends included (PS3.4 C.2.2.2.5). Omitted digits are open: `1015` covers that whole minute, both
+/// as an end and as a single value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimeRange {
     from: String,
@@ -150,16 +149,16 @@ impl TimeRange {
             return None;
         }
         let end = |text: &str, open: char| match text {
-            "" => Some(digits_of_day("", open)),
-            text => is_time(text).then(|| digits_of_day(text, open)),
+            "" => Some(padded_digits("", open)),
+            text => is_time(text).then(|| padded_digits(text, open)),
         };
         Some(Self { from: end(from, '0')?, to: end(to, '9')? })
     }
 
-    fn holds(&self, time: &str) -> bool {
+    fn contains(&self, time: &str) -> bool {
         // Old senders wrote colons.
         let time = time.replace(':', "");
-        is_time(&time) && (&*self.from..=&*self.to).contains(&&*digits_of_day(&time, '0'))
+        is_time(&time) && (&*self.from..=&*self.to).contains(&&*padded_digits(&time, '0'))
     }
 }
 
@@ -170,12 +169,12 @@ fn is_time(text: &str) -> bool {
     fits && matches!(whole.len(), 2 | 4 | 6) && is_number(whole)
 }
 
-/// The twelve digits of a time down to the microsecond; `open` stands for what it leaves out.
-fn digits_of_day(time: &str, open: char) -> String {
+/// Pads a time with `open` to twelve digits, which is microsecond precision.
+fn padded_digits(time: &str, open: char) -> String {
     time.chars().filter(|c| *c != '.').chain(std::iter::repeat(open)).take(12).collect()
 }
 
-/// The values of a list: commas by the web standard, backslashes by DICOM.
+/// Splits a list of values at commas (DICOMweb) and backslashes (DIMSE).
 pub fn list(text: &str) -> BTreeSet<String> {
     text.split([',', '\\']).map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
@@ -251,7 +250,7 @@ mod tests {
             assert_eq!(DateRange::parse(text), expected, "{text}");
         }
         let range = DateRange::parse("-20260101").expect("a range");
-        assert!(range.holds("20251231") && !range.holds("20260102") && !range.holds(""));
+        assert!(range.contains("20251231") && !range.contains("20260102") && !range.contains(""));
     }
 
     #[test]
@@ -271,7 +270,7 @@ mod tests {
             ("101500.5", "101500.500000", true),
         ];
         for (range, time, expected) in table {
-            assert_eq!(TimeRange::parse(range).expect("a range").holds(time), expected, "{range} {time}");
+            assert_eq!(TimeRange::parse(range).expect("a range").contains(time), expected, "{range} {time}");
         }
         for wrong in ["", "-", "1", "101", "10:15", "1015.5", "10-11-12", "101500.1234567", "*"] {
             assert_eq!(TimeRange::parse(wrong), None, "{wrong}");

@@ -1,41 +1,39 @@
-//! A patient's studies at all sites, as one list: what is here from the catalogue, what is elsewhere from the ledger.
+//! Lists a patient's studies at all sites, merging the catalogue with the patient's history from the ledger.
 //!
-//! One entry a study: copies are places of one record. A study that is here, original or open copy, is ONLINE; the others
-//! are NEARLINE and come through this node, since a workstation knows no other. What could not be asked is told, and what
-//! is here is shown in any case.
+//! A study appears once, however many sites hold it: as local if the original or an open copy is here, and otherwise
+//! as remote. If the history cannot be looked up, the local studies are still listed, with a warning.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::attributes::{
-    Elsewhere, ISSUER_OF_PATIENT_ID, Item, Level, PATIENT_ID, Place, STUDY_DATE, STUDY_INSTANCE_UID, attribute,
-    elsewhere_item, study_item,
-};
-use super::query::Query;
-use super::search::{self, Found, IsOpen};
-use crate::archive::Archive;
-use crate::archive::messages::COLLIDES;
-use crate::control::wire::{HistoryDone, HistoryStudy};
-use crate::http::error::HttpError;
-use crate::http::{Client, Service, whose};
 use tessera_policy::IdentifierKind;
-use tessera_site::catalogue::copies::{self, Shown};
+use tessera_site::catalogue::copies::{CopyRecord, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
 
-/// A patient as QIDO names one: a number and who issued it.
-#[derive(Clone)]
-pub struct PatientAsked {
-    pub patient_id: String,
-    pub issuer: String,
+use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID, TagNumber};
+use super::cancellation::{self, Caller};
+use super::candidates::CANDIDATES_MAX;
+use super::{Coverage, Found, LocalStudy, Query, QueryError, RemoteStudy, StudyMatch, Warning, paging};
+use crate::archive::access::Access;
+use crate::control::wire::{HistoryDone, HistoryStudy};
+
+/// The study-level attributes that are known for a remote study, besides its modalities.
+const KNOWN_REMOTELY: [TagNumber; 4] = [STUDY_INSTANCE_UID, STUDY_DATE, PATIENT_ID, ISSUER_OF_PATIENT_ID];
+
+/// The patient that a query names by an exact ID and issuer.
+pub(super) struct QueriedPatient {
+    patient_id: String,
+    issuer: String,
 }
 
-impl PatientAsked {
+impl QueriedPatient {
     pub fn of(query: &Query) -> Option<Self> {
         let (patient_id, issuer) = (query.exact(PATIENT_ID)?, query.exact(ISSUER_OF_PATIENT_ID)?);
         Some(Self { patient_id: patient_id.to_owned(), issuer: issuer.to_owned() })
     }
 
-    /// The identifier as commands write it: `resident:..`, `insurance:REGION/..`, `hospital:ISSUER/..`.
-    pub fn command_form(&self) -> String {
+    /// Formats the identifier as commands take it: `resident:..`, `insurance:REGION/..` or `hospital:ISSUER/..`.
+    fn command_form(&self) -> String {
         let kind = |text: &str| text.parse::<IdentifierKind>().ok();
         match self.issuer.split_once(':') {
             None if kind(&self.issuer).is_some_and(IdentifierKind::is_person_wide) => {
@@ -47,137 +45,157 @@ impl PatientAsked {
     }
 }
 
-/// The history of a patient, or why there is none.
-pub async fn history(service: &Service, patient: &PatientAsked, user: String) -> Result<HistoryDone, String> {
-    let found = whose::history(&*service.federated, patient.command_form(), user).await;
-    found.map_err(|why| format!("studies at other sites are missing: {why}"))
+/// What the list has for one study UID.
+enum Entry {
+    Match(Box<StudyMatch>),
+    NoMatch,
+    /// A remote study, on which one of the conditions cannot be checked.
+    Unmatchable,
 }
 
-/// One list of both. What is here counts only when it is this patient's: by the number here, or by the record that the
-/// ledger has under this patient. A UID alone says nothing of whose a study is. Blocks for the catalogue.
-pub fn merge(
-    archive: &Archive,
-    query: &Query,
-    patient: &PatientAsked,
-    history: &HistoryDone,
-    open: &IsOpen<'_>,
-    place: &Place<'_>,
-    client: &Client,
-) -> Result<Found, HttpError> {
-    let view = &**archive.engine();
-    let by_uid = by_uid(&history.studies);
-    let local = LocalPatient::of(&patient.issuer, &patient.patient_id);
-    let locals = catalogue::studies_of(view, &local, search::CANDIDATES_MAX + 1)?;
-    let mut warnings = search::told(query, Level::Study);
-    warnings.extend((locals.len() > search::CANDIDATES_MAX).then(search::number_warning));
-    let locals: BTreeSet<String> = locals.into_iter().collect();
-    let uids: BTreeSet<&str> = by_uid.keys().copied().chain(locals.iter().map(String::as_str)).collect();
-    let mut rows: Vec<(String, String, Item)> = Vec::new();
-    let (mut unchecked, mut colliding) = (0, Vec::new());
-    for uid in uids {
-        client.is_there()?;
-        let places = by_uid.get(uid).map(Vec::as_slice).unwrap_or_default();
-        let is_own = |_: &StudyRecord| locals.contains(uid) || places.iter().any(|study| study.here);
-        let found = copies::of_patient(view, uid, is_own, |copy| whose::is_among(places.iter().copied(), copy), open)?;
-        let (date, item) = match found.shown {
-            Some(Shown::Own(own)) if here_matches(query, &own) => {
-                (own.description.study_date.clone(), study_item(&own, search::holder_of(archive, &own), None, place))
-            }
-            Some(Shown::Copy(copy)) if !found.collides && here_matches(query, &copy.study) => {
-                let holder = places.iter().find(|study| study.site == copy.id.holder.as_str());
-                let holder = holder.map_or(copy.id.holder.as_str(), |study| &study.site_name);
-                let asked = Some((patient.patient_id.as_str(), patient.issuer.as_str()));
-                (copy.study.description.study_date.clone(), study_item(&copy.study, holder, asked, place))
-            }
-            Some(_) if !found.collides => continue,
-            _ => match (elsewhere_matches(query, places, patient), places.iter().max_by_key(|study| study.revision)) {
-                (Some(true), Some(newest)) => {
-                    colliding.extend(found.collides.then_some(uid));
-                    (newest.study_date.clone(), row(newest, places, patient, found.collides, place))
+pub(super) async fn search(
+    access: &Arc<Access>,
+    query: Query,
+    patient: QueriedPatient,
+    user: &str,
+) -> Result<(Found<StudyMatch>, Coverage), QueryError> {
+    let (history, failure) = match access.history_with_timeout(patient.command_form(), user.to_owned()).await {
+        Ok(history) => (history, None),
+        Err(reason) => (HistoryDone::default(), Some(Warning::HistoryFailed(reason))),
+    };
+    let (access, HistoryDone { studies, as_of, missing, .. }) = (access.clone(), history);
+    let merge =
+        move |caller: &Caller| Merge { access: &access, query: &query, patient: &patient }.run(&studies, caller);
+    let mut found = cancellation::run(merge).await?;
+    found.warnings.extend(failure.into_iter().chain(missing.into_iter().map(Warning::HistoryIncomplete)));
+    Ok((found, Coverage::Federation { as_of }))
+}
+
+struct Merge<'a> {
+    access: &'a Access,
+    query: &'a Query,
+    patient: &'a QueriedPatient,
+}
+
+impl Merge<'_> {
+    /// Merges the studies under the patient's local ID with those of the history. Blocks for the disk.
+    fn run(&self, history: &[HistoryStudy], caller: &Caller) -> Result<Found<StudyMatch>, QueryError> {
+        let by_uid = by_uid(history);
+        let patient = LocalPatient::of(&self.patient.issuer, &self.patient.patient_id);
+        let locals = catalogue::studies_of(self.access.view(), &patient, CANDIDATES_MAX + 1)?;
+        let mut warnings = self.query.warnings(Level::Study);
+        warnings.extend((locals.len() > CANDIDATES_MAX).then_some(Warning::PatientTruncated));
+        let locals: BTreeSet<&str> = locals.iter().map(String::as_str).collect();
+        let uids: BTreeSet<&str> = by_uid.keys().chain(&locals).copied().collect();
+        let (mut matches, mut unmatchable) = (Vec::new(), 0);
+        let (mut linked, mut colliding) = (Vec::new(), Vec::new());
+        for uid in uids {
+            caller.check_waiting()?;
+            let (records, is_local) = (by_uid.get(uid).map(Vec::as_slice).unwrap_or_default(), locals.contains(uid));
+            match self.entry(uid, is_local, records)? {
+                Entry::Match(study) => {
+                    // A study under the local patient ID is the patient's regardless of any link.
+                    linked.extend(link_warning(uid, records).filter(|_| !is_local));
+                    if matches!(*study, StudyMatch::Remote(RemoteStudy { collides: true, .. })) {
+                        colliding.push(Warning::Collision { study: uid.to_owned() });
+                    }
+                    matches.push(*study);
                 }
-                (None, _) => {
-                    unchecked += 1;
-                    continue;
-                }
-                _ => continue,
-            },
+                Entry::NoMatch => {}
+                Entry::Unmatchable => unmatchable += 1,
+            }
+        }
+        warnings.extend((unmatchable > 0).then_some(Warning::RemoteUnmatched(unmatchable)));
+        warnings.extend(linked.into_iter().chain(colliding));
+        // The sort is stable, so studies of one date stay in UID order.
+        matches.sort_by(|a, b| study_date(b).cmp(study_date(a)));
+        let matches = paging::page(matches, self.query, &mut warnings);
+        Ok(Found { matches, warnings })
+    }
+
+    fn entry(&self, uid: &str, is_local: bool, records: &[&HistoryStudy]) -> Result<Entry, QueryError> {
+        let found = self.access.study_of_patient(uid, is_local, records)?;
+        let local = match found.shown {
+            Some(Shown::Own(own)) if self.matches_local(&own) => LocalStudy::new(self.access.archive(), *own),
+            Some(Shown::Copy(copy)) if !found.collides && self.matches_local(&copy.study) => self.copy(*copy, records),
+            Some(_) if !found.collides => return Ok(Entry::NoMatch),
+            _ => return Ok(self.remote(records, found.collides)),
         };
-        rows.push((date, uid.to_owned(), item));
+        Ok(Entry::Match(Box::new(StudyMatch::Local(local))))
     }
-    if unchecked > 0 {
-        warnings.push(format!(
-            "{unchecked} studies at other sites were omitted: only study UID, date and modality can be matched before \
-             a fetch"
-        ));
+
+    fn matches_local(&self, study: &StudyRecord) -> bool {
+        self.query.matches_except_patient(&study.description, Level::Study)
+            && self.query.matches_modalities(study.modalities.iter())
     }
-    // By the number here it is the patient's whoever linked what.
-    let elsewhere = rows.iter().filter(|(_, uid, _)| !locals.contains(uid));
-    warnings.extend(elsewhere.filter_map(|(_, uid, _)| by_link(uid, by_uid.get(uid.as_str())?)));
-    warnings.extend(colliding.into_iter().map(|uid| format!("study {uid} is {}", COLLIDES)));
-    rows.sort_by(|a, b| (&b.0, &a.1).cmp(&(&a.0, &b.1)));
-    let rows = search::page(rows, query, &mut warnings);
-    Ok(Found { items: rows.into_iter().map(|(_, _, item)| item).collect(), warnings })
+
+    /// Lists a working copy under the patient ID of the query, not the holder's.
+    fn copy(&self, copy: CopyRecord, records: &[&HistoryStudy]) -> LocalStudy {
+        let holder = records.iter().find(|record| record.site == copy.id.holder.as_str());
+        let mut study = LocalStudy::new(self.access.archive(), copy.study);
+        study.holder = holder.map_or(copy.id.holder.as_str(), |record| &record.site_name).to_owned();
+        study.description.patient_id.clone_from(&self.patient.patient_id);
+        study.description.issuer.clone_from(&self.patient.issuer);
+        study
+    }
+
+    fn remote(&self, records: &[&HistoryStudy], collides: bool) -> Entry {
+        let (Some(first), Some(newest)) = (records.first(), records.iter().max_by_key(|record| record.revision)) else {
+            return Entry::Unmatchable;
+        };
+        let known = self.describe(first);
+        let (checkable, unknown): (Vec<_>, Vec<_>) =
+            self.query.conditions_at(Level::Study).partition(|(condition, _)| KNOWN_REMOTELY.contains(&condition.tag));
+        let is_match = checkable.iter().all(|(condition, attribute)| condition.rule.matches(&attribute.text(&known)))
+            && self.query.matches_modalities(records.iter().flat_map(|record| &record.modalities));
+        // A study that fails a checkable condition is excluded, whatever the other conditions would say.
+        if !is_match {
+            return Entry::NoMatch;
+        }
+        if !unknown.is_empty() {
+            return Entry::Unmatchable;
+        }
+        Entry::Match(Box::new(StudyMatch::Remote(RemoteStudy {
+            description: self.describe(newest),
+            modalities: newest.modalities.clone(),
+            body_region: newest.body_region.clone(),
+            objects: newest.objects,
+            holders: records.iter().map(|record| record.site_name.clone()).collect(),
+            collides,
+        })))
+    }
+
+    fn describe(&self, record: &HistoryStudy) -> Description {
+        Description {
+            study: record.study_uid.clone(),
+            study_date: record.study_date.clone(),
+            patient_id: self.patient.patient_id.clone(),
+            issuer: self.patient.issuer.clone(),
+            ..Default::default()
+        }
+    }
 }
 
-/// Of a study that only links bring under this patient.
-fn by_link(uid: &str, places: &[&HistoryStudy]) -> Option<String> {
-    let links: Option<Vec<String>> = places.iter().map(|study| study.by_link(&study.under)).collect();
-    Some(format!("study {uid} is registered {}", links?.first()?))
+fn study_date(study: &StudyMatch) -> &str {
+    match study {
+        StudyMatch::Local(study) => &study.description.study_date,
+        StudyMatch::Remote(study) => &study.description.study_date,
+    }
 }
 
-/// Records of each study: one a site that holds it.
+/// Warns if every record of a study was reached through a link.
+fn link_warning(uid: &str, records: &[&HistoryStudy]) -> Option<Warning> {
+    let links: Option<Vec<String>> = records.iter().map(|record| record.by_link(&record.under)).collect();
+    Some(Warning::Linked { study: uid.to_owned(), link: links?.into_iter().next()? })
+}
+
+/// Groups records by study. A study has one record for each site that holds it.
 fn by_uid(studies: &[HistoryStudy]) -> BTreeMap<&str, Vec<&HistoryStudy>> {
     let mut by_uid: BTreeMap<&str, Vec<&HistoryStudy>> = BTreeMap::new();
     for study in studies {
         by_uid.entry(&study.study_uid).or_default().push(study);
     }
     by_uid
-}
-
-fn here_matches(query: &Query, record: &StudyRecord) -> bool {
-    query.holds_besides_patient(&record.description, Level::Study) && query.holds_modalities(record.modalities.iter())
-}
-
-/// `None`: a condition can't be checked on what the ledger says.
-fn elsewhere_matches(query: &Query, places: &[&HistoryStudy], patient: &PatientAsked) -> Option<bool> {
-    const CHECKED: [u32; 4] = [STUDY_INSTANCE_UID, STUDY_DATE, PATIENT_ID, ISSUER_OF_PATIENT_ID];
-    let study = places.first()?;
-    let known = Description {
-        study: study.study_uid.clone(),
-        study_date: study.study_date.clone(),
-        patient_id: patient.patient_id.clone(),
-        issuer: patient.issuer.clone(),
-        ..Default::default()
-    };
-    let of_study = query.conditions.iter().filter_map(|condition| Some((condition, attribute(condition.tag)?)));
-    let (checkable, unknown): (Vec<_>, Vec<_>) = of_study
-        .filter(|(_, attribute)| attribute.level == Level::Study)
-        .partition(|(condition, _)| CHECKED.contains(&condition.tag));
-    let holds = checkable.iter().all(|(condition, attribute)| condition.rule.matches(&attribute.value(&known)))
-        && query.holds_modalities(places.iter().flat_map(|study| &study.modalities));
-    // What fails a condition that can be checked is out, whatever the others would say.
-    if holds { unknown.is_empty().then_some(true) } else { Some(false) }
-}
-
-fn row(
-    study: &HistoryStudy,
-    places: &[&HistoryStudy],
-    patient: &PatientAsked,
-    collides: bool,
-    place: &Place<'_>,
-) -> Item {
-    let elsewhere = Elsewhere {
-        study_uid: &study.study_uid,
-        study_date: &study.study_date,
-        modalities: &study.modalities,
-        body_region: &study.body_region,
-        objects: study.objects,
-        holders: places.iter().map(|study| study.site_name.as_str()).collect(),
-        patient_id: &patient.patient_id,
-        issuer: &patient.issuer,
-        collides,
-    };
-    elsewhere_item(&elsewhere, place)
 }
 
 #[cfg(test)]
@@ -196,7 +214,7 @@ mod tests {
             ("42", "urn:oid:1.2", "hospital:urn:oid:1.2/42"),
         ];
         for (patient_id, issuer, expected) in table {
-            let patient = PatientAsked { patient_id: patient_id.into(), issuer: issuer.into() };
+            let patient = QueriedPatient { patient_id: patient_id.into(), issuer: issuer.into() };
             assert_eq!(patient.command_form(), expected);
         }
     }

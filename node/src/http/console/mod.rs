@@ -10,8 +10,6 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderName, header};
@@ -19,14 +17,14 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
 use tessera_policy::UserId;
-use tessera_site::catalogue::{self, StudyRecord, copies};
+use tessera_site::catalogue::StudyRecord;
 
 use super::error::HttpError;
-use super::fetching::Cause;
 use super::{Shared, blocking};
-use crate::archive::Archive;
+use crate::archive::access::RequestContext;
 use crate::archive::messages::COLLIDES;
-use crate::control::wire::{FetchDone, HistoryCall, HistoryDone, StatusDone};
+use crate::archive::query::overview;
+use crate::control::wire::{FetchDone, HistoryCall, StatusDone};
 use crate::dicom::identifiers::Uid;
 
 /// Examinations of this archive on the first page.
@@ -65,28 +63,23 @@ async fn script() -> impl IntoResponse {
 }
 
 async fn status_of(service: &Shared) -> Result<StatusDone, String> {
-    service.federated.status().await.map_err(|error| format!("{error:#}"))
+    service.access.status().await.map_err(|error| format!("{error:#}"))
 }
 
-/// The newest studies of this archive by their date.
-fn latest(archive: &Archive) -> Result<Vec<StudyRecord>, HttpError> {
-    let view = &**archive.engine();
-    let uids = catalogue::studies_by_date(view, "", "99999999", LATEST_MAX)?;
-    let records: Result<Vec<_>, _> = uids.iter().map(|(_, uid)| catalogue::study(view, uid)).collect();
-    Ok(records?.into_iter().flatten().collect())
+async fn latest(service: &Shared) -> Result<Vec<StudyRecord>, HttpError> {
+    let archive = service.archive.clone();
+    blocking(move || Ok(overview::latest_studies(&archive, LATEST_MAX)?)).await
 }
 
 async fn first_page(State(service): State<Shared>) -> Result<Response, HttpError> {
-    let archive = service.archive.clone();
-    let latest = blocking(move || latest(&archive)).await?;
+    let latest = latest(&service).await?;
     let site = service.archive.config().default_site();
     let status = status_of(&service).await;
     Ok(page(page::first(&site.legal_name, &site.issuer, &status, &latest)))
 }
 
 async fn status(State(service): State<Shared>) -> Result<Response, HttpError> {
-    let archive = service.archive.clone();
-    let latest = blocking(move || latest(&archive)).await?;
+    let latest = latest(&service).await?;
     Ok(page(page::live(&status_of(&service).await, &latest)))
 }
 
@@ -100,25 +93,13 @@ struct HistoryForm {
 
 async fn patient_history(State(service): State<Shared>, Json(form): Json<HistoryForm>) -> Result<Response, HttpError> {
     let id = field(&form.id, "the identifier")?;
-    match service.federated.history(HistoryCall { id, user: form.user }).await {
+    match service.access.history(HistoryCall { id, user: form.user }).await {
         Ok(found) => {
             let archive = service.archive.clone();
-            blocking(move || Ok(page(history::history(&found, &objects_here(&archive, &found)?)))).await
+            blocking(move || Ok(page(history::history(&found, &overview::copied_objects(&archive, &found)?)))).await
         }
         Err(error) => Ok(page(page::problem("Cannot look up this identifier", &format!("{error:#}")))),
     }
-}
-
-/// Objects that this archive has of each study that is copied here: a copy may be older than the original.
-fn objects_here(archive: &Archive, history: &HistoryDone) -> Result<BTreeMap<String, u32>, HttpError> {
-    let view = &**archive.engine();
-    let mut objects = BTreeMap::new();
-    for study in history.studies.iter().filter(|study| study.copy_here) {
-        let copies = copies::of_study(view, &study.study_uid)?;
-        let of_site = copies.iter().filter(|copy| copy.id.holder.as_str() == study.site);
-        objects.extend(of_site.map(|copy| copy.study.objects).max().map(|count| (study.study_uid.clone(), count)));
-    }
-    Ok(objects)
 }
 
 #[derive(Deserialize)]
@@ -144,15 +125,15 @@ struct FetchAnswer {
 
 async fn fetch(State(service): State<Shared>, Json(form): Json<FetchForm>) -> Result<Response, HttpError> {
     Uid::parse(&form.study).map_err(|error| HttpError::BadRequest(error.to_string()))?;
-    let cause = Cause {
+    let context = RequestContext {
         patient: field(&form.id, "the identifier")?,
         purpose: field(&form.purpose, "the purpose")?,
         user: field(&form.user, "the user name")?,
         holder: form.holder.map(|holder| field(&holder, "the hospital")).transpose()?,
     };
-    UserId::parse(&cause.user).map_err(|error| HttpError::BadRequest(error.to_string()))?;
-    let answer = match service.bring(&form.study, &cause, form.newer).await {
-        Ok(done) => fetched(service.collides(&form.study, &cause).await, done),
+    UserId::parse(&context.user).map_err(|error| HttpError::BadRequest(error.to_string()))?;
+    let answer = match service.access.fetch(&form.study, &context, form.newer).await.map_err(HttpError::from) {
+        Ok(done) => fetched(service.access.collides(&form.study, &context).await, done),
         Err(HttpError::HolderRefused(refused)) => {
             let decided = if refused.code.passes_in_s().is_some() { "cannot decide now" } else { "refused" };
             let (title, text) = (format!("{} {decided}", refused.by), history::reasons(&refused.why, &refused.reasons));

@@ -15,15 +15,15 @@ use tessera_site::catalogue::ObjectRecord;
 
 use super::metadata::syntax_of;
 use super::retrieve::{reader, source};
-use super::{Pairs, Target, ensure_here};
+use super::{Pairs, Target, open_study};
 use crate::archive::Archive;
+use crate::archive::access::StudyAccess;
 use crate::dicom::bulk::{self, BulkPath, BulkValue};
 use crate::dicom::frames::FrameTable;
 use crate::dicom::json_values::{swap_words, word_bytes};
 use crate::dicom::source::{Source, in_file, pieces};
 use crate::dicom::syntax::{ByteOrder, EXPLICIT_LITTLE, TransferSyntax};
 use crate::http::error::HttpError;
-use crate::http::fetching::Held;
 use crate::http::negotiation::{self, Offer, Packing};
 use crate::http::stream::{Multipart, Sink, StreamError};
 use crate::http::{Service, Shared, blocking};
@@ -64,8 +64,8 @@ struct Object {
 }
 
 impl Object {
-    fn find(service: &Service, target: &Target, held: &Held) -> Result<Self, HttpError> {
-        let found = target.objects(service, held)?.into_iter().next();
+    fn find(service: &Service, target: &Target, proof: &StudyAccess) -> Result<Self, HttpError> {
+        let found = target.objects(service, proof)?.into_iter().next();
         let record = found.ok_or_else(|| HttpError::NotFound("instance not found".into()))?;
         Ok(Self { syntax: syntax_of(&record)?, record })
     }
@@ -100,9 +100,9 @@ pub async fn frames(
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
     let target = Target { study: path.study, series: Some(path.series), instance: Some(path.instance) };
-    let held = ensure_here(&service, &target, &headers, &pairs).await?;
+    let proof = open_study(&service, &target, &headers, &pairs).await?;
     let numbers = parse_list(&path.frames)?;
-    let (shared, found) = (service.clone(), held.clone());
+    let (shared, found) = (service.clone(), proof.clone());
     let (object, table) = blocking(move || {
         let object = Object::find(&shared, &target, &found)?;
         let table = object.table(&shared).map_err(|error| match error {
@@ -120,7 +120,7 @@ pub async fn frames(
     if object.syntax.is_deflated() && back > STEPS_BACK_MAX {
         return Err(HttpError::BadRequest("the object is deflated; request its frames in ascending order".into()));
     }
-    send_frames(&service, &headers, held, object, table, numbers).await
+    send_frames(&service, &headers, proof, object, table, numbers).await
 }
 
 fn parse_list(text: &str) -> Result<Vec<usize>, HttpError> {
@@ -183,7 +183,7 @@ impl Packed {
 async fn send_frames(
     service: &Shared,
     headers: &HeaderMap,
-    held: Held,
+    proof: StudyAccess,
     object: Object,
     table: Arc<FrameTable>,
     numbers: Vec<usize>,
@@ -207,7 +207,7 @@ async fn send_frames(
         }
         packed.end(sink)
     };
-    let body = service.body(service.streams.turn().await?, held, write);
+    let body = service.body(service.streams.turn().await?, proof, write);
     Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
 }
 
@@ -243,8 +243,8 @@ pub async fn bulk_data(
 ) -> Result<Response, HttpError> {
     let wanted = BulkPath::parse(&path.value).map_err(|error| HttpError::BadRequest(error.to_string()))?;
     let target = Target { study: path.study, series: Some(path.series), instance: Some(path.instance) };
-    let held = ensure_here(&service, &target, &headers, &pairs).await?;
-    let (shared, found) = (service.clone(), held.clone());
+    let proof = open_study(&service, &target, &headers, &pairs).await?;
+    let (shared, found) = (service.clone(), proof.clone());
     let (object, value) = blocking(move || {
         let object = Object::find(&shared, &target, &found)?;
         let found = bulk::find(object.open(&shared.archive)?, &object.syntax, &wanted);
@@ -258,7 +258,7 @@ pub async fn bulk_data(
         let offer = Offer { media: OCTETS, transfer_syntax: EXPLICIT_LITTLE, default_syntax: None, single: true };
         let packing = negotiation::choose(&negotiation::accepted(&headers), &[offer])
             .ok_or_else(|| HttpError::NotAcceptable(format!("bulk data is available only as {OCTETS}")))?;
-        return send_value(&service, held, object, value, Packed::new(packing, str::to_owned)).await;
+        return send_value(&service, proof, object, value, Packed::new(packing, str::to_owned)).await;
     }
     // Compressed pixels are frames to whoever asks for bulk data, fragments mean nothing to him; unless the frames can't be
     // told apart, as in a video.
@@ -271,18 +271,18 @@ pub async fn bulk_data(
     .await?;
     if let Some(table) = table {
         let numbers = (1..=table.len().min(LIST_MAX)).collect();
-        return send_frames(&service, &headers, held, object, table, numbers).await;
+        return send_frames(&service, &headers, proof, object, table, numbers).await;
     }
     let syntax = &object.record.receipt.transfer_syntax;
     // Several images in one part are no image.
     let media = if object.syntax.is_video() { codec_media(syntax) } else { OCTETS };
     let packed = pixel_packing(&headers, syntax, media, true)?;
-    send_value(&service, held, object, value, packed).await
+    send_value(&service, proof, object, value, packed).await
 }
 
 async fn send_value(
     service: &Shared,
-    held: Held,
+    proof: StudyAccess,
     object: Object,
     value: BulkValue,
     packed: Packed,
@@ -295,7 +295,7 @@ async fn send_value(
         write_value(&mut *opened, &value, sink)?;
         packed.end(sink)
     };
-    let body = service.body(service.streams.turn().await?, held, write);
+    let body = service.body(service.streams.turn().await?, proof, write);
     Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
 }
 

@@ -10,7 +10,7 @@ use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::ObjectHash;
 
 use super::retrieve::{reader, source};
-use super::{Pairs, Target, ensure_here, must_take_json, root};
+use super::{Pairs, Target, must_take_json, open_study, root};
 use crate::archive::Archive;
 use crate::archive::ingest::charset_policy;
 use crate::dicom::bulk::BulkPath;
@@ -33,12 +33,12 @@ pub async fn metadata(
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
     must_take_json(&headers)?;
-    let held = ensure_here(&service, &target, &headers, &pairs).await?;
+    let proof = open_study(&service, &target, &headers, &pairs).await?;
     let turn = service.streams.turn().await?;
-    let (shared, found) = (service.clone(), held.clone());
+    let (shared, found) = (service.clone(), proof.clone());
     let records = blocking(move || target.objects(&shared, &found)).await?;
     let (archive, root) = (service.archive.clone(), root(&headers));
-    let body = service.body(turn, held, move |sink| write(&archive, &records, &root, sink));
+    let body = service.body(turn, proof, move |sink| write(&archive, &records, &root, sink));
     Ok(([(header::CONTENT_TYPE, "application/dicom+json")], body).into_response())
 }
 

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use tessera_site::catalogue::ObjectRecord;
 
-use super::{Pairs, Target, ensure_here};
+use super::{Pairs, Target, open_study};
 use crate::archive::Archive;
 use crate::dicom::identifiers::Uid;
 use crate::dicom::part10::file_head;
@@ -29,9 +29,9 @@ pub async fn objects(
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
-    let held = ensure_here(&service, &target, &headers, &pairs).await?;
+    let proof = open_study(&service, &target, &headers, &pairs).await?;
     let turn = service.streams.turn().await?;
-    let (shared, one, found) = (service.clone(), target.instance.is_some(), held.clone());
+    let (shared, one, found) = (service.clone(), target.instance.is_some(), proof.clone());
     let records = blocking(move || target.objects(&shared, &found)).await?;
     let archive = service.archive.clone();
     let records = blocking({
@@ -44,14 +44,14 @@ pub async fn objects(
             let record = records.into_iter().next();
             let record = record.ok_or_else(|| HttpError::NotFound("instance not found".into()))?;
             let length = head(&record)?.len() as u64 + record.size;
-            let body = service.body(turn, held, move |sink| write_object(&archive, &record, sink));
+            let body = service.body(turn, proof, move |sink| write_object(&archive, &record, sink));
             let headers = [(header::CONTENT_TYPE, media), (header::CONTENT_LENGTH, length.to_string())];
             Ok((headers, body).into_response())
         }
         Packing::Multipart(_) => {
             let multipart = Multipart::new();
             let content_type = multipart.content_type(DICOM);
-            let body = service.body(turn, held, move |sink| write_parts(&archive, &records, &multipart, sink));
+            let body = service.body(turn, proof, move |sink| write_parts(&archive, &records, &multipart, sink));
             Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
         }
     }

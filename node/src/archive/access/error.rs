@@ -1,0 +1,85 @@
+//! The reasons for which a study is not shown.
+
+use tessera_site::catalogue::CatalogueError;
+use tessera_site::catalogue::copies::Closed;
+
+use super::HolderRefused;
+use crate::archive::messages::COLLIDES;
+
+/// Why a working copy cannot be shown.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum CopyUnavailable {
+    #[error(transparent)]
+    Closed(Closed),
+    #[error("it was evicted")]
+    Evicted,
+    /// The check itself failed, which counts as a refusal.
+    #[error("{0}")]
+    Unverifiable(String),
+}
+
+/// Why a request for a study fails. A gateway adds how its clients state the patient, purpose, user or holder.
+#[derive(Debug, thiserror::Error)]
+pub enum AccessError {
+    #[error("unknown purpose {0}; example: treatment")]
+    UnknownPurpose(String),
+    /// The request names neither a patient nor a holder.
+    #[error("studies of different patients share this Study Instance UID here")]
+    AmbiguousStudy,
+    /// The patient has a study with this UID elsewhere, but this site's own is another patient's.
+    #[error("{COLLIDES}")]
+    UidCollision,
+    #[error(
+        "no study with this Study Instance UID was found under this identifier; the study held here under that UID \
+         belongs to another patient or is not linked to this identifier"
+    )]
+    OtherPatient,
+    #[error("a study with this UID is held here but not shown: cannot verify that it belongs to this patient: {0}")]
+    PatientUnverified(String),
+    /// The request lacks the patient, purpose or user that a fetch needs.
+    #[error("this archive does not hold the complete study")]
+    NotHeld,
+    /// The request lacks the patient, purpose or user that a new fetch needs.
+    #[error("the working copy cannot be shown: {0}")]
+    CopyClosed(CopyUnavailable),
+    #[error(transparent)]
+    HolderRefused(HolderRefused),
+    #[error("cannot fetch the study: {0:#}")]
+    FetchFailed(anyhow::Error),
+    #[error("the study was fetched, but access has since ended: {0}")]
+    ClosedAfterFetch(CopyUnavailable),
+    #[error("the study was fetched but is not in the catalogue; see the node's log")]
+    MissingAfterFetch,
+    #[error("series or instance not found in this study")]
+    ObjectNotFound,
+    /// The text is for the log only, because it may name files.
+    #[error("{0}")]
+    Internal(String),
+}
+
+impl AccessError {
+    /// A stable code for programs.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::UnknownPurpose(_) => "access.unknown_purpose",
+            Self::AmbiguousStudy => "access.ambiguous_study",
+            Self::UidCollision => "access.uid_collision",
+            Self::OtherPatient => "access.other_patient",
+            Self::PatientUnverified(_) => "access.patient_unverified",
+            Self::NotHeld => "access.not_held",
+            Self::CopyClosed(_) => "access.copy_closed",
+            Self::HolderRefused(_) => "access.holder_refused",
+            Self::FetchFailed(_) => "access.fetch_failed",
+            Self::ClosedAfterFetch(_) => "access.closed_after_fetch",
+            Self::MissingAfterFetch => "access.missing_after_fetch",
+            Self::ObjectNotFound => "access.object_not_found",
+            Self::Internal(_) => "access.internal",
+        }
+    }
+}
+
+impl From<CatalogueError> for AccessError {
+    fn from(error: CatalogueError) -> Self {
+        Self::Internal(error.to_string())
+    }
+}

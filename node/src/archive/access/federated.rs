@@ -1,0 +1,43 @@
+//! The interface through which the access checks reach the rest of the federation.
+
+use futures::future::BoxFuture;
+use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_policy::Purpose;
+use tessera_site::catalogue::copies::{Closed, CopyRecord};
+use tessera_site::catalogue::{StudyGuard, StudyRecord};
+
+use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
+
+/// What the gateways need from this node as a member of the federation. The synchronous methods block for the disk.
+pub trait Federated: Send + Sync + 'static {
+    /// Looks up a patient's studies at all sites in the local replica.
+    fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>>;
+    /// Fetches another site's study into this archive. `guard` is the lock on that study. A refusal by the holder is
+    /// a [`HolderRefused`]; any other error is a failure of this node, the holder's node or the network.
+    fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>>;
+    /// Returns why a copy must not be shown now, or `None` if it may. Without a `purpose`, any purpose counts. Reads
+    /// only the local replica.
+    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;
+    /// Whether two copies were fetched for the same patient, judging by the keys stored with them.
+    fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool;
+    /// Whether a copy may have been fetched for the patient of one of this site's studies.
+    fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> bool;
+    /// Whether one of this site's studies is the patient's, judging only by locally known identifiers. It contacts no
+    /// other node and looks up no records.
+    fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool;
+    /// Reports this node's status.
+    fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>>;
+}
+
+/// The holder refused a study, temporarily or permanently, or this site refused to ask it.
+#[derive(Debug, thiserror::Error)]
+#[error("refused by {by}: {}", [std::slice::from_ref(.why), .reasons].concat().join("; "))]
+pub struct HolderRefused {
+    pub code: RefusalCode,
+    /// The legal name of the site that refused.
+    pub by: String,
+    /// The kind of refusal.
+    pub why: String,
+    /// The site's own reasons. Each may start with a code and a colon.
+    pub reasons: Vec<String>,
+}

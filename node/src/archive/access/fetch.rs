@@ -1,0 +1,71 @@
+//! Opens a study, fetching it first if necessary.
+//!
+//! A viewer sends dozens of requests for a study at once. One of them fetches under the study's lock; the others wait
+//! for the lock and then find the copy.
+
+use std::sync::Arc;
+
+use super::presence::Presence;
+use super::{Access, AccessError, HolderRefused, RequestContext, StudyAccess};
+use crate::control::wire::{FetchCall, FetchDone};
+
+impl Access {
+    /// Returns the proof that a study is complete here and may be shown. If it is not, and the request states patient,
+    /// purpose and user, fetches it. That includes a closed or expired copy, on which the holder then decides again.
+    pub async fn open(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<StudyAccess, AccessError> {
+        if let Presence::Open(proof) = self.presence(study, context).await? {
+            return Ok(proof);
+        }
+        if !context.can_fetch() {
+            return self.open_after_running_fetch(study, context).await;
+        }
+        self.fetch(study, context, false).await?;
+        match self.presence(study, context).await? {
+            Presence::Open(proof) => Ok(proof),
+            Presence::Closed(reason) => Err(AccessError::ClosedAfterFetch(reason)),
+            Presence::Absent => Err(AccessError::MissingAfterFetch),
+        }
+    }
+
+    /// A viewer states no context, and its requests can arrive while the console's fetch is still running.
+    async fn open_after_running_fetch(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
+        let _guard = self.archive.catalogue().lock_study(study).await;
+        match self.presence(study, context).await? {
+            Presence::Open(proof) => Ok(proof),
+            Presence::Closed(reason) => Err(AccessError::CopyClosed(reason)),
+            Presence::Absent => Err(AccessError::NotHeld),
+        }
+    }
+
+    /// Fetches a study, or returns `None` if it can already be shown. With `refresh` it fetches in any case, to get
+    /// what the holder has added since.
+    pub async fn fetch(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+        refresh: bool,
+    ) -> Result<Option<FetchDone>, AccessError> {
+        let guard = self.archive.catalogue().lock_study(study).await;
+        if !refresh && matches!(self.presence(study, context).await?, Presence::Open(_)) {
+            return Ok(None);
+        }
+        let _slot = self.fetch_slots.acquire().await.map_err(|closed| AccessError::Internal(closed.to_string()))?;
+        let call = FetchCall {
+            study: study.to_owned(),
+            id: context.patient.clone(),
+            purpose: context.purpose.clone(),
+            user: context.user.clone(),
+            holder: context.holder.clone(),
+            to: None,
+        };
+        self.federated.fetch(call, &guard).await.map(Some).map_err(fetch_error)
+    }
+}
+
+fn fetch_error(error: anyhow::Error) -> AccessError {
+    error.downcast::<HolderRefused>().map_or_else(AccessError::FetchFailed, AccessError::HolderRefused)
+}

@@ -1,0 +1,99 @@
+//! Decides what a gateway may show of a study, and fetches the study from its holder when necessary.
+//!
+//! A gateway calls [`Access::open`] for a [`StudyAccess`], lists the objects with it, and calls [`Access::recheck`]
+//! before each chunk that it sends. Only this module can construct that proof.
+//!
+//! Invariants:
+//! - A working copy is shown only while it is complete, unexpired and not closed by the ledger. This also holds during
+//!   a transfer (DESIGN P5).
+//! - A request that names a patient is shown nothing of another patient.
+//! - Concurrent requests for a study cause one fetch.
+
+mod error;
+mod federated;
+mod fetch;
+mod patient_match;
+mod presence;
+mod priors;
+mod proof;
+
+use std::sync::Arc;
+
+use tessera_policy::Purpose;
+use tessera_storage::engine::View;
+use tokio::sync::Semaphore;
+
+use super::Archive;
+use crate::control::wire::{HistoryCall, HistoryDone, StatusDone};
+
+pub use error::{AccessError, CopyUnavailable};
+pub use federated::{Federated, HolderRefused};
+pub use priors::{PRIORS_MAX, PriorsGap};
+pub use proof::StudyAccess;
+
+/// The most fetches that run at once.
+const FETCHES_MAX: usize = 4;
+
+/// The access checks of one node. All gateways share one instance, and with it the fetch limit and the lookup cache.
+pub struct Access {
+    archive: Arc<Archive>,
+    federated: Arc<dyn Federated>,
+    fetch_slots: Semaphore,
+    lookups: patient_match::LookupCache,
+}
+
+/// What a requester states about a request. The holder decides a fetch on these values. Empty text means not stated.
+#[derive(Clone, Default)]
+pub struct RequestContext {
+    pub patient: String,
+    pub purpose: String,
+    pub user: String,
+    /// Selects a site, if several hold the study.
+    pub holder: Option<String>,
+}
+
+impl RequestContext {
+    fn parsed_purpose(&self) -> Result<Option<Purpose>, AccessError> {
+        if self.purpose.is_empty() {
+            return Ok(None);
+        }
+        self.purpose.parse().map(Some).map_err(|_| AccessError::UnknownPurpose(self.purpose.clone()))
+    }
+
+    fn can_fetch(&self) -> bool {
+        !(self.patient.is_empty() || self.purpose.is_empty() || self.user.is_empty())
+    }
+}
+
+impl Access {
+    pub fn new(archive: Arc<Archive>, federated: Arc<dyn Federated>) -> Arc<Self> {
+        Arc::new(Self { archive, federated, fetch_slots: Semaphore::new(FETCHES_MAX), lookups: Default::default() })
+    }
+
+    pub fn archive(&self) -> &Arc<Archive> {
+        &self.archive
+    }
+
+    /// Looks up a patient's studies at all sites.
+    pub async fn history(&self, call: HistoryCall) -> anyhow::Result<HistoryDone> {
+        self.federated.history(call).await
+    }
+
+    pub async fn status(&self) -> anyhow::Result<StatusDone> {
+        self.federated.status().await
+    }
+
+    pub(super) fn view(&self) -> &dyn View {
+        self.archive.catalogue().view()
+    }
+
+    /// Runs work that reads the disk on a blocking thread.
+    async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> Result<T, AccessError> + Send + 'static,
+    ) -> Result<T, AccessError> {
+        let access = self.clone();
+        let done = tokio::task::spawn_blocking(move || work(&access)).await;
+        done.map_err(|error| AccessError::Internal(error.to_string()))?
+    }
+}

@@ -1,0 +1,108 @@
+//! The QIDO-RS handlers (PS3.18 section 10.6).
+
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+
+use super::items::{self, Endpoint, Item};
+use super::{Pairs, Target, must_take_json, open_study, parameters, request_context, root};
+use crate::archive::access::StudyAccess;
+use crate::archive::query::attributes::SERIES_INSTANCE_UID;
+use crate::archive::query::{self, Coverage, Found, Query, Warning};
+use crate::http::error::HttpError;
+use crate::http::{Service, Shared, blocking};
+
+/// The most Warning headers in a response, and the most characters in one. Clients limit the size of headers.
+const WARNINGS_MAX: usize = 16;
+const WARNING_CHARS_MAX: usize = 400;
+const AS_OF: HeaderName = HeaderName::from_static("tessera-as-of");
+
+pub async fn studies(State(service): State<Shared>, headers: HeaderMap, pairs: Pairs) -> Result<Response, HttpError> {
+    must_take_json(&headers)?;
+    let (query, context) = (parameters::parse(&pairs.0)?, request_context(&headers, &pairs.0));
+    let (found, coverage) = query::studies(&service.access, query, &context).await?;
+    let mut response = respond(&service, &headers, found, items::study).await?;
+    if let Coverage::Federation { as_of } = coverage {
+        let as_of = as_of.and_then(|time| HeaderValue::from_str(&time).ok());
+        response.headers_mut().insert(AS_OF, as_of.unwrap_or(HeaderValue::from_static("never")));
+    }
+    Ok(response)
+}
+
+pub async fn series(
+    State(service): State<Shared>,
+    Path(target): Path<Target>,
+    headers: HeaderMap,
+    pairs: Pairs,
+) -> Result<Response, HttpError> {
+    let (query, within) = prepare(&service, &target, &headers, &pairs).await?;
+    respond(&service, &headers, query::series(&service.access, query, within).await?, items::series).await
+}
+
+pub async fn instances(
+    State(service): State<Shared>,
+    Path(target): Path<Target>,
+    headers: HeaderMap,
+    pairs: Pairs,
+) -> Result<Response, HttpError> {
+    let (query, within) = prepare(&service, &target, &headers, &pairs).await?;
+    respond(&service, &headers, query::instances(&service.access, query, within).await?, items::instance).await
+}
+
+/// Parses a search below study level, and opens the study if the path names one.
+async fn prepare(
+    service: &Service,
+    target: &Target,
+    headers: &HeaderMap,
+    pairs: &Pairs,
+) -> Result<(Query, Option<StudyAccess>), HttpError> {
+    must_take_json(headers)?;
+    let mut query = parameters::parse(&pairs.0)?;
+    if query.asks_for_priors() {
+        return Err(HttpError::BadRequest("priorsOf applies only to a search for studies; use /studies".into()));
+    }
+    if let Some(series) = &target.series {
+        query.restrict_to(SERIES_INSTANCE_UID, series);
+    }
+    if target.study.is_empty() {
+        return Ok((query, None));
+    }
+    Ok((query, Some(open_study(service, target, headers, pairs).await?)))
+}
+
+/// Encodes the results on a blocking thread, because a full page has tens of thousands of values.
+async fn respond<T: Send + 'static>(
+    service: &Service,
+    headers: &HeaderMap,
+    found: Found<T>,
+    encode: fn(&T, &Endpoint) -> Item,
+) -> Result<Response, HttpError> {
+    let Found { matches, warnings } = found;
+    let endpoint = Endpoint { root: root(headers), ae_title: service.archive.config().dicom.ae_title.clone() };
+    let body = blocking(move || {
+        let items: Vec<Item> = matches.iter().map(|found| encode(found, &endpoint)).collect();
+        serde_json::to_vec(&items).map_err(|error| HttpError::Internal(error.to_string()))
+    })
+    .await?;
+    let mut response = (StatusCode::OK, [(header::CONTENT_TYPE, "application/dicom+json")], body).into_response();
+    for warning in warnings.iter().take(WARNINGS_MAX) {
+        if let Ok(value) = HeaderValue::from_str(&warning_header(warning)) {
+            response.headers_mut().append(header::WARNING, value);
+        }
+    }
+    Ok(response)
+}
+
+/// A Warning header (RFC 7234 section 5.5). Headers are ASCII: other characters are percent-encoded.
+fn warning_header(warning: &Warning) -> String {
+    let mut plain = String::new();
+    for c in warning.to_string().chars().take(WARNING_CHARS_MAX) {
+        match c {
+            '"' | '\\' => plain.push('\''),
+            ' '..='~' => plain.push(c),
+            c if c.is_control() => plain.push(' '),
+            c => plain.extend(c.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("%{byte:02X}"))),
+        }
+    }
+    format!("299 tessera \"{plain}\"")
+}
