@@ -15,75 +15,116 @@
 //!
 //! Decisions are made in `policy`, `consensus` and `federation`; here are the tasks that carry them out.
 
+#[path = "../../../federation/site/src/retry.rs"]
 pub mod again;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/retries.rs"]
 mod again_tests;
 pub mod audit;
+#[path = "../../../federation/site/src/ledger/directory.rs"]
 mod authorship;
+#[path = "../../../federation/site/src/features/registration/worker.rs"]
 mod awaiting;
 mod batch_ends;
+#[path = "../../../federation/site/src/clock.rs"]
 pub mod clock;
+#[path = "../../../federation/site/src/features/consent/codes.rs"]
 pub mod codes;
+#[path = "../../../federation/site/src/features/consent/recorder.rs"]
 pub mod consent;
+#[path = "../../../federation/site/src/features/consent/code_text.rs"]
 mod consent_code;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/consents.rs"]
 mod consent_tests;
+#[path = "../../../federation/site/src/features/contracts.rs"]
 pub mod contracts;
 pub mod convictions;
+#[path = "../../../federation/site/src/features/disclosure/copies.rs"]
 pub mod copies;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/working_copies.rs"]
 mod copies_tests;
 pub mod core;
+#[path = "../../../federation/site/src/features/identity/crosswalk.rs"]
 pub mod crosswalk;
+#[path = "../../../federation/site/src/features/consent/denials.rs"]
 mod denials;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/denials.rs"]
 mod denials_tests;
+#[path = "../../../federation/site/src/features/registration/restore.rs"]
 pub mod earlier_lives;
+#[path = "../../../federation/site/src/features/registration/erasure.rs"]
 mod erasing;
 pub mod export;
 pub mod following;
+#[path = "../../../federation/site/src/submission/pacing.rs"]
 pub mod handing_in;
+#[path = "../../../federation/site/src/features/history/person.rs"]
 pub mod history;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/history.rs"]
 mod history_tests;
+#[path = "../../../federation/site/src/features/disclosure/authoriser.rs"]
 pub mod holder;
+#[path = "../../../federation/site/src/features/disclosure/holder.rs"]
 pub mod host;
+#[path = "../../../federation/site/src/features/identity/mod.rs"]
 mod identity;
 pub mod keeping;
 #[cfg(test)]
 mod keeping_tests;
+#[path = "../../../federation/site/src/patient_keys/mod.rs"]
 pub mod keys;
 #[cfg(test)]
 mod liars_tests;
+#[path = "../../../federation/site/src/features/identity/links.rs"]
 pub mod links;
+#[path = "../../../federation/site/src/features/history/lookup_log.rs"]
 pub mod lookups;
 pub mod membership;
 pub mod peers;
+#[path = "../../../federation/site/src/caller.rs"]
 pub mod people;
+#[path = "../../../federation/site/src/submission/commands.rs"]
 pub mod places;
+#[path = "../../../federation/site/src/features/disclosure/receipts.rs"]
 pub mod receipts;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/receipts.rs"]
 mod receipts_tests;
+#[path = "../../../federation/site/src/features/registration/registrar.rs"]
 pub mod registrar;
+#[path = "../../../federation/site/src/features/registration/registrations.rs"]
 pub mod rejected;
 pub mod relays;
+#[path = "../../../federation/site/src/features/disclosure/retrieval.rs"]
 pub mod requester;
+#[path = "../../../federation/site/src/features/consent/revoke.rs"]
 pub mod revocation;
+#[path = "../../../federation/site/src/features/consent/deadlines.rs"]
 mod revocation_times;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/deadlines.rs"]
 mod revocation_times_tests;
 pub mod rotation;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/safety.rs"]
 mod safety_tests;
 pub mod seat;
+#[path = "../../../federation/site/src/features/statistics.rs"]
 pub mod statistics;
 pub mod status;
 pub mod suspicions;
 #[cfg(test)]
 mod testing;
+#[path = "../../../federation/site/src/features/history/unreadable.rs"]
 pub mod unreadable;
 #[cfg(test)]
+#[path = "../../../federation/site/src/tests/unreadable.rs"]
 mod unreadable_tests;
+#[path = "../../../federation/site/src/store/vault.rs"]
 pub mod vault;
 pub mod web;
 pub mod witnesses;

@@ -498,5 +498,5 @@ fn study_details(
 }
 
 #[cfg(test)]
-#[path = "registrar_tests.rs"]
+#[path = "../../tests/registrar.rs"]
 mod tests;

@@ -3,6 +3,7 @@
 //! A row that contradicts the images is stored all the same: it shows that those studies may be another person's. A
 //! later row that agrees with the images replaces it.
 
+#[path = "lookalikes.rs"]
 mod unknown_patients;
 
 use std::collections::BTreeMap;
@@ -355,5 +356,5 @@ fn without(before: &[Row], given: &[(u64, Row)], done: &mut CrosswalkDone) -> Ve
 }
 
 #[cfg(test)]
-#[path = "crosswalk_tests.rs"]
+#[path = "../../tests/crosswalk.rs"]
 mod tests;

@@ -319,5 +319,5 @@ pub async fn anchor(member: Arc<Member>) {
 }
 
 #[cfg(test)]
-#[path = "lookups_tests.rs"]
+#[path = "../../tests/lookup_log.rs"]
 mod tests;
