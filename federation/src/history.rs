@@ -17,7 +17,7 @@ mod places;
 mod problem;
 mod reserved;
 
-pub use places::{NextFree, PlaceError, next_free, places, presence};
+pub use places::{NextFree, PlaceError, next_free, next_free_with_certified_presence, places, presence};
 pub use problem::{AuthorFault, Cause, Problem, Unread};
 pub use reserved::Reserved;
 

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use tessera_consensus::wire::v1::Genesis;
 use tessera_consensus::{Epoch, FederationId, NodeId};
+use tessera_site::store::Vault;
 use tessera_storage::engine::{Engine, EngineError};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
 use crate::founding::installed;
 use crate::home::{Home, remove_if_there, replace, sync_entry_of};
 use crate::member::seat::{GUARD, forfeit_seat};
-use crate::member::vault::Vault;
 use crate::member::{audit, open_ledger};
 use crate::say::say;
 use crate::{archive, cli, recovery};
@@ -120,7 +120,7 @@ pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
          node and move that directory elsewhere first",
         home.database().display()
     );
-    let vault = Vault::new(&secrets.site, genesis.federation_id());
+    let vault = Vault::new(&secrets.site, genesis.federation_id(), crate::founding::rng());
     let seats = seats_to_forfeit(&home, genesis, own.node_id()).context("cannot rebuild the archive database")?;
     replace(&home.rebuilding(), b"", 0o600)?;
     let engine = open_or_create_archive(&home)?;

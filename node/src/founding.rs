@@ -17,6 +17,8 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{DomainGenesis, FRESHNESS_LIMIT_MS, OprfBudget, RECORDS_KEPT_MS, YEAR_MS};
 
 use crate::archive::ingest::now_ms;
+use tessera_site::clock::year_of;
+
 use crate::cli;
 use crate::config::{
     ArchiveConfig, Config, CoreConfig, DicomConfig, HttpConfig, LedgerConfig, PeerConfig, PeopleConfig, PolicyConfig,
@@ -176,7 +178,7 @@ pub fn genesis(
     let core: Vec<_> = core.map(|signed| (signed.node_id(), signed.join.keys.sealing)).collect();
     let mut rng = rng();
     let now = now_ms();
-    let (founding_year, seeds) = (year_of(now), YearSeeds::draw(&mut rng));
+    let (founding_year, seeds) = (year_of(UnixMillis(now)), YearSeeds::draw(&mut rng));
     let (oprf, oprf_shares) = found_oprf(founding_year, &seeds, OprfBudget::default(), &core, &mut rng)?;
     let domain = DomainGenesis {
         version: tessera_federation::wire::v1::VERSION,
@@ -222,11 +224,6 @@ fn print_members(genesis: &Genesis) {
 }
 
 /// The year of a time, for identifier keys (UTC).
-pub fn year_of(ms: u64) -> u16 {
-    let seconds = i64::try_from(ms / 1000).unwrap_or(0);
-    time::OffsetDateTime::from_unix_timestamp(seconds).map_or(1970, |time| u16::try_from(time.year()).unwrap_or(1970))
-}
-
 pub fn join(options: cli::Join) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     let secrets = home.load_secrets()?;

@@ -2,6 +2,7 @@
 //! Here lies only the entry; what a command does lies in its own module.
 //! Not for decisions: those belong to policy, consensus and federation, where the simulator can run them.
 
+mod adapters;
 mod archive;
 mod bench;
 mod cli;
@@ -19,6 +20,7 @@ mod home;
 mod http;
 mod member;
 mod node;
+mod operations;
 mod recovery;
 mod runtimes;
 mod say;

@@ -12,10 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use axum::Router;
-use data_encoding::BASE64;
-use tessera_consensus::replica::tiles::Tile;
-use tessera_consensus::wire::v1::Role;
+use futures::FutureExt;
 use tessera_storage::engine::Engine;
 use tessera_storage::pixels::SiteKey;
 use tokio::sync::mpsc;
@@ -23,17 +20,12 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use crate::archive::sink::ArchiveSink;
-use crate::archive::{self, Archive, scrubbing};
+use crate::archive::{Archive, scrubbing, space};
 use crate::cli;
 use crate::config::Config;
 use crate::connections;
-use crate::control::identity::{IdentityDecideCall, IdentityListCall};
-use crate::control::server::{route, serve};
-use crate::control::wire::{
-    ConsentCodeCall, ConsentGrantCall, ConsentRevokeCall, ContractCall, CrosswalkCall, EraseCall, FetchCall,
-    HistoryCall, IdCall, ImportCall, LookupsCall, MembershipCall, ProposeCall, QuarantineDecideCall,
-    QuarantineDecisionsCall, QuarantineListCall, QuarantineShowCall,
-};
+use crate::control::routes;
+use crate::control::server::serve;
 use crate::databases;
 use crate::dicom::identifiers::AeTitle;
 use crate::dicom::scp::{self, ScpConfig};
@@ -41,7 +33,7 @@ use crate::ending::{self, Ending};
 use crate::founding;
 use crate::home::Home;
 use crate::member::rotation::{self, BeginAnew};
-use crate::member::{self, Member, again, core, following, membership};
+use crate::member::{self, Member, core, following, membership, retention};
 use crate::recovery;
 
 /// How often it is looked whether a write has failed.
@@ -95,7 +87,7 @@ struct Running {
 impl Running {
     async fn end(self) {
         self.stop.cancel();
-        if let Err(error) = self.member.keep_floor() {
+        if let Err(error) = self.member.site.base.clock.save() {
             tracing::warn!(error = format!("{error:#}"), "failed to save the clock's lower bound");
         }
         let Some(gateway) = self.gateway else { return };
@@ -137,34 +129,34 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let admitting = member.clone();
     tasks.spawn(async move { membership::keep(admitting).await.context("the membership task failed") });
     tasks.spawn(rotation::take_next_keys(member.clone()));
-    let (following, sending) = (member.clone(), member.clone());
+    let following = member.clone();
     tasks.spawn(
         async move { following::follow(following, inputs, receiver).await.context("ledger replication failed") },
     );
-    tasks.spawn(async move { following::send(sending).await.context("the outbox task failed") });
-    let writing_again = member.clone();
-    tasks.spawn(async move { again::write_again(writing_again).await.context("the retry task failed") });
     tasks.spawn(watch_disks(member.clone()));
-    tokio::spawn(following::register(member.clone()));
-    if member.role == Role::Observer {
-        tokio::spawn(member::statistics::count(member.clone()));
-    }
-    tokio::spawn(member::copies::give_up(member.clone()));
-    tokio::spawn(member::lookups::anchor(member.clone()));
-    tokio::spawn(scrubbing::scrub(archive.clone()));
-    tokio::spawn(scrubbing::name_damages(archive.clone()));
     tasks.spawn(member::audit::audit(member.clone()));
-    let keeping = member.clone();
-    tasks
-        .spawn(async move { member::keeping::keep_to_role(keeping).await.context("the ledger retention task failed") });
-    tokio::spawn(member::clock::keep(member.clone()));
     let stop = CancellationToken::new();
-    tokio::spawn(archive::space::give_back(archive.clone(), stop.clone()));
+    start_workers(&member, stop.clone());
+    let supervisor = member.site.supervisor.clone();
+    tasks.spawn(async move { Err(supervisor.failure().await.into()) });
     let gateway = start_dicom(&config, &archive, stop.clone()).await?;
-    serve(&home.socket(), control(member.clone())).with_context(|| home.socket().display().to_string())?;
+    serve(&home.socket(), routes::router(member.clone())).with_context(|| home.socket().display().to_string())?;
     member::web::start(&member).await?;
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
     Ok(Running { member, tasks, gateway, stop })
+}
+
+/// Starts the tasks that are restarted if they panic. Those in [`Running::tasks`] end the process instead, because Raft
+/// and the follower cannot resume halfway.
+fn start_workers(member: &Arc<Member>, stop: CancellationToken) {
+    let (supervisor, archive) = (&member.site.supervisor, &member.archive);
+    member.site.start();
+    supervisor.spawn("ledger retention", member, retention::run);
+    supervisor.spawn("protocol announcement", member, membership::announce_protocol);
+    supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));
+    supervisor.spawn("damage report", archive, |archive| scrubbing::name_damages(archive).map(anyhow::Ok));
+    supervisor
+        .spawn("space reclamation", archive, move |archive| space::give_back(archive, stop.clone()).map(anyhow::Ok));
 }
 
 /// Ends with the first error of the archive's or the ledger's disk.
@@ -193,60 +185,4 @@ async fn start_dicom(
         ..ScpConfig::default()
     };
     Ok(Some(tokio::spawn(scp::serve(listener, Arc::new(ArchiveSink(archive.clone())), scp, stop))))
-}
-
-/// The control socket's calls.
-fn control(member: Arc<Member>) -> Router {
-    type M = Arc<Member>;
-    Router::new()
-        .route("/certified", route(|m: M, beyond: u64, _| async move { m.await_certified(beyond).await }))
-        .route(
-            "/status",
-            route(|m: M, (): (), _| async move { tokio::task::spawn_blocking(move || m.status()).await? }),
-        )
-        .route("/import", route(|m: M, call: ImportCall, r| async move { m.archive.import(call, r).await }))
-        .route("/registered", route(|m: M, (): (), _| async move { m.await_registered().await }))
-        .route("/crosswalk", route(|m: M, call: CrosswalkCall, _| async move { m.extend_crosswalk(call).await }))
-        .route(
-            "/identity/list",
-            route(|m: M, call: IdentityListCall, _| async move {
-                tokio::task::spawn_blocking(move || m.identity_list(&call)).await?
-            }),
-        )
-        .route(
-            "/identity/decide",
-            route(|m: M, call: IdentityDecideCall, r| async move { m.decide_identity(call, r).await }),
-        )
-        .route("/history", route(|m: M, call: HistoryCall, _| async move { m.history(&call).await }))
-        .route("/lookups", route(|m: M, call: LookupsCall, _| async move { m.lookups(call).await }))
-        .route("/fetch", route(|m: M, call: FetchCall, r| async move { m.fetch_in_turn(call, r).await }))
-        .route("/erase", route(|m: M, call: EraseCall, _| async move { m.erase(call).await }))
-        .route("/consent/code", route(|m: M, call: ConsentCodeCall, _| async move { m.patient_code(&call).await }))
-        .route("/consent/grant", route(|m: M, call: ConsentGrantCall, _| async move { m.grant(call).await }))
-        .route("/consent/revoke", route(|m: M, call: ConsentRevokeCall, _| async move { m.revoke(call).await }))
-        .route("/consent/list", route(|m: M, call: IdCall, _| async move { m.consents(call).await }))
-        .route("/contract/propose", route(|m: M, call: ProposeCall, _| async move { m.propose(call).await }))
-        .route("/contract/agree", route(|m: M, call: ContractCall, _| async move { m.agree(call).await }))
-        .route("/contract/end", route(|m: M, call: ContractCall, _| async move { m.end_contract(call).await }))
-        .route("/contract/list", route(|m: M, (): (), _| async move { m.contracts_shown() }))
-        .route("/checkpoint", route(|m: M, (): (), _| async move { m.certified_note() }))
-        .route("/tile", route(|m: M, tile: Tile, _| async move { Ok(BASE64.encode(&m.replica.tile(&tile)?)) }))
-        .route("/witnesses", route(|m: M, note: String, _| async move { m.gather_witnesses(note).await }))
-        .route("/members", route(|m: M, (): (), _| async move { m.members_shown() }))
-        .route("/rotate-keys", route(|m: M, (): (), _| async move { m.rotate_keys().await }))
-        .route("/membership", route(|m: M, call: MembershipCall, _| async move { m.change_membership(call).await }))
-        .route(
-            "/quarantine/list",
-            route(|m: M, call: QuarantineListCall, _| async move { m.archive.aside(call).await }),
-        )
-        .route("/quarantine/show", route(|m: M, call: QuarantineShowCall, _| async move { m.archive.look(call).await }))
-        .route(
-            "/quarantine/decide",
-            route(|m: M, call: QuarantineDecideCall, r| async move { m.archive.decide_on(call, r).await }),
-        )
-        .route(
-            "/quarantine/decisions",
-            route(|m: M, call: QuarantineDecisionsCall, _| async move { m.archive.decided(call).await }),
-        )
-        .with_state(member)
 }

@@ -24,6 +24,7 @@ use tessera_consensus::replica::recovering::BeginError;
 use tessera_consensus::replica::{LedgerEntry, Replica};
 use tessera_consensus::wire::v1::{Genesis, SignedJoin};
 use tessera_consensus::{Epoch, FederationId, LedgerSize, UnixMillis};
+use tessera_site::store::Vault;
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
 use crate::archive::ingest::now_ms;
@@ -33,7 +34,6 @@ use crate::founding::installed;
 use crate::home::{Home, Secrets, hand_out, replace};
 use crate::member::open_ledger;
 use crate::member::seat::{GUARD, forgotten, give_up_seat};
-use crate::member::vault::Vault;
 use crate::say::say;
 
 /// The guard record as it was before the epoch was ended: it says what was signed last, should a statement be made again.
@@ -131,7 +131,7 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     let core = replica.core_of(ends)?;
     let member = core.member(&node).context("this node is not in the core")?;
     let (of_present, of_ended) = (directory(&home, federation, present), directory(&home, federation, ends));
-    let vault = Vault::new(&secrets.site, federation);
+    let vault = Vault::new(&secrets.site, federation, crate::founding::rng());
     for (epoch, directory) in [(ends, &of_ended), (present, &of_present)] {
         if let Some(why) = forgotten(&*archive, &vault, epoch, directory)? {
             bail!("cannot write a statement, because this node has no reliable record of what it signed: {why}");
@@ -337,7 +337,7 @@ fn carry_out(
     let waits = waiting(home, federation);
     let decision =
         Decision::from_bytes(&std::fs::read(&waits)?).context("cannot parse the pending recovery decision")?;
-    let (present, vault) = (replica.core()?.epoch(), Vault::new(&secrets.site, federation));
+    let (present, vault) = (replica.core()?.epoch(), Vault::new(&secrets.site, federation, crate::founding::rng()));
     let drop_it = || std::fs::remove_file(&waits).with_context(|| waits.display().to_string());
     // Where the ledger was removed it comes again from the others, who tell of the decision as well.
     let Ok(core) = ended_core(replica, &decision.recovery) else {

@@ -1,34 +1,28 @@
-//! In whose name this node asks other sites: the user, and the role that it asserts and signs for them.
-//!
-//! Until users sign in, both are the word of whoever runs the node: the caller names the user, and the configuration
-//! (`[people] role`) says what the node's users are. Without that the asker is a *service*: a program of the site
-//! that no person drives, for which the federation's rules open nothing.
+//! Who requests an operation.
 
-use anyhow::{Context, ensure};
+use tessera_consensus::SiteId;
 use tessera_federation::policy_site;
 use tessera_policy::{Role, UserAssertion, UserId};
 
-use super::Member;
-use crate::config::Config;
+use crate::{InputError, Result};
 
-/// The assertion for `user` of the default site.
-pub fn asserted(config: &Config, user: &str) -> anyhow::Result<UserAssertion> {
-    ensure!(
-        !user.trim().is_empty(),
-        "a user name is required: pass --user on the command line, or the user parameter or Tessera-User header for \
-         DICOMweb"
-    );
-    let role = match &config.people.role {
-        Some(role) => role.parse().with_context(|| format!("[people] role: {role}"))?,
-        None => Role::Service,
-    };
-    let user = UserId::parse(user.trim())?;
-    Ok(UserAssertion::new(policy_site(&config.default_site().id), user, role, None))
+/// The person or program behind a request. The gateway that creates it vouches for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Caller {
+    /// The site on whose behalf the caller acts.
+    pub site: SiteId,
+    /// Empty if the request names nobody.
+    pub user: String,
+    pub role: Role,
 }
 
-impl Member {
-    pub fn asserted(&self, user: &str) -> anyhow::Result<UserAssertion> {
-        asserted(&self.config, user)
+impl Caller {
+    /// What this node tells a holder about the caller. Another site is never asked anonymously.
+    pub fn assertion(&self) -> Result<UserAssertion> {
+        if self.user.trim().is_empty() {
+            return Err(InputError::UserRequired.into());
+        }
+        Ok(UserAssertion::new(policy_site(&self.site), UserId::parse(self.user.trim())?, self.role, None))
     }
 }
 
@@ -37,18 +31,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_is_a_physician_by_default_and_nobody_asks_without_a_name() {
-        let text = "name = 'a'\n[[site]]\nid = 'county-a'\nlegal_name = 'County A'\nissuer = 'CA'\n";
-        let configured = format!("{text}[people]\nrole = 'nurse'\n");
-        for (config, user, expected) in [
-            (text, "d001", Some(Role::Service)),
-            (&configured, " d001 ", Some(Role::Nurse)),
-            (&configured, "", None),
-            (text, "two words", None),
-        ] {
-            let config: Config = toml::from_str(config).expect("a configuration");
-            let got = asserted(&config, user).map(|asserted| asserted.role());
-            assert_eq!(got.ok(), expected, "{user:?}");
+    fn an_assertion_needs_a_valid_user_name() {
+        for (user, expected) in
+            [(" d001 ", Ok(Role::Nurse)), ("", Err("input.user_required")), ("two words", Err("input.invalid_user"))]
+        {
+            let caller = Caller { site: "county-a".parse().expect("a site"), user: user.into(), role: Role::Nurse };
+            assert_eq!(caller.assertion().map(|asserted| asserted.role()).map_err(|error| error.code()), expected);
         }
     }
 }

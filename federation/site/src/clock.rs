@@ -1,120 +1,102 @@
-//! The trusted clock of this node: reading both clocks, keeping the floor, and who asks for what.
-//!
-//! What may be believed of them is decided in `consensus::clock`. The floor is kept every [`KEEP_EVERY`] and not with
-//! each certificate, of which there may be ten a second: the ledger keeps the newest certificate itself, or one that is half
-//! a minute older.
-//! Not here: the ledger's own time, which is that of its entries.
+//! The site's trusted time. The rules are in [`tessera_consensus::clock`]; this reads the clocks and stores the lower
+//! bound.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tessera_consensus::UnixMillis;
-use tessera_consensus::clock::{BootId, ClockError, ClockFloor, Clocks, TrustedClock};
+use tessera_consensus::clock::{BootId, ClockError, ClockFloor, TrustedClock};
 use tessera_consensus::replica::Replica;
-use tessera_storage::engine::{Batch, Engine};
 
-use super::vault::{Shelf, Vault};
-use super::{Member, locked};
-use crate::archive::ingest::now_ms;
+use crate::ports::Runtime;
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
 
-/// Bounds what a restart within one boot may forget of the time that passed, and the writes.
-const KEEP_EVERY: Duration = Duration::from_secs(10);
-/// Its first form, under `floor`, held the wall clock and is not read any more.
+/// Bounds how much elapsed time a restart can forget. Saving with every certificate would mean ten writes a second.
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 const FLOOR: &[u8] = b"floor of two clocks";
 
-fn boot_ms() -> u64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
-    seconds * 1000 + u64::try_from(time.tv_nsec).unwrap_or(0) / 1_000_000
-}
+/// The clock's state. A core node also dates its batches by it.
+pub type SharedClock = Arc<Mutex<TrustedClock>>;
 
-pub fn clocks() -> Clocks {
-    Clocks { wall: UnixMillis(now_ms()), boot_ms: boot_ms() }
-}
-
-/// For pauses and patience: it goes on evenly whatever is done to the wall clock. Its beginning means nothing.
-pub fn steady() -> UnixMillis {
-    UnixMillis(boot_ms())
-}
-
-/// The kernel's name for this boot; where it can't be read, one that no later start will meet.
-fn boot_id() -> BootId {
-    let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    let id = u128::from_str_radix(&text.trim().replace('-', ""), 16).ok();
-    BootId(id.map_or_else(rand::random, u128::to_be_bytes))
-}
-
-/// The clock as the last life left it.
-pub(super) fn kept(vault: &Vault, engine: &dyn Engine, replica: &Replica) -> anyhow::Result<TrustedClock> {
-    let floor: Option<ClockFloor> = vault.get(engine, Shelf::Clock, FLOOR)?;
+/// Restores the clock's state from the previous run. `boot` identifies the present boot of the machine.
+pub fn load(store: &Store, replica: &Replica, boot: BootId, wall: UnixMillis) -> Result<SharedClock> {
+    let floor: Option<ClockFloor> = store.get(Prefix::Clock, FLOOR)?;
     let certified = replica.certificate().map(|certificate| certificate.time());
-    Ok(TrustedClock::new(floor.unwrap_or_default(), certified, boot_id(), clocks().wall))
+    Ok(Arc::new(Mutex::new(TrustedClock::new(floor.unwrap_or_default(), certified, boot, wall))))
 }
 
-impl Member {
-    /// Trusted time and the age of the newest certified state (DESIGN section 7).
+/// The calendar year in UTC.
+pub fn year_of(time: UnixMillis) -> u16 {
+    let seconds = i64::try_from(time.0 / 1000).unwrap_or(0);
+    time::OffsetDateTime::from_unix_timestamp(seconds).map_or(1970, |time| u16::try_from(time.year()).unwrap_or(1970))
+}
+
+pub struct Clock {
+    pub(crate) state: SharedClock,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) store: Arc<Store>,
+}
+
+impl Clock {
+    pub fn state(&self) -> &SharedClock {
+        &self.state
+    }
+
+    /// The machine's wall clock, right or wrong.
+    pub fn wall(&self) -> UnixMillis {
+        self.runtime.clocks().wall
+    }
+
+    /// The trusted time, and the age of the newest certified state in milliseconds.
     pub fn trusted(&self) -> Result<(UnixMillis, Option<u64>), ClockError> {
-        let (clock, clocks) = (locked(&self.clock), clocks());
-        Ok((clock.now(clocks)?, clock.freshness_ms(clocks)?))
+        let (state, clocks) = (lock(&self.state), self.runtime.clocks());
+        Ok((state.now(clocks)?, state.freshness_ms(clocks)?))
     }
 
-    /// A time that has passed by all evidence: for what can't be undone.
-    pub fn surely(&self) -> UnixMillis {
-        locked(&self.clock).surely(clocks())
+    /// The age of the newest certified state; `None` if it is unknown.
+    pub fn freshness_ms(&self) -> Option<u64> {
+        self.trusted().ok().and_then(|(_, age)| age)
     }
 
-    /// The time to write down ([`TrustedClock::recorded`]): a clock that is wrong for a day must date nothing for ever.
-    pub fn recorded_now(&self) -> UnixMillis {
-        locked(&self.clock).recorded(clocks())
+    /// A time that has certainly passed. Use it for what cannot be undone.
+    pub fn lower_bound(&self) -> UnixMillis {
+        lock(&self.state).surely(self.runtime.clocks())
     }
 
-    /// That the wall clock stands ahead, in a sentence.
-    fn ahead_sentence(&self) -> Option<String> {
-        let ahead_ms = locked(&self.clock).ahead_ms(clocks());
-        (ahead_ms > 0).then(|| {
-            let seconds = ahead_ms / 1000;
-            format!(
-                "this machine's clock is {seconds} s ahead of the federation's certified time: synchronise it with a \
-                 time server, or this node will treat new checkpoints as stale"
-            )
-        })
+    /// The time to put into records. A wall clock that has jumped ahead does not affect it.
+    pub fn now(&self) -> UnixMillis {
+        lock(&self.state).recorded(self.runtime.clocks())
     }
 
-    /// Now, for what a person is promised to last so long from here: refused while the clock is known to be wrong.
-    pub fn promised_from(&self) -> anyhow::Result<UnixMillis> {
-        match self.ahead_sentence() {
-            Some(ahead) => anyhow::bail!("nothing was recorded, because it would expire too late: {ahead}"),
-            None => Ok(self.recorded_now()),
+    /// How far the wall clock is ahead of the certified time, if it is.
+    pub fn ahead_ms(&self) -> Option<u64> {
+        Some(lock(&self.state).ahead_ms(self.runtime.clocks())).filter(|ahead_ms| *ahead_ms > 0)
+    }
+
+    /// Takes note of a certificate's time. Returns whether any certificate newer than this process has arrived.
+    pub(crate) fn observe_certificate(&self, time: UnixMillis) -> bool {
+        let mut state = lock(&self.state);
+        state.certified(time, self.runtime.clocks());
+        state.has_arrived()
+    }
+
+    /// Stores the lower bound. Call it at shutdown too, so that the next run knows the age of its state.
+    pub fn save(&self) -> Result<()> {
+        let floor = lock(&self.state).floor(self.runtime.clocks());
+        if floor.certified.0 > 0 {
+            self.store.write(Prefix::Clock, FLOOR, &floor)?;
         }
+        Ok(())
     }
 
-    /// What a person should know of this machine's clock.
-    pub(super) fn clock_sentences(&self) -> Vec<String> {
-        self.ahead_sentence().into_iter().chain(self.trusted().err().map(|error| error.to_string())).collect()
-    }
-
-    /// At the end too, so that a planned restart knows how old its state is.
-    pub fn keep_floor(&self) -> anyhow::Result<()> {
-        let floor = locked(&self.clock).floor(clocks());
-        if floor.certified.0 == 0 {
-            return Ok(());
-        }
-        let mut batch = Batch::new();
-        self.vault.put(&mut batch, Shelf::Clock, FLOOR, &floor);
-        Ok(self.archive.submit(batch)?)
-    }
-}
-
-/// Keeps the floor for as long as the program runs.
-pub async fn keep(member: Arc<Member>) {
-    let mut tick = tokio::time::interval(KEEP_EVERY);
-    loop {
-        tick.tick().await;
-        let member = member.clone();
-        match tokio::task::spawn_blocking(move || member.keep_floor()).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "failed to save the clock floor"),
-            Err(error) => tracing::error!(%error, "the task that saves the clock floor failed"),
+    pub(crate) async fn save_periodically(self: Arc<Self>) -> Result<()> {
+        loop {
+            let this = self.clone();
+            if let Err(error) = self.runtime.offload(move || this.save()).await {
+                tracing::error!(%error, "failed to save the clock floor");
+            }
+            self.runtime.sleep(SAVE_INTERVAL).await;
         }
     }
 }

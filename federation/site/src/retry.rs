@@ -1,115 +1,117 @@
-//! What the ledger did not take because of a race, or the outbox because it was full, is written again: consents,
-//! links, receipts.
-//!
-//! A task of its own, for it may wait for keys from the core: the sender, and what is urgent, never waits for it. What
-//! one command needs ends and holds up nothing else. Only a disk that fails ends the node.
-//! Not here: studies, which go back into reception (`registrar`).
+//! The loop that workers share: idle until triggered, and retry with backoff while work remains.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tessera_consensus::replica::ReplicaError;
-use tessera_federation::history::PlaceError;
-use tessera_federation::outbox::OutboxError;
-use tessera_policy::Identifier;
-use tessera_site::catalogue::CatalogueError;
-use tessera_storage::engine::EngineError;
+use event_listener::Event;
+use futures::future;
 
-use super::consent::{self, SentConsent, SentState};
-use super::vault::{Shelf, VaultError};
-use super::{Member, links};
-use crate::archive::ArchiveError;
+use crate::Result;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
 
-/// How often it is looked whether something waits.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The shortest pause between two rounds, which bounds the load that a stream of events causes.
+pub(crate) const ROUND_PAUSE: Duration = Duration::from_millis(250);
+pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4);
 
-/// The engine's error that lies behind `error`, if one does.
-fn engine_error(error: &anyhow::Error) -> Option<&EngineError> {
-    fn replica(error: &ReplicaError) -> Option<&EngineError> {
-        match error {
-            ReplicaError::Engine(error) => Some(error),
-            _ => None,
+/// Exponential backoff.
+pub(crate) struct Backoff {
+    min: Duration,
+    max: Duration,
+    next: Duration,
+}
+
+impl Backoff {
+    pub fn new(min: Duration, max: Duration) -> Self {
+        Self { min, max, next: min }
+    }
+
+    pub fn next_pause(&mut self) -> Duration {
+        let pause = self.next;
+        self.next = (pause * 2).min(self.max);
+        pause
+    }
+
+    pub fn reset(&mut self) {
+        self.next = self.min;
+    }
+}
+
+/// Wakes one worker. A trigger that fires while the worker is busy is remembered.
+#[derive(Default)]
+pub(crate) struct Trigger {
+    is_set: AtomicBool,
+    event: Event,
+}
+
+impl Trigger {
+    pub fn fire(&self) {
+        self.is_set.store(true, Ordering::SeqCst);
+        self.event.notify(usize::MAX);
+    }
+
+    /// Waits until the trigger has fired, and clears it.
+    pub async fn fired(&self) {
+        loop {
+            let listener = self.event.listen();
+            if self.is_set.swap(false, Ordering::SeqCst) {
+                return;
+            }
+            listener.await;
         }
     }
-    if let Some(error) = error.downcast_ref::<EngineError>() {
-        return Some(error);
-    }
-    if let Some(error) = error.downcast_ref::<ReplicaError>() {
-        return replica(error);
-    }
-    match error.downcast_ref::<OutboxError>() {
-        Some(OutboxError::Engine(error)) => return Some(error),
-        Some(OutboxError::Replica(error)) => return replica(error),
-        Some(OutboxError::Full { .. } | OutboxError::TooLong { .. } | OutboxError::Damaged(_)) | None => {}
-    }
-    if let Some(PlaceError::Replica(error)) = error.downcast_ref() {
-        return replica(error);
-    }
-    if let Some(VaultError::Engine(error)) = error.downcast_ref() {
-        return Some(error);
-    }
-    if let Some(CatalogueError::Engine(error)) = error.downcast_ref() {
-        return Some(error);
-    }
-    error.downcast_ref::<ArchiveError>().and_then(ArchiveError::engine)
 }
 
-/// Whether the disk failed or is full, and not what was to be done there.
-pub(super) fn is_of_the_disk(error: &anyhow::Error) -> bool {
-    engine_error(error).is_some()
+/// What a round of background work left behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Round {
+    Done,
+    /// Some work waits for the ledger, a core node or disk space.
+    Retry,
 }
 
-/// Whether the disk failed. One that is full has room again some day.
-pub(super) fn is_of_a_broken_disk(error: &anyhow::Error) -> bool {
-    is_of_the_disk(error) && !is_of_a_full_disk(error)
-}
-
-/// Whether the disk has no room.
-pub(super) fn is_of_a_full_disk(error: &anyhow::Error) -> bool {
-    matches!(engine_error(error), Some(EngineError::DiskFull { .. }))
-}
-
-/// An error of a broken disk, or nothing: whatever else failed waits for the next round.
-fn unless_broken(done: anyhow::Result<()>) -> anyhow::Result<()> {
-    match done {
-        Err(error) if !is_of_a_broken_disk(&error) => {
-            tracing::warn!(why = format!("{error:#}"), "failed to scan the retry queue");
-            Ok(())
-        }
-        done => done,
-    }
-}
-
-/// Writes again what waits for it, for ever.
-pub async fn write_again(member: Arc<Member>) -> anyhow::Result<()> {
+/// Runs `round` once the ledger has caught up, and again whenever `trigger` fires. After [`Round::Retry`] or an error
+/// it also runs when the ledger grows or a backoff has passed. Only a disk failure ends the loop.
+pub(crate) async fn run_rounds<F: Future<Output = Result<Round>>>(
+    runtime: &dyn Runtime,
+    ledger: &Ledger,
+    trigger: &Trigger,
+    round: impl Fn() -> F,
+) -> Result<()> {
+    ledger.caught_up().await;
+    let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        if member.progress.borrow().caught_up {
-            member.write_again_once().await?;
+        let grew = ledger.on_growth();
+        match round().await {
+            Ok(Round::Done) => {
+                drop(grew);
+                backoff.reset();
+                trigger.fired().await;
+                continue;
+            }
+            Ok(Round::Retry) => {}
+            Err(error) if error.is_disk_failure() => return Err(error),
+            Err(error) => tracing::warn!(%error, "failed to scan a retry queue; will retry"),
+        }
+        runtime.sleep(ROUND_PAUSE).await;
+        runtime.timeout(backoff.next_pause(), future::select(grew, Box::pin(trigger.fired()))).await;
+    }
+}
+
+/// The result of one item of a round. An item that fails holds up no other, unless the disk has failed.
+pub(crate) fn retry_on_error(result: Result<()>, what: &'static str) -> Result<Round> {
+    match result {
+        Ok(()) => Ok(Round::Done),
+        Err(error) if error.is_disk_failure() => Err(error),
+        Err(error) => {
+            tracing::debug!(%error, "failed to resubmit {what}; will retry");
+            Ok(Round::Retry)
         }
     }
 }
 
-impl Member {
-    /// How many links and consents lost their place and are not in the outbox again yet.
-    pub(super) fn noted_for_later(&self) -> anyhow::Result<u64> {
-        let engine = &**self.archive.engine();
-        let links = self.vault.all::<(Identifier, Identifier)>(engine, Shelf::LinksAgain, links::AGAIN_MAX)?;
-        let consents = self.vault.all::<SentConsent>(engine, Shelf::ConsentsSent, consent::SENT_MAX)?;
-        let again = consents.iter().filter(|sent| sent.state == SentState::Again).count();
-        Ok((links.len() + again) as u64)
-    }
-
-    /// One round.
-    pub(super) async fn write_again_once(self: &Arc<Self>) -> anyhow::Result<()> {
-        unless_broken(self.anchor_kept_receipts())?;
-        unless_broken(self.write_consents_again().await)?;
-        let member = self.clone();
-        let reconciled = tokio::task::spawn_blocking(move || member.reconcile_identities()).await?;
-        // It continues when the disk has room again, which the status reports.
-        if !reconciled.as_ref().is_err_and(is_of_a_full_disk) {
-            unless_broken(reconciled)?;
-        }
-        unless_broken(self.write_links_again().await)
+impl Round {
+    pub fn and(self, other: Self) -> Self {
+        if self == Self::Retry { self } else { other }
     }
 }

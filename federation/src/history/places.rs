@@ -44,6 +44,31 @@ pub fn next_free(
     kind: Kind,
     reserved: &dyn Fn(&Tag) -> bool,
 ) -> Result<NextFree, PlaceError> {
+    // A recovery discards what is not certified, and studies are resubmitted after denials: a denial that relied on a
+    // study's presence would lie where nobody looks.
+    find_free(replica, key, site, kind, reserved, kind == v1::CONSENT)
+}
+
+/// Like [`next_free`], but no kind of record relies on an uncertified presence. After a recovery of the core, the
+/// command with that presence may be rejected and never written under this key again.
+pub fn next_free_with_certified_presence(
+    replica: &Replica,
+    key: &IdentifierKey,
+    site: &SiteId,
+    kind: Kind,
+    reserved: &dyn Fn(&Tag) -> bool,
+) -> Result<NextFree, PlaceError> {
+    find_free(replica, key, site, kind, reserved, true)
+}
+
+fn find_free(
+    replica: &Replica,
+    key: &IdentifierKey,
+    site: &SiteId,
+    kind: Kind,
+    reserved: &dyn Fn(&Tag) -> bool,
+    needs_certified_presence: bool,
+) -> Result<NextFree, PlaceError> {
     let moment = &replica.moment();
     let walk = Walk { moment, key, authors: &Authors::default() };
     let chain = Chain::Site { site, kind };
@@ -65,9 +90,7 @@ pub fn next_free(
     let full = || PlaceError::ChainFull { site: site.clone() };
     let tag = free.ok_or_else(full)?;
     let Presences { sites, free } = walk.presences(reserved, &mut Vec::new())?;
-    // A recovery takes back what is not certified, and studies come again behind denials: a denial that relied on a
-    // study's presence would lie where nobody looks.
-    let stays = |index: LedgerIndex| kind != v1::CONSENT || moment.certified_size().contains(index);
+    let stays = |index: LedgerIndex| !needs_certified_presence || moment.certified_size().contains(index);
     let is_present = sites.iter().any(|(known, index)| known == site && stays(*index));
     let presence = if is_present { None } else { Some(free.ok_or_else(full)?) };
     Ok(NextFree { tag, presence })

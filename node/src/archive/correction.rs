@@ -101,15 +101,4 @@ impl Archive {
         })?;
         Ok(corrected)
     }
-
-    /// Decides that a study stays with its patient although it was resent under another. The resent objects remain in
-    /// the quarantine. Returns how many there are. Blocks for the disk.
-    pub fn keep_with_patient(&self, study: &str, justification: &Justification) -> anyhow::Result<u64> {
-        let (resends, ticket) =
-            self.catalogue.keep_with_patient(study, justification, now_ms())?.with_context(|| {
-                format!("no resend of study {study} awaits review; `tessera identity` lists those that do")
-            })?;
-        self.wait_durable(ticket)?;
-        Ok(resends)
-    }
 }

@@ -31,6 +31,7 @@ pub mod copying;
 mod copying_tests;
 pub mod correction;
 pub mod describe;
+pub mod export;
 mod files;
 pub mod flags;
 pub mod import;
@@ -56,6 +57,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tessera_site::catalogue::{CATALOGUE, Catalogue, CatalogueError, copies};
+use tessera_site::store::VAULT;
 use tessera_storage::engine::{Batch, Engine, EngineError, Table, Ticket, wait_durable};
 use tessera_storage::pixels::{PixelStore, Recovered, SiteKey, StoreError, StoreOptions};
 use tokio::sync::RwLock;
@@ -64,10 +66,8 @@ use crate::config::Config;
 
 /// Commands on their way to the ledger; in the archive's database, so that a change and its command are one write.
 pub const OUTBOX: Table = "outbox";
-/// What this node knows as a member: crosswalk, cached keys, registrations, decisions.
-pub const MEMBER: Table = "member";
 /// Tables of the archive's database, the outbox's and the member's among them.
-pub const TABLES: [Table; 5] = [CATALOGUE, copies::COPIES, tessera_storage::pixels::OBJECTS, OUTBOX, MEMBER];
+pub const TABLES: [Table; 5] = [CATALOGUE, copies::COPIES, tessera_storage::pixels::OBJECTS, OUTBOX, VAULT];
 
 /// Why the archive could not do what was asked.
 #[derive(Debug, thiserror::Error)]

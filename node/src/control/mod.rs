@@ -6,5 +6,6 @@
 
 pub mod client;
 pub mod identity;
+pub mod routes;
 pub mod server;
 pub mod wire;

@@ -5,6 +5,7 @@
 
 use std::future::Future;
 use std::os::unix::fs::PermissionsExt;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 
 use axum::Json;
@@ -12,6 +13,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use futures::FutureExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::UnixListener;
@@ -66,7 +68,9 @@ where
     let (sender, receiver) = mpsc::channel(LINES_WAITING_MAX);
     let future = work(Reporter(Some(sender.clone())));
     tokio::spawn(async move {
-        let last = match future.await.and_then(|value| Ok(serde_json::to_value(value)?)) {
+        let answer = AssertUnwindSafe(future).catch_unwind().await;
+        let answer = answer.unwrap_or_else(|_| Err(anyhow::anyhow!("internal error; see the node's log")));
+        let last = match answer.and_then(|value| Ok(serde_json::to_value(value)?)) {
             Ok(value) => Line::Done(value),
             Err(error) => Line::Error(say::whole(&error)),
         };

@@ -3,17 +3,15 @@
 //!
 //! Not here: what was refused and proves nothing (`suspicions`).
 
+use tessera_consensus::NodeId;
 use tessera_consensus::evidence::{Breach, Evidence};
 use tessera_consensus::kernel::convictions::{Conviction, conviction, convictions};
 use tessera_consensus::kernel::{KIND_EVIDENCE, node};
 use tessera_consensus::raft::intake::{SubmitError, SubmitResult};
 use tessera_consensus::wire::v1::{Command, Leaf, PUBLIC_BYTES_MAX, Role};
-use tessera_consensus::{Lane, NodeId};
-use tessera_federation::outbox::Draft;
-use tessera_storage::engine::{Batch, wait_durable};
+use tessera_storage::engine::wait_durable;
 
 use super::Member;
-use super::registrar::matter_of_nothing;
 use crate::archive::ingest::now_ms;
 
 /// How long the status tells of a conviction; `tessera members` always does.
@@ -44,16 +42,14 @@ impl Member {
             Evidence::from_bytes(bytes).is_ok_and(|waits| (waits.accused(), waits.breach()) == (accused, breach))
         };
         let waits = || {
-            let untold = self.outbox.untold(WAITING_MAX)?;
+            let untold = self.site.base.commands.outbox().untold(WAITING_MAX)?;
             anyhow::Ok(untold.iter().any(|(_, kind, public)| *kind == KIND_EVIDENCE && same(public)))
         };
         let may_write = self.role != Role::Observer && public.len() <= PUBLIC_BYTES_MAX;
         if may_write && conviction(self.replica.view(), &accused, breach)?.is_none() && !waits()? {
-            let (lane, kind, matter) = (Lane::Urgent, KIND_EVIDENCE, matter_of_nothing());
-            let ticket = self.outbox.enqueue(vec![Draft { lane, kind, public, sealed: None, matter }], Batch::new())?;
+            let ticket = self.enqueue(KIND_EVIDENCE, public)?;
             // The node may be about to end.
             wait_durable(&**self.archive.engine(), ticket)?;
-            self.wake_sender();
         }
         Ok(())
     }

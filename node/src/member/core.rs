@@ -50,9 +50,9 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::batch_ends::BatchEnds;
-use super::clock::clocks;
 use super::seat::GUARD;
 use super::{Member, locked};
+use crate::adapters::clocks;
 use crate::archive::ingest::now_ms;
 use crate::connections::Places;
 use crate::databases::raft_log_error;
@@ -182,7 +182,8 @@ impl CoreService for Service {
     async fn blind_evaluate(&self, peer: Peer, request: Vec<u8>) -> Result<Vec<u8>, ServiceError> {
         let request = BlindRequest::from_bytes(&request).map_err(|error| ServiceError::Invalid(error.to_string()))?;
         let member = self.member.clone();
-        let answer = self.elsewhere(async move { member.evaluate_for(peer.node, &request).await }).await?;
+        let answer =
+            self.elsewhere(async move { member.site.base.evaluator.evaluate(peer.node, &request).await }).await?;
         Ok(answer.map_err(|error| ServiceError::Unavailable(error.to_string()))?.to_bytes())
     }
 }
@@ -217,11 +218,11 @@ pub async fn settle(member: &Arc<Member>) -> anyhow::Result<Option<Part>> {
     let epoch = member.replica.core()?.epoch();
     let part = start(member, epoch).await?;
     if part.is_some() {
-        let member = member.clone();
-        tokio::spawn(async move {
-            if let Err(error) = member.obtain_index_key().await {
+        member.site.supervisor.spawn("blinding keys", &member.site.base.evaluator, |evaluator| async move {
+            if let Err(error) = evaluator.obtain_keys().await {
                 tracing::error!(%error, "failed to obtain the blinding keys; other core nodes answer lookups");
             }
+            anyhow::Ok(())
         });
     }
     member.settled.send_replace(Settled { epoch, votes: part.is_some() });
@@ -230,11 +231,11 @@ pub async fn settle(member: &Arc<Member>) -> anyhow::Result<Option<Part>> {
 
 /// Keeps this node's part in the core as the ledger says, for ever.
 pub async fn keep(member: Arc<Member>, mut part: Option<Part>) -> anyhow::Result<()> {
-    let (mut progress, mut overtaken) = (member.progress.subscribe(), member.overtaken.subscribe());
+    let (mut advanced, mut overtaken) = (member.ledger().on_advance(), member.overtaken.subscribe());
     loop {
         tokio::select! {
             ended = next_end(&mut part) => return ended,
-            changed = progress.changed() => changed?,
+            () = &mut advanced => advanced = member.ledger().on_advance(),
             changed = overtaken.changed() => {
                 changed?;
                 let epoch = member.replica.core()?.epoch();
@@ -273,7 +274,7 @@ async fn next_end(part: &mut Option<Part>) -> anyhow::Result<()> {
 
 async fn end(member: &Member, part: Option<Part>) {
     let Some(mut part) = part else { return };
-    *locked(&member.core) = None;
+    member.network.set_core(None);
     // Connections that are open yet are worth nothing any more.
     part.allowed.replace([]);
     part.tasks.shutdown().await;
@@ -351,7 +352,7 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         };
         tasks.spawn_on(serving, &runtimes::of_raft());
     }
-    *locked(&member.core) = Some(CoreHandle { raft: raft.clone(), inputs: inputs.clone() });
+    member.network.set_core(Some(CoreHandle { raft: raft.clone(), inputs: inputs.clone() }));
     let driver = Driver::new(member.clone(), raft.clone(), transport, inputs, ends, directory.join(GUARD))?;
     tasks.spawn(driver.run(receiver));
     let stopping = raft.clone();
@@ -370,7 +371,7 @@ fn listening(member: &Arc<Member>, ends: Arc<BatchEnds>) -> AppliedListener {
 
 fn dating(member: &Arc<Member>) -> Dates {
     let member = Arc::downgrade(member);
-    Arc::new(move || locked(&member.upgrade()?.clock).dating(clocks()))
+    Arc::new(move || locked(member.upgrade()?.site.base.clock.state()).dating(clocks()))
 }
 
 /// `knows`: what it signed.
@@ -442,7 +443,7 @@ impl Driver {
             checkpoint_key: member.secrets.checkpoint.clone(),
         };
         let certifier = Certifier::new(identity, record, member.replica.certificate(), UnixMillis(now_ms()));
-        let certifier = certifier.agreeing(locked(&member.clock).agreed());
+        let certifier = certifier.agreeing(locked(member.site.base.clock.state()).agreed());
         let sites = count_sites(&member.replica)?;
         let (waiting, leader) = (Vec::new(), None);
         Ok(Self { member, raft, transport, inputs, ends, certifier, guard, waiting, leader, sites, fed: LedgerSize(0) })

@@ -1,10 +1,6 @@
-//! Following, serving and sending: the tasks between this member and its peers.
-//!
-//! The follower is a sans-IO machine; this task feeds it and carries out what it says. On a core node with its seat it
-//! only takes certificates, for entries come by Raft. The sender settles what was certified and hands the rest of the
-//! outbox in (`handing_in`); it waits for nothing that a single command needs (`again`).
+//! Follows the ledger: feeds the sans-IO follower and carries out its outputs. On a voter it only takes certificates,
+//! because entries come by Raft.
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -17,14 +13,12 @@ use tessera_consensus::merkle::Frontier;
 use tessera_consensus::recovery::{Decision, Recovery};
 use tessera_consensus::replica::ReplicaError;
 use tessera_consensus::replica::arriving::Piece;
-use tessera_consensus::wire::v1::Role;
-use tessera_consensus::{Lane, LedgerSize, NodeId};
-use tessera_federation::outbox::Settled;
+use tessera_consensus::{LedgerSize, NodeId};
 use tessera_storage::engine::{EngineError, wait_durable};
 use tokio::sync::mpsc;
 
-use super::again::{is_of_a_full_disk, is_of_the_disk};
-use super::{Member, clock, locked};
+use super::{Member, locked};
+use crate::adapters::monotonic;
 use crate::recovery;
 
 /// Inputs that wait for the follower.
@@ -36,12 +30,8 @@ pub const DIVERGED: &str = "the local ledger diverges from the ledger that the c
                             unaffected. Keep a copy of the ledger directory for analysis, notify the federation's \
                             operators and restart the node: a core node rolls back uncertified entries and runs as a \
                             member. If it stops again, delete the ledger directory; the node will resynchronise";
-/// Pause between two attempts at an unreachable core.
-const SEND_AGAIN: Duration = Duration::from_millis(500);
 /// Pause before the ledger is tried again on a disk without room.
 const ROOM_PAUSE: Duration = Duration::from_secs(10);
-/// How often the registrar looks for quiet studies.
-const REGISTER_EVERY: Duration = Duration::from_millis(250);
 
 impl Member {
     /// A certificate, from certification here or from a peer, whose size the replica has or will soon have reached.
@@ -129,7 +119,7 @@ pub async fn follow(
     let mut tick = tokio::time::interval(TICK);
     loop {
         let mode = if settled.borrow_and_update().votes { Mode::Certificates } else { Mode::Entries };
-        let mut follower = Follower::of(&member.replica, mode)?.for_node(member.node).taking(member.takes()?);
+        let mut follower = Follower::of(&member.replica, mode)?.for_node(member.node).taking(member.snapshot_scope()?);
         let mut known = member.peers()?.connected().into_iter().map(Input::PeerUp);
         loop {
             let input = match known.next() {
@@ -148,7 +138,7 @@ pub async fn follow(
             };
             let mut next = Some(input);
             while let Some(input) = next.take() {
-                for output in follower.step(clock::steady(), input) {
+                for output in follower.step(monotonic(), input) {
                     next = carry_out(&member, &inputs, output).await?.or(next);
                 }
                 *locked(&member.arriving) = follower.arriving();
@@ -183,7 +173,7 @@ async fn carry_out(
                 let reply = peers.follow(peer, request).await;
                 let input = match reply {
                     Ok(reply) => Input::Reply { from: peer, reply },
-                    Err(error) => Input::Failed { from: peer, at_fault: member.no_answer(peer, &error) },
+                    Err(error) => Input::Failed { from: peer, at_fault: member.network.request_failed(peer, &error) },
                 };
                 let ended = inputs.send(input).await.is_err();
                 tracing::trace!(ended, "reply for the follower");
@@ -265,7 +255,7 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
     let (taking, entries) = (member.clone(), certificate.checkpoint().size.0);
     // Noted before, or a crash would forget it; what came says whether there is anything to look for.
     let begins = member.replica.size() == LedgerSize(0);
-    if begins && let Err(error) = member.note_looking_back(Some(u64::MAX)) {
+    if begins && let Err(error) = member.site.registration.restore.set_backfill_before(Some(u64::MAX)) {
         tracing::warn!(
             why = format!("{error:#}"),
             "snapshot installation postponed: cannot save the reconciliation marker"
@@ -276,8 +266,8 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
         Ok(true) => {
             tracing::info!(entries, "installed a ledger snapshot");
             let is_known = kernel::incarnation(member.replica.view(), &member.node)?.is_some();
-            if begins && !(is_known && member.lacks_old_entries()) {
-                member.note_looking_back(None)?;
+            if begins && !(is_known && member.ledger().is_pruned()) {
+                member.site.registration.restore.set_backfill_before(None)?;
             }
             *locked(&member.ledger_waits) = None;
             member.advanced();
@@ -289,112 +279,6 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
         Err(error) => return Err(error.into()),
     }
     Ok(Some(stands_at(member)?))
-}
-
-/// Sends the outbox's commands, and settles what was certified.
-pub async fn send(member: Arc<Member>) -> anyhow::Result<()> {
-    let mut progress = member.progress.subscribe();
-    let mut settled = None;
-    loop {
-        let caught_up = progress.borrow_and_update().caught_up;
-        let goes_on = match send_once(&member, caught_up, &mut settled).await {
-            Err(error) if is_of_a_full_disk(&error) => {
-                tracing::warn!(why = format!("{error:#}"), "the outbox is paused until disk space is freed");
-                false
-            }
-            done => done?,
-        };
-        if goes_on {
-            continue;
-        }
-        tokio::select! {
-            _ = progress.changed() => {}
-            () = member.outgoing.notified() => {}
-            () = tokio::time::sleep(SEND_AGAIN) => {}
-        }
-    }
-}
-
-/// Whether the core took something, and there may be more for it. `settled`: where the ledger stood when all that it says of this
-/// node's commands was last done.
-async fn send_once(
-    member: &Arc<Member>,
-    caught_up: bool,
-    settled: &mut Option<(LedgerSize, LedgerSize)>,
-) -> anyhow::Result<bool> {
-    // What is urgent waits neither for a ledger that is far behind, or whose protocol this program does not know, nor for what
-    // may take long after a start.
-    while member.hand_in(Lane::Urgent).await? {}
-    if !caught_up {
-        return Ok(false);
-    }
-    member.say_what_is_known()?;
-    let here = (member.replica.size(), member.replica.certified_size());
-    if *settled != Some(here) {
-        settle(member).await?;
-        *settled = Some(here);
-    }
-    member.look_after_waiting();
-    while member.hand_in(Lane::Urgent).await? {}
-    let mut bulk = pin!(member.hand_in(Lane::Bulk));
-    let mut is_woken = false;
-    // A core node that does not answer takes its time, and what is urgent does not wait for it.
-    loop {
-        tokio::select! {
-            taken = &mut bulk => return Ok(taken? || is_woken),
-            () = member.outgoing.notified() => is_woken = true,
-            // Who wrote it wakes this before the disk has it.
-            () = tokio::time::sleep(SEND_AGAIN) => {}
-        }
-        while member.hand_in(Lane::Urgent).await? {}
-    }
-}
-
-/// Does what the ledger says of this node's commands.
-async fn settle(member: &Arc<Member>) -> anyhow::Result<()> {
-    let examining = member.clone();
-    tokio::task::spawn_blocking(move || examining.examine_own_entries()).await??;
-    loop {
-        let settled = member.outbox.settle(&member.replica)?;
-        if settled.is_empty() {
-            break;
-        }
-        for command in &settled {
-            settle_one(member, command).await?;
-        }
-    }
-    Ok(())
-}
-
-/// Until the disk has it: the outbox forgets the command when it is asked for the next ones. What one command stumbles
-/// over otherwise would be there the next time too, and must not hold up the others.
-async fn settle_one(member: &Member, command: &Settled) -> anyhow::Result<()> {
-    while let Err(error) = member.settled(command) {
-        tracing::warn!(why = format!("{error:#}"), "failed to record a command's outcome");
-        if !is_of_the_disk(&error) {
-            break;
-        }
-        tokio::time::sleep(SEND_AGAIN).await;
-        // A full disk may stay so for long; what is urgent does not wait for it.
-        member.hand_in(Lane::Urgent).await?;
-    }
-    Ok(())
-}
-
-/// Registers quiet studies for ever. While the replica has not caught up, or the core can't be asked for a key,
-/// registration waits and says so; ingest goes on.
-pub async fn register(member: Arc<Member>) {
-    loop {
-        tokio::time::sleep(REGISTER_EVERY).await;
-        if !member.progress.borrow().caught_up || member.role == Role::Observer {
-            continue;
-        }
-        let waits = member.register_quiet().await.err().map(|error| format!("{error:#}"));
-        let before = std::mem::replace(&mut *locked(&member.registration_waits), waits.clone());
-        if let Some(why) = waits.filter(|why| before.as_ref() != Some(why)) {
-            tracing::warn!(why, "registration is paused; ingest continues");
-        }
-    }
 }
 
 /// Peers that may be asked and connected: every active node but this one, with its addresses.

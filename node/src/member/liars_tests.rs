@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use tessera_consensus::UnixMillis;
+use futures::future::try_join_all;
 use tessera_consensus::follow::{self, FollowReply, FollowRequest, Input};
 use tessera_consensus::keys::{KeyAlgorithm, Signature};
 use tessera_consensus::replica::LedgerEntry;
@@ -21,11 +21,9 @@ use tessera_federation::outbox::SubmitOutcome;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::consent::{DAY_MS, granting};
 use super::following::{INPUTS_MAX, follow};
-use super::testing::{A, B, C, NAMES, REGULATOR, World, patient};
+use super::testing::{A, B, C, NAMES, REGULATOR, World, grant_call};
 use super::{Member, locked};
-use crate::archive::ingest::now_ms;
 
 /// Long enough for a busy machine; a test that waits so long has failed.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -41,7 +39,8 @@ struct Trial {
     listening: String,
     /// Where the network's inputs go: to the follower of the present case.
     follower: Arc<Mutex<Option<mpsc::Sender<Input>>>>,
-    patients: Mutex<u32>,
+    /// The number of the next patient.
+    patients: AtomicU32,
     /// A certified checkpoint of long ago.
     old: Mutex<String>,
     /// Answers that were given in the present case.
@@ -90,7 +89,7 @@ impl Trial {
             world,
             listening,
             follower,
-            patients: Mutex::new(0),
+            patients: AtomicU32::new(1),
             old: Mutex::default(),
             answered: AtomicU32::new(0),
         })
@@ -102,25 +101,20 @@ impl Trial {
 
     /// Some consents, with sealed bodies, that all but the victim have.
     async fn grow(&self) {
-        for _ in 0..3 {
-            let number = {
-                let mut patients = locked(&self.patients);
-                *patients += 1;
-                *patients
-            };
-            let member = &self.world.members[LIAR];
-            let end = UnixMillis(now_ms()).plus_ms(DAY_MS);
-            let terms = granting(member, NAMES[VICTIM], "treatment", end).expect("terms");
-            member.record_consent(patient(number), terms, None).await.expect("a consent");
-        }
-        self.world.commit_among(&[A, C, REGULATOR]).await;
+        let (liar, first) = (&self.world.members[LIAR], self.patients.fetch_add(3, Ordering::SeqCst));
+        let grants = try_join_all((first..first + 3).map(|patient| liar.operations.grant(grant_call(patient))));
+        let commit = async {
+            until("the grants to be queued", || liar.site.base.commands.outbox().waiting() == 3).await;
+            self.world.commit_among(&[A, C, REGULATOR]).await;
+        };
+        tokio::join!(grants, commit).0.expect("granted");
     }
 
     /// A new follower at the victim, which knows nothing of earlier cases.
     fn start_follower(&self) -> JoinHandle<()> {
         let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
         *locked(&self.follower) = Some(inputs.clone());
-        *locked(&self.victim().suspicions) = Default::default();
+        self.victim().network.clear_faults();
         self.answered.store(0, Ordering::SeqCst);
         let following = follow(self.victim().clone(), inputs, receiver);
         tokio::spawn(async move { following.await.expect("the follower goes on") })
@@ -163,14 +157,14 @@ impl Trial {
     }
 
     fn names(&self, expected: &str) -> bool {
-        let sentences = self.victim().suspicion_sentences();
+        let sentences = self.victim().accusations();
         sentences.iter().any(|sentence| sentence.starts_with(NAMES[LIAR]) && sentence.contains(expected))
     }
 
     async fn is_named(&self, expected: &str) {
         let begun = Instant::now();
         while !self.names(expected) {
-            let said = self.victim().suspicion_sentences();
+            let said = self.victim().accusations();
             assert!(begun.elapsed() < PATIENCE, "{expected:?} was not said of the liar: {said:?}");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -192,7 +186,7 @@ impl Trial {
         assert_eq!(self.victim().replica.certificate(), certified, "{expected}: something was believed");
         let honest = self.answering(HONEST, honestly).await;
         until("the rest to come from the honest member", || self.has_all()).await;
-        let status = self.victim().suspicion_sentences();
+        let status = self.victim().accusations();
         let only_the_liar = status.iter().all(|sentence| sentence.starts_with(NAMES[LIAR]));
         assert!(only_the_liar, "an honest member is accused: {status:?}");
         drop((liar, honest));
@@ -381,7 +375,7 @@ async fn a_member_that_is_behind_or_at_another_epoch_is_not_accused() {
         until("the laggard's answer", || trial.answered.load(Ordering::SeqCst) > 0).await;
         let honest = trial.answering(HONEST, honestly).await;
         until("the rest to come", || trial.has_all()).await;
-        assert_eq!(trial.victim().suspicion_sentences(), [""; 0]);
+        assert_eq!(trial.victim().accusations(), [""; 0]);
         drop((laggard, honest));
         follower.abort();
         until("both to be gone", || trial.victim().peers().expect("started").connected().is_empty()).await;
@@ -420,7 +414,7 @@ async fn gossiped_lies_are_named_and_what_follows_them_is_believed() {
             if trial.names(expected) {
                 break;
             }
-            assert!(begun.elapsed() < PATIENCE, "{expected}: {:?}", trial.victim().suspicion_sentences());
+            assert!(begun.elapsed() < PATIENCE, "{expected}: {:?}", trial.victim().accusations());
         }
         // More than a message may have is not sent on by the network at all, and the true one still comes through.
         assert!(net.publish(vec![0; 200 * 1024]).await.is_err());

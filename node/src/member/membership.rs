@@ -4,7 +4,6 @@
 //! (`consensus`, `kernel::membership`). From the entry on that changes it, this node connects to exactly the active nodes.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
@@ -13,20 +12,18 @@ use tessera_consensus::kernel::membership::{
 };
 use tessera_consensus::kernel::{self, CoreSeat, KIND_KNOWS, KIND_MEMBERSHIP, NodeRecord, Standing, gates};
 use tessera_consensus::wire::v1::{Role, SignedJoin};
-use tessera_consensus::{Hash, Lane, NodeId};
+use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
-use tessera_federation::outbox::Draft;
-use tessera_storage::engine::Batch;
 
 use super::Member;
 use super::following::active_peers;
-use super::registrar::matter_of_nothing;
 use crate::control::wire::{ChangeDone, MemberShown, MembersDone, MembershipCall, ProposalShown};
 use crate::recovery;
 
 /// How long a command waits for the certificate before it says how far things are.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
+const ANNOUNCE_RETRY_PAUSE: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// From the certificate until connections are closed.
 const FAREWELL: Duration = Duration::from_millis(300);
@@ -45,18 +42,33 @@ pub async fn admit(member: &Member) -> anyhow::Result<()> {
 
 /// The same with each change of them, for ever.
 pub async fn keep(member: Arc<Member>) -> anyhow::Result<()> {
-    let mut progress = member.progress.subscribe();
     // There may have been one since the node admitted the first.
     let mut admitted = None;
     loop {
+        let advanced = member.ledger().on_advance();
         let changed = changed_at(member.replica.view())?;
-        if admitted != Some(changed) && changed.is_none_or(|index| member.is_certified(index)) {
+        if admitted != Some(changed) && changed.is_none_or(|index| member.ledger().is_certified(index)) {
             // Whom it sends away hears of it.
             tokio::time::sleep(FAREWELL).await;
             admit(&member).await?;
             admitted = Some(changed);
         }
-        progress.changed().await?;
+        advanced.await;
+    }
+}
+
+/// Announces the protocol version that this program supports, once, if the ledger has another for this node.
+pub async fn announce_protocol(member: Arc<Member>) -> anyhow::Result<()> {
+    member.ledger().caught_up().await;
+    loop {
+        let (grew, knows) = (member.ledger().on_growth(), member.replica.knows());
+        if member.role == Role::Observer || gates::known_by(member.replica.view(), &member.node)? == knows {
+            grew.await;
+            continue;
+        }
+        let Err(error) = member.enqueue(KIND_KNOWS, gates::Knows::new(knows).to_bytes()) else { return Ok(()) };
+        tracing::warn!(%error, "failed to announce the supported protocol version; will retry");
+        tokio::time::sleep(ANNOUNCE_RETRY_PAUSE).await;
     }
 }
 
@@ -129,7 +141,8 @@ impl Member {
             waits_for.push(format!("{} more of the core nodes", needed - approved));
         }
         for site in proposal.unheard_sites(&kernel::nodes(self.replica.view())?) {
-            waits_for.push(format!("a node of {}, which the new node would also represent", self.site_name(&site)?));
+            waits_for
+                .push(format!("a node of {}, which the new node would also represent", self.ledger().site_name(&site)));
         }
         for node in proposal.unheard_newcomers(self.replica.view())? {
             waits_for.push(format!("{}, which would join the core", self.peer_name(&node)));
@@ -256,7 +269,7 @@ impl Member {
         ensure!(self.config.core.listen.is_some(), self.no_core_address(&self.node));
         // A node that was put back from a copy may have signed in that epoch already, and does not know it yet.
         ensure!(
-            self.progress.borrow().caught_up,
+            self.ledger().progress().caught_up,
             "this node has not caught up with the federation yet; retry when it has"
         );
         self.prepare_seat(next.epoch(), &recovery::directory(&self.home, self.replica.federation(), next.epoch()))
@@ -271,22 +284,6 @@ impl Member {
         ensure!(belong < 2, "{belong} nodes are named {name}: the one that stays needs a different name");
         let node = named.first().with_context(|| format!("no node is named {name}: `tessera members` lists them"))?;
         Ok(node.join.node_id())
-    }
-
-    /// Says in the ledger which version of the protocol this program knows, once, where that has another.
-    pub(super) fn say_what_is_known(&self) -> anyhow::Result<()> {
-        let knows = self.replica.knows();
-        let is_known = gates::known_by(self.replica.view(), &self.node)? == knows;
-        if self.role == Role::Observer || is_known || self.protocol_said.swap(true, Ordering::Relaxed) {
-            return Ok(());
-        }
-        let (lane, kind, public) = (Lane::Urgent, KIND_KNOWS, gates::Knows::new(knows).to_bytes());
-        let draft = Draft { lane, kind, public, sealed: None, matter: matter_of_nothing() };
-        if let Err(error) = self.outbox.enqueue(vec![draft], Batch::new()) {
-            tracing::warn!(%error, "failed to announce the supported protocol version; will retry");
-            self.protocol_said.store(false, Ordering::Relaxed);
-        }
-        Ok(())
     }
 
     /// Writes this hospital's approval, and says how far the change has come.
@@ -317,19 +314,10 @@ impl Member {
         let known = proposals(self.replica.view())?.into_iter().find(|open| open.proposed == proposed);
         // Who approved says so again when nothing else is missing any more.
         if approved()?.is_none() || known.map(is_complete).transpose()?.unwrap_or_default() {
-            let draft = Draft {
-                lane: Lane::Urgent,
-                kind: KIND_MEMBERSHIP,
-                public: proposed.to_bytes(),
-                sealed: None,
-                matter: matter_of_nothing(),
-            };
-            let ticket = self.outbox.enqueue(vec![draft], Batch::new())?;
-            self.durable(ticket).await?;
-            self.wake_sender();
+            self.site.base.store.durable(self.enqueue(KIND_MEMBERSHIP, proposed.to_bytes())?).await?;
         }
         let deadline = tokio::time::Instant::now() + CERTIFICATION_WAIT;
-        while !approved()?.is_some_and(|index| self.is_certified(index)) {
+        while !approved()?.is_some_and(|index| self.ledger().is_certified(index)) {
             ensure!(
                 tokio::time::Instant::now() < deadline,
                 "the approval is pending in the outbox; `tessera members` shows its progress"

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
 use tessera_consensus::NodeId;
 use tessera_consensus::checkpoint::{Cosignature, SignedCheckpoint};
 use tessera_consensus::follow::{self, FollowError, FollowReply, FollowRequest, Input, News};
@@ -23,9 +22,9 @@ use tessera_federation::retrieve::wire::v1::StopCode;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tokio::sync::mpsc;
 
-use super::host::Host;
 use super::membership;
 use super::{Member, locked};
+use crate::adapters::Host;
 
 /// Handle to the network.
 pub struct Peers {
@@ -143,8 +142,7 @@ impl Member {
         if !locked(&self.awaiting).admit(from, request, &self.replica) {
             return;
         }
-        let mut progress = self.progress.subscribe();
-        let reached = progress.wait_for(|_| follow::has_answer(&self.replica, request));
+        let reached = self.ledger().wait_for(|| follow::has_answer(&self.replica, request).then_some(()));
         let in_time = tokio::time::timeout(Duration::from_millis(follow::ENTRIES_AWAITED_MS), reached).await.is_ok();
         tracing::trace!(?from, in_time, "a peer waited for entries");
         locked(&self.awaiting).leave(&from);
@@ -156,16 +154,6 @@ impl Member {
         if locked(&self.passed_on).is_next(news) {
             peers.publish(news);
         }
-    }
-
-    /// A member gave no answer; whether that is its fault.
-    pub fn no_answer(&self, peer: NodeId, error: &AskError) -> bool {
-        if error.is_fault() {
-            self.suspect(peer, error);
-        } else {
-            tracing::debug!(?peer, %error, "a peer did not answer");
-        }
-        error.is_fault()
     }
 }
 
@@ -184,10 +172,10 @@ pub async fn start(
         relay: member.config.peer.carried(),
     };
     let (net, events) = Net::start(config).await?;
-    member.peers.set(Peers { net }).ok().context("the network was started twice")?;
+    member.network.set_peers(Peers { net })?;
     membership::admit(member).await?;
-    let host = Host::new(member.clone());
-    let server = Server::new(host.identity(), Arc::new(host), member.changes.subscribe());
+    let (host, transfers) = (Arc::new(Host::new(member.clone())), &member.transfers);
+    let server = Server::new(transfers.identity.clone(), host, transfers.changes.subscribe());
     Ok(answer(member.clone(), events, inputs, server))
 }
 
@@ -278,7 +266,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
             }
             None => PeerReply::Refused(RequestRefusal::NotServed),
         },
-        PeerRequest::IndexKey => match member.index_key_for(&from) {
+        PeerRequest::IndexKey => match member.site.base.evaluator.seal_keys_for(&from) {
             Ok(Some(share)) => PeerReply::IndexKey(share),
             Ok(None) => PeerReply::Refused(RequestRefusal::NotServed),
             Err(error) => {
@@ -291,7 +279,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
             let answered = tokio::task::spawn_blocking(move || witness.cosign_as_witness(&signed)).await;
             answered.ok().flatten().map_or(PeerReply::Refused(RequestRefusal::Fault), PeerReply::Witness)
         }
-        PeerRequest::Blind(request) => match member.evaluate_for(from, &request).await {
+        PeerRequest::Blind(request) => match member.site.base.evaluator.evaluate(from, &request).await {
             Ok(answer) => PeerReply::Blind(answer),
             Err(error) => {
                 tracing::error!(%error, "failed to evaluate a blinded lookup");

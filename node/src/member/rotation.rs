@@ -8,15 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use tessera_consensus::Lane;
 use tessera_consensus::kernel::rotation::NextKeys;
 use tessera_consensus::kernel::{self, KIND_KEYS};
 use tessera_consensus::wire::v1::Role;
-use tessera_federation::outbox::Draft;
+use tessera_federation::blind::SealingKey;
 use tessera_storage::engine::{Batch, wait_durable};
 
 use super::Member;
-use super::registrar::matter_of_nothing;
 
 /// So that who asked hears that it is done.
 const FAREWELL: Duration = Duration::from_millis(300);
@@ -34,18 +32,14 @@ impl Member {
         // Hardly ever: each certificate asks.
         let changed = record.filter(|record| {
             record.keys.command != self.secrets.command.public()
-                && record.keys_since().is_some_and(|since| self.is_certified(since))
+                && record.keys_since().is_some_and(|since| self.ledger().is_certified(since))
         });
         let Some(record) = changed else { return Ok(false) };
         Ok(self.home.next_secrets()?.is_some_and(|next| record.keys.command == next.command.public()))
     }
 
     async fn until_next_keys_count(&self) -> anyhow::Result<()> {
-        let mut progress = self.progress.subscribe();
-        while !self.next_keys_count()? {
-            progress.changed().await?;
-        }
-        Ok(())
+        self.ledger().wait_for(|| self.next_keys_count().map(|counts| counts.then_some(())).transpose()).await
     }
 
     /// Says what comes of it.
@@ -62,12 +56,13 @@ impl Member {
         );
         let next = self.home.begin_rotation(&self.secrets).context("cannot save the new keys")?;
         let signs = [&next.command, &next.checkpoint, &next.transport];
-        let next = NextKeys::sign(self.replica.federation(), &self.node, self.sealing.public(), signs);
-        let (lane, public, matter) = (Lane::Urgent, next.to_bytes(), matter_of_nothing());
-        let draft = Draft { lane, kind: KIND_KEYS, public, sealed: None, matter };
-        let ticket = self.outbox.enqueue(vec![draft], Batch::new())?;
-        self.durable(ticket).await?;
-        self.wake_sender();
+        let next = NextKeys::sign(
+            self.replica.federation(),
+            &self.node,
+            SealingKey::from_seed(&self.secrets.sealing).public(),
+            signs,
+        );
+        self.site.base.store.durable(self.enqueue(KIND_KEYS, next.to_bytes())?).await?;
         Ok(match tokio::time::timeout(CERTIFICATION_WAIT, self.until_next_keys_count()).await {
             Ok(done) => done.map(|()| "the new keys are certified; the node is restarting with them".into())?,
             Err(_) => "the new keys are saved and pending; the node restarts when they are certified".into(),

@@ -25,9 +25,9 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::checkpoint::SigningGuard;
 use tessera_consensus::{Epoch, kernel};
+use tessera_site::store::{Prefix, Vault};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
-use super::vault::{Shelf, Vault};
 use super::{Member, locked};
 use crate::home::replace;
 
@@ -84,7 +84,7 @@ pub fn forgotten(
     epoch: Epoch,
     directory: &Path,
 ) -> anyhow::Result<Option<String>> {
-    Ok(match vault.get(archive, Shelf::Seat, &name(epoch))? {
+    Ok(match vault.get(archive, Prefix::Voter, &name(epoch))? {
         Some(Record::Lost { why, knows: false }) => Some(why),
         Some(Record::Held(birth)) if Birth::of(&directory.join(ANCHOR))? != Some(birth) => Some(PUT_BACK.to_owned()),
         Some(Record::Lost { .. } | Record::Held(_)) | None => None,
@@ -103,7 +103,7 @@ pub fn forfeit_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, why: &str
 
 fn keep_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, record: &Record) -> anyhow::Result<()> {
     let mut batch = Batch::new();
-    vault.put(&mut batch, Shelf::Seat, &name(epoch), record);
+    vault.put(&mut batch, Prefix::Voter, &name(epoch), record);
     Ok(wait_durable(archive, archive.submit(batch)?)?)
 }
 
@@ -112,7 +112,7 @@ impl Member {
     pub fn take_seat(&self, directory: &Path) -> anyhow::Result<bool> {
         let engine = &**self.archive.engine();
         let epoch = self.replica.core()?.epoch();
-        let record: Option<Record> = self.vault.get(engine, Shelf::Seat, &name(epoch))?;
+        let record: Option<Record> = self.vault().get(engine, Prefix::Voter, &name(epoch))?;
         let anchor = directory.join(ANCHOR);
         let found = Birth::of(&anchor)?;
         let guarded = directory.join(GUARD).try_exists()?;
@@ -160,7 +160,7 @@ impl Member {
         std::fs::File::options().append(true).create(true).open(&anchor)?.sync_all()?;
         std::fs::File::open(directory)?.sync_all()?;
         let birth = Birth::of(&anchor)?.context("the watermark was just created")?;
-        keep_seat(&**self.archive.engine(), &self.vault, epoch, &Record::Held(birth))
+        keep_seat(&**self.archive.engine(), self.vault(), epoch, &Record::Held(birth))
     }
 
     /// Makes the seat that this node is to have in an epoch to come, before it agrees to that. So a copy from before, which
@@ -172,7 +172,7 @@ impl Member {
 
     /// Whoever has a seat in the epoch before, and what it signed, has one in this one too.
     pub fn carry_seat_over(&self, before: Epoch, old: &Path, new: &Path) -> anyhow::Result<()> {
-        let record: Option<Record> = self.vault.get(&**self.archive.engine(), Shelf::Seat, &name(before))?;
+        let record: Option<Record> = self.vault().get(&**self.archive.engine(), Prefix::Voter, &name(before))?;
         let is_held = matches!(record, Some(Record::Held(birth)) if Birth::of(&old.join(ANCHOR))? == Some(birth));
         if is_held && !new.join(GUARD).try_exists()? {
             replace(&new.join(GUARD), &std::fs::read(old.join(GUARD))?, 0o600)?;
@@ -183,11 +183,11 @@ impl Member {
     /// Gives the seat up for good, and remembers why, and whether this node still knows what it signed; the first time counts.
     pub fn lose_seat(&self, why: &str, knows: bool) -> anyhow::Result<()> {
         let (engine, epoch) = (&**self.archive.engine(), self.replica.core()?.epoch());
-        if let Some(Record::Lost { why, .. }) = self.vault.get(engine, Shelf::Seat, &name(epoch))? {
+        if let Some(Record::Lost { why, .. }) = self.vault().get(engine, Prefix::Voter, &name(epoch))? {
             self.set_seat_lost(why);
             return Ok(());
         }
-        keep_seat(engine, &self.vault, epoch, &Record::Lost { why: why.to_owned(), knows })?;
+        keep_seat(engine, self.vault(), epoch, &Record::Lost { why: why.to_owned(), knows })?;
         self.set_seat_lost(why.to_owned());
         Ok(())
     }

@@ -10,7 +10,7 @@ use tessera_federation::wire::v1;
 use tessera_site::catalogue::{self, Totals, copies};
 
 use super::core::CoreHandle;
-use super::{Member, locked};
+use super::{Member, locked, rfc3339};
 use crate::archive::ingest::now_ms;
 use crate::archive::{aside, flags, missed};
 use crate::control::wire::{PeerShown, StatusDone};
@@ -24,15 +24,12 @@ impl Member {
     pub fn status(&self) -> anyhow::Result<StatusDone> {
         let engine = &**self.archive.engine();
         let totals = catalogue::totals(engine)?;
-        let progress = *self.progress.borrow();
-        // In this order: a study leaves reception in the write that brings its command into the outbox, and what is to
-        // be written again is noted before its command leaves the outbox and until the next one is there; so that at
-        // no moment all are empty before it is certified.
+        let progress = self.ledger().progress();
+        // In this order, because a study is closed in the write that queues its command: both are never zero too early.
         let receiving = catalogue::receiving(engine, RECEIVING_MAX)?.len() as u64;
-        let noted = self.noted_for_later()?;
-        let outbox_pending = self.outbox.waiting();
-        let outbox_pending = outbox_pending + noted.max(self.noted_for_later()?);
-        let (certified_at, freshness_ms) = self.as_of();
+        let outbox_pending = self.site.pending_commands()?;
+        let certified_at = self.ledger().certified_at().map(|time| rfc3339(time.0));
+        let freshness_ms = self.site.base.clock.freshness_ms();
         Ok(StatusDone {
             name: self.config.name.clone(),
             node: self.node.to_string(),
@@ -59,7 +56,7 @@ impl Member {
             carried: self.carried_shown(),
             entries: self.entries_by_kind()?,
             warnings: self.warnings(&totals, progress.caught_up, freshness_ms, outbox_pending)?,
-            volumes: self.volumes_shown()?,
+            volumes: self.operations.volumes(),
         })
     }
 
@@ -71,7 +68,7 @@ impl Member {
         age_ms: Option<u64>,
         outbox_pending: u64,
     ) -> anyhow::Result<Vec<String>> {
-        let mut warnings = self.clock_sentences();
+        let mut warnings = self.operations.clock_warnings();
         warnings.extend(self.standing_sentence()?);
         let aside = totals.variants + totals.quarantined;
         if aside > 0 {
@@ -96,14 +93,10 @@ impl Member {
                     .into(),
             );
         }
-        let unreadable = self.unreadable_statistics();
-        if unreadable > 0 {
-            warnings
-                .push(format!("the statistics of {unreadable} records are unreadable and excluded from the volumes"));
-        }
+        warnings.extend(self.operations.statistics_warning());
         warnings.extend(aside::warnings(&**self.archive.engine(), &self.config.dicom)?);
-        warnings.extend(self.rejected_sentence()?);
-        warnings.extend(self.identity_warning()?);
+        warnings.extend(self.operations.rejection_warning()?);
+        warnings.extend(self.operations.identity_warning()?);
         warnings.extend(missed::warnings(&**self.archive.engine())?);
         warnings.extend(flags::warnings(&**self.archive.engine(), &self.config.dicom, now_ms())?);
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);
@@ -127,16 +120,14 @@ impl Member {
                 age_ms / 1000
             ));
         }
-        if let Some(why) = &*locked(&self.registration_waits) {
-            warnings.push(format!("registration is paused; ingest and reads continue: {why}"));
-        }
+        warnings.extend(self.operations.submission_warnings());
         warnings.extend(self.relays_sentence()?);
-        warnings.extend(self.refused_sentence());
-        warnings.extend(self.withheld_sentence());
-        warnings.extend(self.suspicion_sentences());
+        warnings.extend(self.divergence.get().cloned());
+        warnings.extend(self.network.fault_warnings());
         warnings.extend(self.conviction_sentences()?);
-        warnings.extend(self.lost_sentence()?);
-        warnings.extend(self.unreadable_sentence()?);
+        warnings.extend(self.operations.restore_warning()?);
+        warnings.extend(self.operations.unreadable_warning()?);
+        warnings.extend(self.operations.worker_warnings());
         Ok(warnings)
     }
 

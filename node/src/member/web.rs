@@ -1,6 +1,4 @@
-//! This member behind the web side of the node: history, fetch and status for pages and DICOMweb.
-//! Not here: pages and formats, which are `http`'s, and decisions, which are the holder's.
-//! Refusals pass through in the holder's own words.
+//! Connects the web gateway to the site's operations.
 
 use std::sync::Arc;
 
@@ -21,30 +19,27 @@ struct Web(Arc<Member>);
 
 impl Federated for Web {
     fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>> {
-        async move { self.0.history(&call).await }.boxed()
+        self.0.operations.history(call).boxed()
     }
 
-    fn fetch<'a>(&'a self, call: FetchCall, _guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
-        async move { self.0.fetch(call, Reporter::silent()).await }.boxed()
+    fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
+        self.0.operations.fetch_locked(call, Reporter::silent(), guard).boxed()
     }
 
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
-        self.0.copy_closed(copy, purpose)
+        Ok(self.0.site.disclosure.copies.why_closed(copy, purpose)?)
     }
 
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool {
-        // What can't be told is not taken for granted.
-        self.0.are_one_patients(one, other).unwrap_or(false)
+        self.0.site.disclosure.copies.are_one_patients(one, other).unwrap_or(false)
     }
 
     fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> bool {
-        self.0.may_be_own_patients(copy, own).unwrap_or(false)
+        self.0.site.disclosure.copies.may_be_own_patients(copy, own).unwrap_or(false)
     }
 
     fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool {
-        // What is no number is nobody's.
-        let meant = self.0.parse_patient(patient).and_then(|typed| self.0.meanings(&typed));
-        meant.is_ok_and(|meant| self.0.is_of(&meant, own))
+        self.0.site.identity.input.is_patient_of(patient, own)
     }
 
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {

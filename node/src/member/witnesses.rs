@@ -112,7 +112,7 @@ impl Member {
                     return Err(why.to_string());
                 }
                 Err(error) => {
-                    self.no_answer(node, &error);
+                    self.network.request_failed(node, &error);
                     return Err(error.to_string());
                 }
             };

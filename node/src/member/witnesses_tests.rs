@@ -74,7 +74,7 @@ async fn a_false_witness_is_left_out_and_named() {
     let done = asking.clone().gather_witnesses(note.clone()).await.expect("gathered");
     assert_eq!((done.witnesses, done.asked, done.without.len()), (1, 1, 0), "{done:?}");
     assert!(done.note.contains("\u{2014} regulator "), "{}", done.note);
-    assert!(asking.suspicion_sentences().is_empty());
+    assert!(asking.accusations().is_empty());
 
     let lies: [(&str, Option<&str>, Answer); 5] = [
         ("the signature is invalid", Some("the signature is invalid"), |world, signed| {
@@ -89,11 +89,11 @@ async fn a_false_witness_is_left_out_and_named() {
     ];
     for (why, suspicion, lie) in lies {
         *locked(&current) = lie;
-        *locked(&asking.suspicions) = Default::default();
+        asking.network.clear_faults();
         let done = asking.clone().gather_witnesses(note.clone()).await.expect("gathered");
         assert_eq!((done.witnesses, &done.note), (0, &note), "{why}");
         assert!(done.without[0].name == NAMES[REGULATOR] && done.without[0].why.contains(why), "{why}: {done:?}");
-        let said = asking.suspicion_sentences();
+        let said = asking.accusations();
         match suspicion {
             Some(what) => assert!(said[0].starts_with(NAMES[REGULATOR]) && said[0].contains(what), "{said:?}"),
             None => assert!(said.is_empty(), "{said:?}"),
@@ -107,7 +107,7 @@ async fn a_witness_that_is_shown_another_history_says_who_signed_it() {
     let witness = &world.members[REGULATOR];
     let honest = world.signed(witness, &[A, B, C]);
     assert!(matches!(witness.cosign_as_witness(&honest), Some(Ok(_))));
-    assert!(witness.suspicion_sentences().is_empty());
+    assert!(witness.accusations().is_empty());
 
     let other = with_other_root(honest.checkpoint());
     let signatures = [A, B, C].map(|who| {
@@ -116,8 +116,9 @@ async fn a_witness_that_is_shown_another_history_says_who_signed_it() {
     });
     let other = SignedCheckpoint::new(other, signatures.to_vec()).expect("a note");
     assert_eq!(witness.cosign_as_witness(&other), Some(Err(WitnessRefusal::OtherHistory)));
-    let said = witness.suspicion_sentences();
+    let said = witness.accusations();
     assert!(said[0].contains("diverges from the local one"), "{said:?}");
+    assert!(witness.status().expect("a status").warnings.ends_with(&said), "the status shows them: {said:?}");
     for name in &NAMES[..REGULATOR] {
         assert!(
             said.iter().any(|one| one.starts_with(name) && one.contains("signed two conflicting ledger histories")),

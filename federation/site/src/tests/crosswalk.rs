@@ -1,108 +1,102 @@
-//! Rows that come before, after and while a study is registered, and what a start knows of them.
+//! Crosswalk rows that arrive before and after a study is registered, and across restarts.
 
 use std::collections::BTreeSet;
 
-use tessera_site::catalogue::Description;
+use tessera_policy::UnlinkedReason;
 
-use super::*;
-use crate::member::testing::{A, B, NOBODY, World, quiet_study};
+use super::harness::{A, B, World, identifier, image, study_of};
+use crate::catalogue::Description;
+use crate::features::history::Gap;
+use crate::features::identity::CrosswalkReport;
 
 const RESIDENT: &str = "TRIAL,1,resident,110101199003070003";
 const PASSPORT: &str = "TRIAL,1,passport,CHN/E10000001";
 
-async fn told(world: &World, csv: &str) -> CrosswalkDone {
-    let call = CrosswalkCall { csv: csv.to_owned(), remove: false, ..CrosswalkCall::default() };
-    let done = world.members[A].extend_crosswalk(call).await.expect("rows");
-    assert_eq!(done.refused, Vec::new(), "{csv}");
-    done
+/// Loads rows at hospital A, which must accept all of them.
+#[track_caller]
+fn load(world: &World, rows: &[&str]) -> CrosswalkReport {
+    let report = world[A].load_rows(rows);
+    assert!(report.refused.is_empty(), "{report:?}");
+    report
 }
 
-/// What stops a study of the first patient, of this name, from being linked.
-fn stops(world: &World, name: &str) -> Vec<UnlinkedReason> {
-    let description = Description {
-        study: "1.2.3".into(),
-        issuer: "TRIAL".into(),
-        patient_id: "1".into(),
-        patient_name: name.into(),
-        ..Description::default()
-    };
-    world.members[A].resolve_at("hospital-a", &description).expect("resolved").stopped
+/// Why a study of `patient(1)` with this name would not be linked.
+fn unlinked_reasons(world: &World, name: &str) -> Vec<UnlinkedReason> {
+    let study = study_of(Description { patient_name: name.into(), ..image("1.2.3", 1) });
+    world[A].identity.identities.resolve(&study).expect("resolved").stopped
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rows_that_contradict_one_another_do_so_after_a_start_too() {
-    let mut world = World::found().await;
-    told(&world, &format!("{RESIDENT},Test^One\n{RESIDENT},Test^Two\n")).await;
+#[test]
+fn contradicting_rows_still_contradict_after_a_restart() {
+    let mut world = World::new();
+    load(&world, &[&format!("{RESIDENT},Test^One"), &format!("{RESIDENT},Test^Two")]);
     for _ in 0..2 {
         for name in ["Test^One", "Test^Two"] {
-            assert!(matches!(stops(&world, name)[..], [UnlinkedReason::Disagreement { .. }]), "{name}");
+            assert!(matches!(unlinked_reasons(&world, name)[..], [UnlinkedReason::Disagreement { .. }]), "{name}");
         }
-        world.reopen(A);
+        world.restart(A);
     }
-    let call = CrosswalkCall { csv: format!("{RESIDENT}\n"), remove: true, ..CrosswalkCall::default() };
-    assert_eq!(world.members[A].extend_crosswalk(call).await.expect("taken back").removed, 1);
-    world.reopen(A);
-    assert_eq!(stops(&world, "Test^One"), [UnlinkedReason::NoRow], "all that was stated of the two numbers is gone");
+    assert_eq!(world[A].remove_rows(&[RESIDENT]).removed, 1);
+    world.restart(A);
+    assert_eq!(unlinked_reasons(&world, "Test^One"), [UnlinkedReason::NoRow], "both rows are gone");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_row_that_finds_no_room_on_the_disk_is_refused_each_time_and_links_nothing() {
-    let mut world = World::found().await;
-    world.fills_disk(A, true);
+#[test]
+fn a_row_is_refused_and_links_nothing_while_the_disk_is_full() {
+    let mut world = World::new();
+    world[A].host.disk.set_full(true);
     for _ in 0..2 {
-        let call = CrosswalkCall { csv: RESIDENT.into(), remove: false, ..CrosswalkCall::default() };
-        let done = world.members[A].extend_crosswalk(call).await.expect("an answer");
-        assert_eq!((done.new, done.refused.len()), (0, 1), "{:?}", done.refused);
-        assert_eq!(stops(&world, "Test^One"), [UnlinkedReason::NoRow]);
+        let report = world[A].load_rows(&[RESIDENT]);
+        let refused: Vec<_> = report.refused.iter().map(|(line, error)| (*line, error.code())).collect();
+        assert_eq!((report.new, refused), (0, vec![(1, "identity.row_not_stored")]));
+        assert_eq!(unlinked_reasons(&world, "Test^One"), [UnlinkedReason::NoRow]);
     }
-    world.fills_disk(A, false);
-    assert_eq!(told(&world, RESIDENT).await.new, 1);
-    world.reopen(A);
-    assert_eq!((told(&world, RESIDENT).await.new, stops(&world, "Test^One")), (0, Vec::new()));
+    world[A].host.disk.set_full(false);
+    assert_eq!(load(&world, &[RESIDENT]).new, 1);
+    world.restart(A);
+    assert_eq!((load(&world, &[RESIDENT]).new, unlinked_reasons(&world, "Test^One")), (0, Vec::new()));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_number_that_comes_later_is_linked_to_what_was_registered_under_an_earlier_one() {
-    let world = World::found().await;
-    let member = &world.members[A];
-    told(&world, RESIDENT).await;
-    quiet_study(&member.archive, "1.2.3", "hospital-a");
-    member.register_quiet().await.expect("a round");
-    let registered = member.registration("1.2.3").expect("the vault").expect("registered");
-    assert_eq!(registered.identifier.reveal(), "110101199003070003");
-    assert_eq!(told(&world, PASSPORT).await.linked_patients, 1);
-    assert_eq!(told(&world, PASSPORT).await.linked_patients, 0, "once");
+#[test]
+fn a_later_identifier_is_linked_to_a_registered_study() {
+    let world = World::new();
+    load(&world, &[RESIDENT]);
+    world[A].store_quiet(image("1.2.3", 1));
+    world[A].register_quiet();
+    assert_eq!(world[A].registration_of("1.2.3").expect("registered").identifier.reveal(), "110101199003070003");
+    assert_eq!(load(&world, &[PASSPORT]).linked_patients, 1);
+    assert_eq!(load(&world, &[PASSPORT]).linked_patients, 0, "only once");
 }
 
-/// Patient numbers can be counted through: whoever did so would learn who the patients are.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hospitals_own_number_leads_others_nowhere_and_a_row_that_is_taken_back_nobody() {
-    let world = World::found().await;
-    let leads = async |at: usize, from: &str| {
-        let person = world.members[at].person(&Identifier::parse(from).expect("a number"), NOBODY).await;
-        let person = person.expect("a person");
-        let kinds: BTreeSet<_> = person.identifiers.iter().map(|number| number.kind().to_string()).collect();
-        (kinds.into_iter().collect::<Vec<_>>().join(" "), person.hidden_by.len())
+/// Patient IDs can be enumerated, which must not tell another site who the patients are.
+#[test]
+fn a_patient_id_reveals_no_identifier_to_other_sites_and_a_removed_row_to_nobody() {
+    let world = World::new();
+    // The kinds of identifiers that a lookup reaches, and how many sites know of more.
+    let reached = |at: usize, from: &str| {
+        let person = world[at].person(&identifier(from));
+        let kinds: BTreeSet<_> = person.identifiers.iter().map(|reached| reached.kind().to_string()).collect();
+        let hidden = person.gaps.iter().filter(|gap| matches!(gap, Gap::HiddenIdentifier(_))).count();
+        (Vec::from_iter(kinds).join(" "), hidden)
     };
-    told(&world, &format!("{RESIDENT}\n{PASSPORT}\n")).await;
-    quiet_study(&world.members[A].archive, "1.2.3", "hospital-a");
-    world.members[A].register_quiet().await.expect("a round");
-    world.commit().await;
+    load(&world, &[RESIDENT, PASSPORT]);
+    world[A].store_quiet(image("1.2.3", 1));
+    world[A].register_quiet();
+    world.commit();
     let (local, resident) = ("hospital:TRIAL/1", "resident:110101199003070003");
-    assert_eq!(leads(B, local).await, ("hospital".into(), 1), "it is told that there is more");
-    assert_eq!(leads(A, local).await, ("hospital passport resident".into(), 0), "its own hospital knows");
+    assert_eq!(reached(B, local), ("hospital".into(), 1), "it is told that there is more");
+    assert_eq!(reached(A, local), ("hospital passport resident".into(), 0), "its own hospital knows");
     for at in [A, B] {
-        assert_eq!(leads(at, resident).await, ("hospital passport resident".into(), 0));
+        assert_eq!(reached(at, resident), ("hospital passport resident".into(), 0));
     }
-    let rules = || world.members[A].changes.borrow().rules;
-    let before = rules();
-    let call = CrosswalkCall { csv: PASSPORT.into(), remove: true, ..CrosswalkCall::default() };
-    let done = world.members[A].extend_crosswalk(call).await.expect("taken back");
-    assert_eq!((done.removed, done.refused), (1, Vec::new()));
-    assert!(rules() > before, "what is on its way there is decided again at once");
-    world.commit().await;
+
+    let before = world[A].transfers.last_changes();
+    let report = world[A].remove_rows(&[PASSPORT]);
+    assert!(report.removed == 1 && report.refused.is_empty(), "{report:?}");
+    assert!(world[A].transfers.last_changes().access > before.access, "running transfers are decided again at once");
+    world.commit();
     for at in [A, B] {
-        assert_eq!(leads(at, resident).await, ("hospital resident".into(), 0), "both of its links are undone");
+        assert_eq!(reached(at, resident), ("hospital resident".into(), 0), "both of its links are removed");
     }
-    assert_eq!(told(&world, PASSPORT).await.linked_patients, 1, "it may come again");
+    assert_eq!(load(&world, &[PASSPORT]).linked_patients, 1, "the row can be loaded again");
 }

@@ -2,99 +2,101 @@
 
 use tessera_policy::{ConsentId, Purpose, Uid};
 
-use super::testing::{A, B, C, NOBODY, World, patient};
-use crate::control::wire::{ConsentDone, ConsentRevokeCall, IdCall};
-
-async fn try_revoke(world: &World, at: usize, consent: &str, with_id: bool) -> anyhow::Result<ConsentDone> {
-    let id = with_id.then(|| patient(1).reveal_command_form());
-    let call = ConsentRevokeCall { consent: consent.to_owned(), id, user: String::new() };
-    world.while_committing(world.members[at].revoke(call)).await
-}
+use super::harness::{A, B, C, World, patient, site_id};
+use crate::SiteError;
+use crate::features::consent::{
+    AccessAfterLifting, BlockingDenial, ConsentError, ConsentState, Revoked, blocking_denials,
+};
 
 /// The patient withdraws another site's grant at `at`. Returns the denial.
-async fn withdraw(world: &World, at: usize, grant: ConsentId) -> String {
-    try_revoke(world, at, &grant.to_string(), true).await.expect("withdrawn").denial.expect("a denial")
-}
-
-/// Revokes a denial, and returns what is said about access.
-async fn lift(world: &World, at: usize, denial: &str) -> String {
-    let done = try_revoke(world, at, denial, false).await.expect("lifted");
-    assert!(done.denied && done.recorded_at.is_some() && done.effective_at_latest.is_none(), "{done:?}");
-    done.access.expect("a sentence")
-}
-
-async fn is_allowed(world: &World) -> bool {
-    world.asks(A, &patient(1)).await.is_allowed()
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lifting_the_only_denial_opens_access_again() {
-    let world = World::found().await;
-    let grant = world.grants(A, &patient(1)).await;
-    let denial = withdraw(&world, C, grant).await;
-    assert!(!is_allowed(&world).await);
-    for _ in 0..2 {
-        assert_eq!(lift(&world, C, &denial).await, format!("access is open again under consent {grant}"));
+fn withdraw(world: &World, at: usize, grant: ConsentId) -> ConsentId {
+    match world.revoke(at, grant, Some(&patient(1))) {
+        Ok(Revoked::ByDenial { denial, .. }) => denial.consent,
+        other => panic!("not denied: {other:?}"),
     }
-    assert!(is_allowed(&world).await);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lifting_one_of_two_denials_names_the_other() {
-    let world = World::found().await;
-    let grant = world.grants(A, &patient(1)).await;
-    let (at_b, at_c) = (withdraw(&world, B, grant).await, withdraw(&world, C, grant).await);
-    let said = lift(&world, C, &at_c).await;
-    assert!(said.starts_with("access stays closed") && said.contains(&format!("consent revoke {at_b}")), "{said}");
-    assert!(!is_allowed(&world).await);
+fn lift(world: &World, at: usize, denial: ConsentId) -> AccessAfterLifting {
+    let lifted = world.revoke(at, denial, None);
+    let Ok(Revoked::Denial { revocation, access }) = lifted else { panic!("not lifted: {lifted:?}") };
+    assert!(revocation.times.recorded.is_some() && revocation.times.deadline.is_none(), "{revocation:?}");
+    access.expect("the access is known")
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lifting_a_denial_without_a_usable_grant_asks_for_a_new_consent() {
+fn open_under(grants: &[ConsentId]) -> AccessAfterLifting {
+    AccessAfterLifting::Unblocked { grants: grants.to_vec(), others: Vec::new() }
+}
+
+fn in_force(denial: ConsentId, author: &str) -> BlockingDenial {
+    BlockingDenial { denial, author: site_id(author), is_being_lifted: false }
+}
+
+#[test]
+fn lifting_the_only_denial_restores_access() {
+    let world = World::new();
+    let grant = world.grant(A, &patient(1));
+    let denial = withdraw(&world, C, grant);
+    assert!(!world[A].allows(&patient(1)));
+    for _ in 0..2 {
+        assert_eq!(lift(&world, C, denial), open_under(&[grant]));
+    }
+    assert!(world[A].allows(&patient(1)));
+}
+
+#[test]
+fn lifting_one_of_two_denials_names_the_other() {
+    let world = World::new();
+    let grant = world.grant(A, &patient(1));
+    let (at_b, at_c) = (withdraw(&world, B, grant), withdraw(&world, C, grant));
+    assert_eq!(lift(&world, C, at_c), AccessAfterLifting::Closed(in_force(at_b, "hospital-b")));
+    assert!(!world[A].allows(&patient(1)));
+}
+
+#[test]
+fn lifting_a_denial_names_only_usable_grants() {
     // The grant is revoked by its author, or stays void at the requester where the patient withdrew it.
     for (at, is_revoked) in [(C, true), (B, false)] {
-        let world = World::found().await;
-        let grant = world.grants(A, &patient(1)).await;
+        let world = World::new();
+        let grant = world.grant(A, &patient(1));
         // A requester's own attestation authorises nothing.
-        world.grants(B, &patient(1)).await;
-        let denial = withdraw(&world, at, grant).await;
+        world.grant(B, &patient(1));
+        let denial = withdraw(&world, at, grant);
         if is_revoked {
-            assert!(!try_revoke(&world, A, &grant.to_string(), false).await.expect("revoked").denied);
+            assert!(matches!(world.revoke(A, grant, None), Ok(Revoked::Grant(_))));
         }
-        let said = lift(&world, at, &denial).await;
-        assert!(said.contains("no usable consent remains"), "{said}");
-        let new = world.grants(A, &patient(1)).await;
-        assert_eq!(lift(&world, at, &denial).await, format!("access is open again under consent {new}"));
+        assert_eq!(lift(&world, at, denial), open_under(&[]));
+        let new = world.grant(A, &patient(1));
+        assert_eq!(lift(&world, at, denial), open_under(&[new]));
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn another_site_cannot_lift_a_denial_and_says_who_can() {
-    let world = World::found().await;
-    let grant = world.grants(A, &patient(1)).await;
-    let denial = withdraw(&world, C, grant).await;
-    for with_id in [false, true] {
-        let said = try_revoke(&world, A, &denial, with_id).await.expect_err("not its denial").to_string();
-        assert!(said.contains("stays in force") && said.contains("Only HOSPITAL-C"), "{said}");
+#[test]
+fn another_site_cannot_lift_a_denial_and_says_who_can() {
+    let world = World::new();
+    let denial = withdraw(&world, C, world.grant(A, &patient(1)));
+    for named in [None, Some(&patient(1))] {
+        match world.revoke(A, denial, named) {
+            Err(SiteError::Consent(ConsentError::ForeignDenial { denial: refused, author })) => {
+                assert_eq!((refused, author.as_str()), (denial, "HOSPITAL-C"));
+            }
+            other => panic!("not refused: {other:?}"),
+        }
     }
-    let call = IdCall { id: patient(1).reveal_command_form(), user: String::new() };
-    let shown = world.members[A].consents(call).await.expect("a list");
-    assert_eq!(shown.iter().find(|shown| shown.consent == denial).expect("listed").state, "in force");
-    assert!(!is_allowed(&world).await);
+    assert_eq!(world[A].listed(&patient(1), denial).state, ConsentState::Denial);
+    assert!(!world[A].allows(&patient(1)));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_a_denial_that_covers_the_request_is_named() {
-    let world = World::found().await;
-    let grant = world.grants(A, &patient(1)).await;
-    let denial = withdraw(&world, C, grant).await;
-    let advice = async |at: usize, purpose| {
-        let person = world.members[at].person(&patient(1), NOBODY).await.expect("a person");
-        world.members[at].denial_advice(&person, &Uid::parse("1.2.3").expect("a UID"), purpose).expect("advice")
+#[test]
+fn only_a_denial_that_covers_the_request_is_named() {
+    let world = World::new();
+    let denial = withdraw(&world, C, world.grant(A, &patient(1)));
+    let study = Uid::parse("1.2.3").expect("a UID");
+    let blocking = |at: usize, purpose| {
+        let (node, person) = (&world[at], world[at].person(&patient(1)));
+        blocking_denials(&node.base.ledger, &person, world.now(), &node.site_id(), &study, purpose)
     };
-    let said = advice(B, Purpose::Treatment).await.concat();
-    assert!(said.contains(&format!("ask HOSPITAL-C to run `tessera consent revoke {denial}`")), "{said}");
-    assert!(advice(B, Purpose::Consultation).await.is_empty() && advice(C, Purpose::Treatment).await.is_empty());
-    lift(&world, C, &denial).await;
-    assert!(advice(B, Purpose::Treatment).await.is_empty());
+    assert_eq!(blocking(B, Purpose::Treatment), [in_force(denial, "hospital-c")]);
+    assert!(blocking(B, Purpose::Consultation).is_empty() && blocking(C, Purpose::Treatment).is_empty());
+    lift(&world, C, denial);
+    assert!(blocking(B, Purpose::Treatment).is_empty());
 }

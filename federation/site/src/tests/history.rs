@@ -1,74 +1,41 @@
-//! What a history says of studies here: whose they are is told by their records and numbers, never by a UID.
-//! Members that share a ledger without a network, each with an archive of its own.
-//! Not here: the walk through the ledger, which is federation's.
+//! A history attributes studies by their records and identifiers, never by a UID alone.
 
-use std::time::{Duration, Instant};
-
-use bytes::Bytes;
-
-use tessera_policy::Identifier;
-
-use super::testing::{A, B, C, World, patient};
-use crate::archive::ingest::Origin;
-use crate::archive::testing::data_set;
-use crate::control::wire::HistoryCall;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::EXPLICIT_LITTLE;
+use super::harness::{A, B, C, World, identifier, image_of, patient, site_id};
 
 const STUDY: &str = "1.2.3";
-const DEADLINE: Duration = Duration::from_secs(60);
+const PATIENT_OF_A: &str = "hospital:HOSPITAL-A/H-1";
 
-async fn takes_in(world: &World, hospital: usize) {
-    let bytes = Bytes::from(data_set(STUDY, "1.2.3.1.1", "own"));
-    let syntax = Uid::parse(EXPLICIT_LITTLE).expect("a UID");
-    world.members[hospital].archive.take(Origin::Import, syntax, None, bytes).await.expect("the object is taken");
+fn register_at_a(world: &World) {
+    world[A].store_quiet(image_of(STUDY, "HOSPITAL-A", "H-1"));
+    world[A].register_quiet();
+    world.commit();
 }
 
-async fn registers(world: &World, hospital: usize) {
-    let (begun, holder) = (Instant::now(), &world.members[hospital]);
-    while holder.registration(STUDY).expect("readable").is_none() {
-        assert!(begun.elapsed() < DEADLINE, "the study is never registered");
-        holder.register_quiet().await.expect("registered once it is quiet");
-        tokio::task::yield_now().await;
-    }
-    world.commit().await;
-}
-
-/// The number of the patient whose study a hospital took in.
-fn own_number(world: &World, hospital: usize) -> String {
-    format!("hospital:{}/H-1", world.members[hospital].config.default_site().issuer)
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_name_is_told_of_the_patients_own_study_alone() {
-    let world = World::found().await;
-    // Each hospital's own patient H-1, and by mistake one Study Instance UID.
-    takes_in(&world, B).await;
-    takes_in(&world, A).await;
-    registers(&world, A).await;
-    let asked = HistoryCall { id: own_number(&world, A), user: "d001".into() };
-    // (where it is asked, here, collides, name)
-    for (hospital, here, collides, name) in [(A, true, false, "Phantom^One"), (B, false, true, "")] {
-        let history = world.members[hospital].history(&asked).await.expect("a history");
-        let found: Vec<_> = history.studies.iter().map(|s| (s.here, s.collides, &*s.patient_name)).collect();
-        assert_eq!(found, [(here, collides, name)], "{hospital}");
+#[test]
+fn a_name_is_shown_only_from_the_patients_own_study() {
+    let world = World::new();
+    // Each hospital has its own patient H-1, and by mistake the same Study Instance UID.
+    world[B].store_quiet(image_of(STUDY, "HOSPITAL-B", "H-1"));
+    register_at_a(&world);
+    for (at, is_own, collides, name) in [(A, true, false, Some("Phantom^One")), (B, false, true, None)] {
+        let studies = world[at].history_of(&identifier(PATIENT_OF_A), "d001").studies;
+        let [entry] = &studies[..] else { panic!("one study at {at}: {studies:?}") };
+        let shown = entry.description.as_ref().map(|description| description.patient_name.as_str());
+        assert_eq!((entry.is_own, entry.collides, shown), (is_own, collides, name), "at {at}");
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_row_that_another_hospitals_link_brought_says_so() {
-    let world = World::found().await;
-    takes_in(&world, A).await;
-    registers(&world, A).await;
-    let (number, other) = (own_number(&world, A), patient(7));
-    let linked = Identifier::parse(&number).expect("an identifier");
-    // B takes its own patient for A's, by mistake.
-    world.members[B].link(&other, &linked).await.expect("a link");
-    world.commit().await;
-    let masked = linked.to_string();
-    for (id, under, linked_by) in [(number, "", vec![]), ("hospital:TRIAL/7".into(), &*masked, vec!["HOSPITAL-B"])] {
-        let history = world.members[C].history(&HistoryCall { id, user: "d001".into() }).await.expect("a history");
-        let found: Vec<_> = history.studies.iter().map(|study| (&*study.under, study.linked_by.clone())).collect();
-        assert_eq!(found, [(under, linked_by.into_iter().map(str::to_owned).collect())]);
+#[test]
+fn a_study_reached_through_a_link_names_the_linking_site() {
+    let world = World::new();
+    register_at_a(&world);
+    let (registered, other) = (identifier(PATIENT_OF_A), patient(7));
+    // Hospital B mistakes its own patient for hospital A's.
+    world[B].link(&other, &registered);
+    world.commit();
+    for (typed, expected) in [(&registered, None), (&other, Some((registered.clone(), vec![site_id("hospital-b")])))] {
+        let studies = world[C].history_of(typed, "d001").studies.into_iter();
+        let paths: Vec<_> = studies.map(|entry| entry.reached_by.map(|path| (path.under, path.sites))).collect();
+        assert_eq!(paths, [expected]);
     }
 }

@@ -1,236 +1,178 @@
-//! What lost a race or found the outbox full: it is written again, and holds up nothing else.
+//! A command that met a tag conflict or a full outbox is resubmitted, and holds up no other.
 
-use std::sync::Arc;
-
-use tessera_consensus::replica::ReplicaError;
-use tessera_consensus::{Lane, UnixMillis};
-use tessera_federation::blind::{Chain, IdentifierKey};
-use tessera_federation::history::{self, CHAIN_MAX, HOLES_MAX, PlaceError};
-use tessera_federation::machine::{self, rejections};
-use tessera_federation::outbox::{Draft, OutboxError};
+use tessera_consensus::Lane;
+use tessera_consensus::wire::v1::Kind;
+use tessera_federation::blind::Chain;
+use tessera_federation::history::{self, CHAIN_MAX, HOLES_MAX};
+use tessera_federation::machine::{self, ConsentRecord, rejections};
+use tessera_federation::policy_time;
 use tessera_federation::wire::v1::{self, Tag};
 use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, PurposeScope, StudyScope};
-use tessera_site::catalogue::CatalogueError;
-use tessera_storage::engine::{Batch, EngineError};
-use tessera_storage::pixels::StoreError;
 
-use super::again::{is_of_a_broken_disk, is_of_the_disk};
-use super::consent::{DAY_MS, SentState, granting};
-use super::registrar::matter_of_nothing;
-use super::testing::{A, B, C, World, patient, quiet_study};
-use super::vault::VaultError;
-use super::{Member, locked};
-use crate::archive::ArchiveError;
-use crate::archive::ingest::now_ms;
+use super::harness::{A, B, C, Node, QUIET_PERIOD_MS, World, image, ok, patient, ready};
+use crate::features::consent::{Awaited, ConsentError, PendingState};
+use crate::patient_keys::Caching;
+use crate::{DAY_MS, SiteError, lock};
 
-async fn records(member: &Member, patient: &Identifier) -> ConsentId {
-    let end = UnixMillis(now_ms()).plus_ms(30 * DAY_MS);
-    let terms = granting(member, "hospital-b", "treatment", end).expect("terms");
-    member.record_consent(patient.clone(), terms, None).await.expect("a consent")
-}
-
-fn states(member: &Member, consents: &[ConsentId]) -> Vec<Option<SentState>> {
-    let state = |consent| member.sent_consent(consent).expect("the vault").map(|sent| sent.state);
+/// `None` for a consent that is no longer pending.
+fn pending_states(node: &Node, consents: &[ConsentId]) -> Vec<Option<PendingState>> {
+    let state = |consent| node.consent.records.pending(consent).expect("a working disk").map(|pending| pending.state);
     consents.iter().map(state).collect()
 }
 
-/// As if somebody had taken every place of this kind.
-async fn takes_all(member: &Member, patient: &Identifier, kind: tessera_consensus::wire::v1::Kind) {
-    let key = member.writing_key(patient).await.expect("a key");
-    let site = member.config.default_site().id.clone();
-    let places: Vec<Tag> = (0..CHAIN_MAX).map(|counter| key.tag(Chain::Site { site: &site, kind }, counter)).collect();
-    locked(&member.reserved).take(Lane::Bulk, &places);
+fn in_ledger(world: &World, consent: &ConsentId) -> Option<ConsentRecord> {
+    machine::consent(world[C].replica().view(), consent).expect("a working disk")
 }
 
-/// Commands that the ledger rejects: they only take room.
-fn fills(member: &Member, count: usize) {
-    let (kind, matter) = (v1::RECEIPT, matter_of_nothing());
-    let draft = Draft { lane: Lane::Bulk, kind, public: Vec::new(), sealed: None, matter };
-    member.outbox.enqueue(vec![draft; count], Batch::new()).expect("room");
+/// Occupies every slot of the node's chain of this kind under the patient's key.
+fn fill_chain(node: &Node, patient: &Identifier, kind: Kind) {
+    let (key, site) = (ok(node.base.keys.for_writing(patient)), node.site_id());
+    let slots: Vec<Tag> = (0..CHAIN_MAX).map(|counter| key.tag(Chain::Site { site: &site, kind }, counter)).collect();
+    lock(&node.base.commands.reserved).take(Lane::Bulk, &slots);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn where_no_place_is_left_it_is_told_and_everything_else_goes_on() {
-    let world = World::found().await;
-    let (member, closed, open) = (&world.members[B], patient(1), patient(2));
-    let consents = [records(member, &closed).await, records(member, &open).await];
-    for consent in consents {
-        member.consent_settled(consent, Err(rejections::TAG_TAKEN)).expect("settled");
-    }
-    takes_all(member, &closed, v1::CONSENT).await;
-    member.write_again_once().await.expect("the node goes on");
-    let rejected = SentState::Rejected(rejections::NO_PLACE_LEFT.0);
-    assert_eq!(states(member, &consents), [Some(rejected), Some(SentState::Waiting)]);
-    let told = member.await_consent(consents[0], false).await.expect_err("nowhere recorded");
-    assert!(told.to_string().contains("no slot that other hospitals would read is left"), "{told}");
-
-    takes_all(member, &closed, v1::LINK).await;
-    member.link_lost(&closed, &open).expect("noted");
-    member.link_lost(&open, &patient(3)).expect("noted");
-    let waiting = member.outbox.waiting();
-    assert_eq!(member.status().expect("a status").outbox_pending, waiting + 2, "who waits for rest sees both");
-    member.write_again_once().await.expect("the node goes on");
-    assert_eq!(member.outbox.waiting(), waiting + 1, "the other link");
-    member.write_again_once().await.expect("the node goes on");
-    assert_eq!(member.outbox.waiting(), waiting + 1, "once");
-    assert_eq!(member.status().expect("a status").outbox_pending, waiting + 1);
-    // So does whoever registers a study, or reads a crosswalk, with such a number among others.
-    for (local, other) in [(&closed, &patient(4)), (&patient(4), &closed)] {
-        assert!(!member.link(local, other).await.expect("registration goes on"));
-    }
-    assert!(member.link(&open, &patient(4)).await.expect("written"));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_finds_the_outbox_full_waits_and_the_outbox_drains() {
-    let mut world = World::found().await;
-    let shared = patient(1);
-    let consents = [records(&world.members[B], &shared).await, records(&world.members[B], &shared).await];
-    let member = &world.members[B];
-    member.consent_settled(consents[0], Err(rejections::PRESENCE_TAKEN)).expect("settled");
-    member.revoke_when_taken(consents[1]).await.expect("taken back");
-    member.link_lost(&shared, &patient(2)).expect("noted");
-    let waiting = member.outbox.waiting();
-    Arc::get_mut(&mut world.members[B]).expect("nobody else holds it").outbox.shrink(0, waiting);
-    let member = &world.members[B];
-    member.consent_settled(consents[1], Ok(())).expect("settled, though there is no room for its revocation");
-    member.write_again_once().await.expect("the node goes on");
-    assert_eq!(states(member, &consents), [Some(SentState::Again), Some(SentState::Waiting)]);
-    assert_eq!(member.outbox.waiting(), waiting);
-
-    Arc::get_mut(&mut world.members[B]).expect("nobody else holds it").outbox.shrink(10, 10);
-    world.members[B].write_again_once().await.expect("the node goes on");
-    assert_eq!(states(&world.members[B], &consents), [Some(SentState::Waiting); 2]);
-    for _ in 0..3 {
-        world.commit().await;
-    }
-    assert_eq!(states(&world.members[B], &consents), [None, None]);
-    assert_eq!(world.members[B].outbox.waiting(), 0);
-    let known = machine::consent(world.members[A].replica.view(), &consents[1]).expect("state").expect("a consent");
-    assert!(known.revoked.is_some(), "the patient's word is not lost");
-}
-
-/// Everything under a patient's key as a third hospital reads it: consents by site, and problems.
-async fn reads(world: &World, patient: &Identifier) -> (usize, usize, usize) {
-    let reader = &world.members[C];
-    let keys: Vec<IdentifierKey> = reader.keys_of(patient, true).await.expect("keys");
-    let found = history::look_up(&reader.replica, &keys).expect("a replica");
-    let of = |index: usize| {
-        let site = &world.members[index].config.default_site().id;
-        found.consents.iter().filter(|consent| consent.details.author == *site).count()
-    };
-    (of(A), of(B), found.problems.len())
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_loses_many_races_in_a_row_leaves_no_hole_that_hides_a_record() {
-    let world = World::found().await;
-    let shared = patient(1);
-    for _ in 0..6 {
-        for index in [A, B] {
-            records(&world.members[index], &shared).await;
-        }
-    }
-    // More than goes into one batch: something of B's is always on its way.
-    fills(&world.members[B], 400);
-    for _ in 0..2 {
-        world.commit().await;
-    }
-    assert!(world.members[B].outbox.waiting() > 0);
-    assert_eq!(reads(&world, &shared).await.0, 6, "all of A's first places");
-    for _ in 0..3 {
-        world.commit().await;
-    }
-    assert_eq!(reads(&world, &shared).await, (6, 6, 0));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn where_a_study_finds_no_place_it_is_told_once_and_not_tried_for_ever() {
-    let world = World::found().await;
-    let (member, closed) = (&world.members[A], patient(1));
-    takes_all(member, &closed, v1::STUDY).await;
-    quiet_study(&member.archive, "1.2.3", "hospital-a");
-    member.register_quiet().await.expect("registration goes on");
-    let told = member.rejected_sentence().expect("the vault").expect("a sentence");
-    assert!(told.contains("1.2.3") && told.contains("no slot that other hospitals would read is left"), "{told}");
-    let quiet = member.archive.catalogue().quiet_studies(now_ms(), 1_000, "").expect("the catalogue");
-    assert_eq!(quiet.studies.len(), 0, "it waits for a further image, or another year");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_closes_takes_the_places_of_what_waits_behind_a_backlog() {
-    let mut world = World::found().await;
-    let shared = patient(1);
-    // More than goes into one batch, so that what comes then in the bulk lane waits.
-    fills(&world.members[B], 200);
-    let mut granted = Vec::new();
-    for _ in 0..=HOLES_MAX {
-        granted.push(records(&world.members[B], &shared).await);
-    }
-    for _ in 0..2 {
-        let member = &world.members[B];
-        let end = Some(tessera_federation::policy_time(UnixMillis(now_ms()).plus_ms(DAY_MS)));
-        let (to, purposes) = (Grantee::AllTreatingSites, PurposeScope::Any);
-        let terms = ConsentTerms::new(ConsentDecision::Deny, to, StudyScope::All, purposes, end).expect("terms");
-        member.record_consent(shared.clone(), terms, None).await.expect("a denial");
-        world.reopen(B);
-    }
-    world.commit().await;
-    assert_eq!(reads(&world, &shared).await, (0, 2, 0), "both denials, though no grant is in the ledger yet");
-    for _ in 0..3 {
-        world.commit().await;
-    }
-    assert_eq!(states(&world.members[B], &granted), vec![None; granted.len()], "who lost a place took another");
-    assert_eq!(reads(&world, &shared).await, (0, 2 + granted.len(), 0));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_start_reserves_the_places_of_what_waits() {
-    let mut world = World::found().await;
-    let shared = patient(1);
-    let before = records(&world.members[A], &shared).await;
-    world.reopen(A);
-    let after = records(&world.members[A], &shared).await;
-    world.commit().await;
-    let view = world.members[B].replica.view();
-    for consent in [before, after] {
-        assert!(machine::consent(view, &consent).expect("state").is_some(), "both at the first attempt");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_taken_back_while_a_key_is_waited_for_stays_taken_back() {
-    let world = World::found().await;
-    let (member, shared) = (&world.members[B], patient(1));
-    let key = member.writing_key(&shared).await.expect("a key");
-    let consent = records(member, &shared).await;
-    member.consent_settled(consent, Err(rejections::TAG_TAKEN)).expect("settled");
-    member.revoke_when_taken(consent).await.expect("taken back");
-    let waiting = member.outbox.waiting();
-    member.write_consent_with(&consent, &key).expect("left alone");
-    member.write_again_once().await.expect("the node goes on");
-    assert_eq!(member.outbox.waiting(), waiting, "the ledger never had it, and never gets it");
-    assert!(member.sent_consent(&consent).expect("the vault").is_none());
+/// What hospital C reads under a patient's key: the number of A's consents, of B's, and of problems.
+fn read_at_c(world: &World, patient: &Identifier) -> (usize, usize, usize) {
+    let keys = ok(world[C].base.keys.for_reading(patient, Caching::Store));
+    let found = history::look_up(world[C].replica(), &keys).expect("a working disk");
+    let by = |author: usize| found.consents.iter().filter(|it| it.details.author == world[author].site_id()).count();
+    (by(A), by(B), found.problems.len())
 }
 
 #[test]
-fn a_full_disk_is_no_broken_one() {
-    let full = || EngineError::DiskFull { detail: "no room".into() };
-    let broken = || EngineError::Io { detail: "an I/O error".into() };
-    let ways: [fn(EngineError) -> anyhow::Error; 8] = [
-        anyhow::Error::from,
-        |error| ReplicaError::from(error).into(),
-        |error| OutboxError::from(error).into(),
-        |error| OutboxError::from(ReplicaError::from(error)).into(),
-        |error| PlaceError::from(ReplicaError::from(error)).into(),
-        |error| VaultError::from(error).into(),
-        |error| CatalogueError::from(error).into(),
-        |error| anyhow::Error::from(ArchiveError::from(StoreError::from(error))).context("with words around it"),
-    ];
-    for way in ways {
-        assert!(is_of_the_disk(&way(full())) && !is_of_a_broken_disk(&way(full())), "{:?}", way(full()));
-        assert!(is_of_the_disk(&way(broken())) && is_of_a_broken_disk(&way(broken())), "{:?}", way(broken()));
+fn a_full_chain_rejects_its_consent_and_holds_up_no_other() {
+    let world = World::new();
+    let node = &world[B];
+    let consents = [patient(1), patient(2)].map(|patient| node.record_grant(&patient));
+    for consent in consents {
+        node.report_consent_outcome(consent, Err(rejections::TAG_TAKEN));
     }
-    let other = anyhow::Error::from(OutboxError::Full { waiting: 3 });
-    assert!(!is_of_the_disk(&other) && !is_of_a_broken_disk(&other));
+    fill_chain(node, &patient(1), v1::CONSENT);
+    node.retry_conflicts();
+    let rejected = PendingState::Rejected(rejections::NO_PLACE_LEFT.0);
+    assert_eq!(pending_states(node, &consents), [Some(rejected), Some(PendingState::Queued)]);
+    let awaited = ready(node.consent.consents.await_certified(consents[0], Awaited::Consent));
+    let is_rejected = matches!(awaited, Err(SiteError::Consent(ConsentError::Rejected(rejections::NO_PLACE_LEFT))));
+    assert!(is_rejected, "{awaited:?}");
+}
+
+#[test]
+fn a_full_chain_drops_its_link_and_holds_up_no_other() {
+    let world = World::new();
+    let (node, full, free) = (&world[B], patient(1), patient(2));
+    // The commands in the outbox, and all that are pending.
+    let counts = || (node.outbox().waiting(), node.pending_commands().expect("a working disk"));
+    fill_chain(node, &full, v1::LINK);
+    node.identity.links.queue_retry(&full, &free).expect("a working disk");
+    node.identity.links.queue_retry(&free, &patient(3)).expect("a working disk");
+    assert_eq!(counts(), (0, 2), "queued retries count as pending");
+    node.retry_conflicts();
+    assert_eq!(counts(), (1, 1), "only the other link is queued");
+    node.retry_conflicts();
+    assert_eq!(counts(), (1, 1), "and only once");
+    // Nor is it an error for a registration or a crosswalk row with such an identifier.
+    assert!(!node.link(&full, &patient(4)) && !node.link(&patient(4), &full));
+    assert!(node.link(&free, &patient(4)));
+}
+
+#[test]
+fn a_full_chain_lists_its_study_as_rejected_and_ends_the_retries() {
+    let world = World::new();
+    let node = &world[A];
+    fill_chain(node, &patient(1), v1::STUDY);
+    node.store_quiet(image("1.2.3", 1));
+    node.register_quiet();
+    let rejected = node.registration.registrations.rejected().expect("a working disk");
+    let rejected: Vec<_> = rejected.iter().map(|it| (it.study.as_str(), it.why.as_str())).collect();
+    assert_eq!(rejected, [("1.2.3", rejections::sentence(rejections::NO_PLACE_LEFT))]);
+    let quiet = node.base.catalogue.quiet_studies(world.now().0, QUIET_PERIOD_MS, "").expect("a working disk");
+    assert!(quiet.studies.is_empty(), "it waits for another image");
+}
+
+#[test]
+fn retries_wait_while_the_outbox_is_full() {
+    let mut world = World::new();
+    let shared = patient(1);
+    let consents @ [conflicted, revoked] = [(); 2].map(|()| world[B].record_grant(&shared));
+    world[B].report_consent_outcome(conflicted, Err(rejections::PRESENCE_TAKEN));
+    world[B].consent.recorder.revoke_pending(&revoked).expect("a working disk").expect("it is pending");
+    world[B].identity.links.queue_retry(&shared, &patient(2)).expect("a working disk");
+    let waiting = world[B].outbox().waiting();
+
+    world.restart_with(B, |host| host.outbox_room = (0, waiting));
+    // That there is no room for the revocation is no error.
+    world[B].report_consent_outcome(revoked, Ok(()));
+    world[B].retry_conflicts();
+    assert_eq!(pending_states(&world[B], &consents), [Some(PendingState::Conflicted), Some(PendingState::Queued)]);
+    assert_eq!(world[B].outbox().waiting(), waiting);
+
+    world.restart_with(B, |host| host.outbox_room = (10, 10));
+    world[B].retry_conflicts();
+    assert_eq!(pending_states(&world[B], &consents), [Some(PendingState::Queued); 2]);
+    world.commit_times(3);
+    assert_eq!(pending_states(&world[B], &consents), [None, None]);
+    assert_eq!(world[B].outbox().waiting(), 0);
+    assert!(in_ledger(&world, &revoked).expect("the grant").revoked.is_some(), "the revocation is not lost");
+}
+
+#[test]
+fn repeated_conflicts_leave_no_hole_that_hides_a_record() {
+    let world = World::new();
+    let shared = patient(1);
+    for _ in 0..6 {
+        world[A].record_grant(&shared);
+        world[B].record_grant(&shared);
+    }
+    // More than fits into one batch, so that B always has commands pending.
+    world[B].enqueue_filler(400);
+    world.commit_times(2);
+    assert!(world[B].outbox().waiting() > 0);
+    assert_eq!(read_at_c(&world, &shared).0, 6, "all of A's are in their first slots");
+    world.commit_times(3);
+    assert_eq!(read_at_c(&world, &shared), (6, 6, 0));
+}
+
+#[test]
+fn a_denial_takes_the_slot_of_a_grant_that_waits_in_a_backlog() {
+    let mut world = World::new();
+    let shared = patient(1);
+    // More than fits into one batch, so that the grants wait in the bulk lane.
+    world[B].enqueue_filler(200);
+    let grants: Vec<ConsentId> = (0..=HOLES_MAX).map(|_| world[B].record_grant(&shared)).collect();
+    for _ in 0..2 {
+        let (to, end) = (Grantee::AllTreatingSites, Some(policy_time(world.now().plus_ms(DAY_MS))));
+        let terms = ConsentTerms::new(ConsentDecision::Deny, to, StudyScope::All, PurposeScope::Any, end);
+        world[B].record_consent(&shared, terms.expect("valid terms"), None);
+        world.restart(B);
+    }
+    world.commit();
+    assert_eq!(read_at_c(&world, &shared), (0, 2, 0), "both denials are found, although no grant is in the ledger");
+    world.commit_times(3);
+    assert_eq!(pending_states(&world[B], &grants), vec![None; grants.len()], "the displaced grants took other slots");
+    assert_eq!(read_at_c(&world, &shared), (0, 2 + grants.len(), 0));
+}
+
+#[test]
+fn a_restart_reserves_the_slots_of_pending_commands() {
+    let mut world = World::new();
+    let before = world[A].record_grant(&patient(1));
+    world.restart(A);
+    let after = world[A].record_grant(&patient(1));
+    world.commit();
+    assert!(in_ledger(&world, &before).is_some() && in_ledger(&world, &after).is_some(), "both at the first attempt");
+}
+
+#[test]
+fn a_grant_revoked_while_its_retry_awaits_a_key_is_not_resubmitted() {
+    let world = World::new();
+    let (node, recorder) = (&world[B], &world[B].consent.recorder);
+    let key = ok(node.base.keys.for_writing(&patient(1)));
+    let consent = node.record_grant(&patient(1));
+    node.report_consent_outcome(consent, Err(rejections::TAG_TAKEN));
+    recorder.revoke_pending(&consent).expect("a working disk").expect("it is pending");
+    let waiting = node.outbox().waiting();
+    recorder.requeue(&consent, &key).expect("it is left alone");
+    node.retry_conflicts();
+    assert_eq!(node.outbox().waiting(), waiting, "the ledger never had it, and never gets it");
+    assert_eq!(pending_states(node, &[consent]), [None]);
 }

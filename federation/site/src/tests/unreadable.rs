@@ -1,73 +1,91 @@
-//! Records that nobody can read close no patient, and their author is named; records that only this replica lacks are
-//! refused like a denial.
+//! A record that nobody can read has no effect. One that only this replica cannot read may be a denial, so the holder
+//! refuses.
 
-use std::sync::Arc;
-
-use tessera_consensus::Lane;
 use tessera_consensus::replica::SEALED;
-use tessera_federation::history::{self, FoundConsent};
-use tessera_federation::outbox::Draft;
+use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole};
+use tessera_federation::history::{self, Cause, Problem, Unread};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, ConsentPublic};
 use tessera_policy::{ConsentId, Identifier};
 use tessera_storage::engine::Batch;
 
-use super::Member;
-use super::registrar::matter_of_nothing;
-use super::testing::{A, C, NOBODY, World, patient};
+use super::harness::{A, C, Node, World, error_code, ok, patient};
+use crate::features::history::Gap;
+use crate::ports::Runtime;
 
-/// Hospital C's node takes its next places for the patient and writes rubbish there.
-async fn writes_rubbish(world: &World, patient: &Identifier) {
-    let member = &world.members[C];
-    let key = member.writing_key(patient).await.expect("a key");
-    let site = member.config.default_site().id.clone();
-    let free = history::next_free(&member.replica, &key, &site, v1::CONSENT, &|_| false).expect("a place");
-    let mut rng = crate::founding::rng();
-    let presence = free.presence.map(|tag| history::presence(&key, v1::CONSENT, &site, tag, &mut rng));
-    let consent = ConsentId::from_bytes([9; 16]);
-    let public = ConsentPublic { version: v1::VERSION, consent, tag: free.tag, presence };
-    let rubbish = Draft {
-        lane: Lane::Bulk,
-        kind: v1::CONSENT,
-        public: public.to_bytes(),
-        sealed: Some(b"rubbish".to_vec()),
-        matter: matter_of_nothing(),
-    };
-    member.outbox.enqueue(vec![rubbish], Batch::new()).expect("a working disk");
-    world.commit().await;
+/// Queues a consent in the node's next slot whose sealed body is garbage.
+fn enqueue_garbage(node: &Node, patient: &Identifier) {
+    let (key, site, mut rng) = (ok(node.base.keys.for_writing(patient)), node.site_id(), node.host.runtime.rng());
+    let slot = history::next_free(node.replica(), &key, &site, v1::CONSENT, &|_| false).expect("a free slot");
+    let presence = slot.presence.map(|tag| history::presence(&key, v1::CONSENT, &site, tag, &mut rng));
+    let public =
+        ConsentPublic { version: v1::VERSION, consent: ConsentId::from_bytes([9; 16]), tag: slot.tag, presence };
+    node.enqueue(v1::CONSENT, public.to_bytes(), Some(b"garbage".to_vec()));
 }
 
-async fn consents(member: &Member, patient: &Identifier) -> Vec<FoundConsent> {
-    member.person(patient, NOBODY).await.expect("a person").found.consents
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rubbish_closes_nobody_and_its_author_is_named() {
-    let world = World::found().await;
-    let shared = patient(1);
-    world.grants(A, &shared).await;
-    let warnings = |member: &Arc<Member>| member.status().expect("a status").warnings.join("\n");
-    assert!(!warnings(&world.members[A]).contains("unreadable by any node"));
-    writes_rubbish(&world, &shared).await;
-    assert!(world.asks(A, &shared).await.is_allowed(), "a member closed the patient by writing rubbish");
-    let told = warnings(&world.members[A]);
-    assert!(told.contains("unreadable by any node") && told.contains("HOSPITAL-C"), "{told}");
-    assert_eq!(told.matches("HOSPITAL-C").count(), 1, "however often it is met");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_this_replica_lacks_is_refused_like_a_denial() {
-    let world = World::found().await;
-    let shared = patient(1);
-    world.grants(A, &shared).await;
-    let other = world.grants(C, &shared).await;
-    assert!(world.asks(A, &shared).await.is_allowed());
-    let member = &world.members[A];
-    let found = consents(member, &shared).await;
-    let place = found.iter().find(|found| found.details.consent == other).expect("Hospital C's").place;
-    let mut batch = Batch::new();
-    batch.delete(SEALED, place.index.0.to_be_bytes());
-    member.replica.engine().submit(batch).expect("a working disk");
-    let error = world.decides(A, &shared).await.expect_err("it could be a denial");
+#[track_caller]
+fn assert_consents_unreadable(node: &Node, patient: &Identifier) {
+    let error = node.decide_for(patient).expect_err("it could be a denial");
+    assert_eq!(error.code(), "disclosure.consents_unreadable");
     assert!(error.to_string().contains("cannot read all of the patient's consents"), "{error}");
+}
+
+#[test]
+fn garbage_blocks_no_patient_and_its_author_is_listed_once() {
+    let world = World::new();
+    let authors = || -> Vec<_> { world[A].lookups.unreadable.all().iter().map(|record| record.author).collect() };
+    world.grant(A, &patient(1));
+    assert!(world[A].allows(&patient(1)) && authors().is_empty());
+    enqueue_garbage(&world[C], &patient(1));
+    world.commit();
+    for _ in 0..2 {
+        assert!(world[A].allows(&patient(1)), "a member blocked the patient by writing garbage");
+        assert_eq!(authors(), [world[C].id()]);
+    }
+}
+
+#[test]
+fn a_holder_refuses_while_a_sealed_body_is_missing() {
+    let world = World::new();
+    let (node, shared) = (&world[A], patient(1));
+    world.grant(A, &shared);
+    let other = world.grant(C, &shared);
+    assert!(node.allows(&shared));
+    let found = node.person(&shared).found.consents;
+    let index = found.iter().find(|found| found.details.consent == other).expect("hospital C's grant").place.index;
+    let mut batch = Batch::new();
+    batch.delete(SEALED, index.0.to_be_bytes());
+    node.replica().engine().submit(batch).expect("a working disk");
+    assert_consents_unreadable(node, &shared);
+}
+
+#[test]
+fn a_holder_refuses_until_pruned_entries_are_downloaded() {
+    let world = World::new();
+    let (node, shared) = (&world[A], patient(1));
+    world.grant(A, &shared);
+    world.grant(C, &shared);
+    world.commit_filler(2 * BUNDLE);
+    assert!(node.allows(&shared));
+
+    let replica = node.replica();
+    while replica.thin_out(ReplicaRole::Light, &node.id(), replica.size()).expect("a working disk") {}
+    world.network.set_down(true);
+    assert_consents_unreadable(node, &shared);
+    let person = node.person(&shared);
+    assert_eq!(person.found.consents.len(), 1, "its own grant is never pruned");
+    let is_pruned = |gap: &Gap| matches!(gap, Gap::Record(Problem { cause: Cause::Unread(Unread::Elsewhere), .. }));
+    assert!(person.gaps.iter().any(is_pruned), "{:?}", person.gaps);
+
+    world.network.set_down(false);
+    assert!(node.allows(&shared));
+}
+
+#[test]
+fn a_holder_with_a_diverged_ledger_decides_nothing() {
+    let world = World::new();
+    world.grant(A, &patient(1));
+    assert!(world[A].allows(&patient(1)));
+    world[A].replica().diverge().expect("a working disk");
+    assert_eq!(error_code(world[A].decide_for(&patient(1))), Some("disclosure.diverged"));
 }

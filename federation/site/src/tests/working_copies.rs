@@ -1,128 +1,125 @@
-//! Working copies of another hospital's study, and what the patient takes back at the hospital that has them.
-//! Members that share a ledger; the copies arrive without a network.
+//! Hospital B's working copy of hospital A's study, and the consents that the patient revokes at hospital B.
 
-use tessera_federation::DisclosureId;
-use tessera_policy::{ConsentId, Identifier, Purpose, Uid};
-use tessera_site::catalogue::copies::{self, CopyId};
-use tessera_storage::engine::Batch;
+use tessera_consensus::ids::HashAlgorithm;
+use tessera_consensus::{Hash, SiteId};
+use tessera_federation::wire::v1::{self, Manifest, ManifestObject, ObjectContent};
+use tessera_federation::{DisclosureId, RecordId};
+use tessera_policy::{ConsentId, Purpose, Uid};
 
-use super::consent::DAY_MS;
-use super::copies::Fetched;
-use super::testing::{A, B, NOBODY, World, patient};
-use super::vault::Shelf;
-use crate::archive::ingest::now_ms;
-use crate::archive::testing::{self as copied, HOUR_MS};
-use crate::control::wire::{ConsentRevokeCall, FetchCall};
+use super::harness::{A, B, HOUR_MS, World, image, object, ok, patient, site_id};
+use crate::DAY_MS;
+use crate::catalogue::ObjectRecord;
+use crate::catalogue::copies::{self, Closed, CopyId, CopyRecord};
+use crate::features::consent::Revoked;
+use crate::features::disclosure::FetchScope;
+use crate::store::Prefix;
 
 const STUDY: &str = "1.2.3";
 
-/// Hospital B is told, without the patient's number, so that nothing of it reaches the ledger.
-async fn takes_back(world: &World, consent: &ConsentId) {
-    let call = ConsentRevokeCall { consent: consent.to_string(), id: None, user: String::new() };
-    let done = world.while_committing(world.members[B].revoke(call)).await.expect("taken back");
-    assert!(done.ledger_index.is_none() && done.denial.is_none(), "{done:?}");
+fn uid(text: &str) -> Uid {
+    Uid::parse(text).expect("a UID")
 }
 
-/// What arrives of Hospital A's study at Hospital B now, as a fetch leaves it.
-async fn arrives(world: &World, patient: &Identifier) -> CopyId {
-    let member = &world.members[B];
-    let copy = copied::copy_id("hospital-a", 1, 1);
-    let objects = [copied::data_set(STUDY, "1.2.3.1.1", "chest")];
-    let person = member.person(patient, NOBODY).await.expect("a person");
-    let seen = member.seen().expect("a certificate").size.0;
-    let call = FetchCall {
-        study: STUDY.into(),
-        id: patient.reveal_command_form(),
-        purpose: "treatment".into(),
-        user: "li.wei".into(),
-        holder: None,
-        to: None,
-    };
-    let (archive, id) = (member.archive.clone(), copy.clone());
-    let arrived =
-        tokio::task::spawn_blocking(move || copied::arrive(&archive, &id, &copied::manifest(&id, &objects), &objects));
-    arrived.await.expect("no panic").expect("all arrives");
+fn copy_id() -> CopyId {
+    CopyId { holder: site_id("hospital-a"), record: RecordId::from_bytes([1; 16]), revision: 1 }
+}
+
+fn scope<'a>(world: &World, holder: &'a SiteId, study: &'a Uid) -> FetchScope<'a> {
+    FetchScope { holder, study, purpose: Purpose::Treatment, at: world.now() }
+}
+
+fn manifest(world: &World, ObjectRecord { description, receipt, hash, size, .. }: &ObjectRecord) -> Manifest {
+    let CopyId { holder: site, record, revision } = copy_id();
+    let hash = Hash::from_parts(HashAlgorithm::Blake3, *hash);
+    let objects = vec![ManifestObject {
+        series_uid: uid(&description.series),
+        sop_class: uid(&description.sop_class),
+        sop_instance: uid(&description.sop_instance),
+        content: ObjectContent::Verified { transfer_syntax: uid(&receipt.transfer_syntax), bytes: *size, hash },
+    }];
+    Manifest { version: v1::VERSION, site, study_uid: uid(STUDY), record, revision, created: world.now(), objects }
+}
+
+/// Leaves the copy as a fetch that the holder has allowed would.
+fn fetch(world: &World) -> CopyRecord {
+    let (node, id, study, now_ms) = (&world[B], copy_id(), uid(STUDY), world.now().0);
+    let (person, seen) = (node.person(&patient(1)), node.replica().certified_size().0);
+    let object = object("hospital-b", image(STUDY, 1), now_ms);
+    node.base.catalogue.begin_copy(&id, &manifest(world, &object), now_ms, now_ms + DAY_MS).expect("a working disk");
+    node.base.catalogue.add_to_copy(&id, &object).expect("a working disk");
     let disclosure = DisclosureId::from_bytes([1; 16]);
-    member.open_copy(&copy, &person, &call, disclosure, seen).await.expect("opened");
-    copy
+    ok(node.disclosure.copies.authorise(&id, &person, &scope(world, &id.holder, &study), disclosure, seen))
 }
 
-fn is_closed(world: &World, copy: &CopyId) -> bool {
-    let member = &world.members[B];
-    let record = copies::copy(&**member.archive.engine(), copy).expect("reads").expect("a copy");
-    member.copy_closed(&record, Some(Purpose::Treatment)).expect("judged").is_some()
+fn why_closed(world: &World) -> Option<Closed> {
+    let copy = copies::copy(world[B].base.catalogue.view(), &copy_id()).expect("a working disk").expect("the copy");
+    world[B].disclosure.copies.why_closed(&copy, Some(Purpose::Treatment)).expect("a decision")
 }
 
-/// Whether Hospital B would not even ask.
-async fn asks_nobody(world: &World, patient: &Identifier) -> bool {
-    let member = &world.members[B];
-    let person = member.person(patient, NOBODY).await.expect("a person");
-    let (holder, study) = ("hospital-a".parse().expect("a site"), Uid::parse(STUDY).expect("a UID"));
-    let fetched = Fetched { holder: &holder, study: &study, purpose: Purpose::Treatment, at_ms: now_ms() };
-    member.taken_back_here(&person.found, &fetched).expect("judged").is_some()
+/// Whether hospital B refuses a fetch without contacting the holder.
+fn is_fetch_refused(world: &World) -> bool {
+    let (person, holder, study) = (world[B].person(&patient(1)), site_id("hospital-a"), uid(STUDY));
+    let revoked = world[B].disclosure.copies.all_revoked_here(&person.found, &scope(world, &holder, &study));
+    revoked.expect("a decision").is_some()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_taken_back_here_closes_what_was_fetched_before_and_not_what_a_new_grant_opens() {
-    let mut world = World::found().await;
-    let shared = patient(1);
-    let first = world.grants(A, &shared).await;
-    let copy = arrives(&world, &shared).await;
-    assert!(!is_closed(&world, &copy) && !asks_nobody(&world, &shared).await);
-
-    takes_back(&world, &first).await;
-    assert!(is_closed(&world, &copy), "it bites at once");
-    assert!(asks_nobody(&world, &shared).await, "the holder does not know of it");
-    // What this hospital's own staff attests opens nothing at the holder, so it is no way around.
-    world.grants(B, &shared).await;
-    assert!(is_closed(&world, &copy) && asks_nobody(&world, &shared).await);
-    world.reopen(B);
-    world.commit().await;
-    assert!(is_closed(&world, &copy) && asks_nobody(&world, &shared).await, "and after a restart");
-
-    let second = world.grants(A, &shared).await;
-    assert!(is_closed(&world, &copy), "the new grant opens nothing that was fetched before");
-    assert!(!asks_nobody(&world, &shared).await);
-    arrives(&world, &shared).await;
-    assert!(!is_closed(&world, &copy), "fetched under the new grant");
-    takes_back(&world, &first).await;
-    assert!(!is_closed(&world, &copy), "saying it again moves nothing");
-    assert!(world.members[B].is_revoked_here(&first).expect("reads"), "and it stays dead");
-    takes_back(&world, &second).await;
-    assert!(is_closed(&world, &copy) && asks_nobody(&world, &shared).await);
+/// Without the patient's identifier, nothing reaches the ledger.
+fn revoke_locally(world: &World, consent: ConsentId) {
+    let revoked = world.revoke(B, consent, None);
+    assert!(matches!(revoked, Ok(Revoked::OnlyHere { .. })), "{revoked:?}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_word_of_the_patient_that_cannot_be_read_counts_for_all_that_was_fetched_before_this_start() {
-    let mut world = World::found().await;
-    let shared = patient(1);
-    let first = world.grants(A, &shared).await;
-    let copy = arrives(&world, &shared).await;
-    let member = &world.members[B];
-    let mut batch = Batch::new();
-    // As it was kept before it had a size.
-    member.vault.put(&mut batch, Shelf::RevokedHere, first.as_bytes(), &None::<u16>);
-    let ticket = member.archive.engine().submit(batch).expect("a working disk");
-    member.durable(ticket).await.expect("a working disk");
-    world.reopen(B);
-    assert!(world.members[B].is_revoked_here(&first).expect("no error"));
-    assert!(is_closed(&world, &copy) && asks_nobody(&world, &shared).await);
-    world.grants(A, &shared).await;
-    arrives(&world, &shared).await;
-    assert!(!is_closed(&world, &copy), "a new grant opens it again");
-    takes_back(&world, &first).await;
-    assert!(!is_closed(&world, &copy), "written anew, it closes no more than before");
+#[test]
+fn a_local_revocation_closes_earlier_fetches_and_not_those_under_a_new_grant() {
+    let mut world = World::new();
+    let state = |world: &World| (why_closed(world), is_fetch_refused(world));
+    let first = world.grant(A, &patient(1));
+    fetch(&world);
+    assert_eq!(state(&world), (None, false));
+
+    let closed = Some(Closed::Revoked(first));
+    revoke_locally(&world, first);
+    assert_eq!(state(&world), (closed, true), "at once, although the holder does not know of it");
+    world.grant(B, &patient(1));
+    assert_eq!(state(&world), (closed, true), "the requester's own attestation does not help");
+    world.restart(B);
+    world.commit();
+    assert_eq!(state(&world), (closed, true), "after a restart");
+
+    let second = world.grant(A, &patient(1));
+    assert_eq!(state(&world), (closed, false), "a new grant allows a new fetch, and does not reopen the old one");
+    fetch(&world);
+    assert_eq!(why_closed(&world), None);
+    revoke_locally(&world, first);
+    assert_eq!(why_closed(&world), None, "revoking the first grant again closes nothing more");
+    assert!(world[B].consent.records.is_revoked_here(&first).expect("a working disk"), "and it stays revoked");
+    revoke_locally(&world, second);
+    assert_eq!(state(&world), (Some(Closed::Revoked(second)), true));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_ends_with_the_first_grant_that_it_may_rest_on() {
-    let world = World::found().await;
-    let shared = patient(1);
-    // The holder does not know the code, which only the holder can tell.
-    world.grants_for(B, &shared, 30 * DAY_MS, Some("hospital-a/AAAA-AAAA-AAAA-AAAA")).await;
-    world.grants_for(A, &shared, HOUR_MS, None).await;
-    let copy = arrives(&world, &shared).await;
-    let record = copies::copy(&**world.members[B].archive.engine(), &copy).expect("reads").expect("a copy");
-    let lasts = record.authorisations[0].expires_ms - record.authorisations[0].fetched_ms;
-    assert!(lasts <= HOUR_MS, "{lasts} ms");
+#[test]
+fn an_unreadable_local_revocation_closes_what_was_fetched_before_this_start() {
+    let mut world = World::new();
+    let first = world.grant(A, &patient(1));
+    fetch(&world);
+    // An earlier format, without the ledger's size.
+    world[B].base.store.write(Prefix::LocalRevocations, first.as_bytes(), &None::<u16>).expect("a working disk");
+    world.restart(B);
+    assert!(world[B].consent.records.is_revoked_here(&first).expect("it is no error"));
+    assert_eq!((why_closed(&world), is_fetch_refused(&world)), (Some(Closed::Revoked(first)), true));
+    world.grant(A, &patient(1));
+    fetch(&world);
+    assert_eq!(why_closed(&world), None, "fetched under a new grant");
+    revoke_locally(&world, first);
+    assert_eq!(why_closed(&world), None, "rewriting the revocation closes nothing more");
+}
+
+#[test]
+fn a_copy_expires_with_the_first_grant_that_it_may_rest_on() {
+    let world = World::new();
+    // Only the holder can tell that it never issued this code.
+    world.grant_for(B, &patient(1), 30 * DAY_MS, Some("hospital-a/AAAA-AAAA-AAAA-AAAA"));
+    let end_ms = world.now().0 + HOUR_MS;
+    world.grant_for(A, &patient(1), HOUR_MS, None);
+    assert_eq!(fetch(&world).authorisations[0].expires_ms, end_ms);
 }

@@ -29,10 +29,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::locked;
+use crate::adapters::monotonic;
 use crate::bench::query;
 use crate::connections::allow_open_files;
 use crate::ending::end_with;
-use crate::member::clock;
 use crate::member::following::INPUTS_MAX;
 
 const TICK: Duration = Duration::from_millis(200);
@@ -100,7 +100,7 @@ impl Common {
             *count += 1;
             if *count == self.followers {
                 reached.remove(&size);
-                println!("{size} {}", clock::steady().0);
+                println!("{size} {}", monotonic().0);
             }
         }
     }
@@ -237,7 +237,7 @@ impl Light {
             };
             let mut next = input;
             while let Some(input) = next.take() {
-                for output in follower.step(clock::steady(), input) {
+                for output in follower.step(monotonic(), input) {
                     next = self.carry_out(output)?.or(next);
                 }
             }

@@ -26,10 +26,10 @@ use tokio::time::MissedTickBehavior;
 use self::sockets::Sent;
 use super::ledger::{Line, Origin};
 use super::{machine, scratch};
+use crate::adapters::monotonic;
 use crate::control::client;
 use crate::demo::federation::{Federation, Member, Planned};
 use crate::home::Home;
-use crate::member::clock;
 
 /// The core, and those that follow it in processes of their own.
 const PLAN: [Planned; 13] = [
@@ -62,7 +62,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How long it is measured what the core sends while nothing is written.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// When somebody had how many certified entries ([`clock::steady`], milliseconds). Clones are the same.
+/// When somebody had how many certified entries ([`monotonic`], milliseconds). Clones are the same.
 #[derive(Clone, Default)]
 struct Diary(Arc<Mutex<Vec<(u64, u64)>>>);
 
@@ -83,7 +83,7 @@ impl Diary {
             let mut known = 0_u64;
             while let Ok(size) = client::call::<_, u64>(&socket, "/certified", &known, |_| {}).await {
                 if size > known {
-                    writing.note(size, clock::steady().0);
+                    writing.note(size, monotonic().0);
                     known = size;
                 }
             }

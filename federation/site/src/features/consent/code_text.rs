@@ -8,12 +8,14 @@ const CODE_CHARS: usize = 16;
 const FULL_WIDTH_OFFSET: u32 = 0xFEE0;
 
 /// Why a text is not a consent code. The code is secret, so no message repeats it.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodeError {
     #[error("it must start with the ID of the issuing site and a slash")]
     NoSite,
     #[error("the part before the slash is not a site ID")]
     InvalidSite,
+    #[error("{0} is not a site of this federation")]
+    UnknownSite(SiteId),
     #[error("character {position} after the slash is {character:?}, which codes never contain")]
     Character { position: usize, character: char },
     #[error("it has {0} letters and digits after the slash instead of {CODE_CHARS}")]
@@ -21,7 +23,7 @@ pub enum CodeError {
 }
 
 /// Case, character width, spaces and the kind and placement of dashes in the code do not matter.
-pub fn parse(text: &str) -> Result<(SiteId, PatientCode), CodeError> {
+pub(super) fn parse(text: &str) -> Result<(SiteId, PatientCode), CodeError> {
     let text: String = text.chars().filter_map(normalise).collect();
     let (site, code) = text.split_once('/').filter(|(site, _)| !site.is_empty()).ok_or(CodeError::NoSite)?;
     let site = site.to_ascii_lowercase().parse().map_err(|_| CodeError::InvalidSite)?;

@@ -1,115 +1,145 @@
-//! The codes that this site hands to its patients, and what they confirm.
+//! The one-time codes that this site issues to its patients.
 //!
-//! The patient is told for whom, what for and how long when the code is handed out; the code confirms that and
-//! nothing beyond, once (`federation`, `confirmation`). Several codes may be good at a time, under any of the
-//! patient's numbers. Invariant: that a code is spent is durable before a decision rests on it.
-//! Not here: how a grant is recorded with a code elsewhere, which is `consent`.
+//! A code confirms once, and only the terms that the patient was told when it was issued. Several codes can be valid at a
+//! time, under any of the patient's identifiers. A redemption is durable before any decision rests on it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use anyhow::ensure;
-use rand::RngCore;
+use futures::lock::Mutex;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::confirmation::{Candidate, HandedOut, PatientCode};
 use tessera_federation::history::FoundConsent;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, Identifier};
-use tessera_storage::engine::{Batch, wait_durable};
+use tessera_storage::engine::{Batch, Ticket};
 
-use super::consent::{DAY_MS, end_of_grant, for_study, granting};
-use super::vault::Shelf;
-use super::{Member, locked};
-use crate::control::wire::{ConsentCode, ConsentCodeCall};
+use super::terms::validity_start;
+use super::{ConsentError, GrantScope};
+use crate::clock::Clock;
+use crate::features::identity::PatientInput;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::{Prefix, Store};
+use crate::{Caller, DAY_MS, Result, SiteConfig};
 
-/// Days within which a patient's code must be used where the configuration says nothing.
-const CODE_DAYS: u32 = 7;
-/// Codes of one patient that are kept; more than anybody needs, and it bounds what a decision tries.
-const CODES_MAX: usize = 64;
+/// Unexpired codes of one patient. It bounds the work of a decision.
+pub(super) const CODES_MAX: usize = 64;
 
-impl Member {
-    /// A fresh code for a patient of this site, for what the patient agrees to.
-    pub async fn patient_code(&self, call: &ConsentCodeCall) -> anyhow::Result<ConsentCode> {
-        let identifier = self.consenting_patient(&call.id).await?;
-        let valid_days = self.config.policy.patient_code_days.unwrap_or(CODE_DAYS);
-        let use_until = self.promised_from()?.plus_ms(u64::from(valid_days) * DAY_MS);
-        // Who uses the code on its last day gets the days that the patient agreed to.
-        let end = end_of_grant(use_until, call.days)?;
-        let terms = for_study(granting(self, &call.to_site, &call.purpose, end)?, call.study.as_ref())?;
-        ensure!(!self.is_own(&call.to_site.parse()?), "{} is this hospital, which needs no consent", call.to_site);
-        let mut bytes = [0; 10];
-        rand::rng().fill_bytes(&mut bytes);
-        let code = PatientCode::from_bytes(bytes);
-        let site = self.config.default_site().id.clone();
+#[derive(Debug)]
+pub struct IssueCode {
+    /// An identifier as it was typed.
+    pub patient: String,
+    pub scope: GrantScope,
+}
+
+#[derive(Debug)]
+pub struct IssuedCode {
+    /// The site that can verify the code.
+    pub site: SiteId,
+    pub code: PatientCode,
+    /// Days within which it must be redeemed.
+    pub valid_days: u32,
+    /// The latest end of a grant that it confirms.
+    pub until: UnixMillis,
+}
+
+impl IssuedCode {
+    /// The code as the patient receives it, and as [`GrantConsent`](super::GrantConsent) takes it.
+    pub fn reveal(&self) -> String {
+        format!("{}/{}", self.site, self.code.reveal())
+    }
+}
+
+pub struct Codes {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    /// Held while codes change. It keeps the ticket of the newest redemption, which every decision waits for.
+    pub(crate) last_redemption: Mutex<Option<Ticket>>,
+}
+
+impl Codes {
+    /// Issues a code for a patient of the caller's site.
+    pub async fn issue(&self, caller: &Caller, request: IssueCode) -> Result<IssuedCode> {
+        let IssueCode { patient, scope } = request;
+        let identifier = self.input.for_consent(&patient).await?;
+        let valid_days = self.config.consent_code_days;
+        let redeem_by = validity_start(&self.clock)?.plus_ms(u64::from(valid_days) * DAY_MS);
+        // A code that is redeemed on its last day still gives all the days that the patient agreed to.
+        let until = scope.end(redeem_by)?;
+        self.ledger.require_site(&scope.to_site)?;
+        if self.config.is_own(&scope.to_site) {
+            return Err(ConsentError::OwnSite(scope.to_site).into());
+        }
+        let code = PatientCode::from_bytes(self.runtime.random());
         let ticket = {
-            let _codes = locked(&self.codes);
-            let mut kept = self.handed_out(&identifier)?;
-            // What is over stays so: a clock that is wrong must delete no code that is good.
-            let surely = self.surely();
-            kept.retain(|code| !code.is_over(surely));
-            ensure!(
-                kept.len() < CODES_MAX,
-                "this patient already has {CODES_MAX} unexpired codes; wait until one expires"
-            );
-            kept.push(HandedOut::new(&code, site.clone(), terms, use_until));
-            let mut batch = Batch::new();
-            self.vault.put(&mut batch, Shelf::Codes, &identifier.canonical_bytes(), &kept);
-            self.archive.engine().submit(batch)?
+            let _changing = self.last_redemption.lock().await;
+            // By the lower bound, so that a wrong clock deletes no valid code.
+            let (mut codes, now) = (self.issued_to(&identifier)?, self.clock.lower_bound());
+            codes.retain(|code| !code.is_over(now));
+            if codes.len() >= CODES_MAX {
+                return Err(ConsentError::TooManyCodes.into());
+            }
+            codes.push(HandedOut::new(&code, caller.site.clone(), scope.terms(until)?, redeem_by));
+            self.store.write(Prefix::Codes, &identifier.canonical_bytes(), &codes)?
         };
-        self.durable(ticket).await?;
-        Ok(ConsentCode {
-            code: format!("{site}/{}", code.reveal()),
-            valid_days,
-            to_site: call.to_site.clone(),
-            purpose: call.purpose.clone(),
-            until: super::rfc3339(end.0),
-        })
+        self.store.durable(ticket).await?;
+        Ok(IssuedCode { site: caller.site.clone(), code, valid_days, until })
     }
 
-    pub(super) fn handed_out(&self, identifier: &Identifier) -> anyhow::Result<Vec<HandedOut>> {
-        let kept = self.vault.get(&**self.archive.engine(), Shelf::Codes, &identifier.canonical_bytes())?;
-        Ok(kept.unwrap_or_default())
+    pub(crate) fn issued_to(&self, identifier: &Identifier) -> Result<Vec<HandedOut>> {
+        Ok(self.store.get(Prefix::Codes, &identifier.canonical_bytes())?.unwrap_or_default())
     }
 
-    /// Those of `found` that the patient confirmed with a code handed out here under any of `identifiers`. Blocks for
-    /// the disk when a code is spent by it.
-    pub fn confirmed_consents(
+    /// Those of `found` that a code issued here under one of `identifiers` confirms. Their codes are redeemed durably.
+    pub(crate) async fn redeem(
         &self,
         identifiers: &[Identifier],
         found: &[FoundConsent],
-    ) -> anyhow::Result<BTreeSet<ConsentId>> {
-        let _codes = locked(&self.codes);
-        let (confirmed, spent) = self.would_confirm(identifiers, found)?;
-        if !spent.is_empty() {
-            let engine = &**self.archive.engine();
-            wait_durable(engine, engine.submit(spent)?)?;
+    ) -> Result<BTreeSet<ConsentId>> {
+        let mut last_redemption = self.last_redemption.lock().await;
+        let (confirmed, redemptions) = self.match_codes(identifiers, found)?;
+        if !redemptions.is_empty() {
+            *last_redemption = Some(self.store.submit(redemptions)?);
+        }
+        // The ticket outlives this call if it is cancelled, so that the next decision waits for it instead.
+        if let Some(ticket) = *last_redemption {
+            self.store.durable(ticket).await?;
+            *last_redemption = None;
         }
         Ok(confirmed)
     }
 
-    /// The same for who only looks, and which codes a decision would spend on it.
+    /// What [`Self::redeem`] would return, without redeeming anything.
     pub(super) fn would_confirm(
         &self,
         identifiers: &[Identifier],
         found: &[FoundConsent],
-    ) -> anyhow::Result<(BTreeSet<ConsentId>, Batch)> {
-        let mut certified = Vec::new();
-        for consent in found {
-            let coded = matches!(consent.details.proof, EvidenceProof::Code { .. });
-            if coded && self.is_certified(consent.place.index) {
-                let index = consent.place.index;
-                certified.push(Candidate { index, at: self.entry_time(index)?, details: &consent.details });
+    ) -> Result<BTreeSet<ConsentId>> {
+        Ok(self.match_codes(identifiers, found)?.0)
+    }
+
+    fn match_codes(&self, identifiers: &[Identifier], found: &[FoundConsent]) -> Result<(BTreeSet<ConsentId>, Batch)> {
+        let mut candidates = Vec::new();
+        for FoundConsent { place, details, .. } in found {
+            if matches!(details.proof, EvidenceProof::Code { .. }) && self.ledger.is_certified(place.index) {
+                candidates.push(Candidate { index: place.index, at: self.ledger.leaf(place.index)?.time, details });
             }
         }
-        let mut confirmed = BTreeSet::new();
-        let mut batch = Batch::new();
+        let redeemed = |codes: &[HandedOut]| codes.iter().filter(|code| code.spent().is_some()).count();
+        let (mut confirmed, mut redemptions) = (BTreeSet::new(), Batch::new());
         for identifier in identifiers {
-            let mut codes = self.handed_out(identifier)?;
-            let spent = |codes: &[HandedOut]| codes.iter().filter(|code| code.spent().is_some()).count();
-            let before = spent(&codes);
-            confirmed.extend(codes.iter_mut().filter_map(|code| code.confirmed(&certified)));
-            if spent(&codes) != before {
-                self.vault.put(&mut batch, Shelf::Codes, &identifier.canonical_bytes(), &codes);
+            let mut codes = self.issued_to(identifier)?;
+            let before = redeemed(&codes);
+            confirmed.extend(codes.iter_mut().filter_map(|code| code.confirmed(&candidates)));
+            if redeemed(&codes) != before {
+                self.store.put(&mut redemptions, Prefix::Codes, &identifier.canonical_bytes(), &codes);
             }
         }
-        Ok((confirmed, batch))
+        Ok((confirmed, redemptions))
     }
 }

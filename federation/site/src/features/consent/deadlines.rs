@@ -8,6 +8,8 @@
 //!
 //! The notes are kept with the ledger, because they are valid only for its entries. They are local, and in no digest.
 
+use std::sync::{Arc, Mutex};
+
 use serde::{Deserialize, Serialize};
 use tessera_consensus::checkpoint::Certificate;
 use tessera_consensus::clock::CLOCK_SKEW_MS_MAX;
@@ -19,10 +21,11 @@ use tessera_federation::machine;
 use tessera_federation::machine::contracts::unaware_until;
 use tessera_federation::wire::v1::{CONSENT, REVOCATION};
 use tessera_policy::ConsentId;
-use tessera_storage::engine::{Batch, prefix_end, wait_durable};
+use tessera_storage::engine::{Batch, Ticket, prefix_end};
 
-use super::vault::Shelf;
-use super::{Member, rfc3339};
+use crate::ledger::Ledger;
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
 
 /// The core's clocks may differ from each other, and the holder's from theirs.
 const SKEW_MS: u64 = 2 * CLOCK_SKEW_MS_MAX;
@@ -30,6 +33,15 @@ const SKEW_MS: u64 = 2 * CLOCK_SKEW_MS_MAX;
 const DEADLINE_PREFIX: &[u8] = b"refusal deadline/";
 const CURSOR_KEY: &[u8] = b"refusal cursor";
 const RECORD_BYTES_MAX: usize = 64;
+
+/// The times of a revocation or denial; `None` until its entry is certified.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RevocationTimes {
+    /// Also `None` while the entry is pruned here.
+    pub recorded: Option<UnixMillis>,
+    /// From then on no holder acts against it, reachable or not.
+    pub deadline: Option<UnixMillis>,
+}
 
 /// How far deadlines have been noted.
 #[derive(Default, Serialize, Deserialize)]
@@ -42,83 +54,94 @@ struct Cursor {
     noted: u64,
 }
 
+pub struct Deadlines {
+    store: Arc<Store>,
+    ledger: Arc<Ledger>,
+    /// The ticket of the deadline that was fixed last.
+    last_fixed: Mutex<Ticket>,
+}
+
 fn deadline_key(size: u64) -> Vec<u8> {
     [DEADLINE_PREFIX, &size.to_be_bytes()].concat()
 }
 
-impl Member {
+impl Deadlines {
+    pub(crate) fn new(store: Arc<Store>, ledger: Arc<Ledger>) -> Self {
+        Self { store, ledger, last_fixed: Mutex::new(Ticket::ZERO) }
+    }
+
     /// Notes the deadline of the consents and revocations that `certificate` is the first to cover. After a failure a
     /// later certificate gives the deadline.
-    pub(super) fn note_deadline(&self, certificate: &Certificate) {
-        if let Err(error) = self.try_note_deadline(certificate) {
-            tracing::debug!(error = format!("{error:#}"), "failed to note a revocation deadline; will retry");
+    pub(crate) fn observe_certificate(&self, certificate: &Certificate) {
+        if let Err(error) = self.note(certificate) {
+            tracing::debug!(%error, "failed to note a revocation deadline; will retry");
         }
     }
 
-    fn try_note_deadline(&self, certificate: &Certificate) -> anyhow::Result<()> {
-        let (view, size) = (self.replica.view(), certificate.checkpoint().size.0);
+    fn note(&self, certificate: &Certificate) -> Result<()> {
+        let (view, size) = (self.ledger.state(), certificate.checkpoint().size.0);
         let cursor = view.get(META, CURSOR_KEY)?.map(|bytes| decode("deadline cursor", &bytes, RECORD_BYTES_MAX));
         let cursor: Cursor = cursor.transpose()?.unwrap_or_default();
         if size <= cursor.noted {
             return Ok(());
         }
         let count = machine::count(view, CONSENT)? + machine::count(view, REVOCATION)?;
-        let needed = if count == cursor.count { cursor.needed } else { self.replica.size().0 };
+        let needed = if count == cursor.count { cursor.needed } else { self.ledger.replica().size().0 };
         if needed <= cursor.noted {
             return Ok(());
         }
         let mut batch = Batch::new();
         batch.put(META, deadline_key(size), encode(&self.deadline_after(certificate.time())?));
         batch.put(META, CURSOR_KEY, encode(&Cursor { count, needed, noted: size }));
-        Ok(self.replica.engine().submit(batch).map(drop)?)
+        Ok(self.ledger.replica().engine().submit(batch).map(drop)?)
     }
 
     /// When a holder stops whose newest certificate is dated `certified`, under any contract that it may believe in.
-    fn deadline_after(&self, certified: UnixMillis) -> anyhow::Result<UnixMillis> {
-        let by_contract = unaware_until(self.replica.view(), certified)?;
-        let deadline = by_contract.max(certified.plus_ms(self.domain.freshness_limit_ms)).plus_ms(SKEW_MS);
+    fn deadline_after(&self, certified: UnixMillis) -> Result<UnixMillis> {
+        let by_contract = unaware_until(self.ledger.state(), certified)?;
+        let deadline = by_contract.max(certified.plus_ms(self.ledger.domain().freshness_limit_ms)).plus_ms(SKEW_MS);
         // Times are shown in whole seconds, and a bound must not be rounded down.
         Ok(UnixMillis::from_seconds(deadline.0.div_ceil(1_000)))
     }
 
-    fn noted_deadline(&self, index: LedgerIndex) -> anyhow::Result<Option<UnixMillis>> {
+    fn noted_deadline(&self, index: LedgerIndex) -> Result<Option<UnixMillis>> {
         let (from, to) = (deadline_key(index.0 + 1), prefix_end(DEADLINE_PREFIX));
-        let first = self.replica.view().scan(META, &from, to.as_deref(), 1)?.pop();
+        let first = self.ledger.state().scan(META, &from, to.as_deref(), 1)?.pop();
         Ok(first.map(|(_, bytes)| decode("deadline", &bytes, RECORD_BYTES_MAX)).transpose()?)
     }
 
     /// The ledger's time of a certified entry; `None` also while the entry is pruned here.
-    pub(super) fn recorded_time(&self, index: LedgerIndex) -> anyhow::Result<Option<UnixMillis>> {
-        let entry = if self.is_certified(index) { self.replica.kept_entry(index)? } else { None };
+    pub(super) fn recorded_time(&self, index: LedgerIndex) -> Result<Option<UnixMillis>> {
+        let entry = if self.ledger.is_certified(index) { self.ledger.replica().kept_entry(index)? } else { None };
         Ok(entry.map(|entry| Leaf::from_bytes(&entry.leaf)).transpose()?.map(|leaf| leaf.time))
     }
 
-    /// From when no holder, reachable or not, acts against the entry at `index`, which revokes the grant `consent` or is
-    /// the denial `consent`. `None` until the entry is certified.
-    fn deadline(&self, consent: &ConsentId, index: LedgerIndex) -> anyhow::Result<Option<UnixMillis>> {
-        let newest = self.replica.certificate().filter(|certificate| certificate.checkpoint().size.contains(index));
+    /// Stores and returns the deadline of the entry at `index`, which revokes the grant `consent` or is the denial
+    /// `consent`. What a patient was told then stays the same, even if the ledger is deleted and downloaded again.
+    pub(super) fn fix(&self, consent: &ConsentId, index: LedgerIndex) -> Result<Option<UnixMillis>> {
+        let newest = self.ledger.replica().certificate().filter(|newest| newest.checkpoint().size.contains(index));
         let Some(newest) = newest else { return Ok(None) };
-        let engine = &**self.archive.engine();
+        let mut last_fixed = lock(&self.last_fixed);
         // The first time is unused; earlier versions showed it as the recorded time.
-        let told: Option<(UnixMillis, UnixMillis)> =
-            self.vault.get(engine, Shelf::RevocationTimes, consent.as_bytes())?;
-        if let Some((_, deadline)) = told {
+        let fixed: Option<(UnixMillis, UnixMillis)> = self.store.get(Prefix::RevocationTimes, consent.as_bytes())?;
+        if let Some((_, deadline)) = fixed {
             return Ok(Some(deadline));
         }
         let deadline = self.noted_deadline(index)?.map_or_else(|| self.deadline_after(newest.time()), Ok)?;
         // A certificate may be dated slightly before the entry, by another node's clock.
         let recorded = self.recorded_time(index)?.unwrap_or_default();
-        let deadline = deadline.max(recorded.plus_ms(self.domain.freshness_limit_ms + SKEW_MS));
-        // What a patient was told stays the same, even if the ledger is deleted and downloaded again.
-        let mut batch = Batch::new();
-        self.vault.put(&mut batch, Shelf::RevocationTimes, consent.as_bytes(), &(recorded, deadline));
-        wait_durable(engine, engine.submit(batch)?)?;
+        let deadline = deadline.max(recorded.plus_ms(self.ledger.domain().freshness_limit_ms + SKEW_MS));
+        *last_fixed = self.store.write(Prefix::RevocationTimes, consent.as_bytes(), &(recorded, deadline))?;
         Ok(Some(deadline))
     }
 
-    /// The [recorded time](Self::recorded_time) and the [deadline](Self::deadline), in RFC 3339.
-    pub fn bounds(&self, consent: &ConsentId, index: LedgerIndex) -> anyhow::Result<(Option<String>, Option<String>)> {
-        let text = |time: Option<UnixMillis>| time.map(|time| rfc3339(time.0));
-        Ok((text(self.recorded_time(index)?), text(self.deadline(consent, index)?)))
+    /// The times to tell the patient. The deadline is durable when this returns.
+    pub(crate) async fn times(&self, consent: &ConsentId, index: LedgerIndex) -> Result<RevocationTimes> {
+        let times = RevocationTimes { recorded: self.recorded_time(index)?, deadline: self.fix(consent, index)? };
+        let ticket = *lock(&self.last_fixed);
+        if ticket > self.store.engine().durable() {
+            self.store.durable(ticket).await?;
+        }
+        Ok(times)
     }
 }

@@ -1,137 +1,105 @@
-//! Explains denials: which ones block a request, how the patient lifts them, and what access remains afterwards.
+//! Explains denials: which ones block a request, and what access remains after one is lifted.
 
 use std::collections::BTreeSet;
 
-use anyhow::Context;
-use tessera_consensus::wire::v1::Leaf;
-use tessera_consensus::{Lane, SiteId};
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::history::FoundConsent;
-use tessera_federation::machine;
 use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof};
 use tessera_federation::{policy_site, policy_time};
-use tessera_policy::{
-    ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, Purpose, PurposeScope, StudyScope, Uid,
-};
+use tessera_policy::{ConsentId, ConsentTerms, Grantee, Identifier, Purpose, Uid};
 
-use super::history::Person;
-use super::lookups::{Asked, Occasion};
-use super::vault::Shelf;
-use super::{Member, locked};
-use crate::control::wire::{ConsentDone, ConsentRevokeCall};
+use super::terms::{includes, is_denial, overlap};
+use super::{ConsentError, Consents, RevokeConsent};
+use crate::features::history::{Occasion, Person};
+use crate::ledger::Ledger;
+use crate::store::Prefix;
+use crate::{Caller, Result};
 
-impl Member {
-    /// One sentence for each denial that refuses this site the study, with the way to lift it.
-    pub(super) fn denial_advice(&self, person: &Person, study: &Uid, purpose: Purpose) -> anyhow::Result<Vec<String>> {
-        let site = policy_site(&self.config.default_site().id);
-        let blocks = |denial: &&FoundConsent| {
-            let terms = &denial.details.terms;
-            terms.covers_requester(&site, purpose) && terms.purposes().covers(purpose) && terms.studies().covers(study)
-        };
-        self.denials_in_force(&person.found.consents).filter(blocks).map(|denial| self.how_to_lift(denial)).collect()
+/// A denial in force. Only its author can lift it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BlockingDenial {
+    pub denial: ConsentId,
+    pub author: SiteId,
+    /// Its revocation is in the ledger, and not certified yet.
+    pub is_being_lifted: bool,
+}
+
+impl BlockingDenial {
+    pub(super) fn of(found: &FoundConsent) -> Self {
+        let ConsentDetails { consent, author, .. } = &found.details;
+        Self { denial: *consent, author: author.clone(), is_being_lifted: found.revoked.is_some() }
     }
+}
 
-    fn how_to_lift(&self, denial: &FoundConsent) -> anyhow::Result<String> {
-        let ConsentDetails { consent, author, .. } = &denial.details;
-        if denial.revoked.is_some() {
-            return Ok(format!("denial {consent} applies until its revocation is certified; retry in a moment"));
-        }
-        let author = self.site_name(author)?;
-        Ok(format!(
-            "the patient withdrew consent at {author}, and denial {consent} overrides every consent, including new \
-             ones. To lift it, the patient must ask {author} to run `tessera consent revoke {consent}`"
-        ))
-    }
+/// The access within the scope of a lifted denial.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AccessAfterLifting {
+    /// Another denial covers all of it.
+    Closed(BlockingDenial),
+    /// `grants` apply again, and may be none. `others` still close a part.
+    Unblocked { grants: Vec<ConsentId>, others: Vec<BlockingDenial> },
+}
 
-    /// A denial applies until it expires or its revocation is certified.
-    fn denials_in_force<'a>(&self, found: &'a [FoundConsent]) -> impl Iterator<Item = &'a FoundConsent> {
-        let now = policy_time(self.recorded_now());
-        found.iter().filter(move |found| {
-            let is_lifted = found.revoked.is_some_and(|index| self.is_certified(index));
-            is_denial(found) && !is_lifted && !found.details.terms.is_expired(now)
-        })
-    }
+/// A denial applies until it expires or its revocation is certified.
+fn in_force<'a>(ledger: &'a Ledger, person: &'a Person, now: UnixMillis) -> impl Iterator<Item = &'a FoundConsent> {
+    person.found.consents.iter().filter(move |found| {
+        let is_lifted = found.revoked.is_some_and(|index| ledger.is_certified(index));
+        is_denial(&found.details.terms) && !is_lifted && !found.details.terms.is_expired(policy_time(now))
+    })
+}
 
-    /// Whether a consent was submitted as a denial. Its terms are sealed, but only denials use the urgent lane. This
-    /// selects wording and decides no access, because the author chooses the lane.
-    pub(super) async fn looks_like_denial(&self, consent: &ConsentId) -> anyhow::Result<bool> {
-        if let Some(sent) = self.sent_consent(consent)? {
-            return Ok(sent.details.terms.decision() == ConsentDecision::Deny);
-        }
-        let Some(record) = machine::consent(self.replica.view(), consent)? else { return Ok(false) };
-        self.bring_entries([record.index]).await?;
-        let Some(entry) = self.replica.kept_entry(record.index)? else { return Ok(false) };
-        Ok(Leaf::from_bytes(&entry.leaf)?.command.body.stream.lane == Lane::Urgent)
-    }
+/// The denials that refuse `requester` a study.
+pub(crate) fn blocking_denials(
+    ledger: &Ledger,
+    person: &Person,
+    now: UnixMillis,
+    requester: &SiteId,
+    study: &Uid,
+    purpose: Purpose,
+) -> Vec<BlockingDenial> {
+    let site = policy_site(requester);
+    let blocks = |terms: &ConsentTerms| {
+        terms.covers_requester(&site, purpose) && terms.purposes().covers(purpose) && terms.studies().covers(study)
+    };
+    in_force(ledger, person, now).filter(|denial| blocks(&denial.details.terms)).map(BlockingDenial::of).collect()
+}
 
-    /// Completes the answer to the revocation of a denial.
-    pub(super) async fn lifted(&self, denial: ConsentId, call: &ConsentRevokeCall, done: ConsentDone) -> ConsentDone {
-        // The revocation itself has succeeded, whatever the lookup does.
-        let access = self.look_up_access(denial, call, done.certified).await.unwrap_or_else(|error| {
-            format!(
-                "access is open again where a consent is in force and no other denial applies; check with `tessera \
-                 consent list` (this node could not tell: {error:#})"
-            )
-        });
-        ConsentDone { denied: true, effective_at_latest: None, access: Some(access), ..done }
-    }
-
-    async fn look_up_access(
+impl Consents {
+    pub(super) async fn access_after_lifting(
         &self,
-        denial: ConsentId,
-        call: &ConsentRevokeCall,
-        certified: bool,
-    ) -> anyhow::Result<String> {
-        anyhow::ensure!(certified, "the revocation is not certified yet");
-        let stored: Option<Identifier> =
-            self.vault.get(&**self.archive.engine(), Shelf::Consents, denial.as_bytes())?;
-        let identifier = match stored {
+        caller: &Caller,
+        request: &RevokeConsent,
+    ) -> Result<AccessAfterLifting> {
+        let identifier = match self.store.get::<Identifier>(Prefix::Consents, request.consent.as_bytes())? {
             Some(identifier) => identifier,
-            None => self.parse_patient(call.id.as_ref().context("no patient was specified with --id")?)?,
+            None => self.input.parse(request.patient.as_ref().ok_or(ConsentError::PatientRequired)?)?,
         };
-        let person = self.person(&identifier, Asked { occasion: Occasion::Revocation, user: &call.user }).await?;
-        let lacks_pruned = self.lacks_old_entries() && !person.missing.is_empty();
-        anyhow::ensure!(!person.is_partial && !lacks_pruned, "some of the patient's records are unavailable");
-        let lifted = person.found.consents.iter().find(|found| found.details.consent == denial);
-        self.access_after(&lifted.context("the patient has no such denial")?.details.terms, &person)
-    }
-
-    /// What access there is to the scope of a lifted denial.
-    fn access_after(&self, lifted: &ConsentTerms, person: &Person) -> anyhow::Result<String> {
-        let others: Vec<&FoundConsent> = self
-            .denials_in_force(&person.found.consents)
-            .filter(|other| overlap(&other.details.terms, lifted))
-            .collect();
-        if let Some(other) = others.iter().find(|other| includes(&other.details.terms, lifted)) {
-            return Ok(format!("access stays closed, because another denial applies: {}", self.how_to_lift(other)?));
+        let person = self.persons.look_up(caller, &identifier, Occasion::Revocation).await?;
+        if person.is_partial() || (self.ledger.is_pruned() && !person.gaps.is_empty()) {
+            return Err(ConsentError::RecordsUnavailable.into());
         }
-        let grants = self.usable_grants(lifted, person)?;
-        let is_open = |grant: &&FoundConsent| !others.iter().any(|o| includes(&o.details.terms, &grant.details.terms));
-        let open: Vec<String> = grants.into_iter().filter(is_open).map(|g| g.details.consent.to_string()).collect();
-        let mut text = match open.is_empty() {
-            false => format!("access is open again under consent {}", open.join(", ")),
-            true => "the denial no longer blocks access, but no usable consent remains (a consent withdrawn at this \
-                     hospital stays void here): access is open again as soon as the patient gives a new consent"
-                .to_owned(),
-        };
-        for other in others {
-            text += &format!("; part of it stays closed: {}", self.how_to_lift(other)?);
+        let lifted = person.found.consents.iter().find(|found| found.details.consent == request.consent);
+        let scope = &lifted.ok_or(ConsentError::NoSuchDenial)?.details.terms;
+        let others: Vec<&FoundConsent> =
+            in_force(&self.ledger, &person, self.clock.now()).filter(|it| overlap(&it.details.terms, scope)).collect();
+        if let Some(other) = others.iter().find(|other| includes(&other.details.terms, scope)) {
+            return Ok(AccessAfterLifting::Closed(BlockingDenial::of(other)));
         }
-        Ok(text)
+        let is_open =
+            |grant: &&ConsentDetails| !others.iter().any(|other| includes(&other.details.terms, &grant.terms));
+        let grants = self.usable_grants(scope, &person)?.into_iter().filter(is_open).map(|it| it.consent).collect();
+        Ok(AccessAfterLifting::Unblocked { grants, others: others.into_iter().map(BlockingDenial::of).collect() })
     }
 
     /// The grants in force that overlap `scope` and that some holder would honour.
-    fn usable_grants<'a>(&self, scope: &ConsentTerms, person: &'a Person) -> anyhow::Result<Vec<&'a FoundConsent>> {
-        let confirmed = {
-            let _codes = locked(&self.codes);
-            self.would_confirm(&person.identifiers, &person.found.consents)?.0
-        };
-        let now = policy_time(self.recorded_now());
-        let mut usable = Vec::new();
-        for grant in person.found.consents.iter().filter(|found| !is_denial(found)) {
-            let terms = &grant.details.terms;
-            let is_in_force = grant.place.certified && grant.revoked.is_none() && !terms.is_expired(now);
-            if is_in_force && overlap(scope, terms) && self.has_holder(&grant.details, &confirmed)? {
-                usable.push(grant);
+    fn usable_grants<'a>(&self, scope: &ConsentTerms, person: &'a Person) -> Result<Vec<&'a ConsentDetails>> {
+        let confirmed = self.codes.would_confirm(&person.identifiers, &person.found.consents)?;
+        let (now, mut usable) = (policy_time(self.clock.now()), Vec::new());
+        for FoundConsent { place, details, revoked, .. } in &person.found.consents {
+            let terms = &details.terms;
+            let is_in_force = !is_denial(terms) && place.certified && revoked.is_none() && !terms.is_expired(now);
+            if is_in_force && overlap(scope, terms) && self.has_holder(details, &confirmed)? {
+                usable.push(details);
             }
         }
         Ok(usable)
@@ -139,52 +107,19 @@ impl Member {
 
     /// Whether a holder counts the grant's evidence. A grant withdrawn here stays void for this site, both as a holder
     /// and as the requester.
-    fn has_holder(&self, grant: &ConsentDetails, confirmed: &BTreeSet<ConsentId>) -> anyhow::Result<bool> {
+    fn has_holder(&self, grant: &ConsentDetails, confirmed: &BTreeSet<ConsentId>) -> Result<bool> {
         let is_grantee = |site: &SiteId| *grant.terms.grantee() == Grantee::Site(policy_site(site));
-        let is_void_here = self.is_revoked_here(&grant.consent)?;
-        if is_void_here && self.config.site.iter().any(|own| is_grantee(&own.id)) {
+        let is_void_here = self.records.is_revoked_here(&grant.consent)?;
+        if is_void_here && self.config.sites.iter().any(|own| is_grantee(&own.id)) {
             return Ok(false);
         }
         let issuer = match &grant.proof {
-            EvidenceProof::Code { site, .. } if !self.is_own(site) || confirmed.contains(&grant.consent) => Some(site),
+            EvidenceProof::Code { site, .. } if !self.config.is_own(site) || confirmed.contains(&grant.consent) => {
+                Some(site)
+            }
             _ => None,
         };
         let mut holders = issuer.into_iter().chain([&grant.author]);
-        Ok(holders.any(|site| !(is_grantee(site) || is_void_here && self.is_own(site))))
+        Ok(holders.any(|site| !(is_grantee(site) || is_void_here && self.config.is_own(site))))
     }
-}
-
-fn is_denial(found: &FoundConsent) -> bool {
-    found.details.terms.decision() == ConsentDecision::Deny
-}
-
-/// Whether some request falls under both.
-fn overlap(one: &ConsentTerms, other: &ConsentTerms) -> bool {
-    let grantees = match (one.grantee(), other.grantee()) {
-        (Grantee::Site(one), Grantee::Site(other)) => one == other,
-        _ => true,
-    };
-    let purposes = match (one.purposes(), other.purposes()) {
-        (PurposeScope::Only(one), PurposeScope::Only(other)) => !one.is_disjoint(other),
-        _ => true,
-    };
-    let studies = match (one.studies(), other.studies()) {
-        (StudyScope::Studies(one), StudyScope::Studies(other)) => !one.is_disjoint(other),
-        _ => true,
-    };
-    grantees && purposes && studies
-}
-
-/// Whether `denial` covers every request that falls under `other`.
-fn includes(denial: &ConsentTerms, other: &ConsentTerms) -> bool {
-    let grantees = *denial.grantee() == Grantee::AllTreatingSites || denial.grantee() == other.grantee();
-    let purposes = match other.purposes() {
-        PurposeScope::Any => *denial.purposes() == PurposeScope::Any,
-        PurposeScope::Only(purposes) => purposes.iter().all(|purpose| denial.purposes().covers(*purpose)),
-    };
-    let studies = match other.studies() {
-        StudyScope::All => *denial.studies() == StudyScope::All,
-        StudyScope::Studies(studies) => studies.iter().all(|study| denial.studies().covers(study)),
-    };
-    grantees && purposes && studies
 }

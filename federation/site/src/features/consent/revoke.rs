@@ -1,245 +1,168 @@
-//! Taking a consent back, wherever the patient says so, and from when on every holder refuses.
+//! Revokes a consent, at whichever site the patient asks.
 //!
-//! The patient's word counts here first: before anything is sent, it is durable that the consent opens nothing at
-//! this site. Then it goes to the ledger. Only a node of the site that recorded a consent can revoke it there; at any
-//! other site the same is reached by a *denial* with the same terms under the same number. A denial outranks grants
-//! at every holder that finds it and needs no evidence: what is refused wrongly costs a question, what is sent wrongly
-//! stays known. The denial is this site's, so this site can take it back when the patient wants it.
-//!
-//! Not here: when it takes effect (`revocation_times`), and what a denial blocks (`denials`).
+//! The revocation takes effect at this site first, durably, and then goes to the ledger. Only the site that recorded a
+//! consent can revoke it there. Any other site records a denial with the same terms, which overrides grants at every
+//! holder and needs no evidence: a wrong refusal costs a question, and a wrong disclosure cannot be undone.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
-use anyhow::{bail, ensure};
-use serde::{Deserialize, Serialize};
-use tessera_consensus::kernel::{self, Rejection};
-use tessera_consensus::{Lane, LedgerIndex};
-use tessera_federation::machine::rejections;
+use tessera_consensus::Lane;
+use tessera_consensus::wire::v1::Leaf;
 use tessera_federation::machine::{self, ConsentRecord};
-use tessera_federation::outbox::{Draft, OutboxError};
-use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, RevocationPublic};
-use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms};
+use tessera_federation::outbox::Draft;
+use tessera_federation::wire::v1::EvidenceProof;
+use tessera_policy::{ConsentId, ConsentTerms};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::Member;
-use super::history::Person;
-use super::lookups::{Asked, Occasion};
-use super::registrar::matter_of_consent;
-use super::vault::{Shelf, VaultError};
-use crate::control::wire::{ConsentDone, ConsentRevokeCall};
+use super::grant::Awaited;
+use super::recorder::revocation_draft;
+use super::terms::{denial_of, is_denial};
+use super::{AccessAfterLifting, ConsentError, Consents, Submitted};
+use crate::features::history::{Occasion, Person};
+use crate::{Caller, Result, SiteError};
 
-/// The patient took this consent back here.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-struct RevokedHere {
-    /// Why the ledger rejected the revocation.
-    rejected: Option<u16>,
-    /// Entries of the ledger, as far as it was here when the patient first said so.
-    size: u64,
+#[derive(Debug)]
+pub struct RevokeConsent {
+    pub consent: ConsentId,
+    /// An identifier as it was typed. It is needed if another site recorded the consent.
+    pub patient: Option<String>,
 }
 
-impl Member {
-    pub async fn revoke(self: &Arc<Self>, call: ConsentRevokeCall) -> anyhow::Result<ConsentDone> {
-        let consent: ConsentId =
-            call.consent.parse().map_err(|_| anyhow::anyhow!("invalid consent ID {}", call.consent))?;
-        match machine::consent(self.replica.view(), &consent)? {
+/// In every case the consent authorises nothing at this site any more. `author` names the hospitals that can revoke it.
+#[derive(Debug)]
+pub enum Revoked {
+    Grant(Submitted),
+    /// A denial was lifted. What access there is now may be unknown.
+    Denial {
+        revocation: Submitted,
+        access: Result<AccessAfterLifting>,
+    },
+    /// Another site recorded the grant, so this site has denied the same terms.
+    ByDenial {
+        denial: Submitted,
+        author: String,
+    },
+    /// Another site recorded the grant, and other hospitals may still act on it.
+    OnlyHere {
+        why: NoDenial,
+        author: String,
+    },
+}
+
+/// Why no denial was recorded.
+#[derive(Debug)]
+pub enum NoDenial {
+    PatientNotGiven,
+    LookupFailed(SiteError),
+    NotThisPatients,
+    NotRecorded(SiteError),
+}
+
+impl Consents {
+    pub async fn revoke(&self, caller: &Caller, request: RevokeConsent) -> Result<Revoked> {
+        let consent = request.consent;
+        match machine::consent(self.ledger.state(), &consent)? {
             Some(known) if known.revoked.is_some() => {}
-            Some(known) if self.may_change(&known.node)? => {
-                // After a recovery of the core what is not certified may come again behind its revocation.
-                let follows = !self.is_certified(known.index) && self.revoke_when_taken(consent).await?;
+            Some(known) if self.ledger.may_change(&known.node)? => {
+                // After a recovery of the core, an uncertified consent could follow its own revocation.
+                let follows = !self.ledger.is_certified(known.index) && self.revoke_pending(&consent).await?;
                 if !follows {
-                    self.refuse_here(consent, vec![Self::revocation_draft(consent)]).await?;
+                    self.revoke_here(&consent, vec![revocation_draft(consent)]).await?;
                 }
             }
-            Some(known) => return self.deny_instead(consent, &known, &call).await,
-            None => {
-                let follows = self.revoke_when_taken(consent).await?;
-                ensure!(follows, "consent {consent} was not found in the ledger or on this node");
-            }
+            Some(known) => return self.deny_instead(caller, &request, &known).await,
+            None if self.revoke_pending(&consent).await? => {}
+            None => return Err(ConsentError::NotFound(consent).into()),
         }
-        // Asked first: a denial that never reaches the ledger is forgotten while the answer is awaited.
-        let is_denial = self.looks_like_denial(&consent).await?;
-        let done = self.await_consent(consent, true).await?;
-        Ok(if is_denial { self.lifted(consent, &call, done).await } else { done })
+        // Checked first, because a denial that never reaches the ledger is forgotten during the wait.
+        let was_denial = self.looks_like_denial(&consent).await?;
+        let mut revocation = self.await_certified(consent, Awaited::Revocation).await?;
+        if !was_denial {
+            return Ok(Revoked::Grant(revocation));
+        }
+        // A holder that never hears of it goes on refusing, so lifting a denial has no deadline.
+        revocation.times.deadline = None;
+        let access = match revocation.is_certified {
+            true => self.access_after_lifting(caller, &request).await,
+            false => Err(ConsentError::NotCertified.into()),
+        };
+        Ok(Revoked::Denial { revocation, access })
     }
 
-    pub fn revocation_draft(consent: ConsentId) -> Draft {
-        Draft {
-            lane: Lane::Urgent,
-            kind: v1::REVOCATION,
-            public: RevocationPublic { version: v1::VERSION, consent }.to_bytes(),
-            sealed: None,
-            matter: matter_of_consent(consent, true),
-        }
-    }
-
-    /// From here on the consent opens nothing at this site, whatever becomes of `drafts`; running transfers are
-    /// decided again.
-    async fn refuse_here(&self, consent: ConsentId, drafts: Vec<Draft>) -> anyhow::Result<()> {
+    /// Makes the consent void at this site, even if the outbox has no room for `drafts`.
+    async fn revoke_here(&self, consent: &ConsentId, drafts: Vec<Draft>) -> Result<()> {
         let mut batch = Batch::new();
-        self.put_revoked(&mut batch, &consent, None)?;
-        match self.outbox.enqueue(drafts, batch.clone()) {
-            // It opens nothing here all the same.
-            Err(full @ OutboxError::Full { .. }) => {
-                self.refused(self.outbox.enqueue(Vec::new(), batch)?).await?;
-                Err(full.into())
-            }
-            enqueued => self.refused(enqueued?).await,
+        self.records.put_revoked(&mut batch, consent, None)?;
+        match self.commands.enqueue(drafts, batch.clone()) {
+            Err(full) if full.is_outbox_full() => self.enforce(self.store.submit(batch)?).await.and(Err(full)),
+            queued => self.enforce(queued?).await,
         }
     }
 
-    async fn refused(&self, ticket: Ticket) -> anyhow::Result<()> {
-        self.refuses_more();
-        self.wake_sender();
-        self.durable(ticket).await
+    /// Returns `false` if the consent is not pending.
+    async fn revoke_pending(&self, consent: &ConsentId) -> Result<bool> {
+        let Some(ticket) = self.recorder.revoke_pending(consent)? else { return Ok(false) };
+        self.enforce(ticket).await.map(|()| true)
     }
 
-    /// The grant is still on its way: its revocation follows it as soon as the ledger has it. `false`: it is not.
-    pub(super) async fn revoke_when_taken(&self, consent: ConsentId) -> anyhow::Result<bool> {
-        let ticket = {
-            let _writing = self.archive.catalogue().lock();
-            let Some(mut sent) = self.sent_consent(&consent)? else { return Ok(false) };
-            sent.revoke = true;
-            let mut batch = Batch::new();
-            self.vault.put(&mut batch, Shelf::ConsentsSent, consent.as_bytes(), &sent);
-            self.put_revoked(&mut batch, &consent, None)?;
-            self.archive.engine().submit(batch)?
-        };
-        // Not before: a round that began earlier would pass it over.
-        self.consents_again.store(true, Ordering::Relaxed);
-        self.refused(ticket).await?;
-        Ok(true)
+    /// Has running transfers decided again, and waits until the local revocation is durable.
+    async fn enforce(&self, ticket: Ticket) -> Result<()> {
+        self.changes.local_change();
+        self.store.durable(ticket).await
     }
 
-    /// Another site recorded it: refuse here, and write this site's denial.
-    async fn deny_instead(
-        self: &Arc<Self>,
-        consent: ConsentId,
-        known: &ConsentRecord,
-        call: &ConsentRevokeCall,
-    ) -> anyhow::Result<ConsentDone> {
-        self.refuse_here(consent, Vec::new()).await?;
-        let author = self.author(known)?;
-        let undone = |why: String| ConsentDone {
-            consent: consent.to_string(),
-            undone: vec![
-                why,
-                format!("other hospitals may still act on the consent: have it revoked at {author} as well"),
-            ],
-            ..ConsentDone::default()
+    async fn deny_instead(&self, caller: &Caller, request: &RevokeConsent, known: &ConsentRecord) -> Result<Revoked> {
+        let consent = request.consent;
+        self.revoke_here(&consent, Vec::new()).await?;
+        let names: Vec<String> = self.ledger.sites_of(&known.node)?.into_iter().map(|site| site.legal_name).collect();
+        let author = names.join(", ");
+        let only_here = |why| Ok(Revoked::OnlyHere { why, author: author.clone() });
+        let foreign_denial = || Err(ConsentError::ForeignDenial { denial: consent, author: author.clone() }.into());
+        let patient = match &request.patient {
+            Some(patient) => self.input.parse(patient)?,
+            None if self.looks_like_denial(&consent).await? => return foreign_denial(),
+            None => return only_here(NoDenial::PatientNotGiven),
         };
-        let is_a_denial = format!(
-            "cannot revoke {consent} here: it is a denial, and it stays in force. Only {author}, which recorded it, can \
-             lift it: the patient must ask there"
-        );
-        let Some(id) = &call.id else {
-            ensure!(!self.looks_like_denial(&consent).await?, is_a_denial);
-            return Ok(undone(format!(
-                "nothing was written to the ledger: only {author}, which recorded the consent, can revoke it. Specify \
-                 the patient (--id) to record a denial that every hospital enforces"
-            )));
-        };
-        let asked = Asked { occasion: Occasion::Revocation, user: &call.user };
-        let person = match self.person(&self.parse_patient(id)?, asked).await {
+        let person = match self.persons.look_up(caller, &patient, Occasion::Revocation).await {
             Ok(person) => person,
-            Err(error) => return Ok(undone(format!("nothing was written to the ledger: {error:#}"))),
+            Err(error) => return only_here(NoDenial::LookupFailed(error)),
         };
         let found = person.found.consents.iter().find(|found| found.details.consent == consent);
-        let Some((found, identifier)) = found.zip(person.consents_under.get(&consent)) else {
-            return Ok(undone("nothing was written to the ledger: this patient has no such consent".into()));
+        let Some((found, under)) = found.zip(person.consents_under.get(&consent)) else {
+            return only_here(NoDenial::NotThisPatients);
         };
-        ensure!(found.details.terms.decision() == ConsentDecision::Grant, is_a_denial);
-        let terms = denial(&found.details.terms)?;
+        if is_denial(&found.details.terms) {
+            return foreign_denial();
+        }
+        let terms = denial_of(&found.details.terms)?;
         let denial = match self.own_denial(&person, &terms) {
-            Some(denial) => denial,
-            None => match self.record_consent(identifier.clone(), terms, None).await {
-                Ok(denial) => denial,
-                Err(error) => {
-                    return Ok(undone(format!(
-                        "the denial was not recorded: {error:#}. Only this hospital refuses access from now on: run \
-                         the command again"
-                    )));
-                }
-            },
+            Some(denial) => Ok(denial),
+            None => self.recorder.record(&caller.site, under.clone(), terms, |_, _| EvidenceProof::Attestation).await,
         };
-        let mut done = self.await_consent(denial, false).await?;
-        if let Some(index) = done.ledger_index {
-            (done.recorded_at, done.effective_at_latest) = self.bounds(&denial, LedgerIndex(index))?;
+        let mut denial = match denial {
+            Ok(denial) => self.await_certified(denial, Awaited::Consent).await?,
+            Err(error) => return only_here(NoDenial::NotRecorded(error)),
+        };
+        if let Some(index) = denial.index {
+            denial.times = self.deadlines.times(&denial.consent, index).await?;
         }
-        done.denial = Some(std::mem::replace(&mut done.consent, consent.to_string()));
-        done.undone = vec![format!(
-            "the consent itself stays in the ledger, because only {author} can revoke it; the denial overrides it"
-        )];
-        Ok(done)
+        Ok(Revoked::ByDenial { denial, author })
     }
 
-    /// This site's denial of the same, if it is in force: who asks twice gets the first answer.
-    fn own_denial(&self, person: &Person, denial: &ConsentTerms) -> Option<ConsentId> {
-        let same = person.found.consents.iter().find(|found| {
-            let own = self.config.site.iter().any(|own| own.id == found.details.author);
-            own && found.revoked.is_none() && found.details.terms == *denial
-        });
-        same.map(|found| found.details.consent)
+    /// This node's denial with these terms, if one is in force, so that a repeated request gets the same answer.
+    fn own_denial(&self, person: &Person, terms: &ConsentTerms) -> Option<ConsentId> {
+        let in_force = person.found.consents.iter().filter(|found| found.revoked.is_none());
+        let mut own = in_force.map(|found| &found.details).filter(|details| self.config.is_own(&details.author));
+        own.find(|details| details.terms == *terms).map(|details| details.consent)
     }
 
-    /// The names of those who recorded a consent.
-    fn author(&self, known: &ConsentRecord) -> anyhow::Result<String> {
-        let author = kernel::node(self.replica.view(), &known.node)?;
-        let sites = author.map(|author| author.join.join.sites).unwrap_or_default();
-        Ok(sites.into_iter().map(|site| site.legal_name).collect::<Vec<_>>().join(", "))
-    }
-
-    pub fn is_revoked_here(&self, consent: &ConsentId) -> anyhow::Result<bool> {
-        Ok(self.revoked_record(consent)?.is_some())
-    }
-
-    pub fn rejected_revocation(&self, consent: &ConsentId) -> anyhow::Result<Option<u16>> {
-        Ok(self.revoked_record(consent)?.and_then(|record| record.rejected))
-    }
-
-    /// Entries that the ledger had here when the consent was first taken back at this site; `None`: it was not. What
-    /// was decided on a longer ledger was decided without that consent, for it opens nothing any more.
-    pub fn revoked_here_at(&self, consent: &ConsentId) -> anyhow::Result<Option<u64>> {
-        Ok(self.revoked_record(consent)?.map(|record| record.size))
-    }
-
-    /// That there is a record is the patient's word, readable or not. One that can't be read (it is damaged, or of a
-    /// version that kept no size) counts as made when this process began, so that it closes what was fetched before.
-    fn revoked_record(&self, consent: &ConsentId) -> anyhow::Result<Option<RevokedHere>> {
-        match self.vault.get(&**self.archive.engine(), Shelf::RevokedHere, consent.as_bytes()) {
-            Err(VaultError::Damaged) => Ok(Some(RevokedHere { rejected: None, size: self.opened_size.0 })),
-            read => Ok(read?),
+    /// Whether a consent was submitted as a denial. Its terms are sealed, but only denials use the urgent lane. This
+    /// selects the answer's form and decides no access, because the author chooses the lane.
+    async fn looks_like_denial(&self, consent: &ConsentId) -> Result<bool> {
+        if let Some(pending) = self.records.pending(consent)? {
+            return Ok(is_denial(&pending.details.terms));
         }
+        let Some(record) = machine::consent(self.ledger.state(), consent)? else { return Ok(false) };
+        self.pruned.restore(vec![record.index]).await?;
+        let Some(entry) = self.ledger.replica().kept_entry(record.index)? else { return Ok(false) };
+        Ok(Leaf::from_bytes(&entry.leaf)?.command.body.stream.lane == Lane::Urgent)
     }
-
-    /// Saying it again moves nothing: what was fetched in between rests on another consent.
-    fn put_revoked(&self, batch: &mut Batch, consent: &ConsentId, rejected: Option<u16>) -> anyhow::Result<()> {
-        let known = self.revoked_record(consent)?;
-        let size = known.map_or_else(|| self.replica.size().0, |known| known.size);
-        self.vault.put(batch, Shelf::RevokedHere, consent.as_bytes(), &RevokedHere { rejected, size });
-        Ok(())
-    }
-
-    /// The ledger has settled a revocation of this node.
-    pub fn revocation_settled(&self, consent: ConsentId, outcome: Result<(), Rejection>) -> anyhow::Result<()> {
-        let index = machine::consent(self.replica.view(), &consent)?.and_then(|record| record.revoked);
-        match (outcome, index) {
-            // Stores the deadline with the archive, where it survives the loss of the ledger.
-            (Ok(()) | Err(rejections::ENDED_BEFORE), Some(index)) => self.bounds(&consent, index).map(drop),
-            (Ok(()), None) => bail!("an accepted revocation is missing from the ledger state"),
-            (Err(rejection), _) => {
-                let mut batch = Batch::new();
-                self.put_revoked(&mut batch, &consent, Some(rejection.0))?;
-                Ok(self.archive.submit(batch)?)
-            }
-        }
-    }
-}
-
-/// The denial of exactly what was granted.
-fn denial(granted: &ConsentTerms) -> anyhow::Result<ConsentTerms> {
-    let (grantee, studies, purposes) = (granted.grantee(), granted.studies(), granted.purposes());
-    let (grantee, studies, purposes) = (grantee.clone(), studies.clone(), purposes.clone());
-    Ok(ConsentTerms::new(ConsentDecision::Deny, grantee, studies, purposes, granted.not_after())?)
 }

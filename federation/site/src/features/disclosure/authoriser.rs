@@ -1,152 +1,161 @@
-//! This node as a holder: what the rules say to a request for its own examinations.
-//!
-//! What counts and what does not is decided in `federation` (`deciding`); here the patient's numbers, keys and codes and
-//! the catalogue's facts are fetched for it.
+//! Decides a request for one of this site's studies. The rules are in [`tessera_federation::deciding`] and the policy
+//! crate; this collects the patient's identifiers, consents and codes, and the study's facts.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::deciding::{Inquiry, Present, Wanted, Witness, question};
-use tessera_federation::history::{self, FoundConsent};
-use tessera_federation::policy_site;
+use tessera_federation::deciding::{Agreed, Inquiry, Present, Wanted, Witness, question};
+use tessera_federation::{history, policy_site};
 use tessera_policy::{
-    ConsentDecision, ConsentId, Decision, Defect, Identifier, KnownConsent, Modality, Purpose, ReleaseState,
-    StudyFacts, Uid, UserAssertion, VisibilityClass,
+    ConsentDecision, Decision, Defect, Identifier, KnownConsent, Modality, Purpose, ReleaseState, Rules, StudyFacts,
+    Uid, UserAssertion, VisibilityClass,
 };
-use tessera_site::catalogue::{self, holds};
 
-use super::Member;
-use super::registrar::Registration;
+use super::DisclosureError;
+use crate::catalogue::{self, Catalogue, StudyRecord, holds};
+use crate::clock::Clock;
+use crate::features::consent::{Codes, ConsentRecords};
+use crate::features::history::UnreadableRecords;
+use crate::features::identity::{Identities, Links};
+use crate::features::registration::{Registration, Registrations};
+use crate::ledger::Ledger;
+use crate::patient_keys::{Caching, PatientKeys};
+use crate::{Result, SiteConfig};
 
-const PAUSED: &str =
-    "the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
-const IN_DOUBT: &str = "the patient data in this study conflict with the holder's other records, so a patient-wide consent \
-    does not cover it; ask the holder to resolve the conflict, or obtain a consent for this study alone";
-
-/// The rules' answer, and until when it can stand at the latest.
-pub struct Decided {
-    pub decision: Decision,
-    /// When the first of the patient's consents ends: then it is decided again.
-    pub until: Option<UnixMillis>,
-    /// Set when a consent would allow the request, were it not for a doubt about whose the study is.
-    pub under_review: Option<&'static str>,
-}
-
-/// Who asks for what.
-pub struct Question {
+/// Who asks for which study, and why.
+pub struct AccessRequest {
     pub user: UserAssertion,
     pub requester: SiteId,
     pub purpose: Purpose,
     pub registration: Registration,
 }
 
-impl Member {
-    /// The numbers that this node gives the patient of a registration now, and whether the examination may be another
-    /// person's, who was examined with the patient's papers.
-    fn own_identifiers(&self, registration: &Registration) -> anyhow::Result<(Vec<Identifier>, bool)> {
-        let Some(study) = catalogue::study(&**self.archive.engine(), &registration.study)? else {
-            return Ok((vec![registration.identifier.clone()], false));
-        };
-        let resolution = self.resolve(&study)?;
-        let may_be_anothers = self.is_in_doubt(&study, &resolution)?;
-        if may_be_anothers {
-            // The cause may be the row of another patient ID, whose loading did not look at this study.
-            self.list_for_review(&study, &resolution)?;
+pub struct Verdict {
+    pub decision: Decision,
+    /// When the first of the patient's consents ends, and the request must be decided again.
+    pub until: Option<UnixMillis>,
+    /// Set if a consent would allow the request, were it not for a doubt about whose the study is.
+    pub review: Option<Review>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Review {
+    /// No consent authorises the study.
+    Paused,
+    /// Only a consent that names the study authorises it.
+    InDoubt,
+}
+
+pub struct Authoriser {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) rules: Arc<Rules>,
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) consents: Arc<ConsentRecords>,
+    pub(crate) codes: Arc<Codes>,
+    pub(crate) keys: Arc<PatientKeys>,
+    pub(crate) unreadable: Arc<UnreadableRecords>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+}
+
+impl Authoriser {
+    /// The rules' answer. The caller must treat an error as a refusal.
+    pub async fn decide(&self, request: &AccessRequest) -> Result<Verdict> {
+        if self.ledger.replica().is_diverged() {
+            return Err(DisclosureError::Diverged.into());
         }
-        Ok((std::iter::once(resolution.local).chain(resolution.linked).collect(), may_be_anothers))
+        let Registration { study: uid, identifier, .. } = &request.registration;
+        let study = catalogue::study(self.catalogue.view(), uid)?;
+        let (identifiers, is_in_doubt) = match &study {
+            Some(study) => self.identifiers_of(study)?,
+            None => (vec![identifier.clone()], false),
+        };
+        let consents = self.consents_of(identifiers, identifier).await?;
+        let (now, age_ms) = self.clock.trusted().unwrap_or_else(|_| (self.clock.wall(), None));
+        let present = Present { now, age_ms, limit_ms: self.ledger.domain().freshness_limit_ms };
+        let wanted = self.wanted(request, study.as_ref(), now)?;
+        let decide = |consents: Vec<KnownConsent>, review| {
+            let (request, until) = question(wanted.clone(), consents, present);
+            Verdict { decision: self.rules.decide(&request), until, review }
+        };
+        let is_paused = holds::is_paused(self.catalogue.view(), uid)?;
+        let verdict = decide(consents.clone(), None);
+        if matches!(verdict.decision, Decision::Deny { .. }) || !(is_paused || is_in_doubt) {
+            return Ok(verdict);
+        }
+        let counts = |known: &KnownConsent| {
+            known.terms.decision() == ConsentDecision::Deny
+                || (!is_paused && known.terms.studies().names(&wanted.study.study))
+        };
+        let review = if is_paused { Review::Paused } else { Review::InDoubt };
+        Ok(decide(consents.into_iter().filter(counts).collect(), Some(review)))
     }
 
-    /// The sites for which this node speaks.
-    pub(super) fn own_sites(&self) -> Vec<SiteId> {
-        self.config.site.iter().map(|own| own.id.clone()).collect()
+    /// What standing contracts allow between two sites; nothing if they cannot be read.
+    pub(super) fn agreed(&self, holder: &SiteId, requester: &SiteId, purpose: Purpose, now: UnixMillis) -> Agreed {
+        Agreed::between(self.ledger.replica(), holder, requester, purpose, now).unwrap_or_default()
     }
 
-    pub(super) fn is_own(&self, site: &SiteId) -> bool {
-        self.config.site.iter().any(|own| own.id == *site)
+    fn wanted(&self, request: &AccessRequest, study: Option<&StudyRecord>, now: UnixMillis) -> Result<Wanted> {
+        let AccessRequest { user, requester, purpose, registration } = request;
+        let modalities = study.into_iter().flat_map(|study| &study.modalities);
+        let is_withdrawn = self.registrations.is_withdrawn(&registration.study)?;
+        Ok(Wanted {
+            user: user.clone(),
+            requester: requester.clone(),
+            purpose: *purpose,
+            agreed: self.agreed(&registration.site, requester, *purpose, now),
+            study: StudyFacts {
+                study: Uid::parse(&registration.study)?,
+                holder: policy_site(&registration.site),
+                modalities: modalities.filter_map(|text| Modality::parse(text).ok()).collect(),
+                visibility: VisibilityClass::Open,
+                state: if is_withdrawn { ReleaseState::Withdrawn } else { ReleaseState::Released },
+                marks: BTreeSet::new(),
+                rejected: None,
+            },
+        })
     }
 
-    /// Every consent that concerns the patient, who has these numbers here, judged by this node; the examination was
+    /// The study's present identifiers, and whether it may be another person's.
+    fn identifiers_of(&self, study: &StudyRecord) -> Result<(Vec<Identifier>, bool)> {
+        let resolution = self.identities.resolve(study)?;
+        let is_in_doubt = self.identities.is_in_doubt(study, &resolution)?;
+        if is_in_doubt {
+            // The cause may be the row of another patient ID, whose loading did not look at this study.
+            self.identities.update_review_mark(study, &resolution)?;
+        }
+        Ok((std::iter::once(resolution.local).chain(resolution.linked).collect(), is_in_doubt))
+    }
+
+    /// Every consent that concerns the patient with these identifiers, judged by this site's evidence. The study is
     /// registered `under` one.
-    pub(super) async fn known_consents(
-        &self,
-        own: Vec<Identifier>,
-        under: &Identifier,
-    ) -> anyhow::Result<Vec<KnownConsent>> {
-        let sites = self.own_sites();
+    async fn consents_of(&self, own: Vec<Identifier>, under: &Identifier) -> Result<Vec<KnownConsent>> {
+        let sites = self.config.site_ids();
         let mut visited: BTreeSet<Identifier> = own.iter().cloned().collect();
         let mut inquiry = Inquiry::new(&sites, own, under);
         while let Some(identifier) = inquiry.next() {
-            let keys = self.keys_of(&identifier, true).await?;
-            let mut history = history::look_up(&self.replica, &keys)?;
+            let keys = self.keys.for_reading(&identifier, Caching::Store).await?;
+            let mut history = history::look_up(self.ledger.replica(), &keys)?;
             // Release 8905e2b linked placeholders. Their denials count, but their other patients' do not.
             if identifier.defect() == Some(Defect::Placeholder) {
                 history.links.retain(|link| link.details.other.as_ref().is_some_and(|other| visited.contains(other)));
             }
             visited.insert(identifier.clone());
-            self.note_unreadable(&history.problems);
-            inquiry.take(history, self.beside(&identifier)?)?;
+            self.unreadable.record(&history.problems);
+            inquiry.take(history, self.links.related(&identifier)?).map_err(DisclosureError::ConsentsUnreadable)?;
         }
-        let (identifiers, found) = inquiry.finish()?;
-        let certified = self.replica.certified_size();
-        let confirmed = self.confirmed_consents(&identifiers, &found)?;
-        let witness = Witness { sites: &sites, certified, confirmed, revoked_here: self.revoked_here(&found)? };
+        let (identifiers, found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
+        let certified = self.ledger.replica().certified_size();
+        let (confirmed, mut revoked_here) = (self.codes.redeem(&identifiers, &found).await?, BTreeSet::new());
+        for consent in found.iter().map(|found| found.details.consent) {
+            revoked_here.extend(self.consents.is_revoked_here(&consent)?.then_some(consent));
+        }
+        let witness = Witness { sites: &sites, certified, confirmed, revoked_here };
         Ok(found.iter().map(|consent| witness.judge(consent)).collect())
-    }
-
-    fn revoked_here(&self, found: &[FoundConsent]) -> anyhow::Result<BTreeSet<ConsentId>> {
-        let mut revoked = BTreeSet::new();
-        for FoundConsent { details, .. } in found {
-            if self.is_revoked_here(&details.consent)? {
-                revoked.insert(details.consent);
-            }
-        }
-        Ok(revoked)
-    }
-
-    /// The rules' answer. Refusing is the default: an error is a refusal too, for the caller.
-    pub async fn decide(&self, asked: &Question) -> anyhow::Result<Decided> {
-        anyhow::ensure!(!self.replica.is_diverged(), "this node's ledger diverges from the federation's");
-        let Registration { study, site, .. } = &asked.registration;
-        let record = catalogue::study(&**self.archive.engine(), study)?;
-        let modalities = record.map(|record| record.modalities).unwrap_or_default();
-        let (identifiers, may_be_anothers) = self.own_identifiers(&asked.registration)?;
-        let consents = self.known_consents(identifiers, &asked.registration.identifier).await?;
-        let (now, age_ms) = match self.trusted() {
-            Ok((now, age)) => (now, age),
-            Err(_) => (UnixMillis(crate::archive::ingest::now_ms()), None),
-        };
-        let is_taken_out = self.is_taken_out(study)?;
-        let wanted = Wanted {
-            user: asked.user.clone(),
-            requester: asked.requester.clone(),
-            purpose: asked.purpose,
-            agreed: self.agreed(site, &asked.requester, asked.purpose, now),
-            study: StudyFacts {
-                study: Uid::parse(study)?,
-                holder: policy_site(site),
-                modalities: modalities.iter().filter_map(|text| Modality::parse(text).ok()).collect(),
-                visibility: VisibilityClass::Open,
-                state: if is_taken_out { ReleaseState::Withdrawn } else { ReleaseState::Released },
-                marks: BTreeSet::new(),
-                rejected: None,
-            },
-        };
-        let present = Present { now, age_ms, limit_ms: self.domain.freshness_limit_ms };
-        let decide = |consents: Vec<KnownConsent>| {
-            let (request, until) = question(wanted.clone(), consents, present);
-            Decided { decision: self.rules.decide(&request), until, under_review: None }
-        };
-        let is_paused = holds::is_paused(&**self.archive.engine(), study)?;
-        let decided = decide(consents.clone());
-        if matches!(decided.decision, Decision::Deny { .. }) || !(is_paused || may_be_anothers) {
-            return Ok(decided);
-        }
-        // Whoever's consent it is, it must name this very study; while the study is paused, not even that is enough.
-        let counts = |known: &KnownConsent| {
-            known.terms.decision() == ConsentDecision::Deny
-                || (!is_paused && known.terms.studies().names(&wanted.study.study))
-        };
-        let under_review = Some(if is_paused { PAUSED } else { IN_DOUBT });
-        Ok(Decided { under_review, ..decide(consents.into_iter().filter(counts).collect()) })
     }
 }

@@ -1,301 +1,244 @@
-//! Whether a working copy may be shown now, by what the ledger says of the patient's consents since it was fetched.
+//! Decides whether a working copy may be shown, by what has happened to the patient's consents since it was fetched.
 //!
-//! The holder decided when it was fetched; every opening here is judged again, strictly: a revocation of any consent
-//! that lets this hospital see the study, a denial, or the holder's withdrawal of the record closes the copy, even one
-//! that is recorded and not certified yet; so does what the patient took back at this very site, whatever the ledger
-//! says of it, for copies that were fetched before. Then only a new fetch, and so the holder's new decision, opens it.
-//! The patient's keys are kept, sealed, for as long as the copy, so this works without a line (P6).
+//! Every opening is checked, strictly. The copy closes on a revocation of any consent that lets this site see the study,
+//! on a denial, and on the holder's withdrawal, even before the entry is certified. Only a new fetch, and so a new
+//! decision by the holder, opens it again. The patient's keys are stored with the copy, so no network is needed.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
-use tessera_consensus::SiteId;
-use tessera_federation::blind::{IdentifierKey, KeyAsk};
-use tessera_federation::history::{self, Cause, FoundConsent, FoundStudy, History, Problem};
-use tessera_federation::wire::v1::{EvidenceProof, OprfSuite};
-use tessera_federation::{DisclosureId, policy_site};
-use tessera_policy::{ConsentDecision, ConsentId, Grantee, Purpose, Uid};
-use tessera_site::catalogue::StudyRecord;
-use tessera_site::catalogue::copies::{self, Authorisation, Closed, CopyId, CopyRecord};
+use tessera_consensus::LedgerIndex;
+use tessera_federation::DisclosureId;
+use tessera_federation::blind::IdentifierKey;
+use tessera_federation::history::{self, Cause, FoundStudy, Problem};
+use tessera_policy::{ConsentDecision, ConsentId, Purpose, Uid};
 use tessera_storage::engine::Batch;
-use zeroize::Zeroizing;
 
-use super::history::Person;
-use super::requester::purpose;
-use super::vault::Shelf;
-use super::{Member, locked};
-use crate::archive::ingest::now_ms;
-use crate::control::wire::FetchCall;
+use super::DisclosureError;
+use super::grants::FetchScope;
+use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord};
+use crate::catalogue::{Catalogue, StudyRecord};
+use crate::clock::Clock;
+use crate::features::consent::ConsentRecords;
+use crate::features::history::Person;
+use crate::features::identity::Identities;
+use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
+use crate::patient_keys::{PatientKeys, stored_key};
+use crate::ports::{Images, Runtime};
+use crate::retry::Trigger;
+use crate::store::{Prefix, Store};
+use crate::{Result, SiteConfig, lock};
 
-/// How often copies whose time has passed are given up.
-const GIVE_UP_EVERY: Duration = Duration::from_secs(60);
-/// Where a number of the patient's could not be looked under, nothing that is taken back there closes a copy: after so long the
-/// holder, who can read it, decides anew.
-const PARTIAL_COPY_MS: u64 = 3_600_000;
-/// Copies whose consents are remembered from one opening to the next; beyond it all are looked up again.
-const REMEMBERED_MAX: usize = 10_000;
+/// How often expired copies are evicted while there are any copies.
+const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
+/// The lifetime of a copy whose patient has an identifier that could not be searched. A revocation under that identifier
+/// cannot close the copy, so the holder must soon decide again.
+const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
+/// Copies whose consents are cached; beyond this the cache is cleared.
+const CACHED_MAX: usize = 10_000;
 
-/// A patient's key of one year, as it is kept with a copy.
+/// A patient's key for one year, as it is stored with a copy.
 #[derive(Serialize, Deserialize)]
-struct KeptKey {
+struct CopyKey {
     year: u16,
     #[serde(with = "serde_bytes")]
     secret: Vec<u8>,
 }
 
-/// What is fetched, and when.
-pub(super) struct Fetched<'a> {
-    pub holder: &'a SiteId,
-    pub study: &'a Uid,
-    pub purpose: Purpose,
-    pub at_ms: u64,
-}
-
-/// A consent that concerns a copy.
-struct Concern {
+struct RelevantConsent {
     id: ConsentId,
-    denies: bool,
-    /// Entry of the consent and of its revocation.
-    recorded: u64,
-    revoked: Option<u64>,
+    is_denial: bool,
+    recorded: LedgerIndex,
+    revoked: Option<LedgerIndex>,
 }
 
-/// What the ledger says of a copy's patient, as of so many consents, revocations and amendments.
-pub struct Concerns {
-    rules: u64,
-    newest_year: u16,
-    consents: Vec<Concern>,
-    withdrawn: bool,
+/// What the ledger says about a copy.
+pub(crate) struct CopyFacts {
+    /// The count of access changes when this was read.
+    as_of: u64,
+    newest_key_year: u16,
+    consents: Vec<RelevantConsent>,
+    is_withdrawn: bool,
 }
 
-impl Member {
-    /// All of a copy is here: it is shown from now on, for this purpose, until its time passes.
-    pub(super) async fn open_copy(
-        self: &Arc<Self>,
-        copy: &CopyId,
-        person: &Person,
-        call: &FetchCall,
-        disclosure: DisclosureId,
-        seen: u64,
-    ) -> anyhow::Result<()> {
-        let purpose = purpose(call)?;
-        let (study, now) = (Uid::parse(&call.study)?, self.recorded_now().0);
-        let fetched = Fetched { holder: &copy.holder, study: &study, purpose, at_ms: now };
-        let granted_until = self.granted_until(&person.found, &fetched)?;
-        let partial_until = person.is_partial.then_some(now + PARTIAL_COPY_MS);
-        let ends = [granted_until, partial_until].into_iter().flatten();
-        let expires_ms = ends.fold(self.archive.working_copy_until(now), u64::min);
-        let ground = Authorisation { purpose, disclosure, seen, fetched_ms: now, expires_ms };
-        let secret = |key: &IdentifierKey| KeptKey { year: key.year(), secret: key.secret_bytes().to_vec() };
-        let keys: Vec<KeptKey> = person.keys.iter().map(secret).collect();
-        let mut batch = Batch::new();
-        self.vault.put(&mut batch, Shelf::CopyKeys, &copy.bytes(), &keys);
-        self.archive.submit(batch)?;
-        locked(&self.concerns).remove(copy);
-        let (archive, id) = (self.archive.clone(), copy.clone());
-        tokio::task::spawn_blocking(move || archive.catalogue().complete_copy(&id, ground)).await??;
-        Ok(())
-    }
-
-    fn concerns_us(&self, consent: &FoundConsent, study: &Uid) -> bool {
-        let terms = &consent.details.terms;
-        let ours = match terms.grantee() {
-            Grantee::AllTreatingSites => true,
-            Grantee::Site(site) => self.config.site.iter().any(|own| policy_site(&own.id) == *site),
-        };
-        ours && terms.studies().covers(study)
-    }
-
-    /// The grants, in force by the ledger, that a fetch may rest on: those whose evidence the holder can count, which
-    /// are the patient's confirmation by its code and what its own site recorded (DESIGN section 7).
-    fn grants<'a>(&self, found: &'a History, fetched: &Fetched<'_>) -> anyhow::Result<Vec<&'a FoundConsent>> {
-        let holder = self.node_of(fetched.holder)?.map(|node| node.join.join.sites).unwrap_or_default();
-        let is_holders = |site: &SiteId| holder.iter().any(|declared| declared.id == *site);
-        let counts = |consent: &FoundConsent| match &consent.details.proof {
-            EvidenceProof::Code { site, .. } if is_holders(site) => true,
-            _ => is_holders(&consent.details.author),
-        };
-        let grants = found.consents.iter().filter(|consent| {
-            let terms = &consent.details.terms;
-            let grants = terms.decision() == ConsentDecision::Grant && terms.purposes().covers(fetched.purpose);
-            let lasts = terms.not_after().is_none_or(|end| fetched.at_ms < end.as_u64());
-            grants && lasts && counts(consent) && consent.revoked.is_none() && self.concerns_us(consent, fetched.study)
-        });
-        Ok(grants.collect())
-    }
-
-    /// When the first of the grants ends that a fetch may rest on; `None`: none of them ends, or there is none. Which of
-    /// them the holder counted is not known here (a code may be wrong or used), and an end too early costs a question.
-    fn granted_until(&self, found: &History, fetched: &Fetched<'_>) -> anyhow::Result<Option<u64>> {
-        let mut ends = Vec::new();
-        for consent in self.grants(found, fetched)? {
-            if !self.is_revoked_here(&consent.details.consent)? {
-                ends.extend(consent.details.terms.not_after().map(|time| time.as_u64()));
-            }
-        }
-        Ok(ends.into_iter().min())
-    }
-
-    /// Whether all that a fetch may rest on was taken back by the patient at this very site: then nobody is asked,
-    /// because the holder may not know of it. Names one such consent.
-    pub(super) fn taken_back_here(&self, found: &History, fetched: &Fetched<'_>) -> anyhow::Result<Option<ConsentId>> {
-        let mut taken_back = None;
-        for consent in self.grants(found, fetched)? {
-            if !self.is_revoked_here(&consent.details.consent)? {
-                return Ok(None);
-            }
-            taken_back = Some(consent.details.consent);
-        }
-        Ok(taken_back)
-    }
-
-    /// Why a copy may not be shown now, for a purpose or for any; `None`: it may. Reads the local replica only.
-    pub fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
-        copy.closed(purpose, now_ms().max(self.surely().0), |ground| Ok(self.closes(&*self.concerns(copy)?, ground)))
-    }
-
-    fn closes(&self, concerns: &Concerns, ground: &Authorisation) -> Option<Closed> {
-        if concerns.withdrawn {
-            return Some(Closed::Withdrawn);
-        }
-        // Where the disk can't say, it is taken as begun.
-        if !self.last_year_here().is_ok_and(|last| concerns.newest_year >= last) {
-            return Some(Closed::NewYear);
-        }
-        concerns.consents.iter().find_map(|consent| {
-            let Concern { id, denies, recorded, revoked } = consent;
-            // An entry that was not yet among those seen has an index of at least their number; what was said here
-            // when the ledger had as many entries may have been said after the fetch.
-            let taken_back = match revoked {
-                Some(revoked) => *revoked >= ground.seen,
-                // Where the disk can't say, it is taken as revoked.
-                None => self.revoked_here_at(id).map_or(true, |at| at.is_some_and(|at| at >= ground.seen)),
-            };
-            if taken_back {
-                return Some(Closed::Revoked(*id));
-            }
-            (*denies && *recorded >= ground.seen).then_some(Closed::Denied(*id))
-        })
-    }
-
-    fn concerns(&self, copy: &CopyRecord) -> anyhow::Result<Arc<Concerns>> {
-        let rules = self.changes.borrow().rules;
-        let known = locked(&self.concerns).get(&copy.id).cloned();
-        if let Some(known) = known.filter(|known| known.rules == rules) {
-            return Ok(known);
-        }
-        let looked_up = Arc::new(self.look_up_concerns(copy, rules)?);
-        let mut remembered = locked(&self.concerns);
-        if remembered.len() >= REMEMBERED_MAX {
-            remembered.clear();
-        }
-        remembered.insert(copy.id.clone(), looked_up.clone());
-        Ok(looked_up)
-    }
-
-    /// What they rest on may have been given up meanwhile. Whether all of it is here again.
-    pub(super) async fn bring_for_copies(&self) -> anyhow::Result<bool> {
-        let mut is_whole = true;
-        for copy in copies::all(&**self.archive.engine())? {
-            if let Ok(keys) = self.copy_keys(&copy) {
-                is_whole &= self.bring(&keys).await?;
-            }
-        }
-        Ok(is_whole)
-    }
-
-    fn copy_keys(&self, copy: &CopyRecord) -> anyhow::Result<Vec<IdentifierKey>> {
-        let kept: Option<Vec<KeptKey>> = self.vault.get(&**self.archive.engine(), Shelf::CopyKeys, &copy.id.bytes())?;
-        let kept = kept.context("the patient's keys are not stored with this working copy; fetch it again")?;
-        let mut keys = Vec::with_capacity(kept.len());
-        for KeptKey { year, secret } in kept {
-            let secret = Zeroizing::new(secret);
-            let secret: [u8; 64] = secret.as_slice().try_into().context("a stored identifier key is corrupt")?;
-            keys.push(IdentifierKey::new(OprfSuite::Ristretto255Sha512, year, Zeroizing::new(secret)));
-        }
-        Ok(keys)
-    }
-
-    /// Whether both were fetched for one patient: by a key of theirs that is the same.
-    pub fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> anyhow::Result<bool> {
-        Ok(have_one(&self.copy_keys(one)?, &self.copy_keys(other)?))
-    }
-
-    /// Whether a copy may be of the patient of this archive's own study: by the keys that are kept of both, where there are any
-    /// of the study's patient.
-    pub fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> anyhow::Result<bool> {
-        let (theirs, patient) = (self.copy_keys(copy)?, self.resolve(own)?);
-        let mut ours = Vec::new();
-        for identifier in patient.linked.iter().chain([&patient.local]) {
-            for key in &theirs {
-                ours.extend(self.kept_key(&KeyAsk { identifier: identifier.clone(), year: key.year() })?);
-            }
-        }
-        Ok(ours.is_empty() || have_one(&ours, &theirs))
-    }
-
-    fn look_up_concerns(&self, copy: &CopyRecord, rules: u64) -> anyhow::Result<Concerns> {
-        let keys = self.copy_keys(copy)?;
-        let newest_year = keys.iter().map(IdentifierKey::year).max().unwrap_or(0);
-        let found = history::look_up(&self.replica, &keys)?;
-        // It could be a denial.
-        let unread = found.problems.iter().find(|problem| problem.may_hide_something());
-        ensure!(unread.is_none(), "cannot read all of the patient's consents: {unread:?}");
-        let study = Uid::parse(&copy.study.description.study)?;
-        let consents = found.consents.iter().filter(|consent| self.concerns_us(consent, &study));
-        let consents = consents.map(|consent| Concern {
-            id: consent.details.consent,
-            denies: consent.details.terms.decision() == ConsentDecision::Deny,
-            recorded: consent.place.index.0,
-            revoked: consent.revoked.map(|index| index.0),
-        });
-        let of_copy =
-            |study: &&FoundStudy| study.details.record == copy.id.record && study.details.site == copy.id.holder;
-        let mut revisions = found.studies.iter().filter(of_copy).peekable();
-        // What is erased is not found any more.
-        let erases =
-            |problem: &Problem| problem.cause == Cause::Erased && problem.site.as_ref() == Some(&copy.id.holder);
-        let is_erased = revisions.peek().is_none() && found.problems.iter().any(erases);
-        let withdrawn = is_erased || revisions.any(|study| study.withdrawn.is_some());
-        Ok(Concerns { rules, newest_year, consents: consents.collect(), withdrawn })
-    }
-
-    fn give_up_old_copies(&self) -> anyhow::Result<()> {
-        // Not by the wall clock, which may have jumped: a copy that is past its time is closed meanwhile.
-        let given_up = self.archive.evict_expired_copies(self.surely().0)?;
-        let mut batch = Batch::new();
-        for copy in &given_up {
-            self.vault.delete(&mut batch, Shelf::CopyKeys, &copy.bytes());
-            locked(&self.concerns).remove(copy);
-        }
-        if !given_up.is_empty() {
-            self.archive.submit(batch)?;
-            tracing::info!(copies = given_up.len(), "evicted expired working copies");
-        }
-        Ok(())
-    }
+pub struct WorkingCopies {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) consents: Arc<ConsentRecords>,
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) keys: Arc<PatientKeys>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) pruned: Arc<PrunedEntries>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) images: Arc<dyn Images>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) cache: Mutex<BTreeMap<CopyId, Arc<CopyFacts>>>,
+    pub(crate) fetched: Trigger,
 }
 
-/// Whether a key is among both.
-fn have_one(ours: &[IdentifierKey], theirs: &[IdentifierKey]) -> bool {
+fn share_a_key(ours: &[IdentifierKey], theirs: &[IdentifierKey]) -> bool {
     let is_same = |one: &IdentifierKey, other: &IdentifierKey| {
         (one.year(), one.secret_bytes()) == (other.year(), other.secret_bytes())
     };
     ours.iter().any(|one| theirs.iter().any(|other| is_same(one, other)))
 }
 
-/// Gives up copies whose time has passed, for as long as the program runs.
-pub async fn give_up(member: Arc<Member>) {
-    let mut tick = tokio::time::interval(GIVE_UP_EVERY);
-    loop {
-        tick.tick().await;
-        let member = member.clone();
-        match tokio::task::spawn_blocking(move || member.give_up_old_copies()).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(error = format!("{error:#}"), "failed to evict expired working copies"),
-            Err(error) => tracing::error!(%error, "the working copy eviction task failed"),
+impl WorkingCopies {
+    /// Why a copy may not be shown now, for a purpose or for any; `None` if it may. It may block.
+    pub fn why_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
+        let now = self.clock.wall().max(self.clock.lower_bound());
+        copy.closed(purpose, now.0, |authorisation| Ok(self.closed_since(&*self.facts(copy)?, authorisation.seen)))
+    }
+
+    /// Whether two copies were fetched for one patient.
+    pub fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> Result<bool> {
+        Ok(share_a_key(&self.keys_of(one)?, &self.keys_of(other)?))
+    }
+
+    /// Whether a copy may be of the patient of one of this archive's studies. It may if that patient's keys are unknown.
+    pub fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> Result<bool> {
+        let (theirs, patient, mut ours) = (self.keys_of(copy)?, self.identities.resolve(own)?, Vec::new());
+        for identifier in patient.linked.iter().chain([&patient.local]) {
+            for key in &theirs {
+                ours.extend(self.keys.cached(identifier, key.year())?);
+            }
         }
+        Ok(ours.is_empty() || share_a_key(&ours, &theirs))
+    }
+
+    /// Downloads the pruned entries that the copies' checks need. Returns whether all are here now.
+    pub async fn restore_pruned_entries(&self) -> Result<bool> {
+        let mut is_complete = true;
+        for copy in copies::all(self.catalogue.view())? {
+            if let Ok(keys) = self.keys_of(&copy) {
+                is_complete &= self.pruned.restore_for(&keys).await?;
+            }
+        }
+        Ok(is_complete)
+    }
+
+    /// Marks a fully downloaded copy as authorised. `seen` is the certified size at which the holder was asked.
+    pub(crate) async fn authorise(
+        &self,
+        copy: &CopyId,
+        person: &Person,
+        scope: &FetchScope<'_>,
+        disclosure: DisclosureId,
+        seen: u64,
+    ) -> Result<CopyRecord> {
+        let (purpose, fetched_ms) = (scope.purpose, scope.at.0);
+        let limits = [
+            self.granted_until(&person.found, scope)?,
+            person.is_partial().then_some(fetched_ms + PARTIAL_LOOKUP_LIFETIME_MS),
+        ];
+        let expires_ms =
+            limits.into_iter().flatten().fold(fetched_ms.saturating_add(self.config.working_copy_ms), u64::min);
+        let stored = |key: &IdentifierKey| CopyKey { year: key.year(), secret: key.secret_bytes().to_vec() };
+        self.store.write(Prefix::CopyKeys, &copy.bytes(), &person.keys.iter().map(stored).collect::<Vec<_>>())?;
+        lock(&self.cache).remove(copy);
+        let (catalogue, id) = (self.catalogue.clone(), copy.clone());
+        let authorisation = Authorisation { purpose, disclosure, seen, fetched_ms, expires_ms };
+        Ok(self.runtime.offload(move || catalogue.complete_copy(&id, authorisation)).await?)
+    }
+
+    /// What has closed a copy that was fetched at the certified size `seen`. What cannot be read closes it.
+    fn closed_since(&self, facts: &CopyFacts, seen: u64) -> Option<Closed> {
+        if facts.is_withdrawn {
+            return Some(Closed::Withdrawn);
+        }
+        if !self.keys.last_year_in_ledger().is_ok_and(|last| facts.newest_key_year >= last) {
+            return Some(Closed::NewYear);
+        }
+        facts.consents.iter().find_map(|&RelevantConsent { id, is_denial, recorded, revoked }| {
+            // A local revocation at the very size of the fetch may have come after it.
+            let revoked_at = revoked.map_or_else(|| self.consents.revoked_here_at(&id), |index| Ok(Some(index.0)));
+            if revoked_at.map_or(true, |at| at.is_some_and(|at| at >= seen)) {
+                return Some(Closed::Revoked(id));
+            }
+            (is_denial && recorded.0 >= seen).then_some(Closed::Denied(id))
+        })
+    }
+
+    fn facts(&self, copy: &CopyRecord) -> Result<Arc<CopyFacts>> {
+        let as_of = self.changes.current().access;
+        if let Some(cached) = lock(&self.cache).get(&copy.id).filter(|cached| cached.as_of == as_of) {
+            return Ok(cached.clone());
+        }
+        let facts = Arc::new(self.read_facts(copy, as_of)?);
+        let mut cache = lock(&self.cache);
+        if cache.len() >= CACHED_MAX {
+            cache.clear();
+        }
+        cache.insert(copy.id.clone(), facts.clone());
+        Ok(facts)
+    }
+
+    fn read_facts(&self, copy: &CopyRecord, as_of: u64) -> Result<CopyFacts> {
+        let (keys, id) = (self.keys_of(copy)?, &copy.id);
+        let found = history::look_up(self.ledger.replica(), &keys)?;
+        if let Some(problem) = found.problems.iter().find(|problem| problem.may_hide_something()) {
+            return Err(DisclosureError::CopyConsentsUnreadable(problem.clone()).into());
+        }
+        let study = Uid::parse(&copy.study.description.study)?;
+        let relevant = found.consents.iter().filter(|consent| self.concerns(&consent.details.terms, &study));
+        let consents = relevant.map(|consent| RelevantConsent {
+            id: consent.details.consent,
+            is_denial: consent.details.terms.decision() == ConsentDecision::Deny,
+            recorded: consent.place.index,
+            revoked: consent.revoked,
+        });
+        let is_of_copy = |study: &&FoundStudy| study.details.record == id.record && study.details.site == id.holder;
+        let mut revisions = found.studies.iter().filter(is_of_copy).peekable();
+        // An erased record is no longer found.
+        let is_erasure =
+            |problem: &Problem| problem.cause == Cause::Erased && problem.site.as_ref() == Some(&id.holder);
+        let is_erased = revisions.peek().is_none() && found.problems.iter().any(is_erasure);
+        Ok(CopyFacts {
+            as_of,
+            newest_key_year: keys.iter().map(IdentifierKey::year).max().unwrap_or(0),
+            consents: consents.collect(),
+            is_withdrawn: is_erased || revisions.any(|study| study.withdrawn.is_some()),
+        })
+    }
+
+    fn keys_of(&self, copy: &CopyRecord) -> Result<Vec<IdentifierKey>> {
+        let stored: Option<Vec<CopyKey>> = self.store.get(Prefix::CopyKeys, &copy.id.bytes())?;
+        stored
+            .ok_or(DisclosureError::CopyKeysMissing)?
+            .into_iter()
+            .map(|key| stored_key(key.year, key.secret))
+            .collect()
+    }
+
+    pub(crate) async fn run_eviction(self: Arc<Self>) -> Result<()> {
+        loop {
+            let this = self.clone();
+            match self.runtime.offload(move || this.evict_expired()).await {
+                Ok(true) => {}
+                Ok(false) => self.fetched.fired().await,
+                Err(error) => tracing::error!(%error, "failed to evict expired working copies"),
+            }
+            self.runtime.sleep(EVICTION_INTERVAL).await;
+        }
+    }
+
+    /// Returns whether any copies remain.
+    fn evict_expired(&self) -> Result<bool> {
+        // Not by the wall clock, which may have jumped. An expired copy is closed meanwhile.
+        let evicted = self.images.evict_expired_copies(self.clock.lower_bound())?;
+        if !evicted.is_empty() {
+            let mut batch = Batch::new();
+            for copy in &evicted {
+                self.store.delete(&mut batch, Prefix::CopyKeys, &copy.bytes());
+                lock(&self.cache).remove(copy);
+            }
+            self.store.submit(batch)?;
+            tracing::info!(copies = evicted.len(), "evicted expired working copies");
+        }
+        Ok(!self.catalogue.view().scan(COPIES, &[], None, 1)?.is_empty())
     }
 }

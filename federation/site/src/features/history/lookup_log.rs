@@ -1,323 +1,255 @@
-//! Who looked a patient up here: a lookup across sites is a disclosure (DESIGN section 6), so it is written down, durably,
-//! before it is answered, and the patient can ask for it.
+//! The log of who looked a patient up at this node: a hash chain whose daily head is anchored in the ledger.
 //!
-//! The records are a hash chain, sealed on this node's disk. Invariants:
-//! 1. What can't be written down is not answered.
-//! 2. At the first record of a new day, and at the latest when the node notices that a day is over, the chain's head of
-//!    the days before goes into the ledger, in the same write: from then on no record of them can be changed, taken out
-//!    or put in without [`Member::check_lookups`] telling.
-//! 3. A day ends by evidence (`Member::surely`) or with a record of a later day, behind which none of it can come: a
-//!    clock that is ahead ends no day to which records are still added.
-//!
-//! Not here: images shown to other sites, which are disclosures in the ledger; and whether a lookup is allowed, which
-//! waits for sign-in. A site's records name its own lookups only; other sites have their own.
+//! Invariants:
+//! 1. A lookup that cannot be logged durably is not answered.
+//! 2. A day's head is queued with the first record of a later day, or when the worker sees that the day is over. From
+//!    then on no record of that day can be altered, removed or inserted unnoticed.
+//! 3. Days end by [`Clock::lower_bound`], so a wall clock that is ahead ends no day that still receives records.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
-use tessera_consensus::wire::v1::Leaf;
-use tessera_consensus::{Hash, Lane, SiteId, UnixMillis};
+use tessera_consensus::{Hash, Lane, UnixMillis};
 use tessera_federation::machine;
-use tessera_federation::outbox::{Draft, OutboxError};
+use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, AUDIT_ANCHOR, AuditAnchorPublic};
+use tessera_federation::wire::v1::{self, AuditAnchorPublic};
 use tessera_policy::Identifier;
-use tessera_storage::engine::Batch;
+use tessera_storage::engine::{Batch, Ticket};
 
-use super::history::Person;
-use super::registrar::matter_of_nothing;
-use super::vault::Shelf;
-use super::{Member, locked, rfc3339};
-use crate::control::wire::{LookupShown, LookupsCall, LookupsDone};
+use super::{LookupError, Person};
+use crate::clock::Clock;
+use crate::features::identity::PatientInput;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::retry::Trigger;
+use crate::store::{Prefix, Store};
+use crate::submission::{CommandContext, Commands};
+use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError, lock};
 
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-/// How often it is looked whether a day is over.
-const ANCHOR_EVERY: Duration = Duration::from_secs(60);
-/// Lookups of one patient that are shown, newest first.
-const SHOWN_MAX: usize = 1000;
-
-/// Days of which the ledger may have a head of this node: a century.
-const DAYS_MAX: usize = 36_525;
-/// Days that a warning names.
-const DAYS_NAMED: usize = 5;
-
-/// Characters that are kept of a user's name.
+/// How often the end of the day is checked while records await their anchor. Trusted time can jump forward.
+const DAY_END_CHECK: Duration = Duration::from_secs(60);
+/// Lookups of one patient that are returned.
+const RETURNED_MAX: usize = 1000;
+/// Anchors of this node that are read: a century's.
+const ANCHORS_MAX: usize = 36_525;
 const USER_CHARS_MAX: usize = 200;
+const HEAD: &[u8] = b"head";
 
-/// For what a patient was looked up.
+/// Why a patient was looked up. It is stored, so the order is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Occasion {
     History,
     Consents,
-    /// A consent was taken back that another site recorded.
     Revocation,
     Fetch,
 }
 
-impl Occasion {
-    const fn words(self) -> &'static str {
-        match self {
-            Self::History => "history",
-            Self::Consents => "consents",
-            Self::Revocation => "revocation of a consent",
-            Self::Fetch => "fetch",
-        }
-    }
-}
-
-/// Who looks up, and for what.
-#[derive(Clone, Copy, Debug)]
-pub struct Asked<'a> {
-    pub occasion: Occasion,
-    /// As named with the request; empty when it named nobody.
-    pub user: &'a str,
-}
-
 /// One record of the chain.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Lookup {
-    previous: Hash,
-    time_ms: u64,
-    /// In whose day it counts, by the federation's time: never before the one before it, and never in a day to come.
-    counts_ms: u64,
-    occasion: Occasion,
-    user: String,
-    /// The number that was asked for, and those that links led to.
-    identifiers: Vec<Identifier>,
-    /// Examinations that were found.
-    studies: u32,
+pub struct Lookup {
+    pub(crate) previous: Hash,
+    pub time_ms: u64,
+    /// The time that decides its day: never before the previous record's, and never in the future.
+    pub(crate) chain_ms: u64,
+    pub occasion: Occasion,
+    /// Empty if the request named nobody.
+    pub user: String,
+    /// The identifier that was given, and those that links led to.
+    pub identifiers: Vec<Identifier>,
+    /// How many studies were found.
+    pub studies: u32,
 }
 
-/// Where the chain stands.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct Head {
-    hash: Hash,
-    /// Records so far; the next one's number.
-    count: u64,
-    /// When the newest record counts.
-    counts_ms: u64,
-    /// Records that the ledger has no head of yet.
-    open: u64,
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Head {
+    pub hash: Hash,
+    pub count: u64,
+    /// The newest record's.
+    pub chain_ms: u64,
+    /// Records that no anchor covers yet.
+    pub unanchored: u64,
 }
 
 impl Default for Head {
     fn default() -> Self {
-        Self { hash: Hash::blake3(&[b"tessera v1 lookups"]), count: 0, counts_ms: 0, open: 0 }
+        Self { hash: Hash::blake3(&[b"tessera v1 lookups"]), count: 0, chain_ms: 0, unanchored: 0 }
     }
 }
 
 impl Head {
-    /// The beginning of the newest record's day.
-    fn day(&self) -> u64 {
-        self.counts_ms / DAY_MS * DAY_MS
+    /// The start of the newest record's day.
+    pub fn day(&self) -> UnixMillis {
+        UnixMillis(self.chain_ms / DAY_MS * DAY_MS)
     }
 
-    /// `None`: no record is open, or their day is not over at `now_ms`.
-    fn anchor(&self, site: &SiteId, now_ms: u64) -> Option<AuditAnchorPublic> {
-        let from = self.day();
-        (self.open > 0 && from + DAY_MS <= now_ms).then(|| AuditAnchorPublic {
-            version: v1::VERSION,
-            site: site.clone(),
-            from: UnixMillis(from),
-            until: UnixMillis(from + DAY_MS),
-            records: self.open,
-            head: self.hash,
-        })
-    }
-
-    fn after(&self, lookup: &Lookup) -> Self {
+    pub fn after(&self, lookup: &Lookup) -> Self {
         let hash = Hash::blake3(&[b"tessera v1 lookup", &encode(lookup)]);
-        Self { hash, count: self.count + 1, counts_ms: lookup.counts_ms, open: self.open + 1 }
+        Self { hash, count: self.count + 1, chain_ms: lookup.chain_ms, unanchored: self.unanchored + 1 }
     }
 }
 
-/// What came of computing the whole chain again and holding it against the ledger.
+/// The result of recomputing the chain and comparing it with the ledger. Days are given by their start.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Checked {
-    records: u64,
-    /// Days of which the ledger has this very head.
-    confirmed: u64,
-    /// Beginnings of the days of which it has another one of this node.
-    others: Vec<u64>,
-    /// And of those of which there are no records here.
-    gone: Vec<u64>,
+pub struct ChainCheck {
+    pub records: u64,
+    /// Days whose anchor matches.
+    pub days_confirmed: u64,
+    /// Days whose anchor differs: the node went on from a backup, or records were altered.
+    pub days_differing: Vec<UnixMillis>,
+    /// Anchored days without any record here: the node was restored from a backup.
+    pub days_missing: Vec<UnixMillis>,
 }
 
-impl Checked {
-    /// An older copy of the directory that was put back is no tampering, but a patient who asks must hear of it.
-    fn warnings(&self) -> Vec<String> {
-        let days = |days: &[u64]| {
-            let named = days.iter().take(DAYS_NAMED).map(|day| rfc3339(*day).chars().take(10).collect::<String>());
-            let more = if days.len() > DAYS_NAMED { ", ..." } else { "" };
-            format!("{} days ({}{more})", days.len(), named.collect::<Vec<_>>().join(", "))
-        };
-        let gone = (!self.gone.is_empty()).then(|| {
-            format!(
-                "this directory was restored from an older backup: the ledger shows that this node logged lookups on \
-                 {}, but the local log has none of them; a newer backup has them",
-                days(&self.gone)
-            )
-        });
-        let others = (!self.others.is_empty()).then(|| {
-            format!(
-                "on {} the lookup log does not match this node's anchor in the ledger: either the node continued from \
-                 an older backup, or the records were altered",
-                days(&self.others)
-            )
-        });
-        gone.into_iter().chain(others).collect()
-    }
+#[derive(Debug)]
+pub struct LookupReport {
+    pub patient: Option<Identifier>,
+    /// The patient's, newest first.
+    pub lookups: Vec<Lookup>,
+    pub has_more: bool,
+    pub chain: ChainCheck,
 }
 
-fn draft(anchor: &AuditAnchorPublic) -> Draft {
-    let (kind, matter) = (AUDIT_ANCHOR, matter_of_nothing());
-    Draft { lane: Lane::Bulk, kind, public: anchor.to_bytes(), sealed: None, matter }
+pub struct LookupLog {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) appending: Mutex<()>,
+    pub(crate) appended: Trigger,
 }
 
-fn number(count: u64) -> [u8; 8] {
-    count.to_be_bytes()
-}
-
-impl Member {
-    fn head(&self) -> anyhow::Result<Head> {
-        Ok(self.vault.get(&**self.archive.engine(), Shelf::LookupHead, b"head")?.unwrap_or_default())
+impl LookupLog {
+    /// Verifies the whole log, and lists the lookups of a patient if one is given. No index is used, because an index
+    /// could omit a record unnoticed.
+    pub async fn report(self: &Arc<Self>, _caller: &Caller, patient: Option<&str>) -> Result<LookupReport> {
+        let (this, patient) = (self.clone(), patient.map(str::to_owned));
+        self.runtime.offload(move || this.read_report(patient.as_deref())).await
     }
 
-    fn lookup(&self, at: u64) -> anyhow::Result<Option<Lookup>> {
-        Ok(self.vault.get(&**self.archive.engine(), Shelf::Lookups, &number(at))?)
-    }
-
-    /// Writes down that `person` was looked up; when this returns, it survives a power failure.
-    pub(super) async fn note_lookup(&self, person: &Person, asked: Asked<'_>) -> anyhow::Result<()> {
-        let ticket = {
-            let _turn = locked(&self.lookups);
-            let head = self.head()?;
-            let counts_ms = self.surely().0.max(head.counts_ms);
-            let anchor = head.anchor(&self.config.default_site().id, counts_ms);
-            let lookup = Lookup {
-                previous: head.hash,
-                time_ms: self.recorded_now().0,
-                counts_ms,
-                occasion: asked.occasion,
-                user: asked.user.trim().chars().take(USER_CHARS_MAX).collect(),
-                studies: u32::try_from(person.found.current().len()).unwrap_or(u32::MAX),
-                identifiers: person.identifiers.clone(),
-            };
-            let written = |head: Head| {
-                let mut batch = Batch::new();
-                self.vault.put(&mut batch, Shelf::Lookups, &number(head.count), &lookup);
-                self.vault.put(&mut batch, Shelf::LookupHead, b"head", &head.after(&lookup));
-                batch
-            };
-            match anchor.map(|anchor| self.outbox.enqueue(vec![draft(&anchor)], written(Head { open: 0, ..head }))) {
-                // The core has long been out of reach: the day goes without an anchor of its own, the next one covers its records
-                // too, and lookups go on (P6).
-                None | Some(Err(OutboxError::Full { .. })) => self.outbox.enqueue(Vec::new(), written(head))?,
-                Some(anchored) => anchored?,
+    fn read_report(&self, patient: Option<&str>) -> Result<LookupReport> {
+        let patient = patient.map(|text| self.input.parse(text)).transpose()?;
+        let mut meant = patient.as_ref().map_or(Ok(Vec::new()), |typed| self.input.meanings(typed))?;
+        meant.extend(patient.clone());
+        let (mut newest, mut has_more) = (VecDeque::new(), false);
+        let chain = self.verify(&mut |lookup| {
+            if meant.iter().any(|identifier| lookup.identifiers.contains(identifier)) {
+                newest.push_front(lookup);
+                has_more |= newest.len() > RETURNED_MAX;
+                newest.truncate(RETURNED_MAX);
             }
-        };
-        self.durable(ticket).await.context("lookup refused: cannot write it to the lookup log")
-    }
-
-    /// Brings the head of a day that is over into the ledger; where the outbox is full, not yet.
-    fn anchor_lookups(&self, now_ms: u64) -> anyhow::Result<()> {
-        let _turn = locked(&self.lookups);
-        let head = self.head()?;
-        if let Some(anchor) = head.anchor(&self.config.default_site().id, now_ms) {
-            let mut batch = Batch::new();
-            self.vault.put(&mut batch, Shelf::LookupHead, b"head", &Head { open: 0, ..head });
-            self.outbox.enqueue(vec![draft(&anchor)], batch)?;
-            self.wake_sender();
-        }
-        Ok(())
-    }
-
-    /// What the command line asks.
-    pub async fn lookups(self: &Arc<Self>, call: LookupsCall) -> anyhow::Result<LookupsDone> {
-        let member = self.clone();
-        tokio::task::spawn_blocking(move || member.lookups_of(call.id.as_deref())).await?
-    }
-
-    /// Who looked a patient up at this node, newest first, by the whole chain: nothing beside it could leave one out.
-    fn lookups_of(&self, id: Option<&str>) -> anyhow::Result<LookupsDone> {
-        let identifier = id.map(|id| self.parse_patient(id)).transpose()?;
-        let mut meant = identifier.as_ref().map_or(Ok(Vec::new()), |typed| self.meanings(typed))?;
-        meant.extend(identifier.clone());
-        let patient = identifier.as_ref().map(Identifier::to_string).unwrap_or_default();
-        let mut done = LookupsDone { patient, ..LookupsDone::default() };
-        let mut newest = VecDeque::new();
-        let checked = self.check_lookups(&mut |lookup| {
-            if !meant.iter().any(|identifier| lookup.identifiers.contains(identifier)) {
-                return;
-            }
-            newest.push_front(LookupShown {
-                time: rfc3339(lookup.time_ms),
-                occasion: lookup.occasion.words().to_owned(),
-                user: lookup.user,
-                studies: lookup.studies,
-            });
-            done.more |= newest.len() > SHOWN_MAX;
-            newest.truncate(SHOWN_MAX);
         })?;
-        done.lookups = newest.into();
-        (done.checked, done.days_confirmed, done.warnings) = (checked.records, checked.confirmed, checked.warnings());
-        Ok(done)
+        Ok(LookupReport { patient, lookups: newest.into(), has_more, chain })
     }
 
-    /// Computes the whole chain again and holds it against the ledger. An error names the first record that is not as
-    /// it was written down after the one before.
-    fn check_lookups(&self, see: &mut dyn FnMut(Lookup)) -> anyhow::Result<Checked> {
+    /// Logs a lookup durably.
+    pub(super) async fn append(&self, caller: &Caller, occasion: Occasion, person: &Person) -> Result<()> {
+        let ticket = self.write(caller, occasion, person)?;
+        self.appended.fire();
+        self.store.durable(ticket).await.map_err(|error| LookupError::NotLogged(Box::new(error)).into())
+    }
+
+    fn write(&self, caller: &Caller, occasion: Occasion, person: &Person) -> Result<Ticket> {
+        let _appending = lock(&self.appending);
+        let head = self.head()?;
+        let lookup = Lookup {
+            previous: head.hash,
+            time_ms: self.clock.now().0,
+            chain_ms: self.clock.lower_bound().0.max(head.chain_ms),
+            occasion,
+            user: caller.user.trim().chars().take(USER_CHARS_MAX).collect(),
+            identifiers: person.identifiers.clone(),
+            studies: u32::try_from(person.found.current().len()).unwrap_or(u32::MAX),
+        };
+        let batch = |head: Head| {
+            let mut batch = Batch::new();
+            self.store.put(&mut batch, Prefix::Lookups, &head.count.to_be_bytes(), &lookup);
+            self.store.put(&mut batch, Prefix::LookupHead, HEAD, &head.after(&lookup));
+            batch
+        };
+        let anchor = self.anchor(&head, UnixMillis(lookup.chain_ms));
+        match anchor.map(|anchor| self.commands.enqueue(vec![anchor], batch(Head { unanchored: 0, ..head }))) {
+            // With a full outbox lookups go on, and the next anchor covers this day's records too.
+            Some(Err(error)) if error.is_outbox_full() => self.store.submit(batch(head)),
+            Some(queued) => queued,
+            None => self.store.submit(batch(head)),
+        }
+    }
+
+    pub(crate) fn head(&self) -> Result<Head> {
+        Ok(self.store.get(Prefix::LookupHead, HEAD)?.unwrap_or_default())
+    }
+
+    /// The command that anchors `head`, if it has unanchored records and their day is over.
+    fn anchor(&self, head: &Head, now: UnixMillis) -> Option<Draft> {
+        let (site, from, until) = (self.config.default_site().id.clone(), head.day(), head.day().plus_ms(DAY_MS));
+        let anchor =
+            AuditAnchorPublic { version: v1::VERSION, site, from, until, records: head.unanchored, head: head.hash };
+        let draft = || CommandContext::None.draft(Lane::Bulk, v1::AUDIT_ANCHOR, anchor.to_bytes(), None);
+        (head.unanchored > 0 && until <= now).then(draft)
+    }
+
+    /// Anchors the newest day if it is over. Returns whether unanchored records remain.
+    pub(crate) fn anchor_finished_day(&self, now: UnixMillis) -> Result<bool> {
+        let _appending = lock(&self.appending);
+        let head = self.head()?;
+        let Some(anchor) = self.anchor(&head, now) else { return Ok(head.unanchored > 0) };
+        let mut batch = Batch::new();
+        self.store.put(&mut batch, Prefix::LookupHead, HEAD, &Head { unanchored: 0, ..head });
+        self.commands.enqueue(vec![anchor], batch).map(|_| false)
+    }
+
+    pub(crate) async fn run_anchoring(self: Arc<Self>) -> Result<()> {
+        loop {
+            self.runtime.sleep(DAY_END_CHECK).await;
+            match self.anchor_finished_day(self.clock.lower_bound()) {
+                Ok(true) => {}
+                Ok(false) => self.appended.fired().await,
+                Err(error) => tracing::warn!(why = %error, "failed to anchor the day's lookups; will retry"),
+            }
+        }
+    }
+
+    /// Recomputes the chain, passing each record to `visit`, and compares it with the ledger's anchors.
+    pub(crate) fn verify(&self, visit: &mut dyn FnMut(Lookup)) -> Result<ChainCheck> {
         let (stored, mut head, mut heads) = (self.head()?, Head::default(), BTreeMap::new());
         while head.count < stored.count {
-            let lookup = self.lookup(head.count)?.with_context(|| missing(head.count))?;
-            ensure!(lookup.previous == head.hash, "the record of lookup {} was altered", head.count);
+            let lookup: Option<Lookup> = self.store.get(Prefix::Lookups, &head.count.to_be_bytes())?;
+            let lookup = lookup.ok_or(LookupError::RecordMissing(head.count))?;
+            if lookup.previous != head.hash {
+                return Err(LookupError::RecordAltered(head.count).into());
+            }
             head = head.after(&lookup);
             heads.insert(head.day(), head.hash);
-            see(lookup);
+            visit(lookup);
         }
-        ensure!(head.hash == stored.hash, "the newest lookup record was altered");
-        let mut checked = Checked { records: stored.count, ..Checked::default() };
-        for (day, anchored) in self.anchored()? {
+        if head.hash != stored.hash {
+            return Err(SiteError::from(LookupError::HeadAltered));
+        }
+        let mut check = ChainCheck { records: stored.count, ..ChainCheck::default() };
+        for (day, anchored) in self.anchors()? {
             match heads.get(&day) {
-                Some(head) if anchored.contains(head) => checked.confirmed += 1,
-                Some(_) => checked.others.push(day),
-                None => checked.gone.push(day),
+                Some(head) if anchored.contains(head) => check.days_confirmed += 1,
+                Some(_) => check.days_differing.push(day),
+                None => check.days_missing.push(day),
             }
         }
-        Ok(checked)
+        Ok(check)
     }
 
-    /// The heads of this node that the ledger has, by the beginnings of their days. Of one day there is more than one
-    /// where the configured site has changed.
-    fn anchored(&self) -> anyhow::Result<BTreeMap<u64, Vec<Hash>>> {
-        let mut anchored: BTreeMap<u64, Vec<Hash>> = BTreeMap::new();
-        for index in machine::anchors(self.replica.view(), &self.node, DAYS_MAX)? {
-            let entry = self.replica.entry(index)?.context("the state refers to an entry that is not in the ledger")?;
-            let anchor = AuditAnchorPublic::from_bytes(&Leaf::from_bytes(&entry.leaf)?.command.body.public)?;
-            anchored.entry(anchor.from.0).or_default().push(anchor.head);
+    /// This node's anchors by day. A day has several if the configured site has changed.
+    fn anchors(&self) -> Result<BTreeMap<UnixMillis, Vec<Hash>>> {
+        let mut anchors: BTreeMap<UnixMillis, Vec<Hash>> = BTreeMap::new();
+        for index in machine::anchors(self.ledger.state(), &self.ledger.node(), ANCHORS_MAX)? {
+            let anchor = AuditAnchorPublic::from_bytes(&self.ledger.leaf(index)?.command.body.public)?;
+            anchors.entry(anchor.from).or_default().push(anchor.head);
         }
-        Ok(anchored)
+        Ok(anchors)
     }
 }
-
-fn missing(at: u64) -> String {
-    format!("the record of lookup {at} is missing")
-}
-
-/// Anchors the days as they end.
-pub async fn anchor(member: Arc<Member>) {
-    loop {
-        tokio::time::sleep(ANCHOR_EVERY).await;
-        if let Err(error) = member.anchor_lookups(member.surely().0) {
-            tracing::warn!(why = format!("{error:#}"), "failed to anchor the day's lookups; will retry");
-        }
-    }
-}
-
-#[cfg(test)]
-#[path = "../../tests/lookup_log.rs"]
-mod tests;

@@ -6,11 +6,12 @@ use std::collections::{BTreeSet, VecDeque};
 
 use tessera_consensus::wire::encode;
 use tessera_policy::{Demographics, Disagreement, Identifier, Resolution, UnlinkedReason};
-use tessera_site::catalogue::{StudyRecord, summary};
 use tessera_storage::engine::Batch;
 
-use crate::member::Member;
-use crate::member::vault::Shelf;
+use super::Identities;
+use crate::Result;
+use crate::catalogue::{StudyRecord, summary};
+use crate::store::Prefix;
 
 /// Identifiers of one person that are followed; the same bound as that of a holder's decision.
 const IDENTIFIERS_MAX: usize = 256;
@@ -50,9 +51,9 @@ fn acceptance_name(one: &Statement, other: &Statement) -> Vec<u8> {
     encode(&(&first.local, &first.said, &second.local, &second.said))
 }
 
-impl Member {
+impl Identities {
     /// The studies under `local`, and under the other patient IDs that rows give to the same person.
-    pub(super) fn group_of(&self, study: &StudyRecord, local: &Identifier) -> anyhow::Result<Group> {
+    pub(super) fn group_of(&self, study: &StudyRecord, local: &Identifier) -> Result<Group> {
         let mut group = Group::default();
         let (mut seen, mut open) = (BTreeSet::from([local.clone()]), VecDeque::from([local.clone()]));
         while let Some(identifier) = open.pop_front() {
@@ -74,15 +75,15 @@ impl Member {
         Ok(group)
     }
 
-    fn add_to_group(&self, group: &mut Group, local: &Identifier, studies: Vec<StudyRecord>) -> anyhow::Result<()> {
+    fn add_to_group(&self, group: &mut Group, local: &Identifier, studies: Vec<StudyRecord>) -> Result<()> {
         let statement = |said: Demographics| Statement { local: local.clone(), said };
         if studies.is_empty() {
-            let rows = self.rows_of(local)?;
+            let rows = self.rows.of(local)?;
             group.statements.extend(rows.iter().map(|row| statement(row.parsed.demographics().clone())));
         }
         for study in studies {
             let stated: Vec<_> =
-                summary::statements(&**self.archive.engine(), &study)?.into_iter().map(statement).collect();
+                summary::statements(self.catalogue.view(), &study)?.into_iter().map(statement).collect();
             group.statements.extend(stated.iter().cloned());
             group.studies.push((study, stated));
         }
@@ -93,7 +94,7 @@ impl Member {
     fn first_conflict<'a>(
         &self,
         pairs: impl Iterator<Item = (&'a Statement, &'a Statement)>,
-    ) -> anyhow::Result<Option<Vec<Disagreement>>> {
+    ) -> Result<Option<Vec<Disagreement>>> {
         for (mine, other) in pairs {
             let fields = mine.said.conflicts(&other.said);
             if !fields.is_empty() && !self.is_accepted(mine, other)? {
@@ -104,17 +105,13 @@ impl Member {
     }
 
     /// The fields in which a study first casts doubt on another statement of its group, or the other way round.
-    pub(super) fn conflict_with(
-        &self,
-        study: &StudyRecord,
-        group: &Group,
-    ) -> anyhow::Result<Option<Vec<Disagreement>>> {
+    pub(super) fn conflict_with(&self, study: &StudyRecord, group: &Group) -> Result<Option<Vec<Disagreement>>> {
         self.first_conflict(group.pairs_with(study).flat_map(|(mine, other)| [(mine, other), (other, mine)]))
     }
 
-    pub(super) fn is_accepted(&self, one: &Statement, other: &Statement) -> anyhow::Result<bool> {
+    pub(super) fn is_accepted(&self, one: &Statement, other: &Statement) -> Result<bool> {
         let name = acceptance_name(one, other);
-        Ok(self.vault.get::<()>(&**self.archive.engine(), Shelf::SamePerson, &name)?.is_some())
+        Ok(self.store.get::<()>(Prefix::SamePerson, &name)?.is_some())
     }
 
     /// Records that these statements are of one person. Returns whether any of them contradicted another.
@@ -122,13 +119,13 @@ impl Member {
         let pairs = statements.iter().flat_map(|one| statements.iter().map(move |other| (one, other)));
         let contradicting: Vec<_> = pairs.filter(|(one, other)| !one.said.conflicts(&other.said).is_empty()).collect();
         for (one, other) in &contradicting {
-            self.vault.put(batch, Shelf::SamePerson, &acceptance_name(one, other), &());
+            self.store.put(batch, Prefix::SamePerson, &acceptance_name(one, other), &());
         }
         !contradicting.is_empty()
     }
 
     /// Whether a study may be another person's than its identifiers say. A patient-wide consent does not cover it then.
-    pub(in crate::member) fn is_in_doubt(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
+    pub(crate) fn is_in_doubt(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         if may_be_borrowed(resolution) {
             return Ok(true);
         }
@@ -137,8 +134,23 @@ impl Member {
     }
 
     /// Whether a study is in doubt, or casts doubt on another.
-    pub(super) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> anyhow::Result<bool> {
+    pub(super) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         Ok(may_be_borrowed(resolution)
             || self.conflict_with(study, &self.group_of(study, &resolution.local)?)?.is_some())
+    }
+
+    /// Marks a study for the operator's review, or removes its mark. Returns whether it needs review.
+    pub(crate) fn update_review_mark(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
+        let uid = &study.description.study;
+        let is_marked = self.store.get::<String>(Prefix::IdentityReview, uid.as_bytes())?.is_some();
+        let needs_review = self.needs_review(study, resolution)?;
+        if needs_review != is_marked {
+            match needs_review {
+                true => self.store.write(Prefix::IdentityReview, uid.as_bytes(), uid)?,
+                false => self.store.remove(Prefix::IdentityReview, uid.as_bytes())?,
+            };
+            self.changes.local_change();
+        }
+        Ok(needs_review)
     }
 }

@@ -1,247 +1,203 @@
 //! Loads and removes crosswalk rows, and reports each row that is refused or contradicts the images.
-//!
-//! A row that contradicts the images is stored all the same: it shows that those studies may be another person's. A
-//! later row that agrees with the images replaces it.
 
-#[path = "lookalikes.rs"]
-mod unknown_patients;
+mod merge;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use anyhow::bail;
-use tessera_policy::{Defect, Demographics, Identifier, Inserted, Resolution, UnlinkedReason};
-use tessera_site::catalogue::{StudyRecord, summary};
+use tessera_policy::{Defect, Disagreement, Identifier, Issuer};
 use tessera_storage::engine::Ticket;
 
-use self::unknown_patients::Lookalikes;
-use super::Member;
-use super::identity::links_for;
-use super::identity::rows::{Changes, Row, crosswalk_from};
-use super::links::Undoing;
-use crate::control::wire::{CrosswalkCall, CrosswalkDone, MAY_BE_REAL};
+use super::links::Unlinked;
+use super::lookalikes::Lookalikes;
+use super::resolve::links_for;
+use super::rows::{Row, crosswalk_from};
+use super::{Identities, IdentityError, Links, Reconciler};
+use crate::catalogue::{Catalogue, StudyRecord};
+use crate::features::registration::Registrations;
+use crate::ledger::AccessChanges;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::{Caller, Result, SiteError};
 
-/// The rows of a call with their line numbers, by local patient ID.
+#[derive(Debug, Default)]
+pub struct LoadCrosswalk {
+    /// Each row's line number and fields: issuer (empty for the site's), patient ID, kind and value, and optionally
+    /// name, sex and birth date. All rows of one patient ID belong in one request.
+    pub rows: Vec<(u64, Vec<String>)>,
+    /// Remove the rows instead of adding them.
+    pub remove: bool,
+    /// Report what would happen, and change nothing.
+    pub dry_run: bool,
+}
+
+/// What became of the rows. The lists give line numbers.
+#[derive(Debug, Default)]
+pub struct CrosswalkReport {
+    pub new: u64,
+    /// Rows that can link studies: accepted, and not contradicted by all of the patient's images.
+    pub usable: u64,
+    /// Accepted rows whose patient ID has no study in the archive yet.
+    pub without_studies: u64,
+    pub removed: u64,
+    /// Patients whose registered studies got a new link.
+    pub linked_patients: u64,
+    pub refused: Vec<(u64, SiteError)>,
+    pub contradicted: Vec<(u64, Contradiction)>,
+    pub warnings: Vec<(u64, RowWarning)>,
+}
+
+/// What contradicts a stored row. The affected studies are not linked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Contradiction {
+    /// The sex or birth date that its own ID number encodes.
+    OwnNumber(Vec<Disagreement>),
+    /// The first contradicting study, and how many more there are.
+    Images { fields: Vec<Disagreement>, study: String, more: usize },
+}
+
+/// Why an accepted row may not do what was intended.
+#[derive(Clone, Debug)]
+pub enum RowWarning {
+    /// The patient ID is unknown, but known with leading zeros.
+    LostZeros { written: String, known: String },
+    /// Neither this site nor any study has the issuer.
+    UnknownIssuer { written: String, own: Issuer },
+    /// The patient ID is known under another issuer.
+    OtherIssuer { written: String, known: String },
+    /// The ledger's links could not be updated now; the registrar will do it.
+    LinksDeferred(SiteError),
+}
+
+/// A request's rows with their line numbers, by local patient ID.
 type Patients = BTreeMap<Identifier, Vec<(u64, Row)>>;
 
-/// A patient whose studies or links a call may have affected.
+/// A patient whose studies or links a request may have affected.
 struct Affected {
     local: Identifier,
     /// The lines of the patient's rows, with their identifiers.
     lines: Vec<(u64, Identifier)>,
 }
 
-/// How a row compares with a patient's images.
-struct Comparison {
-    /// What contradicts it, for the operator.
-    contradiction: Option<String>,
-    /// No study agrees with it, or it contradicts its own number.
-    is_refuted: bool,
+pub struct CrosswalkLoader {
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) reconciler: Arc<Reconciler>,
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) runtime: Arc<dyn Runtime>,
 }
 
-fn disagreement(resolution: &Resolution) -> Option<String> {
-    resolution.stopped.iter().find_map(|why| match why {
-        UnlinkedReason::Disagreement { fields, .. } => {
-            Some(fields.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and "))
-        }
-        _ => None,
-    })
-}
-
-fn compare(row: &Row, studies: &[StudyRecord]) -> anyhow::Result<Comparison> {
-    let (alone, local) = (crosswalk_from(std::slice::from_ref(row))?, row.parsed.local());
-    if let Some(fields) = disagreement(&alone.links(local.clone(), &Demographics::default(), None)) {
-        let contradiction = Some(format!("the row contradicts its own ID number in {fields}"));
-        return Ok(Comparison { contradiction, is_refuted: true });
-    }
-    let identified = studies.iter().filter(|study| !summary::demographics(&study.description).is_unidentified());
-    let resolved: Vec<_> = identified.map(|study| (study, links_for(&alone, local, &study.description))).collect();
-    let mut contradicting = resolved.iter().filter_map(|(study, resolution)| Some((study, disagreement(resolution)?)));
-    let contradiction = contradicting.next().map(|(study, fields)| {
-        let more = match contradicting.count() {
-            0 => String::new(),
-            others => format!(" and {others} more"),
-        };
-        format!(
-            "the row contradicts the images in {fields} (study {}{more}), which are not linked",
-            study.description.study
-        )
-    });
-    let is_refuted = contradiction.is_some() && !resolved.iter().any(|(_, resolution)| resolution.is_linked());
-    Ok(Comparison { contradiction, is_refuted })
-}
-
-/// Whether two rows give a number of the same kind and issuer, of which a patient has one.
-fn compete(one: &Row, other: &Row) -> bool {
-    let (one, other) = (one.parsed.identifier().unified(), other.parsed.identifier().unified());
-    (one.kind(), one.issuer()) == (other.kind(), other.issuer())
-}
-
-fn refusal(defect: Defect) -> String {
-    let remedy = match defect {
-        Defect::Rounded => {
-            "Export the column as text; if the document really has this number, use `tessera identity confirm`"
-        }
-        Defect::ScientificNotation => "Export the column as text",
-        Defect::Malformed(..) => "If the document really has this number, use `tessera identity confirm`",
-        _ => "Leave the row out until the number is known",
-    };
-    format!("invalid identifier: {defect}. {remedy}")
-}
-
-/// The records of a CSV text, after an optional header, with their line numbers.
-fn csv_records(text: &str, done: &mut CrosswalkDone) -> Vec<(u64, Vec<String>)> {
-    // The reader would count the lines of other line ends wrong.
-    let text = text.replace("\r\n", "\n");
-    let mut reader =
-        csv::ReaderBuilder::new().has_headers(false).flexible(true).comment(Some(b'#')).from_reader(text.as_bytes());
-    let mut records = Vec::new();
-    for (number, record) in reader.records().enumerate() {
-        let line = record
-            .as_ref()
-            .map_or_else(csv::Error::position, csv::StringRecord::position)
-            .map_or(0, csv::Position::line);
-        match record {
-            Ok(record) if number == 0 && record.get(0).is_some_and(|field| field.eq_ignore_ascii_case("issuer")) => {}
-            Ok(record) => records.push((line, record.iter().map(str::to_owned).collect())),
-            Err(error) => {
-                done.rows += 1;
-                done.refused.push((line, error.to_string()));
-            }
-        }
-    }
-    records
-}
-
-impl Member {
-    /// Loads or removes rows. Rows that are refused are listed with their line; the others take effect.
-    pub async fn extend_crosswalk(self: &Arc<Self>, call: CrosswalkCall) -> anyhow::Result<CrosswalkDone> {
-        let (member, remove) = (self.clone(), call.remove);
-        let (mut done, examined, ticket) = tokio::task::spawn_blocking(move || member.store_rows(call)).await??;
+impl CrosswalkLoader {
+    /// Loads or removes rows. Refused rows are reported; the others take effect.
+    pub async fn load(self: &Arc<Self>, _caller: &Caller, request: LoadCrosswalk) -> Result<CrosswalkReport> {
+        let (this, remove) = (self.clone(), request.remove);
+        let (mut report, affected, ticket) = self.runtime.offload(move || this.store_rows(request)).await?;
         if let Some(ticket) = ticket {
             // A changed row may contradict another, so running transfers are decided again.
-            self.refuses_more();
-            self.durable(ticket).await?;
+            self.changes.local_change();
+            self.store.durable(ticket).await?;
         }
-        let mut unreachable = None;
-        for patient in examined {
-            if unreachable.is_none() {
-                let updated = self.update_links(&patient, remove, &mut done).await;
-                unreachable = updated.err().map(|error| (patient.lines[0].0, error));
+        let mut deferred = None;
+        for patient in affected {
+            if deferred.is_none() {
+                let updated = self.update_links(&patient, remove, &mut report).await;
+                deferred = updated.err().map(|error| (patient.lines[0].0, RowWarning::LinksDeferred(error)));
             }
             // The registrar retries whatever could not be done now.
-            self.revisit_patient(&patient.local)?;
+            self.reconciler.check_patient(&patient.local)?;
         }
-        let later =
-            |(line, error)| (line, format!("the rows are stored; their links will be updated later: {error:#}"));
-        done.doubtful.extend(unreachable.map(later));
-        [&mut done.refused, &mut done.contradicted, &mut done.doubtful].into_iter().for_each(|lines| lines.sort());
-        Ok(done)
+        report.warnings.extend(deferred);
+        Ok(report)
     }
 
-    /// Applies the call's rows in one write.
-    fn store_rows(&self, call: CrosswalkCall) -> anyhow::Result<(CrosswalkDone, Vec<Affected>, Option<Ticket>)> {
-        let CrosswalkCall { csv, lines, remove, dry_run } = call;
-        let mut done = CrosswalkDone::default();
-        let records = csv_records(&csv, &mut done)
-            .into_iter()
-            .chain(lines.into_iter().map(|line| (line.line, line.fields.into())));
-        let patients = self.parse_rows(records, remove, &mut done);
-        let (lookalikes, _writing) = (Lookalikes::of(self)?, self.identities.rows.writing());
-        let (mut changes, mut examined, mut changed_lines) = (Changes::default(), Vec::new(), Vec::new());
+    /// Applies the request's rows in one write.
+    fn store_rows(&self, request: LoadCrosswalk) -> Result<(CrosswalkReport, Vec<Affected>, Option<Ticket>)> {
+        let LoadCrosswalk { rows, remove, dry_run } = request;
+        let (identities, mut report) = (&self.identities, CrosswalkReport::default());
+        let patients = self.parse_rows(rows, remove, &mut report);
+        let lookalikes = Lookalikes::of(self.catalogue.view(), &identities.issuers)?;
+        let (mut edit, mut affected, mut changed_lines) = (identities.rows.edit(), Vec::new(), Vec::new());
         for (local, rows) in patients {
-            let (before, studies) = (self.rows_of(&local)?, self.studies_of(&local)?);
+            let (before, studies) = (identities.rows.of(&local)?, identities.studies_of(&local)?);
             let after = match remove {
-                true => without(&before, &rows, &mut done),
-                false => with(&before, &rows, &studies, &mut done)?,
+                true => merge::without(&before, &rows, &mut report),
+                false => merge::with(&before, &rows, &studies, &mut report)?,
             };
             if !remove && studies.is_empty() {
-                done.without_studies += rows.len() as u64;
-                done.doubtful.extend(lookalikes.warning(self, &local)?.map(|warning| (rows[0].0, warning)));
+                report.without_studies += rows.len() as u64;
+                report.warnings.extend(lookalikes.warning(&local)?.map(|warning| (rows[0].0, warning)));
             }
             changed_lines.extend(rows.iter().map(|(line, _)| *line));
             if dry_run {
-                done.linked_patients += u64::from(!remove && self.would_link(&local, &after, &studies)?);
+                report.linked_patients += u64::from(!remove && self.would_link(&local, &after, &studies)?);
             } else {
                 self.remember_dropped(&local, &before, &after)?;
-                self.change_rows(&mut changes, &before, &after);
+                edit.replace(&before, &after);
                 let lines = || rows.iter().map(|(line, row)| (*line, row.parsed.identifier().clone())).collect();
-                examined.extend((remove || !studies.is_empty()).then(|| Affected { local, lines: lines() }));
+                affected.extend((remove || !studies.is_empty()).then(|| Affected { local, lines: lines() }));
             }
         }
         if dry_run {
-            return Ok((done, examined, None));
+            return Ok((report, affected, None));
         }
-        match self.submit_rows(changes) {
-            Ok(ticket) => Ok((done, examined, Some(ticket))),
+        match edit.submit() {
+            Ok(ticket) => Ok((report, affected, Some(ticket))),
             Err(error) => {
-                changed_lines.retain(|line| !done.refused.iter().any(|(refused, _)| refused == line));
-                done.refused
-                    .extend(changed_lines.into_iter().map(|line| (line, format!("cannot store the row: {error:#}"))));
-                Ok((
-                    CrosswalkDone { rows: done.rows, refused: done.refused, ..CrosswalkDone::default() },
-                    Vec::new(),
-                    None,
-                ))
+                let (mut refused, error) = (report.refused, IdentityError::RowNotStored(Box::new(error)));
+                changed_lines.retain(|line| !refused.iter().any(|(known, _)| known == line));
+                refused.extend(changed_lines.into_iter().map(|line| (line, error.clone().into())));
+                Ok((CrosswalkReport { refused, ..CrosswalkReport::default() }, Vec::new(), None))
             }
         }
     }
 
-    fn parse_rows(
-        &self,
-        records: impl Iterator<Item = (u64, Vec<String>)>,
-        remove: bool,
-        done: &mut CrosswalkDone,
-    ) -> Patients {
+    fn parse_rows(&self, rows: Vec<(u64, Vec<String>)>, remove: bool, report: &mut CrosswalkReport) -> Patients {
         let mut patients = Patients::new();
-        for (line, fields) in records {
-            done.rows += 1;
+        for (line, fields) in rows {
             match self.parse_row(fields, remove) {
                 Ok(row) => patients.entry(row.parsed.local().clone()).or_default().push((line, row)),
-                Err(error) => done.refused.push((line, format!("{error:#}"))),
+                Err(error) => report.refused.push((line, error)),
             }
         }
         patients
     }
 
     /// A row with a defective identifier can be removed, but not loaded.
-    fn parse_row(&self, mut fields: Vec<String>, remove: bool) -> anyhow::Result<Row> {
+    fn parse_row(&self, mut fields: Vec<String>, remove: bool) -> Result<Row> {
         if let Some(issuer) = fields.first_mut().filter(|issuer| issuer.trim().is_empty()) {
             *issuer = self.identities.issuers.own().to_string();
         }
         let number = fields.get(3).and_then(|value| value.rsplit('/').next());
         if !remove && fields.get(1).map(String::as_str).into_iter().chain(number).any(Defect::is_scientific_notation) {
-            bail!(refusal(Defect::ScientificNotation));
+            return Err(IdentityError::RowDefective(Defect::ScientificNotation).into());
         }
-        let mut row = Row::parse(fields, &self.identities.issuers)?;
+        let mut row = self.identities.rows.parse(fields)?;
         let unified = row.parsed.identifier().unified();
         if unified != *row.parsed.identifier() {
             row.fields.splice(2..4, [unified.kind().to_string(), unified.reveal().to_owned()]);
-            row = Row::parse(row.fields, &self.identities.issuers)?;
+            row = self.identities.rows.parse(row.fields)?;
         }
-        let row = self.with_confirmation(row)?;
-        match row.parsed.defect() {
-            // One such number in eleven has a right check digit by chance, and so have a few real ones.
-            Some(Defect::Rounded) if !remove && unified.resident_facts().is_some() => {
-                bail!(
-                    "the number ends in 000, as after Excel's rounding, {MAY_BE_REAL}; if the document has it, use `tessera identity confirm`"
-                )
-            }
-            Some(defect) if !remove => bail!(refusal(defect)),
-            _ => Ok(row),
+        match row.parsed.defect().filter(|_| !remove) {
+            Some(Defect::Rounded) if unified.resident_facts().is_some() => Err(IdentityError::RowMaybeRounded.into()),
+            Some(defect) => Err(IdentityError::RowDefective(defect).into()),
+            None => Ok(row),
         }
     }
 
     /// Keeps the identifiers of dropped rows that were in use, so that their links are removed and their denials count.
-    fn remember_dropped(&self, local: &Identifier, before: &[Row], after: &[Row]) -> anyhow::Result<()> {
-        let unscoped = self.identities.issuers.unscoped(local);
+    fn remember_dropped(&self, local: &Identifier, before: &[Row], after: &[Row]) -> Result<()> {
+        let unscoped = self.identities.unscoped(local);
         for dropped in before.iter().filter(|row| !after.iter().any(|kept| kept.pair == row.pair)) {
             let identifier = dropped.parsed.identifier();
             let is_defective = identifier.defect().is_some_and(|defect| defect != Defect::Placeholder);
             for form in [identifier.clone(), identifier.unified()] {
-                let was_linked = unscoped.as_ref().map_or(Ok(false), |unscoped| self.is_linked(unscoped, &form))?;
-                if is_defective || was_linked || self.is_linked(local, &form)? {
-                    self.add_former(local, &form)?;
+                let was_linked =
+                    unscoped.as_ref().map_or(Ok(false), |unscoped| self.links.is_linked(unscoped, &form))?;
+                if is_defective || was_linked || self.links.is_linked(local, &form)? {
+                    self.identities.add_former(local, &form)?;
                 }
             }
         }
@@ -249,39 +205,34 @@ impl Member {
     }
 
     /// Writes the links that a patient's registered studies now have, and removes those that lost their row.
-    async fn update_links(
-        self: &Arc<Self>,
-        patient: &Affected,
-        remove: bool,
-        done: &mut CrosswalkDone,
-    ) -> anyhow::Result<()> {
+    async fn update_links(&self, patient: &Affected, remove: bool, report: &mut CrosswalkReport) -> Result<()> {
         let (local, mut registered) = (&patient.local, Vec::new());
-        self.remove_stale_links(local).await?;
-        for study in self.studies_of(local)? {
+        self.links.remove_stale(local).await?;
+        for study in self.identities.studies_of(local)? {
             registered.extend(self.is_registered(&study.description.study)?.then_some(study));
         }
-        // The ledger may have a link that this directory does not know: another node's, or one from before a restore.
+        // The ledger may have a link that this node does not know: another node's, or one from before a restore.
         for (line, removed) in patient.lines.iter().filter(|_| remove && !registered.is_empty()) {
-            if !self.is_being_undone(local, removed)?
-                && let Undoing::Stays(foreign) = self.unlink(local, removed).await?
+            if !self.links.is_being_removed(local, removed)?
+                && let Unlinked::Refused(foreign) = self.links.unlink(local, removed).await?
             {
-                done.refused.push((*line, format!("the row was removed, but its link was not: {foreign}")));
+                report.refused.push((*line, IdentityError::LinkNotRemoved(foreign).into()));
             }
         }
         let mut is_linked = false;
         for study in &registered {
-            is_linked |= self.link_all(local, &self.resolve(study)?.linked).await?;
+            is_linked |= self.links.link_all(local, &self.identities.resolve(study)?.linked).await?;
         }
-        done.linked_patients += u64::from(is_linked && !remove);
+        report.linked_patients += u64::from(is_linked && !remove);
         Ok(())
     }
 
     /// Whether these rows would give one of a patient's registered studies a new link.
-    fn would_link(&self, local: &Identifier, rows: &[Row], studies: &[StudyRecord]) -> anyhow::Result<bool> {
+    fn would_link(&self, local: &Identifier, rows: &[Row], studies: &[StudyRecord]) -> Result<bool> {
         let crosswalk = crosswalk_from(rows)?;
         for StudyRecord { description, .. } in studies {
             for other in links_for(&crosswalk, local, description).linked {
-                if !self.is_linked(local, &other)? && self.is_registered(&description.study)? {
+                if !self.links.is_linked(local, &other)? && self.is_registered(&description.study)? {
                     return Ok(true);
                 }
             }
@@ -290,71 +241,8 @@ impl Member {
     }
 
     /// The registrar resolves a study under the same lock: either it saw the new row, or the study is found here.
-    fn is_registered(&self, study: &str) -> anyhow::Result<bool> {
-        let _writing = self.archive.catalogue().lock();
-        Ok(self.registration(study)?.is_some())
+    fn is_registered(&self, study: &str) -> Result<bool> {
+        let _writing = self.catalogue.lock();
+        Ok(self.registrations.get(study)?.is_some())
     }
 }
-
-/// A patient's stored rows with the given ones added.
-fn with(
-    before: &[Row],
-    given: &[(u64, Row)],
-    studies: &[StudyRecord],
-    done: &mut CrosswalkDone,
-) -> anyhow::Result<Vec<Row>> {
-    let compared: Vec<Comparison> =
-        given.iter().map(|(_, row)| compare(row, studies)).collect::<anyhow::Result<_>>()?;
-    let mut after = Vec::new();
-    for stored in before {
-        let is_given = given.iter().any(|(_, row)| row.parsed == stored.parsed);
-        let has_better =
-            given.iter().zip(&compared).any(|((_, row), result)| !result.is_refuted && compete(row, stored));
-        let is_replaced =
-            !is_given && has_better && (stored.parsed.defect().is_some() || compare(stored, studies)?.is_refuted);
-        after.extend((!is_replaced).then(|| stored.clone()));
-    }
-    let (mut crosswalk, mut accepted) = (crosswalk_from(&after)?, Vec::new());
-    for ((line, row), result) in given.iter().zip(compared) {
-        match crosswalk.insert(row.parsed.clone()) {
-            Err(full) => done.refused.push((*line, full.to_string())),
-            Ok(inserted) => {
-                after.extend((!after.iter().any(|stored| stored.parsed == row.parsed)).then(|| row.clone()));
-                accepted.push((*line, row, result, inserted == Inserted::New));
-            }
-        }
-    }
-    for (line, row, result, is_new) in accepted {
-        let (local, identifier) = (row.parsed.local(), row.parsed.identifier());
-        done.contradicted.extend(result.contradiction.map(|why| (line, why)));
-        if crosswalk.states(local, identifier) {
-            done.new += u64::from(is_new);
-            done.usable += u64::from(!result.is_refuted);
-        } else {
-            let kind = identifier.kind();
-            let why =
-                format!("this patient also has a different {kind} identifier; neither is linked until one is removed");
-            done.refused.push((line, why));
-        }
-    }
-    Ok(after)
-}
-
-/// A patient's stored rows without those for the given identifiers, whatever demographics they were loaded with.
-fn without(before: &[Row], given: &[(u64, Row)], done: &mut CrosswalkDone) -> Vec<Row> {
-    let mut after = before.to_vec();
-    for (line, row) in given {
-        let is_it = |stored: &Row| stored.parsed.identifier().unified() == *row.parsed.identifier();
-        if after.iter().any(is_it) {
-            after.retain(|stored| !is_it(stored));
-            done.removed += 1;
-        } else {
-            done.refused.push((*line, "this row is not in the crosswalk".into()));
-        }
-    }
-    after
-}
-
-#[cfg(test)]
-#[path = "../../tests/crosswalk.rs"]
-mod tests;

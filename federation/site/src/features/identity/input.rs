@@ -1,30 +1,37 @@
-//! Interprets patient identifiers as people type them, and says why one finds nothing.
+//! Interprets patient identifiers as people type them, and suggests what was meant when one finds nothing.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use anyhow::{anyhow, bail};
 use tessera_federation::history;
-use tessera_policy::{Defect, EvidenceClass, Identifier, IdentifierKind, Issuer};
-use tessera_site::catalogue;
+use tessera_policy::{Defect, Identifier, IdentifierKind, Issuer};
 
 use super::issuers::ISSUERS_MAX;
-use crate::member::Member;
+use super::{CONFIRMED, Identities, IdentityError};
+use crate::catalogue::{self, StudyRecord};
+use crate::ledger::Ledger;
+use crate::patient_keys::{Caching, PatientKeys};
+use crate::{Result, SiteConfig};
 
-/// The evidence class of a link whose identifier has a defect and was confirmed by an operator.
-pub const CONFIRMED: EvidenceClass = EvidenceClass::SignedForm;
 /// Patient IDs are padded with zeros to at most this length when looking for a similar one.
 const PADDED_CHARS_MAX: usize = 20;
 
-fn invalid(identifier: &Identifier, defect: Defect) -> anyhow::Error {
-    let kind = identifier.kind();
-    match defect {
-        Defect::Malformed(..) => {
-            anyhow!("the {kind} number is mistyped: {defect}. Compare it with the patient's document")
-        }
-        _ => anyhow!(
-            "this {kind} number cannot identify a patient: {defect}. Enter the number on the patient's document"
-        ),
-    }
+/// What may have been meant by an identifier that finds no study.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Hint {
+    /// A patient of this node with a similar ID.
+    Similar(Identifier),
+    /// The same ID in upper case.
+    UpperCase(Identifier),
+    /// The issuer may be a device's, which needs its site.
+    AddSite(Issuer),
+}
+
+pub struct PatientInput {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) keys: Arc<PatientKeys>,
 }
 
 /// Whether text without a kind looks like a resident ID number, possibly mistyped.
@@ -38,9 +45,9 @@ fn has_kind(text: &str) -> bool {
     text.contains([':', '：'])
 }
 
-impl Member {
+impl PatientInput {
     /// Parses `kind:number`, or a bare resident ID number or patient ID of this hospital.
-    pub fn parse_patient(&self, text: &str) -> anyhow::Result<Identifier> {
+    pub fn parse(&self, text: &str) -> Result<Identifier> {
         if has_kind(text) {
             return Ok(Identifier::parse(text)?);
         }
@@ -54,24 +61,29 @@ impl Member {
         let own = Identifier::hospital(self.identities.issuers.own().clone(), text)?;
         let mut known = self.known_with_any_issuer(own.reveal())?;
         if known.len() > 1 {
-            let choices: Vec<String> = known.iter().map(Identifier::reveal_command_form).collect();
-            bail!("this patient ID exists under several issuers; specify one of {}", choices.join(", "));
+            return Err(IdentityError::AmbiguousPatientId(known.into_iter().collect()).into());
         }
         Ok(known.pop_first().or(resident).unwrap_or(own))
     }
 
+    /// Whether one of this archive's studies is the typed patient's. It asks no other node and reads no ledger record.
+    pub fn is_patient_of(&self, text: &str, study: &StudyRecord) -> bool {
+        let meant = self.parse(text).and_then(|typed| self.meanings(&typed));
+        meant.is_ok_and(|meant| self.identities.belongs_to(study, &meant))
+    }
+
     /// This node's patients with exactly this ID, by their images or their rows.
-    fn known_with_any_issuer(&self, patient_id: &str) -> anyhow::Result<BTreeSet<Identifier>> {
-        let issuers = &self.identities.issuers;
-        let in_images = catalogue::issuers(&**self.archive.engine(), ISSUERS_MAX)?;
+    fn known_with_any_issuer(&self, patient_id: &str) -> Result<BTreeSet<Identifier>> {
+        let identities = &self.identities;
+        let in_images = catalogue::issuers(identities.catalogue.view(), ISSUERS_MAX)?;
         let mut candidates = BTreeSet::new();
-        for site in &self.config.site {
-            let names = in_images.iter().chain([&site.issuer]).chain(&self.config.dicom.shared_issuers);
-            candidates.extend(names.map(|name| issuers.of_study(site.id.as_str(), name)));
+        for site in &self.config.sites {
+            let names = in_images.iter().chain([&site.issuer]).chain(&self.config.shared_issuers);
+            candidates.extend(names.map(|name| identities.issuers.of_study(site.id.as_str(), name)));
         }
         let mut known = BTreeSet::new();
         for local in candidates.into_iter().filter_map(|issuer| Identifier::hospital(issuer, patient_id).ok()) {
-            if !self.rows_of(&local)?.is_empty() || !self.studies_of(&local)?.is_empty() {
+            if !identities.rows.of(&local)?.is_empty() || !identities.studies_of(&local)?.is_empty() {
                 known.insert(local);
             }
         }
@@ -79,7 +91,7 @@ impl Member {
     }
 
     /// The identifiers that a typed one stands for. New records go under the first.
-    pub(in crate::member) fn meanings(&self, typed: &Identifier) -> anyhow::Result<Vec<Identifier>> {
+    pub(crate) fn meanings(&self, typed: &Identifier) -> Result<Vec<Identifier>> {
         let (unified, scoped) = (typed.unified(), self.identities.issuers.of_typed(typed));
         if unified != *typed {
             return Ok(vec![unified, typed.clone()]);
@@ -89,89 +101,84 @@ impl Member {
         }
         // An issuer that is another site's ID means that site, even if images that it issued were imported here.
         let site = typed.issuer().as_str().to_ascii_lowercase().parse().ok();
-        let names_a_site = site.map_or(Ok(false), |site| self.knows_site(&site))?;
-        let has_studies = !self.studies_of(&scoped)?.is_empty();
+        let names_a_site = site.map_or(Ok(false), |site| self.ledger.knows_site(&site))?;
+        let has_studies = !self.identities.studies_of(&scoped)?.is_empty();
         Ok(match (has_studies, names_a_site) {
             (true, false) => vec![scoped],
-            (false, _) if !self.rows_of(&scoped)?.is_empty() => vec![typed.clone(), scoped],
+            (false, _) if !self.identities.rows.of(&scoped)?.is_empty() => vec![typed.clone(), scoped],
             (true, true) => vec![typed.clone(), scoped],
             (false, _) => vec![typed.clone()],
         })
     }
 
     /// Whether an operator at this site has confirmed an identifier that has a defect.
-    fn is_confirmed_here(&self, identifier: &Identifier) -> anyhow::Result<bool> {
-        let crosswalk = self.crosswalk_around(identifier)?;
+    fn is_confirmed_here(&self, identifier: &Identifier) -> Result<bool> {
+        let crosswalk = self.identities.rows.crosswalk_around(identifier)?;
         Ok(crosswalk.locals_of(identifier).any(|local| crosswalk.states(local, identifier)))
     }
 
     /// The identifier under which a consent code or a grant is recorded. It must identify one person.
-    pub async fn consenting_patient(&self, text: &str) -> anyhow::Result<Identifier> {
-        let mut identifier = self.meanings(&self.parse_patient(text)?)?.swap_remove(0);
+    pub(crate) async fn for_consent(&self, text: &str) -> Result<Identifier> {
+        let mut identifier = self.meanings(&self.parse(text)?)?.swap_remove(0);
         // Other hospitals do not know this one's patient IDs, so a bare one stands for the number that it is linked to.
         if !has_kind(text) && !identifier.kind().is_person_wide() {
-            let linked = self.paired_with(&identifier)?.into_iter().filter(|(_, is_supported)| *is_supported);
-            identifier =
-                linked.map(|(other, _)| other).find(|other| other.kind().is_person_wide()).unwrap_or(identifier);
+            let mut linked = self.identities.supported_pairs(&identifier)?;
+            identifier = linked.find(|other| other.kind().is_person_wide()).unwrap_or(identifier);
         }
         self.ensure_identifies(&identifier).await?;
         Ok(identifier)
     }
 
     /// Fails for an identifier with a defect, unless an operator here or at another site has confirmed it.
-    pub(in crate::member) async fn ensure_identifies(&self, identifier: &Identifier) -> anyhow::Result<()> {
+    pub(crate) async fn ensure_identifies(&self, identifier: &Identifier) -> Result<()> {
         let Some(defect) = identifier.defect() else { return Ok(()) };
         if self.is_confirmed_here(identifier)? {
             return Ok(());
         }
         // If the core cannot be asked, a typing error is still the likely cause.
         if defect.can_be_confirmed()
-            && let Ok(keys) = self.keys_of(identifier, false).await
+            && let Ok(keys) = self.keys.for_reading(identifier, Caching::Forget).await
         {
-            let links = history::look_up(&self.replica, &keys)?.links;
+            let links = history::look_up(self.ledger.replica(), &keys)?.links;
             if links.iter().any(|link| link.ended.is_none() && link.details.evidence >= CONFIRMED) {
                 return Ok(());
             }
         }
-        Err(invalid(identifier, defect))
+        let kind = identifier.kind();
+        Err(match defect {
+            Defect::Malformed(..) => IdentityError::Mistyped { kind, defect }.into(),
+            _ => IdentityError::NotIdentifying { kind, defect }.into(),
+        })
     }
 
     /// Whether this site ignores grants under an identifier, although release 8905e2b honoured them.
-    pub(in crate::member) fn voids_grants(&self, under: &Identifier) -> anyhow::Result<bool> {
+    pub(crate) fn voids_grants(&self, under: &Identifier) -> Result<bool> {
         if let Some(defect) = under.defect() {
-            let has_rows = self.crosswalk_around(under)?.locals_of(under).next().is_some();
+            let has_rows = self.identities.rows.crosswalk_around(under)?.locals_of(under).next().is_some();
             return Ok(!defect.can_be_confirmed() || (has_rows && !self.is_confirmed_here(under)?));
         }
         Ok(!self.meanings(under)?.contains(under))
     }
 
-    /// Advice for a lookup of `typed` that found no study.
-    pub(in crate::member) fn hints(&self, typed: &Identifier) -> anyhow::Result<Vec<String>> {
-        let value = typed.reveal();
+    /// Suggestions for a lookup of `typed` that found no study.
+    pub(crate) fn hints(&self, typed: &Identifier) -> Result<Vec<Hint>> {
+        let (value, issuer, is_local) = (typed.reveal(), typed.issuer(), !typed.kind().is_person_wide());
         let significant = value.trim_start_matches('0');
         let mut spellings = BTreeSet::from([value.to_owned(), value.to_uppercase(), value.to_lowercase()]);
-        if !typed.kind().is_person_wide() && value.bytes().all(|byte| byte.is_ascii_digit()) {
+        if is_local && value.bytes().all(|byte| byte.is_ascii_digit()) {
             spellings.extend((significant.len()..=PADDED_CHARS_MAX).map(|width| format!("{significant:0>width$}")));
         }
         let (meant, mut hints) = (self.meanings(typed)?, Vec::new());
         for spelling in spellings {
             let similar = self.known_with_any_issuer(&spelling)?.into_iter().filter(|other| !meant.contains(other));
-            hints.extend(similar.map(|other| format!("did you mean {}?", other.reveal_command_form())));
+            hints.extend(similar.map(Hint::Similar));
         }
-        if hints.is_empty() && !typed.kind().is_person_wide() && value != value.to_uppercase() {
-            let upper = format!("hospital:{}/{}", typed.issuer(), value.to_uppercase());
-            hints.push(format!("patient IDs are case-sensitive; did you mean {upper}?"));
+        if hints.is_empty() && is_local && value != value.to_uppercase() {
+            hints.extend(Identifier::hospital(issuer.clone(), &value.to_uppercase()).ok().map(Hint::UpperCase));
         }
-        let (issuer, is_local) = (typed.issuer(), !typed.kind().is_person_wide());
-        if hints.is_empty()
-            && is_local
-            && !issuer.as_str().contains('@')
-            && meant.contains(typed)
-            && issuer != self.identities.issuers.own()
-        {
-            hints.push(format!(
-                "if another hospital's device supplied the issuer {issuer}, add that site: {issuer}@SITE"
-            ));
+        let may_be_a_devices = !issuer.as_str().contains('@') && issuer != self.identities.issuers.own();
+        if hints.is_empty() && is_local && may_be_a_devices && meant.contains(typed) {
+            hints.push(Hint::AddSite(issuer.clone()));
         }
         Ok(hints)
     }

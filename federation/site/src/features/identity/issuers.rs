@@ -4,17 +4,17 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::{ISSUER_CHARS_MAX, Identifier, Issuer};
-use tessera_site::catalogue::{self, CatalogueError};
 use tessera_storage::engine::View;
 
-use crate::config::Config;
+use crate::catalogue::{self, CatalogueError};
+use crate::{Result, SiteConfig};
 
 /// Issuers in the catalogue that are searched.
 pub(super) const ISSUERS_MAX: usize = 256;
 /// Separates a shortened issuer from the hash of its full name.
 const SHORTENED: char = '~';
 
-pub struct Issuers {
+pub(super) struct Issuers {
     /// The default site's.
     own: Issuer,
     unscoped: BTreeSet<Issuer>,
@@ -37,11 +37,11 @@ fn scoped(issuer: &str, suffix: &str) -> String {
 }
 
 impl Issuers {
-    pub fn of(config: &Config) -> anyhow::Result<Self> {
+    pub fn of(config: &SiteConfig) -> Result<Self> {
         let of_site = |issuer: &str| Issuer::parse(&catalogue::LocalPatient::of(issuer, "").issuer);
-        let shared = config.dicom.shared_issuers.iter().map(|issuer| Issuer::parse(issuer));
-        let unscoped = config.site.iter().map(|site| of_site(&site.issuer)).chain(shared).collect::<Result<_, _>>()?;
-        let suffixes = config.site.iter().map(|site| suffix(site.id.as_str())).collect();
+        let shared = config.shared_issuers.iter().map(|issuer| Issuer::parse(issuer));
+        let unscoped = config.sites.iter().map(|site| of_site(&site.issuer)).chain(shared).collect::<Result<_, _>>()?;
+        let suffixes = config.sites.iter().map(|site| suffix(site.id.as_str())).collect();
         Ok(Self { own: of_site(&config.default_site().issuer)?, unscoped, suffixes })
     }
 
@@ -105,12 +105,23 @@ impl Issuers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::LocalSite;
 
     #[test]
     fn only_a_devices_issuer_is_scoped_to_its_site() {
-        let sites = "[[site]]\nid = 'county-a'\nlegal_name = 'A'\nissuer = 'ca'\n\
-                     [[site]]\nid = 'town-b'\nlegal_name = 'B'\nissuer = 'TB'\n[dicom]\nshared_issuers = ['empi']\n";
-        let issuers = Issuers::of(&toml::from_str(&format!("name = 'a'\n{sites}")).expect("TOML")).expect("issuers");
+        let site = |id: &str, issuer: &str| LocalSite {
+            id: id.parse().expect("a site"),
+            legal_name: id.into(),
+            issuer: issuer.into(),
+        };
+        let config = SiteConfig {
+            sites: vec![site("county-a", "ca"), site("town-b", "TB")],
+            shared_issuers: vec!["empi".into()],
+            quiet_period_ms: 0,
+            consent_code_days: 1,
+            working_copy_ms: 0,
+        };
+        let issuers = Issuers::of(&config).expect("issuers");
         for (site, issuer, expected) in [
             ("county-a", "CA", "CA"),
             ("county-a", "EMPI", "EMPI"),

@@ -1,292 +1,293 @@
-//! Links between the numbers of one person: written once, in both directions, in one command, and undone when the row
-//! of the crosswalk is taken back that they rest on.
+//! Writes and removes the ledger's links between the identifiers of one person.
 //!
-//! Under a hospital's own number the ledger names no other ([`LinkDetails::named_under`]), so a patient's other numbers are
-//! linked with each other too, and this node goes by what it has written. What the ledger has already, from a life that
-//! this directory does not know, is not written again. Not here: which numbers belong together (the crosswalk's matter),
-//! and following links in a lookup (`history`).
+//! A link is one command with a half under each identifier. The half under a hospital's patient ID does not name the
+//! other identifier ([`LinkDetails::named_under`]), so a patient's other identifiers are also linked with each other,
+//! and this node keeps its own record of what it has linked.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use anyhow::Context;
-use tessera_consensus::Lane;
-use tessera_consensus::wire::encode;
-use tessera_federation::blind::{Binding, Part};
-use tessera_federation::history::{self, PlaceError};
+use tessera_consensus::{Lane, SiteId};
+use tessera_federation::blind::{Binding, IdentifierKey, Part};
+use tessera_federation::history::{self, FoundLink, PlaceError};
 use tessera_federation::machine;
-use tessera_federation::outbox::Draft;
+use tessera_federation::outbox::Settled;
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, LinkDetails, LinkHalf, LinkPublic, LinkSealed, UnlinkPublic};
+use tessera_federation::wire::v1::{self, LinkDetails, LinkHalf, LinkPublic, LinkSealed, Sealed, Tag, UnlinkPublic};
 use tessera_policy::{Defect, EvidenceClass, Identifier};
 use tessera_storage::engine::Batch;
 
-use super::again::is_of_a_broken_disk;
-use super::authorship::Foreign;
-use super::identity::input::CONFIRMED;
-use super::registrar::Matter;
-use super::vault::Shelf;
-use super::{Member, locked};
-use crate::founding::rng;
+use super::Identities;
+use crate::clock::Clock;
+use crate::features::registration::is_conflict;
+use crate::ledger::{ForeignRecord, Ledger};
+use crate::patient_keys::{Caching, PatientKeys};
+use crate::ports::Runtime;
+use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
+use crate::store::{Prefix, Store};
+use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator};
+use crate::{Result, SiteConfig};
 
-/// Links of this node that wait to be written again and are looked through.
-pub(super) const AGAIN_MAX: usize = 100_000;
+/// The evidence class of a link whose identifier has a defect and was confirmed by an operator.
+pub(crate) const CONFIRMED: EvidenceClass = EvidenceClass::SignedForm;
+/// Queued retries and pending removals that are read at a time.
+const QUEUE_MAX: usize = 100_000;
+
+type Pair = (Identifier, Identifier);
+
+/// The result of removing links. Of several results, the least applies.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Unlinked {
+    /// The link itself is not certified, so it cannot be removed yet.
+    NotYet,
+    Refused(ForeignRecord),
+    Done,
+    NoLink,
+}
+
+/// Whether a link is written only if crosswalk rows state it at that moment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Basis {
+    Rows,
+    Unchecked,
+}
+
+pub struct Links {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) keys: Arc<PatientKeys>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) retry: Trigger,
+}
 
 fn pair_name(local: &Identifier, other: &Identifier) -> Vec<u8> {
     [local.canonical_bytes(), other.canonical_bytes()].concat()
 }
 
-/// What became of a link that is to be undone; of several, the least counts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Undoing {
-    /// It is still on its way to the ledger.
-    NotYet,
-    Stays(Foreign),
-    Done,
-    /// There is none.
-    Nothing,
-}
-
-impl Member {
-    /// Links all numbers of one person, of which `local` is this hospital's, as far as rows still say so. Whether any link
-    /// was new.
-    pub async fn link_all(self: &Arc<Self>, local: &Identifier, linked: &BTreeSet<Identifier>) -> anyhow::Result<bool> {
-        let mut pairs: Vec<(&Identifier, &Identifier)> = linked.iter().map(|other| (local, other)).collect();
-        for other in linked.iter().skip(1) {
-            pairs.extend(linked.first().map(|first| (first, other)));
-        }
-        let mut any = false;
-        for (one, other) in pairs {
-            if self.crosswalk_around(one)?.states(one, other) {
-                any |= self.write_link(one, other, true).await?;
-            }
-        }
-        Ok(any)
-    }
-
-    /// Numbers that this hospital has for the same person's as this one, or had lately, and whether rows say so now.
-    pub(super) fn beside(&self, number: &Identifier) -> anyhow::Result<Vec<(Identifier, bool)>> {
-        // A placeholder leads to everybody who ever had it.
-        if number.defect() == Some(Defect::Placeholder) {
+impl Links {
+    /// The identifiers that this site links, or recently linked, to `identifier`. The flag is true if the crosswalk
+    /// still supports the link.
+    pub(crate) fn related(&self, identifier: &Identifier) -> Result<Vec<(Identifier, bool)>> {
+        // A placeholder would lead to everybody who ever had it.
+        if identifier.defect() == Some(Defect::Placeholder) {
             return Ok(Vec::new());
         }
-        let mut beside = self.paired_with(number)?;
+        let mut related = self.identities.paired_with(identifier)?;
         // A row for a patient without studies here may be about another hospital's patient ID, under which denials lie.
-        for (local, _) in beside.clone() {
-            if let Some(unscoped) = self.identities.issuers.unscoped(&local)
-                && self.studies_of(&local)?.is_empty()
+        for (local, _) in related.clone() {
+            if let Some(unscoped) = self.identities.unscoped(&local)
+                && self.identities.studies_of(&local)?.is_empty()
             {
-                beside.push((unscoped, false));
+                related.push((unscoped, false));
             }
         }
-        beside.extend(self.former_identifiers(number)?.into_iter().map(|former| (former, false)));
-        let undone: Vec<(Identifier, Identifier)> =
-            self.vault.all(&**self.archive.engine(), Shelf::Unlinks, AGAIN_MAX)?;
-        beside.extend(undone.into_iter().filter_map(|(one, other)| match (one == *number, other == *number) {
-            (true, _) => Some((other, false)),
-            (_, true) => Some((one, false)),
-            _ => None,
-        }));
-        Ok(beside)
+        related.extend(self.identities.former_identifiers(identifier)?.into_iter().map(|former| (former, false)));
+        for (one, other) in self.store.all::<Pair>(Prefix::PendingUnlinks, QUEUE_MAX)? {
+            if one == *identifier {
+                related.push((other, false));
+            } else if other == *identifier {
+                related.push((one, false));
+            }
+        }
+        Ok(related)
     }
 
     /// The identifiers that supported rows give to the same person. A patient ID leads to its rows' identifiers even
     /// before it has a study, and so before there is a link in the ledger.
-    pub(super) fn linked_here(&self, number: &Identifier) -> anyhow::Result<Vec<Identifier>> {
-        let (crosswalk, mut linked) = (self.crosswalk_of(number)?, Vec::new());
-        for (other, is_supported) in self.paired_with(number)? {
-            let is_own_row = crosswalk.identifiers_of(number).any(|of_row| *of_row == other);
-            if is_supported && (is_own_row || self.is_linked(&other, number)?) {
+    pub(crate) fn linked_here(&self, identifier: &Identifier) -> Result<Vec<Identifier>> {
+        let (crosswalk, mut linked) = (self.identities.rows.crosswalk_of(identifier)?, Vec::new());
+        for other in self.identities.supported_pairs(identifier)? {
+            let is_own_row = crosswalk.identifiers_of(identifier).any(|of_row| *of_row == other);
+            if is_own_row || self.is_linked(&other, identifier)? {
                 linked.push(other);
             }
         }
         Ok(linked)
     }
 
-    pub(super) fn is_linked(&self, local: &Identifier, other: &Identifier) -> anyhow::Result<bool> {
-        let written = self.vault.get(&**self.archive.engine(), Shelf::Links, &pair_name(local, other))?;
-        let Some(tag): Option<v1::Tag> = written else { return Ok(false) };
-        // After an older copy was put back the ledger may have undone it.
-        let is_there = machine::tag(self.replica.view(), &tag)?.is_some_and(|record| record.ended.is_none());
-        Ok(is_there || self.is_reserved(Lane::Bulk, &tag))
-    }
-
-    /// Undoes what this hospital wrote of two numbers: nothing new follows from it.
-    pub(super) async fn unlink(self: &Arc<Self>, local: &Identifier, other: &Identifier) -> anyhow::Result<Undoing> {
-        let keys = self.keys_of(other, true).await?;
-        let _placing = locked(&self.placing);
-        let is_ours = |link: &history::FoundLink| {
-            let LinkDetails { site, other: named, .. } = &link.details;
-            link.ended.is_none() && self.is_own(site) && named.as_ref() == Some(local)
+    /// Whether this node's link is pending or in force.
+    pub(super) fn is_linked(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
+        let Some(tag) = self.store.get::<Tag>(Prefix::Links, &pair_name(local, other))? else { return Ok(false) };
+        // After a restore from backup, the ledger may know of a removal that this node does not.
+        let is_in_force = match machine::tag(self.ledger.state(), &tag)? {
+            Some(record) => record.ended.is_none(),
+            // A replica that is being downloaded again may not have it yet.
+            None => !self.ledger.progress().caught_up,
         };
-        let links: Vec<_> = history::look_up(&self.replica, &keys)?.links.into_iter().filter(is_ours).collect();
-        if links.is_empty() && (self.is_linked(local, other)? || self.is_linked(other, local)?) {
-            return Ok(Undoing::NotYet);
-        }
-        let (mut own, mut undoing) = (Vec::new(), Undoing::Nothing);
-        for link in links {
-            let foreign = self.foreign(&link.place.tag)?;
-            own.extend(foreign.is_none().then_some(link));
-            undoing = undoing.min(foreign.map_or(Undoing::Done, Undoing::Stays));
-        }
-        let mut batch = Batch::new();
-        for name in [pair_name(local, other), pair_name(other, local)] {
-            self.vault.delete(&mut batch, Shelf::Links, &name);
-            self.vault.delete(&mut batch, Shelf::LinksAgain, &name);
-        }
-        if own.is_empty() {
-            self.archive.submit(batch)?;
-            return Ok(undoing);
-        }
-        let pair = (local.clone(), other.clone());
-        self.vault.put(&mut batch, Shelf::Unlinks, &pair_name(local, other), &pair);
-        let draft = |link: history::FoundLink| Draft {
-            lane: Lane::Urgent,
-            kind: v1::UNLINK,
-            public: UnlinkPublic { version: v1::VERSION, link: link.tags }.to_bytes(),
-            sealed: None,
-            matter: encode(&Matter::Unlink { local: local.clone(), other: other.clone() }),
-        };
-        self.outbox.enqueue(own.into_iter().map(draft).collect(), batch)?;
-        self.wake_sender();
-        Ok(undoing)
+        Ok(is_in_force || self.commands.is_reserved(Lane::Bulk, &tag))
     }
 
-    /// The ledger has undone a link. Rows may have come meanwhile that say the same again.
-    pub(super) fn unlinked(&self, local: &Identifier, other: &Identifier) -> anyhow::Result<()> {
-        let mut batch = Batch::new();
-        self.vault.delete(&mut batch, Shelf::Unlinks, &pair_name(local, other));
-        self.archive.submit(batch)?;
-        let is_supported = self.paired_with(local)?.contains(&(other.clone(), true));
-        if is_supported || self.have_a_patient_id_in_common(local, other)? {
-            self.link_lost(local, other)
-        } else {
-            Ok(())
+    pub(super) fn is_being_removed(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
+        Ok(self.store.get::<Pair>(Prefix::PendingUnlinks, &pair_name(local, other))?.is_some())
+    }
+
+    /// Links a patient ID with its identifiers, and those with each other, as far as rows state it. Returns whether any
+    /// link is new.
+    pub(crate) async fn link_all(&self, local: &Identifier, linked: &BTreeSet<Identifier>) -> Result<bool> {
+        let mut pairs: Vec<(&Identifier, &Identifier)> = linked.iter().map(|other| (local, other)).collect();
+        for other in linked.iter().skip(1) {
+            pairs.extend(linked.first().map(|first| (first, other)));
         }
+        let mut is_new = false;
+        for (one, other) in pairs {
+            if self.rows_state(one, other)? {
+                is_new |= self.link(one, other, Basis::Rows).await?;
+            }
+        }
+        Ok(is_new)
     }
 
-    pub(super) fn is_being_undone(&self, local: &Identifier, other: &Identifier) -> anyhow::Result<bool> {
-        let pair: Option<(Identifier, Identifier)> =
-            self.vault.get(&**self.archive.engine(), Shelf::Unlinks, &pair_name(local, other))?;
-        Ok(pair.is_some())
+    fn rows_state(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
+        Ok(self.identities.rows.crosswalk_around(one)?.states(one, other))
     }
 
-    /// Links a local number to another of the same person, once, when something is registered under the local one.
-    /// `false`: there is nothing to write, or no place is left for it, which holds up nothing else; a later
-    /// registration tries once more.
-    pub async fn link(self: &Arc<Self>, local: &Identifier, other: &Identifier) -> anyhow::Result<bool> {
-        self.write_link(local, other, false).await
-    }
-
-    /// `by_rows`: only where rows still say so when it is written.
-    async fn write_link(
-        self: &Arc<Self>,
-        local: &Identifier,
-        other: &Identifier,
-        by_rows: bool,
-    ) -> anyhow::Result<bool> {
-        let name = pair_name(local, other);
-        if self.is_linked(local, other)? || self.is_being_undone(local, other)? {
+    /// Queues a link. Returns `false` if there is nothing to write or a chain is full; a later registration tries again.
+    pub(crate) async fn link(&self, local: &Identifier, other: &Identifier, basis: Basis) -> Result<bool> {
+        if self.is_linked(local, other)? || self.is_being_removed(local, other)? {
             return Ok(false);
         }
-        let of_other = self.keys_of(other, true).await?;
-        let keys = [self.writing_key(local).await?, self.writing_key(other).await?];
-        let site = self.config.default_site().id.clone();
-        let mut halves = Vec::new();
-        let mut sealed = Vec::new();
-        let _placing = locked(&self.placing);
-        // By another task, while this one waited for the keys.
-        if self.is_linked(local, other)? || by_rows && !self.crosswalk_around(local)?.states(local, other) {
+        let reading_keys = self.keys.for_reading(other, Caching::Store).await?;
+        let keys = [self.keys.for_writing(local).await?, self.keys.for_writing(other).await?];
+        let (name, site) = (pair_name(local, other), &self.config.default_site().id);
+        let allocator = self.commands.allocator();
+        // Another task may have changed either while the keys were awaited.
+        if self.is_linked(local, other)? || (basis == Basis::Rows && !self.rows_state(local, other)?) {
             return Ok(false);
         }
-        let is_confirmed = local.defect().or(other.defect()).is_some() && by_rows;
+        let is_it = |link: &&FoundLink| {
+            link.ended.is_none() && link.details.site == *site && link.details.other.as_ref() == Some(local)
+        };
+        if let Some(link) = history::look_up(self.ledger.replica(), &reading_keys)?.links.iter().find(is_it) {
+            // It was written before a restore from backup.
+            return self.store.write(Prefix::Links, &name, &link.place.tag).map(|_| false);
+        }
+        let is_confirmed = basis == Basis::Rows && local.defect().or(other.defect()).is_some();
         let evidence = if is_confirmed { CONFIRMED } else { EvidenceClass::StaffAttestation };
-        let is_there = |link: &history::FoundLink| {
-            link.ended.is_none() && link.details.site == site && link.details.other.as_ref() == Some(local)
-        };
-        if let Some(link) = history::look_up(&self.replica, &of_other)?.links.iter().find(|link| is_there(link)) {
-            // Written in a life that this directory does not know.
-            let mut batch = Batch::new();
-            self.vault.put(&mut batch, Shelf::Links, &name, &link.place.tag);
-            self.archive.submit(batch)?;
-            return Ok(false);
-        }
-        let is_reserved = |tag: &v1::Tag| self.is_reserved(Lane::Bulk, tag);
-        for (key, (number, at_the_other_end)) in keys.iter().zip([(local, other), (other, local)]) {
-            let free = match history::next_free(&self.replica, key, &site, v1::LINK, &is_reserved) {
+        let half =
+            |key, under, across| self.half(&allocator, key, site, LinkDetails::named_under(under, across), evidence);
+        let (first, second) =
+            match half(&keys[0], local, other).and_then(|first| Ok((first, half(&keys[1], other, local)?))) {
                 Err(full @ PlaceError::ChainFull { .. }) => {
                     tracing::warn!(why = %full, "cannot link two identifiers of a patient");
                     return Ok(false);
                 }
-                free => free?,
+                halves => halves?,
             };
-            let presence = free.presence.map(|tag| history::presence(key, v1::LINK, &site, tag, &mut rng()));
-            let details = LinkDetails {
-                version: v1::VERSION,
-                other: LinkDetails::named_under(number, at_the_other_end),
-                site: site.clone(),
-                evidence,
-                recorded_at: self.recorded_now(),
-            };
-            sealed.push(key.seal_format(Binding::tag(v1::LINK, Part::Details, &free.tag), &details, &mut rng()));
-            halves.push(LinkHalf { tag: free.tag, presence });
-        }
         let mut batch = Batch::new();
-        self.vault.put(&mut batch, Shelf::Links, &name, &halves[0].tag);
-        let halves: [LinkHalf; 2] = halves.try_into().ok().context("two halves")?;
-        let sealed: [v1::Sealed; 2] = sealed.try_into().ok().context("two halves")?;
-        let draft = Draft {
-            lane: Lane::Bulk,
-            kind: v1::LINK,
-            public: LinkPublic { version: v1::VERSION, halves }.to_bytes(),
-            sealed: Some(LinkSealed { version: v1::VERSION, halves: sealed }.to_bytes()),
-            matter: encode(&Matter::Link { local: local.clone(), other: other.clone() }),
-        };
-        self.enqueue_placed(draft, batch)?;
+        self.store.put(&mut batch, Prefix::Links, &name, &first.0.tag);
+        let public = LinkPublic { version: v1::VERSION, halves: [first.0, second.0] }.to_bytes();
+        let sealed = LinkSealed { version: v1::VERSION, halves: [first.1, second.1] }.to_bytes();
+        let context = CommandContext::Link { local: local.clone(), other: other.clone() };
+        allocator.enqueue(context.draft(Lane::Bulk, v1::LINK, public, Some(sealed)), batch)?;
         Ok(true)
     }
 
-    /// The ledger rejected a link because of a race.
-    pub(super) fn link_lost(&self, local: &Identifier, other: &Identifier) -> anyhow::Result<()> {
-        let name = pair_name(local, other);
+    fn half(
+        &self,
+        allocator: &SlotAllocator<'_>,
+        key: &IdentifierKey,
+        site: &SiteId,
+        other: Option<Identifier>,
+        evidence: EvidenceClass,
+    ) -> Result<(LinkHalf, Sealed), PlaceError> {
+        let (slot, mut rng) = (allocator.next_free(key, site, v1::LINK, Lane::Bulk)?, self.runtime.rng());
+        let presence = slot.presence.map(|tag| history::presence(key, v1::LINK, site, tag, &mut rng));
+        let details =
+            LinkDetails { version: v1::VERSION, other, site: site.clone(), evidence, recorded_at: self.clock.now() };
+        let sealed = key.seal_format(Binding::tag(v1::LINK, Part::Details, &slot.tag), &details, &mut rng);
+        Ok((LinkHalf { tag: slot.tag, presence }, sealed))
+    }
+
+    /// Queues the removal of this site's links between two identifiers.
+    pub(super) async fn unlink(&self, local: &Identifier, other: &Identifier) -> Result<Unlinked> {
+        let keys = self.keys.for_reading(other, Caching::Store).await?;
+        let _allocator = self.commands.allocator();
+        let mut links = history::look_up(self.ledger.replica(), &keys)?.links;
+        links.retain(|FoundLink { ended, details, .. }| {
+            ended.is_none() && self.config.is_own(&details.site) && details.other.as_ref() == Some(local)
+        });
+        if links.is_empty() && (self.is_linked(local, other)? || self.is_linked(other, local)?) {
+            return Ok(Unlinked::NotYet);
+        }
+        // A recovery of the core discards uncertified entries, and the resubmitted removal would overtake its link.
+        if links.iter().any(|link| !self.ledger.is_certified(link.place.index)) {
+            return Ok(Unlinked::NotYet);
+        }
+        let context = CommandContext::Unlink { local: local.clone(), other: other.clone() };
+        let (mut drafts, mut result) = (Vec::new(), Unlinked::NoLink);
+        for link in links {
+            let foreign = self.ledger.foreign(&link.place.tag)?;
+            if foreign.is_none() {
+                let public = UnlinkPublic { version: v1::VERSION, link: link.tags }.to_bytes();
+                drafts.push(context.draft(Lane::Urgent, v1::UNLINK, public, None));
+            }
+            result = result.min(foreign.map_or(Unlinked::Done, Unlinked::Refused));
+        }
         let mut batch = Batch::new();
-        self.vault.delete(&mut batch, Shelf::Links, &name);
-        self.vault.put(&mut batch, Shelf::LinksAgain, &name, &(local.clone(), other.clone()));
-        self.archive.submit(batch)?;
-        self.links_again.store(true, Ordering::Relaxed);
+        for name in [pair_name(local, other), pair_name(other, local)] {
+            self.store.delete(&mut batch, Prefix::Links, &name);
+            self.store.delete(&mut batch, Prefix::LinkRetries, &name);
+        }
+        if drafts.is_empty() {
+            return self.store.submit(batch).map(|_| result);
+        }
+        self.store.put(&mut batch, Prefix::PendingUnlinks, &pair_name(local, other), &(local.clone(), other.clone()));
+        self.commands.enqueue(drafts, batch).map(|_| result)
+    }
+
+    /// Rows that state the link again may have been loaded while its removal was pending.
+    fn on_unlinked(&self, local: &Identifier, other: &Identifier) -> Result<()> {
+        self.store.remove(Prefix::PendingUnlinks, &pair_name(local, other))?;
+        let is_supported = self.identities.supported_pairs(local)?.any(|paired| paired == *other);
+        if is_supported || self.identities.share_a_patient_id(local, other)? {
+            self.queue_retry(local, other)?;
+        }
         Ok(())
     }
 
-    /// Writes again what lost its place. What can't be written yet waits.
-    pub(super) async fn write_links_again(self: &Arc<Self>) -> anyhow::Result<()> {
-        if !self.links_again.swap(false, Ordering::Relaxed) {
-            return Ok(());
-        }
-        let lost: Vec<(Identifier, Identifier)> =
-            self.vault.all(&**self.archive.engine(), Shelf::LinksAgain, AGAIN_MAX)?;
-        for (local, other) in lost {
-            // A link with a defective identifier needs its confirmed row; release 8905e2b may have queued one without.
-            let linked = match local.defect().or(other.defect()) {
-                Some(_) => self.write_link(&local, &other, true).await,
-                None => self.link(&local, &other).await,
-            };
-            match linked {
-                Err(error) if is_of_a_broken_disk(&error) => return Err(error),
-                Err(error) => {
-                    tracing::debug!(why = format!("{error:#}"), "failed to resubmit a link; will retry");
-                    self.links_again.store(true, Ordering::Relaxed);
-                    continue;
-                }
-                Ok(_) => {}
-            }
-            let mut batch = Batch::new();
-            self.vault.delete(&mut batch, Shelf::LinksAgain, &pair_name(&local, &other));
-            if let Err(error) = self.archive.submit(batch) {
-                self.links_again.store(true, Ordering::Relaxed);
-                return Err(error.into());
-            }
-        }
+    pub(crate) fn queue_retry(&self, local: &Identifier, other: &Identifier) -> Result<()> {
+        let (name, mut batch) = (pair_name(local, other), Batch::new());
+        self.store.delete(&mut batch, Prefix::Links, &name);
+        self.store.put(&mut batch, Prefix::LinkRetries, &name, &(local.clone(), other.clone()));
+        self.store.submit(batch)?;
+        self.retry.fire();
         Ok(())
+    }
+
+    /// How many links wait to be resubmitted.
+    pub fn queued_retries(&self) -> Result<u64> {
+        Ok(self.store.all::<Pair>(Prefix::LinkRetries, QUEUE_MAX)?.len() as u64)
+    }
+
+    pub(crate) async fn run_retries(self: Arc<Self>) -> Result<()> {
+        run_rounds(&*self.runtime, &self.ledger, &self.retry, || self.retry_round()).await
+    }
+
+    pub(crate) async fn retry_round(&self) -> Result<Round> {
+        let mut round = Round::Done;
+        for (local, other) in self.store.all::<Pair>(Prefix::LinkRetries, QUEUE_MAX)? {
+            // A link with a defective identifier needs its confirmed row; release 8905e2b may have queued one without.
+            let basis = if local.defect().or(other.defect()).is_some() { Basis::Rows } else { Basis::Unchecked };
+            let linked = self.link(&local, &other, basis).await;
+            let dequeued = linked.and_then(|_| self.store.remove(Prefix::LinkRetries, &pair_name(&local, &other)));
+            round = round.and(retry_on_error(dequeued.map(drop), "a link")?);
+        }
+        Ok(round)
+    }
+}
+
+impl OutcomeHandler for Links {
+    fn on_outcome(&self, context: &CommandContext, settled: &Settled) -> Result<()> {
+        match context {
+            CommandContext::Unlink { local, other } => self.on_unlinked(local, other),
+            CommandContext::Link { local, other } if settled.outcome.is_err_and(is_conflict) => {
+                self.queue_retry(local, other)
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -3,52 +3,52 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::{Identifier, Issuer};
-use tessera_site::catalogue::{self, LocalPatient};
+use tessera_storage::engine::View;
 
-use crate::member::Member;
+use super::RowWarning;
+use super::issuers::Issuers;
+use crate::Result;
+use crate::catalogue::{self, LocalPatient};
 
 /// Issuers of the archive that are tried for each row.
 const ISSUERS_MAX: usize = 8;
 
-/// The issuers in the archive, each with the lengths of its patient IDs that start with a zero.
-pub struct Lookalikes(Vec<(String, BTreeSet<usize>)>);
+pub(super) struct Lookalikes<'a> {
+    view: &'a dyn View,
+    issuers: &'a Issuers,
+    /// The issuers in the archive, each with the lengths of its patient IDs that start with a zero.
+    in_archive: Vec<(String, BTreeSet<usize>)>,
+}
 
-impl Lookalikes {
-    pub fn of(member: &Member) -> anyhow::Result<Self> {
-        let (view, mut issuers) = (&**member.archive.engine(), Vec::new());
+impl<'a> Lookalikes<'a> {
+    pub fn of(view: &'a dyn View, issuers: &'a Issuers) -> Result<Self> {
+        let mut in_archive = Vec::new();
         for issuer in catalogue::issuers(view, ISSUERS_MAX)? {
             let lengths = catalogue::zero_padded_lengths(view, &issuer)?;
-            issuers.push((issuer, lengths));
+            in_archive.push((issuer, lengths));
         }
-        Ok(Self(issuers))
+        Ok(Self { view, issuers, in_archive })
     }
 
-    pub fn warning(&self, member: &Member, local: &Identifier) -> anyhow::Result<Option<String>> {
-        let (view, issuers, id) = (&**member.archive.engine(), &member.identities.issuers, local.reveal());
-        let written = issuers.in_images(view, local.issuer())?;
-        let is_known = |issuer: &str, id: &str| {
-            anyhow::Ok(!catalogue::studies_of(view, &LocalPatient::of(issuer, id), 1)?.is_empty())
-        };
-        let lengths = self.0.iter().filter(|(issuer, _)| *issuer == written).flat_map(|(_, lengths)| lengths);
+    fn is_known(&self, issuer: &str, id: &str) -> Result<bool> {
+        Ok(!catalogue::studies_of(self.view, &LocalPatient::of(issuer, id), 1)?.is_empty())
+    }
+
+    pub fn warning(&self, local: &Identifier) -> Result<Option<RowWarning>> {
+        let (id, written) = (local.reveal(), self.issuers.in_images(self.view, local.issuer())?);
+        let lengths = self.in_archive.iter().filter(|(issuer, _)| *issuer == written).flat_map(|(_, lengths)| lengths);
         for padded in lengths.filter(|width| **width > id.len()).map(|width| format!("{id:0>width$}")) {
-            if is_known(&written, &padded)? {
-                return Ok(Some(format!(
-                    "patient ID {id} is unknown here, but {padded} is known. If a spreadsheet removed leading zeros, \
-                     export the column as text"
-                )));
+            if self.is_known(&written, &padded)? {
+                return Ok(Some(RowWarning::LostZeros { written: id.to_owned(), known: padded }));
             }
         }
         let is_scoped = Issuer::parse(&written).is_ok_and(|written| written != *local.issuer());
-        if is_scoped && !self.0.iter().any(|(issuer, _)| *issuer == written) {
-            let own = issuers.own();
-            return Ok(Some(format!("the issuer {written} is not this site's ({own}), and no study here has it")));
+        if is_scoped && !self.in_archive.iter().any(|(issuer, _)| *issuer == written) {
+            return Ok(Some(RowWarning::UnknownIssuer { written, own: self.issuers.own().clone() }));
         }
-        for (issuer, _) in self.0.iter().filter(|(issuer, _)| *issuer != written) {
-            if is_known(issuer, id)? {
-                return Ok(Some(format!(
-                    "this patient ID is unknown under the issuer {written}, but known under {issuer}. If the file's \
-                     patient IDs are that issuer's, use --issuer {issuer}"
-                )));
+        for (issuer, _) in self.in_archive.iter().filter(|(issuer, _)| *issuer != written) {
+            if self.is_known(issuer, id)? {
+                return Ok(Some(RowWarning::OtherIssuer { written, known: issuer.clone() }));
             }
         }
         Ok(None)

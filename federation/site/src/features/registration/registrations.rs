@@ -1,53 +1,158 @@
-//! Registrations that the ledger rejected for another reason than a lost race. Trying again would not help, so the
-//! study stays out of the federation's index until a person has looked: noted durably, told by `tessera status`, and
-//! forgotten when a later revision of the study is taken.
-//! Not here: what is tried again, which is the registrar's.
+//! This node's own records of what it has registered, withdrawn and erased.
+
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::kernel::erasure;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{Manifest, Tag};
+use tessera_federation::{RecordId, machine};
+use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::Member;
-use super::registrar::Matter;
-use super::vault::Shelf;
+use crate::Result;
+use crate::catalogue::{self, Catalogue, LocalPatient, Phase};
+use crate::ledger::Ledger;
+use crate::store::{Prefix, Store};
 
-/// Studies that are counted.
-const COUNTED_MAX: usize = 1000;
-/// Studies that are named.
-const NAMED: usize = 3;
+/// Rejected registrations that are listed.
+const REJECTED_MAX: usize = 1000;
 
+/// A study's newest registration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Rejected {
-    study: String,
-    why: String,
+pub struct Registration {
+    pub study: String,
+    pub site: SiteId,
+    pub patient: LocalPatient,
+    /// The identifier that it is registered under.
+    pub identifier: Identifier,
+    pub record: RecordId,
+    pub revision: u32,
+    pub tag: Tag,
 }
 
-impl Member {
-    pub(super) fn note_rejected(&self, study: &str, why: &str, batch: &mut Batch) {
-        let rejected = Rejected { study: study.to_owned(), why: why.to_owned() };
-        self.vault.put(batch, Shelf::Rejected, study.as_bytes(), &rejected);
+/// The manifest of one revision, as the ledger commits to it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StoredManifest {
+    #[serde(with = "serde_bytes")]
+    pub manifest: Vec<u8>,
+    pub salt: [u8; 16],
+}
+
+/// A study that cannot be registered, for a reason that a retry would not remove. It is tried again when another of its
+/// objects arrives.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RejectedStudy {
+    pub study: String,
+    pub why: String,
+}
+
+/// Who decided to erase a study's records, why and when.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct ErasureDecision {
+    pub by: String,
+    pub reason: String,
+    pub at: UnixMillis,
+}
+
+/// A study's records that were withdrawn so that it could be registered again.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Withdrawals {
+    pub earlier: Vec<(Identifier, RecordId)>,
+    /// The tag of the withdrawal of the present record, once it has been queued.
+    pub pending: Option<Tag>,
+}
+
+pub struct Registrations {
+    pub(crate) store: Arc<Store>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) ledger: Arc<Ledger>,
+}
+
+fn manifest_name(record: RecordId, revision: u32) -> Vec<u8> {
+    [record.as_bytes().as_slice(), &revision.to_be_bytes()].concat()
+}
+
+impl Registrations {
+    pub fn get(&self, study: &str) -> Result<Option<Registration>> {
+        self.store.get(Prefix::Registrations, study.as_bytes())
     }
 
-    /// The ledger has taken a command.
-    pub(super) fn taken(&self, matter: &Matter) -> anyhow::Result<()> {
-        let Matter::Study { study, .. } = matter else { return Ok(()) };
-        let known: Option<Rejected> = self.vault.get(&**self.archive.engine(), Shelf::Rejected, study.as_bytes())?;
-        if known.is_some() {
-            let mut batch = Batch::new();
-            self.vault.delete(&mut batch, Shelf::Rejected, study.as_bytes());
-            self.archive.submit(batch)?;
+    pub(super) fn put(&self, batch: &mut Batch, registration: &Registration) {
+        self.store.put(batch, Prefix::Registrations, registration.study.as_bytes(), registration);
+    }
+
+    pub fn manifest(&self, record: RecordId, revision: u32) -> Result<Option<StoredManifest>> {
+        self.store.get(Prefix::Manifests, &manifest_name(record, revision))
+    }
+
+    pub(super) fn put_manifest(&self, batch: &mut Batch, manifest: &Manifest, salt: [u8; 16]) {
+        let stored = StoredManifest { manifest: manifest.to_bytes(), salt };
+        self.store.put(batch, Prefix::Manifests, &manifest_name(manifest.record, manifest.revision), &stored);
+    }
+
+    /// Whether a registration under this tag is queued and not certified yet.
+    pub(super) fn is_pending(&self, tag: &Tag) -> Result<bool> {
+        Ok(self.store.get::<String>(Prefix::PendingRegistrations, &tag.to_key())?.is_some())
+    }
+
+    pub(super) fn put_pending(&self, batch: &mut Batch, registration: &Registration) {
+        self.store.put(batch, Prefix::PendingRegistrations, &registration.tag.to_key(), &registration.study);
+    }
+
+    pub(super) fn delete_pending(&self, batch: &mut Batch, tag: &Tag) {
+        self.store.delete(batch, Prefix::PendingRegistrations, &tag.to_key());
+    }
+
+    /// Whether a study is still being received, or its registration is not certified yet.
+    pub fn is_awaited(&self, study: &str) -> Result<bool> {
+        let record = catalogue::study(self.catalogue.view(), study)?;
+        if record.is_some_and(|record| matches!(record.phase, Phase::Receiving { .. })) {
+            return Ok(true);
+        }
+        self.get(study)?.map_or(Ok(false), |known| self.is_pending(&known.tag))
+    }
+
+    pub fn rejected(&self) -> Result<Vec<RejectedStudy>> {
+        self.store.all(Prefix::RejectedRegistrations, REJECTED_MAX)
+    }
+
+    pub(super) fn put_rejected(&self, batch: &mut Batch, study: &str, why: &str) {
+        let rejected = RejectedStudy { study: study.to_owned(), why: why.to_owned() };
+        self.store.put(batch, Prefix::RejectedRegistrations, study.as_bytes(), &rejected);
+    }
+
+    pub(super) fn clear_rejected(&self, study: &str) -> Result<()> {
+        if self.store.get::<RejectedStudy>(Prefix::RejectedRegistrations, study.as_bytes())?.is_some() {
+            self.store.remove(Prefix::RejectedRegistrations, study.as_bytes())?;
         }
         Ok(())
     }
 
-    pub(super) fn rejected_sentence(&self) -> anyhow::Result<Option<String>> {
-        let rejected: Vec<Rejected> = self.vault.all(&**self.archive.engine(), Shelf::Rejected, COUNTED_MAX)?;
-        let named = rejected.iter().take(NAMED).map(|one| format!("{}: {}", one.study, one.why));
-        let named = named.collect::<Vec<_>>().join("; ");
-        let sentence = format!(
-            "the ledger rejected the registration of {} studies, so other hospitals cannot find them or see only some \
-             of their images ({named}); each is retried when another of its images arrives",
-            rejected.len()
-        );
-        Ok(Some(sentence).filter(|_| !rejected.is_empty()))
+    fn has_erasure_decision(&self, study: &str) -> Result<bool> {
+        Ok(self.store.get::<ErasureDecision>(Prefix::Erasures, study.as_bytes())?.is_some())
+    }
+
+    /// Whether a study is withdrawn or erased, by a decision here or by the ledger. It is then disclosed to nobody.
+    pub fn is_withdrawn(&self, study: &str) -> Result<bool> {
+        if self.has_erasure_decision(study)? {
+            return Ok(true);
+        }
+        let Some(known) = self.get(study)? else { return Ok(false) };
+        Ok(machine::tag(self.ledger.state(), &known.tag)?.is_some_and(|record| record.withdrawn.is_some()))
+    }
+
+    /// Whether an operator erased a study, by a decision here or by the ledger. A withdrawal alone is no erasure.
+    pub(super) fn is_erased(&self, known: &Registration) -> Result<bool> {
+        if self.has_erasure_decision(&known.study)? {
+            return Ok(true);
+        }
+        let Some(record) = machine::tag(self.ledger.state(), &known.tag)? else { return Ok(false) };
+        Ok(erasure::erased_by(self.ledger.state(), record.index)?.is_some())
+    }
+
+    pub(super) fn withdrawals(&self, study: &str) -> Result<Withdrawals> {
+        Ok(self.store.get(Prefix::Withdrawals, study.as_bytes())?.unwrap_or_default())
     }
 }

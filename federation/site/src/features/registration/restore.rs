@@ -1,232 +1,208 @@
-//! Earlier lives of this directory: what the ledger has from this node that the directory does not know, because it
-//! is an older copy that was put back; and what was registered in a federation that the node has left.
+//! Reconciles the archive with the ledger after a restore from backup or a change of federation.
 //!
-//! A registration is noted as sent in the write that brings it into the outbox, and the note goes when the ledger's
-//! certified entry is met. An own entry without a note was written by a life that this directory lacks. The ledger
-//! keeps it; here it is only said, so that a person sends the images again or finds a newer copy. Nobody is accused:
-//! restoring a backup is no fault.
-//! Not here: the outbox's numbers after a restore, which are federation's.
+//! A registration is marked as pending when its command is queued, and the mark goes when its certified entry is seen.
+//! An entry of this node without a mark was written after the backup was made. It stays in the ledger, and is reported
+//! so that the operator resends the images or finds a newer backup.
+
+use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::v1::Leaf;
-use tessera_consensus::{FederationId, Lane, LedgerIndex, LedgerSize, Sequence, Stream, kernel};
+use tessera_consensus::{FederationId, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis, kernel};
 use tessera_federation::history::FoundStudy;
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{STUDY, StudyDetails, StudyPublic, Tag};
-use tessera_site::catalogue;
-use tessera_storage::engine::{Batch, EngineError};
+use tessera_storage::engine::Batch;
 
-use super::vault::{Shelf, Vault, VaultError};
-use super::{Member, locked, rfc3339};
-use crate::archive::Archive;
+use super::Registrations;
+use crate::catalogue::{self, Catalogue};
+use crate::ledger::Ledger;
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
 
-/// Lost registrations that are counted; beyond it the sentence says "at least".
-const LOST_COUNTED_MAX: usize = 10_000;
-/// Studies opened again in one write.
-const REOPENED_AT_ONCE: usize = 1_000;
+const MISSING_COUNTED_MAX: usize = 10_000;
+const REOPENED_PER_WRITE: usize = 1_000;
+/// The scan's position is saved at least once in this many entries.
+const SAVE_INTERVAL_ENTRIES: u64 = 1_000;
+const SCANNED_SIZE: &[u8] = b"size";
+const BACKFILL: &[u8] = b"looks back";
+const REGISTERED_IN: &[u8] = b"registered in";
 
-/// After so many entries of others the position is kept too.
-const KEPT_EVERY: u64 = 1_000;
+/// A registration by this node whose study is missing or incomplete in the archive.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Missing {
+    index: LedgerIndex,
+    registered_ms: u64,
+    /// The objects that it had, once that is known.
+    objects: Option<u32>,
+}
 
-/// How far the ledger was looked through for registrations of this node.
+/// The studies that a restore has lost, and when the first and the last of them were registered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MissingStudies {
+    pub count: usize,
+    /// There may be more than `count`.
+    pub is_capped: bool,
+    pub first: UnixMillis,
+    pub last: UnixMillis,
+}
+
 #[derive(Default)]
-pub(super) struct Examined {
-    /// `None`: not in this life.
-    size: Option<LedgerSize>,
-    /// Where this node's streams stood when that was looked up last; all that they had lies below `own_below`. A node whose
-    /// ledger is set back ends, and begins without this.
+pub(crate) struct ScanState {
+    /// `None` until the first scan of this process.
+    scanned: Option<LedgerSize>,
+    /// This node's streams when they last changed. All of their entries lie below `own_below`, so the entries of other
+    /// nodes after that need not be read.
     streams: Vec<(Stream, Sequence)>,
     own_below: LedgerSize,
 }
 
-const EXAMINED: &[u8] = b"size";
-/// There while some of the ledger's old entries are to come first.
-const LOOKS_BACK: &[u8] = b"looks back";
-const REGISTERED_IN: &[u8] = b"registered in";
-
-/// An examination that this node registered and that its archive lacks, or has only a part of.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Lost {
-    index: LedgerIndex,
-    /// When it was registered.
-    time_ms: u64,
-    /// Objects that it had, once that is known.
-    objects: Option<u32>,
+pub struct RestoreCheck {
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) state: Mutex<ScanState>,
 }
 
-impl Member {
-    /// A registration under this tag is on its way to the ledger.
-    pub(super) fn is_on_its_way(&self, tag: &Tag) -> Result<bool, VaultError> {
-        let study: Option<String> = self.vault.get(&**self.archive.engine(), Shelf::Sent, &tag.to_key())?;
-        Ok(study.is_some())
+impl RestoreCheck {
+    pub fn missing_studies(&self) -> Result<Option<MissingStudies>> {
+        let missing: Vec<Missing> = self.store.all(Prefix::MissingRegistrations, MISSING_COUNTED_MAX)?;
+        let times = || missing.iter().map(|missing| UnixMillis(missing.registered_ms));
+        let (count, is_capped) = (missing.len(), missing.len() == MISSING_COUNTED_MAX);
+        Ok(times().min().zip(times().max()).map(|(first, last)| MissingStudies { count, is_capped, first, last }))
     }
 
-    pub(super) fn note_sent(&self, tag: &Tag, study: &str, batch: &mut Batch) {
-        self.vault.put(batch, Shelf::Sent, &tag.to_key(), &study.to_owned());
+    /// Whether the ledger was ever scanned for this node's entries.
+    pub fn has_scanned(&self) -> Result<bool> {
+        Ok(self.store.get::<u64>(Prefix::OwnEntryScan, SCANNED_SIZE)?.is_some())
     }
 
-    pub(super) fn forget_sent(&self, tag: &Tag, batch: &mut Batch) {
-        self.vault.delete(batch, Shelf::Sent, &tag.to_key());
+    /// A ledger snapshot may lack old entries. This node's own are then downloaded, newest first, before the scan
+    /// starts. Returns the bundle before which they are still missing.
+    pub fn backfill_before(&self) -> Result<Option<u64>> {
+        self.store.get(Prefix::OwnEntryScan, BACKFILL)
     }
 
-    pub(super) fn forget_lost(&self, tag: &Tag, batch: &mut Batch) {
-        self.vault.delete(batch, Shelf::Lost, &tag.to_key());
+    pub fn set_backfill_before(&self, bundle: Option<u64>) -> Result<()> {
+        match bundle {
+            Some(bundle) => self.store.write(Prefix::OwnEntryScan, BACKFILL, &bundle).map(drop),
+            None => self.store.remove(Prefix::OwnEntryScan, BACKFILL).map(drop),
+        }
     }
 
-    /// A new revision takes the place of `before`. If that one was lost here and had more objects, its loss is kept
-    /// in mind under the new tag; if all are here again, it is forgotten.
-    pub(super) fn note_shrunk(
+    pub(super) fn mark_found(&self, batch: &mut Batch, tag: &Tag) {
+        self.store.delete(batch, Prefix::MissingRegistrations, &tag.to_key());
+    }
+
+    /// A new revision replaces `previous`. If that one was missing and had more objects, the new one counts as missing.
+    pub(super) fn carry_over(
         &self,
-        before: &FoundStudy,
-        now: &StudyDetails,
-        tag: Tag,
         batch: &mut Batch,
-    ) -> Result<(), VaultError> {
-        let older = before.place.tag.to_key();
-        let lost: Option<Lost> = self.vault.get(&**self.archive.engine(), Shelf::Lost, &older)?;
-        let Some(mut lost) = lost else { return Ok(()) };
-        self.vault.delete(batch, Shelf::Lost, &older);
+        previous: &FoundStudy,
+        new: &StudyDetails,
+        tag: Tag,
+    ) -> Result<()> {
+        let missing = self.store.get::<Missing>(Prefix::MissingRegistrations, &previous.place.tag.to_key())?;
+        let Some(missing) = missing else { return Ok(()) };
+        self.mark_found(batch, &previous.place.tag);
         let count = |details: &StudyDetails| details.shown.as_ref().map_or(0, |shown| shown.objects);
-        let objects = lost.objects.unwrap_or_else(|| count(&before.details));
-        if count(now) < objects {
-            lost.objects = Some(objects);
-            self.vault.put(batch, Shelf::Lost, &tag.to_key(), &lost);
+        let objects = missing.objects.unwrap_or_else(|| count(&previous.details));
+        if count(new) < objects {
+            let missing = Missing { objects: Some(objects), ..missing };
+            self.store.put(batch, Prefix::MissingRegistrations, &tag.to_key(), &missing);
         }
         Ok(())
     }
 
-    /// Whether the ledger was ever looked through for them.
-    pub(super) fn has_examined(&self) -> anyhow::Result<bool> {
-        let examined: Option<u64> = self.vault.get(&**self.archive.engine(), Shelf::Examined, EXAMINED)?;
-        Ok(examined.is_some())
-    }
-
-    /// A ledger with which this node begins may know of an earlier life of it. Where it comes without its old entries, those that this
-    /// node wrote are fetched first, the newest ones at first: this says before which bundle they are still to come.
-    pub(super) fn looks_back(&self) -> anyhow::Result<Option<u64>> {
-        Ok(self.vault.get(&**self.archive.engine(), Shelf::Examined, LOOKS_BACK)?)
-    }
-
-    pub(super) fn note_looking_back(&self, before: Option<u64>) -> anyhow::Result<()> {
-        let mut batch = Batch::new();
-        match before {
-            Some(before) => self.vault.put(&mut batch, Shelf::Examined, LOOKS_BACK, &before),
-            None => self.vault.delete(&mut batch, Shelf::Examined, LOOKS_BACK),
-        }
-        Ok(self.archive.submit(batch)?)
-    }
-
-    /// Looks through what was certified since the last look for registrations of this node.
-    pub(super) fn examine_own_entries(&self) -> anyhow::Result<()> {
-        let engine = &**self.archive.engine();
-        let mut examined = locked(&self.examined);
-        let mut from = match examined.size {
+    /// Scans the newly certified entries for this node's registrations.
+    pub(super) fn scan(&self) -> Result<()> {
+        let (replica, mut state) = (self.ledger.replica(), lock(&self.state));
+        let mut from = match state.scanned {
             Some(size) => size,
-            None if self.looks_back()?.is_some() => return Ok(()),
-            None => LedgerSize(self.vault.get(engine, Shelf::Examined, EXAMINED)?.unwrap_or(0)),
+            None if self.backfill_before()?.is_some() => return Ok(()),
+            None => LedgerSize(self.store.get(Prefix::OwnEntryScan, SCANNED_SIZE)?.unwrap_or(0)),
         };
-        let until = self.replica.certified_size();
-        let until = until.min(self.replica.size());
+        let until = replica.certified_size().min(replica.size());
         let streams = self.own_streams()?;
-        if streams != examined.streams {
-            (examined.streams, examined.own_below) = (streams, self.replica.size());
+        if streams != state.streams {
+            (state.streams, state.own_below) = (streams, replica.size());
         }
         while from < until {
-            // Those of this node are kept by whoever gives old entries up.
-            let leaves = if from < examined.own_below { self.replica.leaves_here(from, until)? } else { Vec::new() };
+            // Pruning never removes a node's own entries.
+            let leaves = if from < state.own_below { replica.leaves_here(from, until)? } else { Vec::new() };
             let mut batch = Batch::new();
             for (index, leaf) in &leaves {
-                self.examine(*index, leaf, &mut batch)?;
+                self.scan_entry(*index, leaf, &mut batch)?;
             }
-            let before = from;
-            from = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
-            if !batch.is_empty() || before.0 / KEPT_EVERY < from.0 / KEPT_EVERY {
-                // With the notes that it took away: an entry without its note is not met a second time. And now and
-                // then without, so that a node with few entries of its own does not begin at the beginning again.
-                self.vault.put(&mut batch, Shelf::Examined, EXAMINED, &from.0);
-                self.archive.submit(batch)?;
+            let next = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
+            // The position goes with the removed marks, or a second scan would take those entries for missing.
+            if !batch.is_empty() || from.0 / SAVE_INTERVAL_ENTRIES < next.0 / SAVE_INTERVAL_ENTRIES {
+                self.store.put(&mut batch, Prefix::OwnEntryScan, SCANNED_SIZE, &next.0);
+                self.store.submit(batch)?;
             }
-            examined.size = Some(from);
+            (from, state.scanned) = (next, Some(next));
         }
         Ok(())
     }
 
-    /// Those of this node's newest incarnation, with their next numbers: each of its entries that takes effect moves one.
-    fn own_streams(&self) -> Result<Vec<(Stream, Sequence)>, EngineError> {
-        let (state, node) = (self.replica.view(), self.node);
+    /// The streams of this node's newest incarnation with their next sequence numbers.
+    fn own_streams(&self) -> Result<Vec<(Stream, Sequence)>> {
+        let (state, node) = (self.ledger.state(), self.ledger.node());
         let Some(incarnation) = kernel::incarnation(state, &node)? else { return Ok(Vec::new()) };
         let streams = Lane::ALL.into_iter().map(|lane| Stream { node, incarnation, lane });
         streams.map(|stream| Ok((stream, kernel::next_sequence(state, &stream)?))).collect()
     }
 
-    fn examine(&self, index: LedgerIndex, leaf: &Leaf, batch: &mut Batch) -> anyhow::Result<()> {
+    fn scan_entry(&self, index: LedgerIndex, leaf: &Leaf, batch: &mut Batch) -> Result<()> {
         let body = &leaf.command.body;
-        if body.kind != STUDY || body.stream.node != self.node {
+        if body.kind != STUDY || body.stream.node != self.ledger.node() {
             return Ok(());
         }
         let Ok(public) = StudyPublic::from_bytes(&body.public) else { return Ok(()) };
-        let record = machine::tag(self.replica.view(), &public.tag)?.filter(|record| record.index == index);
-        // A rejected one, or one that was sent twice.
+        // A rejected or repeated command does not own its tag.
+        let record = machine::tag(self.ledger.state(), &public.tag)?.filter(|record| record.index == index);
         let Some(record) = record else { return Ok(()) };
-        if self.is_on_its_way(&public.tag)? {
-            self.forget_sent(&public.tag, batch);
+        if self.registrations.is_pending(&public.tag)? {
+            self.registrations.delete_pending(batch, &public.tag);
             return Ok(());
         }
         tracing::info!(index = index.0, "the ledger has a registration by this node that is missing locally");
-        if let Some(older) = &public.supersedes {
-            self.forget_lost(older, batch);
+        if let Some(superseded) = &public.supersedes {
+            self.mark_found(batch, superseded);
         }
         if record.ended.is_none() && record.withdrawn.is_none() {
-            let lost = Lost { index, time_ms: leaf.time.0, objects: None };
-            self.vault.put(batch, Shelf::Lost, &public.tag.to_key(), &lost);
+            let missing = Missing { index, registered_ms: leaf.time.0, objects: None };
+            self.store.put(batch, Prefix::MissingRegistrations, &public.tag.to_key(), &missing);
         }
         Ok(())
     }
-
-    /// What a person should know of it; `None` when nothing is lost.
-    pub(super) fn lost_sentence(&self) -> anyhow::Result<Option<String>> {
-        let lost: Vec<Lost> = self.vault.all(&**self.archive.engine(), Shelf::Lost, LOST_COUNTED_MAX)?;
-        let times = || lost.iter().map(|lost| lost.time_ms);
-        let (Some(first), Some(last)) = (times().min(), times().max()) else { return Ok(None) };
-        let at_least = if lost.len() == LOST_COUNTED_MAX { "at least " } else { "" };
-        Ok(Some(format!(
-            "{at_least}{} studies that this hospital registered ({} to {}) are missing or incomplete in this archive: \
-             this directory was restored from an older backup. They remain in the ledger; resend their images, or \
-             restore a newer backup",
-            lost.len(),
-            rfc3339(first),
-            rfc3339(last)
-        )))
-    }
 }
 
-/// When the archive's studies were registered in another federation (that of one, as a rule), puts them back into
-/// reception, so that they are registered in this one.
-pub(super) fn register_anew(archive: &Archive, vault: &Vault, federation: FederationId) -> anyhow::Result<()> {
-    let engine = &**archive.engine();
-    let now = federation.hash().as_bytes().to_vec();
-    let before: Option<Vec<u8>> = vault.get(engine, Shelf::Federation, REGISTERED_IN)?;
-    if before.as_ref() == Some(&now) {
+/// Reopens all studies if they were last registered in another federation, usually the node's single-node one.
+pub(crate) fn reopen_if_federation_changed(
+    catalogue: &Catalogue,
+    store: &Store,
+    federation: FederationId,
+) -> Result<()> {
+    let present = federation.hash().as_bytes().to_vec();
+    if store.get::<Vec<u8>>(Prefix::Federation, REGISTERED_IN)?.as_ref() == Some(&present) {
         return Ok(());
     }
     let (mut after, mut count) = (String::new(), 0);
-    loop {
-        let studies = catalogue::studies_after(engine, &after, REOPENED_AT_ONCE)?;
-        let Some(last) = studies.last() else { break };
-        after = last.description.study.clone();
+    while let studies = catalogue::studies_after(catalogue.view(), &after, REOPENED_PER_WRITE)?
+        && let Some(last) = studies.last()
+    {
+        after.clone_from(&last.description.study);
         let mut batch = Batch::new();
-        // Copies of other hospitals' images are not ours to register.
-        for mut study in studies.into_iter().filter(|study| study.fetched_from.is_none()) {
+        for mut study in studies.iter().filter(|study| study.fetched_from.is_none()).cloned() {
             catalogue::reopen(&mut study, &mut batch);
             count += 1;
         }
-        archive.submit(batch)?;
+        catalogue.submit(batch)?;
     }
     if count > 0 {
         tracing::info!(studies = count, "joined another federation; the archive's studies will be registered there");
     }
-    let mut batch = Batch::new();
-    vault.put(&mut batch, Shelf::Federation, REGISTERED_IN, &now);
-    Ok(archive.submit(batch)?)
+    store.write(Prefix::Federation, REGISTERED_IN, &present).map(drop)
 }

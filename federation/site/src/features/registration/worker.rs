@@ -1,45 +1,117 @@
-//! Waits until the studies that are being received are registered, for `tessera import --wait`.
+//! Decides when the registrar runs. It starts once the replica has caught up, so that a restored node first learns what
+//! it had registered. After that it wakes when a study is opened or becomes quiet, and retries what had to wait.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::anyhow;
-use tessera_site::catalogue::{self, Phase, RECEIVING_MAX};
+use futures::future::{self, select_all};
+use tessera_consensus::UnixMillis;
 
-use super::Member;
+use super::{Registrar, RegistrationError};
+use crate::catalogue::{self, Phase, RECEIVING_MAX};
+use crate::retry::{Backoff, RETRY_PAUSE_MAX, ROUND_PAUSE};
+use crate::{Caller, Result, SiteError, lock};
 
-/// How long one study may take beyond the quiet period.
+/// After this many failures, the remaining studies wait for the next round.
+pub(crate) const FAILURES_MAX: usize = 64;
+/// How long a study's registration is awaited beyond the quiet period.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
-/// Closing a study without a new ledger record sends no event, so its state is polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-impl Member {
+#[derive(Default)]
+pub(crate) struct WorkerState {
+    /// The last study that was attempted. The next round begins after it, so a failing study holds up no other.
+    cursor: String,
+    stalled_by: Option<SiteError>,
+}
+
+/// What a round left to do.
+pub(crate) struct Remaining {
+    /// When the next open study becomes quiet.
+    next_quiet: Option<UnixMillis>,
+    /// A quiet study waits for the outcome of one of this node's commands.
+    is_waiting: bool,
+}
+
+impl Registrar {
+    /// Why quiet studies cannot be registered at present. Ingest goes on.
+    pub fn stalled_by(&self) -> Option<SiteError> {
+        lock(&self.worker).stalled_by.clone()
+    }
+
     /// Returns when every study that is being received now is certified. Studies that start later are not awaited.
-    pub async fn await_registered(&self) -> anyhow::Result<()> {
-        let timeout = Duration::from_millis(self.config.archive.quiet_period_ms) + REGISTRATION_TIMEOUT;
-        for study in catalogue::receiving(&**self.archive.engine(), RECEIVING_MAX)? {
-            let registered = async {
-                while self.is_awaiting_registration(&study)? {
-                    tokio::time::sleep(POLL_INTERVAL).await;
-                }
-                anyhow::Ok(())
-            };
-            tokio::time::timeout(timeout, registered).await.map_err(|_| {
-                anyhow!(
-                    "study {study} is stored, but was not registered within {} s. The node keeps trying; \
-                     `tessera status` shows the cause",
-                    timeout.as_secs()
-                )
-            })??;
+    pub async fn await_registered(&self, _caller: &Caller) -> Result<()> {
+        let limit = Duration::from_millis(self.config.quiet_period_ms) + REGISTRATION_TIMEOUT;
+        for study in catalogue::receiving(self.catalogue.view(), RECEIVING_MAX)? {
+            let registered = self.runtime.timeout(limit, self.await_study(&study)).await;
+            registered.ok_or(RegistrationError::TimedOut { study, seconds: limit.as_secs() })??;
         }
         Ok(())
     }
 
-    /// Whether a study is still being received, or its registration is not certified yet.
-    pub(super) fn is_awaiting_registration(&self, study: &str) -> anyhow::Result<bool> {
-        let record = catalogue::study(&**self.archive.engine(), study)?;
-        if record.is_some_and(|record| matches!(record.phase, Phase::Receiving { .. })) {
-            return Ok(true);
+    async fn await_study(&self, study: &str) -> Result<()> {
+        loop {
+            let changed = future::select(self.catalogue.on_study_closed(), self.commands.on_outcomes());
+            if !self.registrations.is_awaited(study)? {
+                return Ok(());
+            }
+            changed.await;
         }
-        Ok(self.registration(study)?.map_or(Ok(false), |known| self.is_on_its_way(&known.tag))?)
+    }
+
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        self.ledger.caught_up().await;
+        let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
+        loop {
+            let (mut events, outcomes) = (vec![self.catalogue.on_study_opened()], self.commands.on_outcomes());
+            let round = self.register_quiet().await;
+            self.set_stalled(round.as_ref().err());
+            self.runtime.sleep(ROUND_PAUSE).await;
+            let until_quiet = |time: UnixMillis| Duration::from_millis(time.since(self.clock.wall()));
+            let pause = match round {
+                Ok(Remaining { next_quiet, is_waiting: false }) => {
+                    backoff.reset();
+                    next_quiet.map(until_quiet)
+                }
+                Ok(Remaining { next_quiet, is_waiting: true }) => {
+                    events.push(outcomes);
+                    next_quiet.map(until_quiet).into_iter().chain([backoff.next_pause()]).min()
+                }
+                Err(_) => {
+                    events.push(outcomes);
+                    Some(backoff.next_pause())
+                }
+            };
+            match pause {
+                Some(pause) => drop(self.runtime.timeout(pause, select_all(events)).await),
+                None => drop(select_all(events).await),
+            }
+        }
+    }
+
+    /// Registers the studies that are quiet. The first failure is the round's error.
+    pub(crate) async fn register_quiet(&self) -> Result<Remaining> {
+        let cursor = lock(&self.worker).cursor.clone();
+        let quiet = self.catalogue.quiet_studies(self.clock.wall().0, self.config.quiet_period_ms, &cursor)?;
+        let (mut failures, mut is_waiting) = (Vec::new(), false);
+        for study in quiet.studies {
+            let uid = study.description.study.clone();
+            lock(&self.worker).cursor.clone_from(&uid);
+            failures.extend(self.register(study).await.err());
+            if failures.len() == FAILURES_MAX {
+                break;
+            }
+            let after = catalogue::study(self.catalogue.view(), &uid)?;
+            is_waiting |= after.is_some_and(|study| matches!(study.phase, Phase::Receiving { .. }));
+        }
+        let remaining = Remaining { next_quiet: quiet.next_ms.map(UnixMillis), is_waiting };
+        failures.into_iter().next().map_or(Ok(remaining), Err)
+    }
+
+    fn set_stalled(&self, error: Option<&SiteError>) {
+        let before = std::mem::replace(&mut lock(&self.worker).stalled_by, error.cloned());
+        let why = error.map(ToString::to_string).filter(|why| before.is_none_or(|before| before.to_string() != *why));
+        if let Some(why) = why {
+            tracing::warn!(why, "registration is paused; ingest continues");
+        }
     }
 }

@@ -4,17 +4,15 @@
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use tessera_policy::{Decision, Identifier};
-use tessera_site::catalogue::Description;
+use tessera_policy::{CheckMode, CrosswalkRow, Identifier};
 
-use super::rows::{Changes, Row};
-use crate::control::wire::CrosswalkCall;
-use crate::member::holder::Question;
-use crate::member::testing::{A, World, image_of, quiet_object};
+use super::harness::{A, World, identifier, image, ok, ready, study_of};
+use crate::catalogue::Description;
+use crate::store::Prefix;
 
 const SEEDS: u64 = 16;
 const PEOPLE: usize = 14;
-/// So many people have clean data and IDs of their own. They show that the node does not simply refuse everything.
+/// People with clean data and IDs of their own. They show that the node does not simply refuse everything.
 const CLEAN: usize = 3;
 const JUNK: [&str; 6] =
     ["无", "000000000000000000", "111111111111111110", "000000198001010000", "00000019800101", "N/A"];
@@ -61,7 +59,7 @@ fn visit(study: usize, owner: usize, people: &[Person], rng: &mut ChaCha8Rng) ->
         patient_name: person.names.choose(rng).expect("two").clone(),
         sex: if rng.random_bool(0.8) { person.sex.into() } else { String::new() },
         birth_date: person.born.clone(),
-        ..image_of(&format!("1.2.{study}"), 1)
+        ..image(&format!("1.2.{study}"), 1)
     }
 }
 
@@ -76,80 +74,73 @@ fn row(owner: usize, image: &Description, people: &[Person], rng: &mut ChaCha8Rn
     vec![image.issuer.clone(), image.patient_id.clone(), KINDS.choose(rng).expect("some").to_string(), value, name]
 }
 
-/// Loads a row, or stores it unchecked as release 8905e2b did.
-async fn load(world: &World, fields: Vec<String>, is_unchecked: bool) {
-    let member = &world.members[A];
-    if !is_unchecked {
-        let call = CrosswalkCall { csv: fields.join(","), ..CrosswalkCall::default() };
-        member.extend_crosswalk(call).await.expect("an answer");
-    } else if let Ok(row) = Row::parse(fields, &member.identities.issuers) {
-        let (before, mut changes) = (member.rows_of(row.parsed.local()).expect("rows"), Changes::default());
-        member.change_rows(&mut changes, &before, &[before.clone(), vec![row]].concat());
-        member.submit_rows(changes).expect("stored");
-    }
+/// Stores a row without checking it, as release 8905e2b did, and restarts the node.
+fn store_unchecked(world: &mut World, fields: Vec<String>) {
+    let borrowed: Vec<&str> = fields.iter().map(String::as_str).collect();
+    let Ok(row) = CrosswalkRow::parse(&borrowed, CheckMode::Warn) else { return };
+    let (store, pair) =
+        (&world[A].base.store, [row.local(), row.identifier()].map(Identifier::canonical_bytes).concat());
+    let mut stored: Vec<Vec<String>> = store.get(Prefix::Crosswalk, &pair).expect("a working disk").unwrap_or_default();
+    stored.push(fields);
+    store.write(Prefix::Crosswalk, &pair, &stored).expect("a working disk");
+    world.restart(A);
 }
 
-async fn register(world: &World) {
-    // A withdrawal, the new record and a lost race each take a round.
-    for _ in 0..3 {
-        world.members[A].register_quiet().await.expect("a round");
-        world.commit().await;
-    }
-}
-
-/// Returns how many studies were disclosed and refused.
-async fn try_population(seed: u64) -> (usize, usize) {
-    let (mut rng, world) = (ChaCha8Rng::seed_from_u64(seed), World::found().await);
-    let (member, rng) = (&world.members[A], &mut rng);
-    let people: Vec<Person> = (0..PEOPLE).map(|number| person(number, rng)).collect();
-    let visits: Vec<(usize, Description)> = (0..2 * PEOPLE).map(|n| (n / 2, visit(n, n / 2, &people, rng))).collect();
-    let mut rows: Vec<_> = visits.iter().map(|(owner, image)| row(*owner, image, &people, rng)).collect();
+/// Loads half of the rows before the studies are registered, and half after.
+fn load_and_register(world: &mut World, people: &[Person], visits: &[(usize, Description)], rng: &mut ChaCha8Rng) {
+    let mut rows: Vec<_> = visits.iter().map(|(owner, image)| row(*owner, image, people, rng)).collect();
     rows.shuffle(rng);
     let late = rows.split_off(rows.len() / 2);
     for fields in rows {
-        load(&world, fields, rng.random_bool(0.5)).await;
+        match rng.random_bool(0.5) {
+            true => store_unchecked(world, fields),
+            false => drop(world[A].load_rows(&[&fields.join(",")])),
+        }
     }
-    visits.iter().for_each(|(_, image)| quiet_object(&member.archive, "hospital-a", image.clone()));
-    register(&world).await;
+    visits.iter().for_each(|(_, image)| world[A].store_quiet(image.clone()));
+    world.register(A);
     for fields in late {
-        load(&world, fields, false).await;
+        world[A].load_rows(&[&fields.join(",")]);
     }
-    register(&world).await;
+    world.register(A);
+}
+
+/// Returns how many studies were disclosed and refused.
+fn try_population(seed: u64) -> (usize, usize) {
+    let (rng, mut world) = (&mut ChaCha8Rng::seed_from_u64(seed), World::new());
+    let people: Vec<Person> = (0..PEOPLE).map(|number| person(number, rng)).collect();
+    let visits: Vec<(usize, Description)> = (0..2 * PEOPLE).map(|n| (n / 2, visit(n, n / 2, &people, rng))).collect();
+    load_and_register(&mut world, &people, &visits, rng);
 
     // People consent under their resident number, the patient IDs of their own studies, and whatever the form said.
+    let (node, input) = (&world[A], &world[A].identity.input);
     for (owner, image) in visits.iter().filter(|(owner, _)| people[*owner].consents) {
         let resident = format!("{}:{}", KINDS.choose(rng).expect("some"), people[*owner].resident);
-        let local = member.resolve_at("hospital-a", image).expect("resolved").local.reveal_command_form();
-        for typed in [resident, local] {
-            world.grants(A, &member.consenting_patient(&typed).await.expect("an identifier")).await;
+        let local = node.identity.identities.resolve(&study_of(image.clone())).expect("resolved").local;
+        for typed in [resident, local.reveal_command_form()] {
+            world.grant(A, &ok(input.for_consent(&typed)));
         }
     }
     for junk in JUNK.map(|junk| format!("resident:{junk}")) {
-        assert!(member.consenting_patient(&junk).await.is_err(), "{junk}");
-        world.grants(A, &Identifier::parse(&junk).expect("parsed")).await;
+        assert!(ready(input.for_consent(&junk)).is_err(), "{junk}");
+        world.grant(A, &identifier(&junk));
     }
 
     let mut disclosed = 0;
-    for (owner, image) in &visits {
-        let registration = member.registration(&image.study).expect("the vault").expect("registered");
-        let question = Question { registration: registration.clone(), ..world.question(A, &registration.identifier) };
-        let is_allowed = matches!(member.decide(&question).await.expect("a decision").decision, Decision::Allow { .. });
+    for (owner, Description { study, .. }) in &visits {
+        let is_allowed = node.decide(node.registration_of(study).expect("registered")).expect("a decision");
         let consents = people[*owner].consents;
-        assert!(!is_allowed || consents, "seed {seed}: study {} was disclosed on another's consent", image.study);
-        assert!(
-            is_allowed || !consents || *owner >= CLEAN,
-            "seed {seed}: study {} of clean data was refused",
-            image.study
-        );
+        assert!(!is_allowed || consents, "seed {seed}: study {study} was disclosed on another's consent");
+        assert!(is_allowed || !consents || *owner >= CLEAN, "seed {seed}: study {study} of clean data was refused");
         disclosed += usize::from(is_allowed);
     }
     (disclosed, visits.len() - disclosed)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_study_is_disclosed_on_another_persons_consent() {
+#[test]
+fn no_study_is_disclosed_on_another_persons_consent() {
     for seed in 0..SEEDS {
-        let (disclosed, refused) = try_population(seed).await;
+        let (disclosed, refused) = try_population(seed);
         assert!(disclosed > 0 && refused > 0, "seed {seed} tests nothing: {disclosed} disclosed, {refused} refused");
     }
 }

@@ -1,0 +1,45 @@
+//! The settings that the workflows depend on.
+
+use tessera_consensus::SiteId;
+
+/// A hospital that this node represents.
+#[derive(Clone, Debug)]
+pub struct LocalSite {
+    pub id: SiteId,
+    pub legal_name: String,
+    /// The issuer of its patient IDs.
+    pub issuer: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct SiteConfig {
+    /// At least one; the first is the default.
+    pub sites: Vec<LocalSite>,
+    /// Issuers whose patient IDs mean the same person at every site.
+    pub shared_issuers: Vec<String>,
+    /// A study is registered once no object has arrived for this long.
+    pub quiet_period_ms: u64,
+    /// Days within which a consent code must be redeemed.
+    pub consent_code_days: u32,
+    /// How long a fetched study may be shown.
+    pub working_copy_ms: u64,
+}
+
+impl SiteConfig {
+    pub fn default_site(&self) -> &LocalSite {
+        &self.sites[0]
+    }
+
+    pub fn site_ids(&self) -> Vec<SiteId> {
+        self.sites.iter().map(|site| site.id.clone()).collect()
+    }
+
+    pub fn is_own(&self, site: &SiteId) -> bool {
+        self.sites.iter().any(|own| own.id == *site)
+    }
+
+    /// The site with this ID, or else the default site.
+    pub fn site_or_default(&self, id: &str) -> &LocalSite {
+        self.sites.iter().find(|site| site.id.as_str() == id).unwrap_or_else(|| self.default_site())
+    }
+}

@@ -1,0 +1,228 @@
+//! The errors of all operations.
+//!
+//! Each has a stable code such as `consent.not_found`, which programs and translations rely on. `Display` states the
+//! cause in English and names no command or page; a gateway adds the remedy that suits its users.
+
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::SiteId;
+use tessera_consensus::ids::IdError;
+use tessera_consensus::replica::ReplicaError;
+use tessera_consensus::wire::DecodeError;
+use tessera_federation::history::PlaceError;
+use tessera_federation::outbox::OutboxError;
+use tessera_policy::{ConsentTermsError, CrosswalkFull, CrosswalkRowError, IdentifierError, UidError, UserIdError};
+use tessera_storage::engine::EngineError;
+
+use crate::catalogue::CatalogueError;
+use crate::catalogue::quarantine::JustificationError;
+use crate::features::consent::ConsentError;
+use crate::features::contracts::ContractError;
+use crate::features::disclosure::DisclosureError;
+use crate::features::history::LookupError;
+use crate::features::identity::IdentityError;
+use crate::features::registration::RegistrationError;
+use crate::patient_keys::KeyError;
+use crate::ports::ImageError;
+use crate::store::VaultError;
+
+pub type Result<T, E = SiteError> = std::result::Result<T, E>;
+
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum SiteError {
+    #[error(transparent)]
+    Input(#[from] InputError),
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Keys(#[from] KeyError),
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    #[error(transparent)]
+    Registration(#[from] RegistrationError),
+    #[error(transparent)]
+    Lookup(#[from] LookupError),
+    #[error(transparent)]
+    Consent(#[from] ConsentError),
+    #[error(transparent)]
+    Disclosure(#[from] DisclosureError),
+    #[error(transparent)]
+    Contract(#[from] ContractError),
+}
+
+/// A value in a request is invalid.
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "input.", serialize_all = "snake_case")]
+pub enum InputError {
+    #[error(transparent)]
+    InvalidIdentifier(#[from] IdentifierError),
+    #[error(transparent)]
+    InvalidUid(#[from] UidError),
+    #[error(transparent)]
+    InvalidSite(#[from] IdError),
+    #[error("{0} is not a site of this federation")]
+    UnknownSite(SiteId),
+    #[error(transparent)]
+    InvalidUser(#[from] UserIdError),
+    #[error("a user name is required")]
+    UserRequired,
+    #[error(transparent)]
+    InvalidJustification(#[from] JustificationError),
+    #[error(transparent)]
+    InvalidTerms(#[from] ConsentTermsError),
+    #[error(transparent)]
+    InvalidRow(#[from] CrosswalkRowError),
+    #[error(transparent)]
+    TooManyRows(#[from] CrosswalkFull),
+}
+
+/// Reading or writing this node's own data failed.
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "storage.", serialize_all = "snake_case")]
+pub enum StorageError {
+    #[error(transparent)]
+    DiskFull(EngineError),
+    #[error(transparent)]
+    DiskFailed(EngineError),
+    #[error("{0}")]
+    OutboxFull(OutboxError),
+    #[error(transparent)]
+    Outbox(OutboxError),
+    #[error(transparent)]
+    Ledger(ReplicaError),
+    #[error(transparent)]
+    Vault(VaultError),
+    #[error(transparent)]
+    Catalogue(CatalogueError),
+    #[error(transparent)]
+    Images(#[from] ImageError),
+    #[error(transparent)]
+    Encoding(#[from] DecodeError),
+    #[error("{0}")]
+    ChainFull(String),
+    #[error("{0}")]
+    Inconsistent(&'static str),
+}
+
+impl SiteError {
+    /// The stable code.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Input(error) => error.into(),
+            Self::Storage(error) => error.into(),
+            Self::Keys(error) => error.into(),
+            Self::Identity(error) => error.into(),
+            Self::Registration(error) => error.into(),
+            Self::Lookup(error) => error.into(),
+            Self::Consent(error) => error.into(),
+            Self::Disclosure(error) => error.into(),
+            Self::Contract(error) => error.into(),
+        }
+    }
+
+    /// Every code there is.
+    pub fn codes() -> Vec<&'static str> {
+        [
+            InputError::VARIANTS,
+            StorageError::VARIANTS,
+            KeyError::VARIANTS,
+            IdentityError::VARIANTS,
+            RegistrationError::VARIANTS,
+            LookupError::VARIANTS,
+            ConsentError::VARIANTS,
+            DisclosureError::VARIANTS,
+            ContractError::VARIANTS,
+        ]
+        .concat()
+    }
+
+    /// Whether the operation can succeed once disk space is freed.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, Self::Storage(StorageError::DiskFull(_)))
+    }
+
+    /// Whether a disk failed. The process must end then, because the state of its unsynced writes is unknown.
+    pub fn is_disk_failure(&self) -> bool {
+        matches!(self, Self::Storage(StorageError::DiskFailed(_)))
+    }
+
+    pub fn is_outbox_full(&self) -> bool {
+        matches!(self, Self::Storage(StorageError::OutboxFull(_)))
+    }
+
+    pub(crate) fn inconsistent(what: &'static str) -> Self {
+        StorageError::Inconsistent(what).into()
+    }
+}
+
+// An engine error has the same code whichever layer met it.
+
+impl From<EngineError> for SiteError {
+    fn from(error: EngineError) -> Self {
+        match error {
+            EngineError::DiskFull { .. } => StorageError::DiskFull(error).into(),
+            _ => StorageError::DiskFailed(error).into(),
+        }
+    }
+}
+
+impl From<ReplicaError> for SiteError {
+    fn from(error: ReplicaError) -> Self {
+        match error {
+            ReplicaError::Engine(error) => error.into(),
+            _ => StorageError::Ledger(error).into(),
+        }
+    }
+}
+
+impl From<OutboxError> for SiteError {
+    fn from(error: OutboxError) -> Self {
+        match error {
+            OutboxError::Engine(error) => error.into(),
+            OutboxError::Replica(error) => error.into(),
+            OutboxError::Full { .. } => StorageError::OutboxFull(error).into(),
+            _ => StorageError::Outbox(error).into(),
+        }
+    }
+}
+
+impl From<PlaceError> for SiteError {
+    fn from(error: PlaceError) -> Self {
+        match error {
+            PlaceError::Replica(error) => error.into(),
+            PlaceError::ChainFull { .. } => StorageError::ChainFull(error.to_string()).into(),
+        }
+    }
+}
+
+impl From<VaultError> for SiteError {
+    fn from(error: VaultError) -> Self {
+        match error {
+            VaultError::Engine(error) => error.into(),
+            VaultError::Corrupt => StorageError::Vault(error).into(),
+        }
+    }
+}
+
+impl From<CatalogueError> for SiteError {
+    fn from(error: CatalogueError) -> Self {
+        match error {
+            CatalogueError::Engine(error) => error.into(),
+            _ => StorageError::Catalogue(error).into(),
+        }
+    }
+}
+
+/// Lets `?` convert an error through the group that wraps it.
+macro_rules! from_through {
+    ($group:ty: $($source:ty),+) => {$(
+        impl From<$source> for SiteError {
+            fn from(error: $source) -> Self {
+                <$group>::from(error).into()
+            }
+        }
+    )+};
+}
+
+from_through!(InputError: IdentifierError, UidError, IdError, UserIdError, JustificationError, ConsentTermsError);
+from_through!(InputError: CrosswalkRowError, CrosswalkFull);
+from_through!(StorageError: ImageError, DecodeError);

@@ -1,0 +1,66 @@
+//! Patients' consents: issuing codes, recording grants and denials, revoking, and listing what is in force.
+//!
+//! - [`ConsentRecords`] stores pending consents and local revocations
+//! - [`Recorder`] brings a consent into the ledger
+//! - [`Codes`] issues the one-time codes that prove a patient's consent to the holder
+//! - [`Deadlines`] says by when every holder enforces a revocation
+//! - [`Consents`] has the operations: grant, revoke and list
+
+mod code_text;
+mod codes;
+mod deadlines;
+mod denials;
+mod error;
+mod grant;
+mod list;
+mod recorder;
+mod records;
+mod revoke;
+mod terms;
+
+use std::sync::Arc;
+
+pub use code_text::CodeError;
+pub use codes::{Codes, IssueCode, IssuedCode};
+pub use deadlines::{Deadlines, RevocationTimes};
+pub(crate) use denials::blocking_denials;
+pub use denials::{AccessAfterLifting, BlockingDenial};
+pub use error::ConsentError;
+pub use grant::{GrantConsent, Submitted};
+pub use list::{ConsentEntry, ConsentState, Effect};
+pub use recorder::Recorder;
+pub use records::ConsentRecords;
+pub use revoke::{NoDenial, RevokeConsent, Revoked};
+pub use terms::GrantScope;
+#[cfg(test)]
+pub(crate) use {grant::Awaited, recorder::revocation_draft, records::PendingState};
+
+use crate::SiteConfig;
+use crate::clock::Clock;
+use crate::features::history::Persons;
+use crate::features::identity::PatientInput;
+use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
+use crate::patient_keys::PatientKeys;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::submission::Commands;
+
+pub struct Consents {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) records: Arc<ConsentRecords>,
+    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) codes: Arc<Codes>,
+    pub(crate) deadlines: Arc<Deadlines>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) persons: Arc<Persons>,
+    pub(crate) keys: Arc<PatientKeys>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) pruned: Arc<PrunedEntries>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    /// Held while a grant with a code is recorded, so that no code is entered twice.
+    pub(crate) granting: futures::lock::Mutex<()>,
+}

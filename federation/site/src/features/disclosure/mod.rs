@@ -1,0 +1,76 @@
+//! Images between sites.
+//!
+//! - [`Authoriser`] decides a request for one of this site's studies
+//! - [`Holder`] answers the retrieval protocol's questions: it decides, and records disclosures
+//! - [`Retrieval`] fetches another site's study into a working copy
+//! - [`WorkingCopies`] decides whether a copy may be shown
+//! - [`Receipts`] brings both sides' receipts into the ledger
+
+mod authoriser;
+mod copies;
+mod grants;
+mod holder;
+mod receipts;
+mod retrieval;
+
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::SiteId;
+use tessera_federation::deciding::Unread;
+use tessera_federation::history::Problem;
+use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_federation::retrieve::{Absent, Failure};
+use tessera_policy::ConsentId;
+
+pub use authoriser::{AccessRequest, Authoriser, Review, Verdict};
+pub use copies::WorkingCopies;
+#[cfg(test)]
+pub(crate) use grants::FetchScope;
+pub use holder::Holder;
+pub use receipts::Receipts;
+pub use retrieval::{FetchStudy, Fetched, Retrieval};
+
+use crate::catalogue::copies::Closed;
+use crate::features::consent::BlockingDenial;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "disclosure.", serialize_all = "snake_case")]
+pub enum DisclosureError {
+    #[error("this node's ledger diverges from the federation's")]
+    Diverged,
+    /// A record that cannot be read may be a denial.
+    #[error(transparent)]
+    ConsentsUnreadable(Unread),
+    #[error("cannot read all of the patient's consents: {0:?}")]
+    CopyConsentsUnreadable(Problem),
+    #[error("the patient's keys are not stored with this working copy; fetch it again")]
+    CopyKeysMissing,
+
+    #[error("this node has not caught up yet; try again in a moment")]
+    NotCaughtUp,
+    #[error("the ledger has no study {0} under this identifier")]
+    StudyNotFound(String),
+    #[error(
+        "the study is not held at {}; this hospital's own studies do not need to be fetched",
+        .0.as_deref().unwrap_or("another site")
+    )]
+    NotHeldThere(Option<String>),
+    #[error(
+        "{0} knows the patient under a resident ID number, passport number or similar, which a lookup by its local \
+         patient ID does not reveal: fetch the study under that identifier"
+    )]
+    HiddenIdentifier(SiteId),
+    #[error("no active node represents {0}")]
+    HolderInactive(SiteId),
+    /// `reasons` are in the holder's words.
+    #[error("refused by {holder}: {}", .code.advice())]
+    Refused { holder: SiteId, code: RefusalCode, reasons: Vec<String>, denials: Vec<BlockingDenial> },
+    /// The holder may not know of the revocation, so it was not contacted.
+    #[error("the patient revoked consent {consent} at this hospital, and no other consent allows access")]
+    RevokedHere { consent: ConsentId, denials: Vec<BlockingDenial> },
+    #[error("the study was fetched, but access has since ended: {0}")]
+    AccessEnded(Closed),
+    #[error("{holder}: {failure}")]
+    TransferFailed { holder: SiteId, failure: Failure },
+    #[error("{holder} could not send {} of the study's objects", .missing.len())]
+    Incomplete { holder: SiteId, missing: Vec<Absent>, received: u32 },
+}

@@ -1,0 +1,35 @@
+//! Patient lookups across sites, from the local replica.
+//!
+//! - [`Persons`] collects everything that the ledger has under a person's linked identifiers
+//! - [`History`] turns that into the list of studies
+//! - [`LookupLog`] records every lookup before it is answered
+//! - [`UnreadableRecords`] remembers records that their author wrote wrongly
+
+mod lookup_log;
+mod person;
+mod studies;
+mod unreadable;
+
+use strum::{IntoStaticStr, VariantNames};
+
+#[cfg(test)]
+pub(crate) use lookup_log::Head;
+pub use lookup_log::{ChainCheck, Lookup, LookupLog, LookupReport, Occasion};
+pub use person::{Gap, IDENTIFIERS_MAX, Person, Persons};
+pub use studies::{History, HistoryEntry, LinkPath, PatientHistory};
+pub use unreadable::{UnreadableRecord, UnreadableRecords};
+
+use crate::SiteError;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "lookup.", serialize_all = "snake_case")]
+pub enum LookupError {
+    #[error("lookup refused: cannot write it to the lookup log: {0}")]
+    NotLogged(Box<SiteError>),
+    #[error("the record of lookup {0} is missing")]
+    RecordMissing(u64),
+    #[error("the record of lookup {0} was altered")]
+    RecordAltered(u64),
+    #[error("the newest lookup record was altered")]
+    HeadAltered,
+}

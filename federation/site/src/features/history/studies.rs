@@ -1,0 +1,196 @@
+//! A patient's studies at all sites. An answer never claims that there is no history: it says what was found under an
+//! identifier, as of when, and what could not be found out.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::RecordId;
+use tessera_federation::history::FoundStudy;
+use tessera_federation::wire::v1::StudyShown;
+use tessera_policy::{Identifier, PersonName};
+
+use super::{Gap, Occasion, Person, Persons};
+use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
+use crate::catalogue::{Catalogue, Description, StudyRecord};
+use crate::clock::Clock;
+use crate::features::disclosure::WorkingCopies;
+use crate::features::identity::{Hint, Identities, PatientInput};
+use crate::features::registration::Registrations;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::{Caller, Result, SiteConfig};
+
+/// Different spellings of names that are compared.
+const NAMES_MAX: usize = 32;
+
+#[derive(Debug)]
+pub struct PatientHistory {
+    pub patient: Identifier,
+    /// The number of ledger entries that the answer rests on.
+    pub ledger_size: u64,
+    /// The time of the newest certificate.
+    pub as_of: Option<UnixMillis>,
+    pub freshness_ms: Option<u64>,
+    pub studies: Vec<HistoryEntry>,
+    pub gaps: Vec<Gap>,
+    /// The local images name persons who can hardly be the same.
+    pub names_disagree: bool,
+    /// What may have been meant, if no study was found.
+    pub hints: Vec<Hint>,
+}
+
+/// One site's record of a study, in its newest revision.
+#[derive(Debug)]
+pub struct HistoryEntry {
+    pub site: SiteId,
+    pub record: RecordId,
+    pub revision: u32,
+    pub is_certified: bool,
+    /// This node holds the study.
+    pub is_own: bool,
+    /// `None` if the holder does not show what the study is.
+    pub study: Option<StudyShown>,
+    /// Set if the record is not under the identifier that was given.
+    pub reached_by: Option<LinkPath>,
+    /// A working copy is here and may be shown.
+    pub has_copy: bool,
+    /// Another patient's study with the same UID is here, so this one cannot be opened by its UID.
+    pub collides: bool,
+    /// What the images say, if they are here. The ledger holds no names.
+    pub description: Option<Description>,
+}
+
+#[derive(Debug)]
+pub struct LinkPath {
+    /// The identifier that the record is under.
+    pub under: Identifier,
+    /// The sites whose links lead there. Any site can write a link, also by mistake.
+    pub sites: Vec<SiteId>,
+}
+
+pub struct History {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) persons: Arc<Persons>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) copies: Arc<WorkingCopies>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+impl History {
+    /// The history of a patient, given by an identifier as it was typed.
+    pub async fn of(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<PatientHistory> {
+        let patient = self.input.parse(patient)?;
+        let (this, person) = (self.clone(), self.persons.look_up(caller, &patient, Occasion::History).await?);
+        self.runtime.offload(move || this.assemble(patient, &person)).await
+    }
+
+    fn assemble(&self, patient: Identifier, person: &Person) -> Result<PatientHistory> {
+        let entries = person.found.current().into_iter().map(|study| self.entry(person, study));
+        let studies = entries.collect::<Result<Vec<_>>>()?;
+        let names = studies.iter().filter_map(|entry| Some(entry.description.as_ref()?.patient_name.as_str()));
+        Ok(PatientHistory {
+            ledger_size: self.ledger.replica().size().0,
+            as_of: self.ledger.certified_at(),
+            freshness_ms: self.clock.freshness_ms(),
+            gaps: person.gaps.iter().cloned().chain(self.unregistered(person, &studies)?).collect(),
+            names_disagree: names_disagree(names),
+            hints: if studies.is_empty() { self.input.hints(&patient)? } else { Vec::new() },
+            patient,
+            studies,
+        })
+    }
+
+    fn entry(&self, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
+        let (site, record) = (found.details.site.clone(), found.details.record);
+        let reached_by = person
+            .studies_under
+            .get(&(site.clone(), record))
+            .and_then(|under| Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.clone() }));
+        let mut entry = HistoryEntry {
+            is_own: self.config.is_own(&site),
+            site,
+            record,
+            revision: found.details.revision,
+            is_certified: found.place.certified,
+            study: found.details.shown.clone(),
+            reached_by,
+            has_copy: false,
+            collides: false,
+            description: None,
+        };
+        if let Some(shown) = &found.details.shown {
+            self.add_local_images(&mut entry, person, shown.study_uid.as_str())?;
+        }
+        Ok(entry)
+    }
+
+    /// Adds what this archive has under the study's UID.
+    fn add_local_images(&self, entry: &mut HistoryEntry, person: &Person, uid: &str) -> Result<()> {
+        let (view, studies) = (self.catalogue.view(), &person.found.studies);
+        // A copy that cannot be checked is not shown; fetching it says why.
+        let is_open = |copy: &CopyRecord| matches!(self.copies.why_closed(copy, None), Ok(None));
+        let is_patients = |copy: &CopyId| {
+            studies.iter().any(|study| study.details.record == copy.record && study.details.site == copy.holder)
+        };
+        let has_uid = |study: &FoundStudy| study.details.shown.as_ref().is_some_and(|it| it.study_uid.as_str() == uid);
+        let is_registered = studies.iter().any(|study| self.config.is_own(&study.details.site) && has_uid(study));
+        let is_own = |own: &StudyRecord| is_registered || self.identities.belongs_to(own, &person.identifiers);
+        let found = copies::of_patient(view, uid, is_own, is_patients, &is_open)?;
+        let is_of_entry = |copy: &CopyRecord| copy.id.holder == entry.site && copy.id.record == entry.record;
+        let has_copy = copies::of_study(view, uid)?.iter().any(|copy| is_of_entry(copy) && is_open(copy));
+        entry.has_copy = !entry.is_own && has_copy;
+        entry.collides = found.collides;
+        entry.description = found.shown.map(|shown| match shown {
+            Shown::Own(own) => own.description,
+            Shown::Copy(copy) => copy.study.description,
+        });
+        Ok(())
+    }
+
+    /// Counts the person's studies in this archive that are not in the ledger yet.
+    fn unregistered(&self, person: &Person, listed: &[HistoryEntry]) -> Result<Option<Gap>> {
+        let mut locals: BTreeSet<Identifier> = person.identifiers.iter().cloned().collect();
+        for identifier in &person.identifiers {
+            locals.extend(self.identities.supported_pairs(identifier)?);
+        }
+        let own = listed.iter().filter(|entry| entry.is_own).filter_map(|entry| entry.study.as_ref());
+        let (own, mut count): (BTreeSet<&str>, _) = (own.map(|study| study.study_uid.as_str()).collect(), 0);
+        for local in &locals {
+            for uid in self.identities.studies_of(local)?.into_iter().map(|study| study.description.study) {
+                count += usize::from(!own.contains(uid.as_str()) && self.registrations.is_awaited(&uid)?);
+            }
+        }
+        Ok((count > 0).then_some(Gap::Unregistered { count, quiet_period_ms: self.config.quiet_period_ms }))
+    }
+}
+
+/// Whether two of the names, as far as their spellings tell, are two persons'.
+fn names_disagree<'a>(names: impl Iterator<Item = &'a str>) -> bool {
+    let names: BTreeSet<&str> = names.collect();
+    let names: Vec<PersonName> = names.into_iter().filter_map(PersonName::read).take(NAMES_MAX).collect();
+    names.iter().enumerate().any(|(at, name)| names[..at].iter().any(|other| other.contradicts(name)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_persons_names_disagree_and_two_spellings_do_not() {
+        let table: [(&[&str], bool); 4] = [
+            (&["", "Zhang^San=张^三", "ZHANG^SAN", "张三"], false),
+            (&["ZHANG^SAN", "张三", "李四"], true),
+            (&["Phantom^One", "Phantom^Two"], true),
+            (&[], false),
+        ];
+        for (names, expected) in table {
+            assert_eq!(names_disagree(names.iter().copied()), expected, "{names:?}");
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Resolves a study to its identifiers, from the catalogue and the crosswalk.
+
+use std::sync::{Arc, Mutex};
+
+use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid, UnlinkedReason};
+
+use super::conflicts::Statement;
+use super::issuers::Issuers;
+use super::rows::{Rows, crosswalk_from};
+use crate::catalogue::{self, Catalogue, Description, LocalPatient, StudyRecord, summary};
+use crate::ledger::AccessChanges;
+use crate::store::{Prefix, Store};
+use crate::{Result, SiteConfig, lock};
+
+/// Studies of one patient ID that are looked at.
+const STUDIES_MAX: usize = 10_000;
+/// Former identifiers that are kept for one patient ID.
+const FORMER_MAX: usize = 32;
+
+pub struct Identities {
+    pub(super) catalogue: Arc<Catalogue>,
+    pub(super) store: Arc<Store>,
+    pub(super) changes: Arc<AccessChanges>,
+    pub(super) issuers: Arc<Issuers>,
+    pub(super) rows: Rows,
+    updating_former: Mutex<()>,
+}
+
+/// What the crosswalk links to a local patient ID for the person in a study.
+pub(super) fn links_for(crosswalk: &Crosswalk, local: &Identifier, study: &Description) -> Resolution {
+    crosswalk.links(local.clone(), &summary::demographics(study), StudyDate::parse(&study.study_date).ok())
+}
+
+impl Identities {
+    pub(crate) fn open(
+        config: &SiteConfig,
+        catalogue: Arc<Catalogue>,
+        store: Arc<Store>,
+        changes: Arc<AccessChanges>,
+    ) -> Result<Self> {
+        let issuers = Arc::new(Issuers::of(config)?);
+        let rows = Rows::load(store.clone(), issuers.clone())?;
+        Ok(Self { catalogue, store, changes, issuers, rows, updating_former: Mutex::default() })
+    }
+
+    /// Under which identifiers a study belongs.
+    pub fn resolve(&self, study: &StudyRecord) -> Result<Resolution> {
+        let d = &study.description;
+        let issuer = self.issuers.of_study(&study.site, &catalogue::patient_of(d).issuer);
+        let crosswalk = match Identifier::hospital(issuer.clone(), &d.patient_id) {
+            Ok(local) => self.crosswalk_for(&local, summary::demographics(d))?,
+            Err(_) => Crosswalk::default(),
+        };
+        let examined = StudyDate::parse(&d.study_date).ok();
+        Ok(crosswalk.resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &summary::demographics(d), examined))
+    }
+
+    /// Whether a study belongs under one of these identifiers. A study that cannot be resolved is nobody's.
+    pub fn belongs_to(&self, study: &StudyRecord, identifiers: &[Identifier]) -> bool {
+        let has = |found: &Resolution, wanted: &Identifier| *wanted == found.local || found.linked.contains(wanted);
+        self.resolve(study).is_ok_and(|found| identifiers.iter().any(|wanted| has(&found, wanted)))
+    }
+
+    /// A patient's rows as they apply to one study: without the demographics that an operator accepted as the same
+    /// person's.
+    fn crosswalk_for(&self, local: &Identifier, said: Demographics) -> Result<Crosswalk> {
+        let (mut rows, study) = (self.rows.of(local)?, Statement { local: local.clone(), said });
+        for row in &mut rows {
+            let of_row = Statement { local: local.clone(), said: row.parsed.demographics().clone() };
+            if !study.said.disagreements(&of_row.said).is_empty() && self.is_accepted(&study, &of_row)? {
+                *row = self.rows.parse(row.fields[..4].to_vec())?;
+            }
+        }
+        crosswalk_from(&rows)
+    }
+
+    /// This archive's studies with a local patient ID, as the ledger names it.
+    pub(crate) fn studies_of(&self, local: &Identifier) -> Result<Vec<StudyRecord>> {
+        if local.kind().is_person_wide() {
+            return Ok(Vec::new());
+        }
+        let view = self.catalogue.view();
+        let patient = LocalPatient::of(&self.issuers.in_images(view, local.issuer())?, local.reveal());
+        let has_issuer =
+            |study: &StudyRecord| self.issuers.of_study(&study.site, &study.patient.issuer) == *local.issuer();
+        let mut studies = Vec::new();
+        for uid in catalogue::studies_of(view, &patient, STUDIES_MAX)? {
+            studies.extend(catalogue::study(view, &uid)?.filter(has_issuer));
+        }
+        Ok(studies)
+    }
+
+    /// Whether a row links `local` to `other` and the images bear it out: some study agrees, or no identified patient
+    /// has been examined yet.
+    pub(super) fn is_supported(&self, crosswalk: &Crosswalk, local: &Identifier, other: &Identifier) -> Result<bool> {
+        if !crosswalk.links(local.clone(), &Demographics::default(), None).linked.contains(other) {
+            return Ok(false);
+        }
+        let mut studies = self.studies_of(local)?;
+        studies.retain(|study| !summary::demographics(&study.description).is_unidentified());
+        for study in &studies {
+            if self.resolve(study)?.linked.contains(other) {
+                return Ok(true);
+            }
+        }
+        Ok(studies.is_empty())
+    }
+
+    /// The identifiers that rows pair with `identifier`, and whether each pairing is supported.
+    pub(super) fn paired_with(&self, identifier: &Identifier) -> Result<Vec<(Identifier, bool)>> {
+        let crosswalk = self.rows.crosswalk_around(identifier)?;
+        let mut paired = Vec::new();
+        for other in crosswalk.identifiers_of(identifier) {
+            paired.push((other.clone(), self.is_supported(&crosswalk, identifier, other)?));
+        }
+        for local in crosswalk.locals_of(identifier) {
+            paired.push((local.clone(), self.is_supported(&crosswalk, local, identifier)?));
+        }
+        Ok(paired)
+    }
+
+    /// The identifiers in supported pairings with `identifier`.
+    pub(crate) fn supported_pairs(&self, identifier: &Identifier) -> Result<impl Iterator<Item = Identifier> + use<>> {
+        Ok(self.paired_with(identifier)?.into_iter().filter_map(|(other, is_supported)| is_supported.then_some(other)))
+    }
+
+    pub(super) fn share_a_patient_id(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
+        let theirs: Vec<Identifier> = self.supported_pairs(other)?.collect();
+        Ok(self.supported_pairs(one)?.any(|local| theirs.contains(&local)))
+    }
+
+    /// Whether a study that was registered `under` an identifier no longer belongs there.
+    pub(crate) fn is_misplaced(&self, under: &Identifier, resolution: &Resolution) -> Result<bool> {
+        let local = &resolution.local;
+        if under == local {
+            return Ok(false);
+        }
+        // A dispute between two rows does not say which is wrong, so the record stays until one is removed.
+        let is_disputed = resolution.stopped.contains(&UnlinkedReason::Disputed(under.unified().kind()))
+            && self.rows.crosswalk_of(local)?.identifiers_of(local).any(|other| other == under);
+        Ok(under.defect().is_some() || !(resolution.linked.contains(under) || is_disputed))
+    }
+
+    /// A patient ID without this site's scope, as release 8905e2b registered it.
+    pub(crate) fn unscoped(&self, local: &Identifier) -> Option<Identifier> {
+        self.issuers.unscoped(local)
+    }
+
+    /// Identifiers under which a patient's studies were once registered or linked. Denials under them still count.
+    pub(super) fn former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
+        Ok(self.store.get(Prefix::FormerIdentifiers, &local.canonical_bytes())?.unwrap_or_default())
+    }
+
+    pub(crate) fn add_former(&self, local: &Identifier, former: &Identifier) -> Result<()> {
+        let _updating = lock(&self.updating_former);
+        let mut all = self.former_identifiers(local)?;
+        if former == local || all.contains(former) {
+            return Ok(());
+        }
+        all.insert(0, former.clone());
+        all.truncate(FORMER_MAX);
+        self.store.write(Prefix::FormerIdentifiers, &local.canonical_bytes(), &all).map(drop)
+    }
+}

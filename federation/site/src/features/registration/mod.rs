@@ -1,0 +1,58 @@
+//! Registration: from a study in the catalogue to its certified record in the ledger, and out again.
+//!
+//! - [`Registrations`] stores what this node has registered
+//! - [`Registrar`] is the worker that registers quiet studies and withdraws outdated records
+//! - [`RestoreCheck`] finds registrations that a restore from backup has lost
+//! - [`Erasure`] erases a study's records
+
+mod erasure;
+mod record;
+mod registrar;
+mod registrations;
+mod restore;
+mod withdrawal;
+mod worker;
+
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::kernel::Rejection;
+use tessera_federation::history::Cause;
+use tessera_federation::machine::rejections;
+
+pub use erasure::{EraseStudy, Erasure};
+pub use registrar::Registrar;
+pub use registrations::{Registration, Registrations, RejectedStudy, StoredManifest};
+pub(crate) use restore::reopen_if_federation_changed;
+pub use restore::{MissingStudies, RestoreCheck};
+#[cfg(test)]
+pub(crate) use worker::FAILURES_MAX;
+
+use crate::ledger::ForeignRecord;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "registration.", serialize_all = "snake_case")]
+pub enum RegistrationError {
+    #[error("study {study} is stored, but was not registered within {seconds} s. The node keeps trying")]
+    TimedOut { study: String, seconds: u64 },
+    #[error("this hospital has not registered study {0}")]
+    NotRegistered(String),
+    #[error("a reason is required: it is recorded with the decision")]
+    ReasonRequired,
+    #[error("the reason and the user name must each have at most {} characters", erasure::TEXT_CHARS_MAX)]
+    TextTooLong,
+    #[error(
+        "the study is no longer disclosed to anyone, but its registration is still pending: retry when it is certified"
+    )]
+    StillPending,
+    #[error("cannot read all of this hospital's records for the patient; retry later: {0}")]
+    RecordsUnreadable(Cause),
+    #[error("all ledger records of the study are already erased")]
+    AlreadyErased,
+    #[error("this node no longer discloses the study to anyone, but cannot erase it: {0}")]
+    ForeignRecord(ForeignRecord),
+}
+
+/// Whether a command was rejected because another record took its slot or ended its predecessor first. Such a command
+/// is rebuilt and submitted again.
+pub(crate) fn is_conflict(rejection: Rejection) -> bool {
+    matches!(rejection, rejections::TAG_TAKEN | rejections::PRESENCE_TAKEN | rejections::ENDED_BEFORE)
+}

@@ -1,0 +1,134 @@
+//! Builds the parts of a study's ledger record from its catalogue entries.
+
+use rand::CryptoRng;
+use tessera_consensus::ids::HashAlgorithm;
+use tessera_consensus::keys::PublicKey;
+use tessera_consensus::{Hash, SiteId, UnixMillis};
+use tessera_federation::RecordId;
+use tessera_federation::blind::envelope::{Envelope, seal_to};
+use tessera_federation::blind::{Binding, Part};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{
+    self, HpkeSealed, Manifest, ManifestObject, ObjectContent, StudyDetails, StudyShown, StudyStatistics, Tag,
+};
+use tessera_policy::{BodyRegion, Modality, ReleaseState, StudyDate, Uid, VisibilityClass};
+
+use crate::Result;
+use crate::catalogue::{ObjectRecord, StudyRecord};
+
+/// The months, as YYYYMM, that statistics accept.
+const MONTHS: std::ops::RangeInclusive<u32> = 189_501..=299_912;
+const UNKNOWN_MONTH: u32 = 197_001;
+const MODALITIES_MAX: usize = 16;
+const DEVICE_CHARS_MAX: usize = 64;
+
+pub(super) fn manifest(
+    study: &StudyRecord,
+    objects: &[ObjectRecord],
+    site: &SiteId,
+    record: RecordId,
+    revision: u32,
+) -> Result<Manifest> {
+    let listed = |object: &ObjectRecord| {
+        Ok(ManifestObject {
+            series_uid: Uid::parse(&object.description.series)?,
+            sop_class: Uid::parse(&object.description.sop_class)?,
+            sop_instance: Uid::parse(&object.description.sop_instance)?,
+            content: ObjectContent::Verified {
+                transfer_syntax: Uid::parse(&object.receipt.transfer_syntax)?,
+                bytes: object.size,
+                hash: Hash::from_parts(HashAlgorithm::Blake3, object.hash),
+            },
+        })
+    };
+    let manifest = Manifest {
+        version: v1::VERSION,
+        site: site.clone(),
+        study_uid: Uid::parse(&study.description.study)?,
+        record,
+        revision,
+        created: UnixMillis(study.last_received_ms),
+        objects: objects.iter().map(listed).collect::<Result<_>>()?,
+    };
+    let manifest = manifest.sorted();
+    manifest.validate()?;
+    Ok(manifest)
+}
+
+/// The part that everybody with the patient's key can read.
+pub(super) fn details(
+    study: &StudyRecord,
+    manifest: &Manifest,
+    salt: [u8; 16],
+    unlinked: bool,
+) -> Result<StudyDetails> {
+    let shown = StudyShown {
+        study_uid: manifest.study_uid.clone(),
+        study_date: StudyDate::parse(&study.description.study_date).ok(),
+        modalities: modalities(study),
+        body_region: BodyRegion::from_dicom(study.body_parts.first().map_or("", String::as_str)),
+        item: None,
+        state: ReleaseState::Released,
+        series: manifest.series() as u32,
+        objects: manifest.objects.len() as u32,
+        status: manifest.status(),
+    };
+    let details = StudyDetails {
+        version: v1::VERSION,
+        record: manifest.record,
+        revision: manifest.revision,
+        site: manifest.site.clone(),
+        visibility: VisibilityClass::Open,
+        unlinked,
+        manifest: manifest.commitment(&salt),
+        salt,
+        shown: Some(shown),
+    };
+    details.validate()?;
+    Ok(details)
+}
+
+/// The statistics, sealed to each regulator. One whose key is invalid misses them, and registration goes on.
+pub(super) fn statistics(
+    study: &StudyRecord,
+    manifest: &Manifest,
+    tag: &Tag,
+    regulators: &[PublicKey],
+    rng: &mut dyn CryptoRng,
+) -> Result<Vec<HpkeSealed>> {
+    let device = format!("{} {}", study.description.manufacturer, study.description.device_model);
+    let device: String = device.trim().chars().filter(char::is_ascii).take(DEVICE_CHARS_MAX).collect();
+    let statistics = StudyStatistics {
+        version: v1::VERSION,
+        site: manifest.site.clone(),
+        month: month_of(&study.description.study_date),
+        modalities: modalities(study),
+        objects: manifest.objects.len() as u32,
+        bytes: manifest.bytes(),
+        grade: None,
+        device: (!device.is_empty()).then_some(device),
+        marks: Vec::new(),
+    };
+    statistics.validate()?;
+    let binding = Binding::tag(v1::STUDY, Part::Statistics, tag).bytes();
+    let seal = |regulator| {
+        seal_to(regulator, Envelope::Statistics, &binding, &statistics.to_bytes(), rng)
+            .inspect_err(|error| tracing::warn!(%error, "cannot encrypt statistics for a regulator"))
+            .ok()
+    };
+    Ok(regulators.iter().filter_map(seal).take(v1::REGULATORS_MAX).collect())
+}
+
+/// The month of a study date as YYYYMM. Devices write year 1 when they know no date.
+fn month_of(study_date: &str) -> u32 {
+    let month = study_date.get(..6).and_then(|month| month.parse().ok());
+    month.filter(|month| MONTHS.contains(month)).unwrap_or(UNKNOWN_MONTH)
+}
+
+fn modalities(study: &StudyRecord) -> Vec<Modality> {
+    let mut modalities: Vec<Modality> = study.modalities.iter().filter_map(|text| Modality::parse(text).ok()).collect();
+    modalities.sort();
+    modalities.dedup();
+    modalities.truncate(MODALITIES_MAX);
+    modalities
+}

@@ -1,0 +1,99 @@
+//! Withdraws the record of a study that was corrected or is registered under the wrong identifier, so that the study
+//! can be registered again.
+
+use tessera_consensus::Lane;
+use tessera_federation::blind::{Binding, Part};
+use tessera_federation::history::{self, FoundStudy};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{self, AmendmentChange, AmendmentDetails, AmendmentPublic};
+use tessera_policy::Resolution;
+use tessera_storage::engine::Batch;
+
+use super::registrations::Withdrawals;
+use super::{Registrar, Registration};
+use crate::Result;
+use crate::catalogue::{StudyRecord, holds};
+use crate::patient_keys::Caching;
+use crate::store::Prefix;
+use crate::submission::CommandContext;
+
+impl Registrar {
+    /// Returns `true` once no outdated record is in the way, and `false` while its withdrawal is pending.
+    pub(super) async fn withdraw_outdated(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
+        let uid = &study.description.study;
+        let is_corrected = holds::is_corrected(self.catalogue.view(), uid)?;
+        let mut withdrawals = self.registrations.withdrawals(uid)?;
+        let known = match self.registrations.get(uid)? {
+            Some(known) if !self.registrations.is_erased(&known)? => known,
+            _ if is_corrected => return self.end_correction(uid, Batch::new()).map(|()| true),
+            _ => return Ok(true),
+        };
+        if withdrawals.pending.is_some_and(|tag| self.commands.is_reserved(Lane::Bulk, &tag)) {
+            return Ok(false);
+        }
+        if !is_corrected && withdrawals.pending.is_none() {
+            if self.registrations.is_withdrawn(uid)? || !self.identities.is_misplaced(&known.identifier, resolution)? {
+                return Ok(true);
+            }
+            // The study stays findable under a usable identifier for as long as the new key cannot be obtained.
+            if known.identifier.defect().is_none() {
+                self.keys.for_writing(&resolution.local).await?;
+            }
+        }
+        let keys = self.keys.for_reading(&known.identifier, Caching::Store).await?;
+        match history::registered(self.ledger.replica(), &keys, &known.site, uid)? {
+            Some(found) if found.withdrawn.is_none() => {
+                self.withdraw(&known, &found, withdrawals).await.map(|()| false)
+            }
+            found => {
+                // After a restore from backup, the ledger's record may be a later one than this node knows.
+                let later = found.map(|found| found.details.record).filter(|record| *record != known.record);
+                withdrawals.earlier.extend(later.map(|record| (known.identifier.clone(), record)));
+                // The denials of the patient whom a study was moved away from do not concern it.
+                if !is_corrected || known.patient == study.patient {
+                    self.identities.add_former(&resolution.local, &known.identifier)?;
+                }
+                self.forget_registration(&known, withdrawals).map(|()| true)
+            }
+        }
+    }
+
+    async fn withdraw(&self, known: &Registration, found: &FoundStudy, mut withdrawals: Withdrawals) -> Result<()> {
+        let mut batch = Batch::new();
+        if let Some(foreign) = self.ledger.foreign(&found.place.tag)? {
+            // Retrying cannot help. A corrected study stays paused, and the status names it.
+            self.registrations.put_rejected(&mut batch, &known.study, &foreign.to_string());
+            self.store.submit(batch)?;
+            return self.close_unregistered(&known.study);
+        }
+        let (key, site) = (self.keys.for_writing(&known.identifier).await?, &known.site);
+        let (allocator, mut rng) = (self.commands.allocator(), self.runtime.rng());
+        let slot = allocator.next_free(&key, site, v1::AMENDMENT, Lane::Bulk)?;
+        let presence = slot.presence.map(|tag| history::presence(&key, v1::AMENDMENT, site, tag, &mut rng));
+        let public =
+            AmendmentPublic { version: v1::VERSION, tag: slot.tag, of: found.place.tag, kind: v1::WITHDRAW, presence };
+        let (record, manifest) = (found.details.record, found.details.manifest);
+        let details =
+            AmendmentDetails::new(record, site.clone(), self.clock.now(), AmendmentChange::Withdraw, manifest);
+        let sealed = key.seal_format(Binding::tag(v1::AMENDMENT, Part::Details, &slot.tag), &details, &mut rng);
+        withdrawals.pending = Some(slot.tag);
+        self.store.put(&mut batch, Prefix::Withdrawals, known.study.as_bytes(), &withdrawals);
+        let draft = CommandContext::None.draft(Lane::Bulk, v1::AMENDMENT, public.to_bytes(), Some(sealed.to_bytes()));
+        allocator.enqueue(draft, batch).map(drop)
+    }
+
+    /// The record is withdrawn, so the study counts as unregistered. Its next record includes every correction so far.
+    fn forget_registration(&self, known: &Registration, mut withdrawals: Withdrawals) -> Result<()> {
+        withdrawals.pending = None;
+        withdrawals.earlier.push((known.identifier.clone(), known.record));
+        let mut batch = Batch::new();
+        self.store.put(&mut batch, Prefix::Withdrawals, known.study.as_bytes(), &withdrawals);
+        self.store.delete(&mut batch, Prefix::Registrations, known.study.as_bytes());
+        self.end_correction(&known.study, batch)
+    }
+
+    fn end_correction(&self, study: &str, mut batch: Batch) -> Result<()> {
+        holds::remove_correction(&mut batch, study);
+        self.store.submit(batch).map(drop)
+    }
+}

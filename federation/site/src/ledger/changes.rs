@@ -1,0 +1,60 @@
+//! Counts the events that can change an access decision, so that running transfers and cached results are checked again.
+
+use std::sync::{Arc, Mutex};
+
+use tessera_federation::machine;
+use tessera_federation::wire::v1::{AMENDMENT, CONSENT, ERASURE, REVOCATION};
+
+use super::Ledger;
+use crate::lock;
+use crate::ports::Transfers;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Changes {
+    /// Grows with every announcement.
+    pub announcements: u64,
+    /// Changes with every consent, revocation, amendment, erasure and local decision.
+    pub access: u64,
+}
+
+#[derive(Default)]
+struct Counts {
+    published: Changes,
+    local: u64,
+}
+
+pub struct AccessChanges {
+    ledger: Arc<Ledger>,
+    transfers: Arc<dyn Transfers>,
+    counts: Mutex<Counts>,
+}
+
+impl AccessChanges {
+    pub(crate) fn new(ledger: Arc<Ledger>, transfers: Arc<dyn Transfers>) -> Self {
+        Self { ledger, transfers, counts: Mutex::default() }
+    }
+
+    pub fn current(&self) -> Changes {
+        lock(&self.counts).published
+    }
+
+    pub(crate) fn ledger_advanced(&self) {
+        self.publish(0);
+    }
+
+    /// Announces a decision at this site that the ledger does not show, or not yet.
+    pub(crate) fn local_change(&self) {
+        self.publish(1);
+    }
+
+    fn publish(&self, local: u64) {
+        // Counting and publishing under one lock keeps an older count from overwriting a newer one.
+        let mut counts = lock(&self.counts);
+        let count = |kind| machine::count(self.ledger.state(), kind).unwrap_or_default();
+        let in_ledger: u64 = [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum();
+        counts.local += local;
+        counts.published =
+            Changes { announcements: counts.published.announcements + 1, access: in_ledger + counts.local };
+        self.transfers.access_changed(counts.published);
+    }
+}

@@ -1,0 +1,170 @@
+//! What the workflows need from the process that runs them. The node implements these traits with tokio, libp2p and
+//! the pixel store; the simulator with simulated time, links and disks. Storage comes in as a
+//! [`tessera_storage::engine::Engine`].
+
+use std::fmt::Display;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::channel::oneshot;
+use futures::future::{self, BoxFuture, Either};
+use rand::Rng;
+use rand_chacha::ChaCha20Rng;
+use tessera_consensus::clock::Clocks;
+use tessera_consensus::follow::{FollowReply, FollowRequest};
+use tessera_consensus::wire::v1::Submission;
+use tessera_consensus::{NodeId, SiteId, UnixMillis};
+use tessera_federation::outbox::SubmitOutcome;
+use tessera_federation::retrieve::{Failure, Intent, Summary};
+use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+
+use crate::catalogue::copies::CopyId;
+use crate::catalogue::corrections::Corrected;
+use crate::catalogue::quarantine::Justification;
+use crate::catalogue::{LocalPatient, StudyRecord};
+use crate::features::identity::Attributes;
+use crate::ledger::Changes;
+
+/// Time, tasks and randomness.
+pub trait Runtime: Send + Sync + 'static {
+    fn clocks(&self) -> Clocks;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
+    /// Starts a task. Services use the [supervisor](crate::supervisor) instead.
+    fn spawn(&self, task: BoxFuture<'static, ()>);
+    /// Starts `work` where it may block. Services use `offload` instead.
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send>);
+    /// A freshly seeded generator that is fit for keys and nonces.
+    fn rng(&self) -> ChaCha20Rng;
+}
+
+impl dyn Runtime {
+    /// Time for timeouts and backoff: it never jumps, and its origin means nothing.
+    pub fn monotonic(&self) -> UnixMillis {
+        UnixMillis(self.clocks().boot_ms)
+    }
+
+    pub fn random<const N: usize>(&self) -> [u8; N] {
+        self.rng().random()
+    }
+
+    /// Runs work that reads much or computes long without holding up other tasks. A panic continues in the caller.
+    pub async fn offload<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let (sender, receiver) = oneshot::channel();
+        self.spawn_blocking(Box::new(move || drop(sender.send(catch_unwind(AssertUnwindSafe(work))))));
+        match receiver.await {
+            Ok(result) => result.unwrap_or_else(|panic| resume_unwind(panic)),
+            // The runtime is shutting down, and is about to drop this task too.
+            Err(oneshot::Canceled) => future::pending().await,
+        }
+    }
+
+    /// The output of `work`, or `None` if it takes longer than `limit`.
+    pub async fn timeout<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+        match future::select(pin!(work), self.sleep(limit)).await {
+            Either::Left((output, _)) => Some(output),
+            Either::Right(_) => None,
+        }
+    }
+}
+
+/// Why a peer gave no answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct PeerError(pub String);
+
+pub type PeerReply<'a, T> = BoxFuture<'a, Result<T, PeerError>>;
+
+/// Requests to other nodes. Every request ends within the transport's timeout.
+pub trait Peers: Send + Sync + 'static {
+    fn connected(&self) -> Vec<NodeId>;
+    /// Submits to this node's own Raft instance; `None` if it is not a voter.
+    fn submit_locally(&self, submissions: &[Submission]) -> Option<BoxFuture<'_, Vec<SubmitOutcome>>>;
+    fn submit(&self, node: NodeId, submissions: Vec<Submission>) -> PeerReply<'_, Vec<SubmitOutcome>>;
+    /// Asks a core node to evaluate blinded identifiers.
+    fn evaluate(&self, node: NodeId, request: BlindRequest) -> PeerReply<'_, BlindAnswer>;
+    /// Asks a core node for the blinding keys, sealed to this node; `None` if it has none to give.
+    fn blinding_keys(&self, node: NodeId) -> PeerReply<'_, Option<HpkeSealed>>;
+    /// Asks for ledger entries.
+    fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply>;
+    /// Reports that a peer sent something that no honest node sends.
+    fn report_fault(&self, node: NodeId, what: &dyn Display);
+}
+
+/// Why the image store could not do what was asked.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct ImageError(pub String);
+
+/// The patient data that every object of a study is to have.
+#[derive(Clone, Debug)]
+pub struct StudyCorrection {
+    pub patient: LocalPatient,
+    pub attributes: Attributes,
+    /// The study changes its patient, so no previous value may remain in the objects.
+    pub is_move: bool,
+    /// The legal name of the site that makes the correction.
+    pub institution: String,
+    pub justification: Justification,
+}
+
+/// The stored objects. Both methods may block.
+pub trait Images: Send + Sync + 'static {
+    /// Stores corrected copies of a study's objects and makes them current with
+    /// [`Catalogue::replace_objects`](crate::catalogue::Catalogue::replace_objects). `copied` counts the objects done.
+    fn correct(
+        &self,
+        study: &StudyRecord,
+        correction: &StudyCorrection,
+        copied: &dyn Fn(u64),
+    ) -> Result<Corrected, ImageError>;
+
+    /// Deletes the working copies that have expired, except those being fetched, and returns their IDs.
+    fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError>;
+}
+
+/// The stage of a long operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stage {
+    Contacting(SiteId),
+    Fetching,
+    Correcting,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Progress {
+    pub stage: Stage,
+    pub objects_done: u64,
+    pub objects_total: u64,
+    pub bytes_done: u64,
+    pub bytes_total: u64,
+}
+
+impl Progress {
+    pub fn at(stage: Stage) -> Self {
+        Self { stage, objects_done: 0, objects_total: 0, bytes_done: 0, bytes_total: 0 }
+    }
+}
+
+/// Receives the progress of a long operation. It must not block.
+pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
+
+/// A study to download into a working copy.
+pub struct Transfer {
+    pub copy: CopyId,
+    /// The request for the next attempt.
+    pub next_intent: Box<dyn Fn() -> Intent + Send + Sync>,
+    /// The time to date messages with; it does not jump during the transfer.
+    pub now: Arc<dyn Fn() -> UnixMillis + Send + Sync>,
+    pub progress: OnProgress,
+}
+
+/// Image transfers between sites.
+pub trait Transfers: Send + Sync + 'static {
+    /// Downloads and verifies a study, and lists its objects in the catalogue's working copy.
+    fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>>;
+
+    /// Tells the transfers that this node serves to ask for a new decision. It must not block or call the site.
+    fn access_changed(&self, changes: Changes);
+}

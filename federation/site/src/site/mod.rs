@@ -1,0 +1,172 @@
+//! The site as a whole: its services, and the workers that run in the background.
+
+mod wiring;
+
+use std::sync::Arc;
+
+use tessera_consensus::NodeId;
+use tessera_consensus::replica::Replica;
+use tessera_consensus::wire::v1::Role;
+use tessera_federation::blind::SealingKey;
+use tessera_federation::outbox::Outbox;
+use tessera_federation::wire::v1::DomainGenesis;
+use tessera_policy::Rules;
+
+pub use wiring::{Base, ConsentServices, DisclosureServices, IdentityServices, LookupServices, RegistrationServices};
+
+use crate::catalogue::Catalogue;
+use crate::clock::{Clock, SharedClock};
+use crate::features::consent::Recorder;
+use crate::features::contracts::Contracts;
+use crate::features::disclosure::{Receipts, WorkingCopies};
+use crate::features::history::{History, LookupLog};
+use crate::features::identity::{Links, Reconciler};
+use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
+use crate::features::statistics::Statistics;
+use crate::ports::{Images, Peers, Runtime, Transfers};
+use crate::store::Store;
+use crate::submission::{OutcomeHandler, Submitter};
+use crate::supervisor::Supervisor;
+use crate::{Result, SiteConfig};
+
+#[derive(Clone)]
+pub struct Ports {
+    pub runtime: Arc<dyn Runtime>,
+    pub peers: Arc<dyn Peers>,
+    pub images: Arc<dyn Images>,
+    pub transfers: Arc<dyn Transfers>,
+}
+
+/// What a site is made from. The store and the outbox must use the catalogue's engine.
+pub struct SiteSetup {
+    pub config: SiteConfig,
+    pub node: NodeId,
+    pub role: Role,
+    pub sealing: Arc<SealingKey>,
+    pub domain: DomainGenesis,
+    pub rules: Arc<Rules>,
+    pub replica: Arc<Replica>,
+    pub catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+    pub outbox: Arc<Outbox>,
+    pub clock: SharedClock,
+    pub ports: Ports,
+    /// Told every outcome after the site's own services.
+    pub outcome_handler: Option<Arc<dyn OutcomeHandler>>,
+}
+
+/// Gateways call the services directly. No service holds the site.
+pub struct Site {
+    pub base: Base,
+    pub identity: IdentityServices,
+    pub registration: RegistrationServices,
+    pub lookups: LookupServices,
+    pub consent: ConsentServices,
+    pub disclosure: DisclosureServices,
+    pub history: Arc<History>,
+    pub contracts: Arc<Contracts>,
+    pub statistics: Arc<Statistics>,
+    pub submitter: Arc<Submitter>,
+    pub supervisor: Arc<Supervisor>,
+}
+
+impl Site {
+    /// Constructs the services. Call [`Self::ledger_advanced`] once, and then [`Self::start`].
+    pub fn open(setup: SiteSetup) -> Result<Self> {
+        reopen_if_federation_changed(&setup.catalogue, &setup.store, setup.replica.federation())?;
+        let base = Base::open(&setup)?;
+        let Base { config, catalogue, store, ledger, clock, commands, ports, .. } = &base;
+        let registrations =
+            Arc::new(Registrations { store: store.clone(), catalogue: catalogue.clone(), ledger: ledger.clone() });
+        let identity = IdentityServices::open(&base, &registrations)?;
+        let registration = RegistrationServices::new(&base, &identity, &registrations);
+        let lookups = LookupServices::new(&base, &identity, &registrations);
+        let consent = ConsentServices::new(&base, &identity, &lookups);
+        let disclosure = DisclosureServices::new(&base, setup.rules, &identity, &registrations, &lookups, &consent);
+        let history = Arc::new(History {
+            config: config.clone(),
+            persons: lookups.persons.clone(),
+            input: identity.input.clone(),
+            identities: identity.identities.clone(),
+            registrations,
+            copies: disclosure.copies.clone(),
+            catalogue: catalogue.clone(),
+            ledger: ledger.clone(),
+            clock: clock.clone(),
+            runtime: ports.runtime.clone(),
+        });
+        let contracts = Arc::new(Contracts {
+            config: config.clone(),
+            commands: commands.clone(),
+            ledger: ledger.clone(),
+            clock: clock.clone(),
+            runtime: ports.runtime.clone(),
+        });
+        let statistics =
+            Arc::new(Statistics::open(store.clone(), ledger.clone(), setup.sealing, ports.runtime.clone())?);
+        let mut handlers: Vec<Arc<dyn OutcomeHandler>> =
+            vec![registration.registrar.clone(), identity.links.clone(), consent.recorder.clone()];
+        handlers.extend(setup.outcome_handler);
+        let submitter = Arc::new(Submitter::new(
+            commands.clone(),
+            ledger.clone(),
+            ports.peers.clone(),
+            ports.runtime.clone(),
+            handlers,
+        ));
+        let supervisor = Supervisor::new(ports.runtime.clone());
+        Ok(Self {
+            base,
+            identity,
+            registration,
+            lookups,
+            consent,
+            disclosure,
+            history,
+            contracts,
+            statistics,
+            submitter,
+            supervisor,
+        })
+    }
+
+    /// Starts the workers. The process must end when [`Supervisor::failure`] returns.
+    pub fn start(&self) {
+        let supervisor = &self.supervisor;
+        supervisor.spawn("outbox", &self.submitter, Submitter::run);
+        supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
+        match self.base.ledger.is_observer() {
+            true => supervisor.spawn("statistics", &self.statistics, Statistics::run),
+            false => supervisor.spawn("registrar", &self.registration.registrar, Registrar::run),
+        }
+        supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
+        supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);
+        supervisor.spawn("resend hold", &self.identity.reconciler, Reconciler::watch_holds);
+        supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
+        supervisor.spawn("consent retry", &self.consent.recorder, Recorder::run_retries);
+        supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
+        supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);
+    }
+
+    /// The process calls this whenever the replica has applied entries or stored a certificate.
+    pub fn ledger_advanced(&self) {
+        let Base { ledger, clock, changes, .. } = &self.base;
+        let has_fresh_certificate = ledger.replica().certificate().is_some_and(|certificate| {
+            self.consent.deadlines.observe_certificate(&certificate);
+            clock.observe_certificate(certificate.time())
+        });
+        // First, so that whoever is woken by the progress sees the new count.
+        changes.ledger_advanced();
+        ledger.announce(has_fresh_certificate);
+    }
+
+    /// Commands that are not certified yet: those in the outbox, and those that wait to be queued again.
+    pub fn pending_commands(&self) -> Result<u64> {
+        let retries =
+            || Result::<u64>::Ok(self.identity.links.queued_retries()? + self.consent.records.queued_retries()?);
+        // A retry is stored before its command leaves the outbox and until the next one is there. Reading the retries
+        // before and after the outbox therefore never misses a command.
+        let (before, queued) = (retries()?, self.base.commands.outbox().waiting());
+        Ok(queued + before.max(retries()?))
+    }
+}

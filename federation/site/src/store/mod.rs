@@ -1,0 +1,85 @@
+//! The site's encrypted local records. They share one engine with the catalogue and the outbox, so that a change and
+//! the command it causes are one atomic write.
+
+mod prefix;
+mod vault;
+
+use std::sync::Arc;
+
+use futures::channel::oneshot;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tessera_storage::engine::{Batch, Engine, EngineError, Ticket};
+
+pub use prefix::Prefix;
+pub use vault::{NameHash, VAULT, Vault, VaultError};
+
+use crate::Result;
+
+pub struct Store {
+    engine: Arc<dyn Engine>,
+    vault: Vault,
+}
+
+impl Store {
+    pub fn new(engine: Arc<dyn Engine>, vault: Vault) -> Arc<Self> {
+        Arc::new(Self { engine, vault })
+    }
+
+    pub fn engine(&self) -> &Arc<dyn Engine> {
+        &self.engine
+    }
+
+    pub fn vault(&self) -> &Vault {
+        &self.vault
+    }
+
+    pub fn get<T: Serialize + DeserializeOwned>(&self, prefix: Prefix, name: &[u8]) -> Result<Option<T>> {
+        Ok(self.vault.get(&*self.engine, prefix, name)?)
+    }
+
+    /// At most `limit` records under a prefix, in no meaningful order.
+    pub fn all<T: Serialize + DeserializeOwned>(&self, prefix: Prefix, limit: usize) -> Result<Vec<T>> {
+        Ok(self.vault.all(&*self.engine, prefix, limit)?)
+    }
+
+    pub fn put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
+        self.vault.put(batch, prefix, name, value);
+    }
+
+    pub fn delete(&self, batch: &mut Batch, prefix: Prefix, name: &[u8]) {
+        self.vault.delete(batch, prefix, name);
+    }
+
+    /// Applies a batch at once. It survives a power failure only after [`Self::durable`].
+    pub fn submit(&self, batch: Batch) -> Result<Ticket> {
+        Ok(self.engine.submit(batch)?)
+    }
+
+    /// Submits a batch with this one record.
+    pub fn write<T: Serialize>(&self, prefix: Prefix, name: &[u8], value: &T) -> Result<Ticket> {
+        let mut batch = Batch::new();
+        self.put(&mut batch, prefix, name, value);
+        self.submit(batch)
+    }
+
+    /// Submits a batch that deletes this one record.
+    pub fn remove(&self, prefix: Prefix, name: &[u8]) -> Result<Ticket> {
+        let mut batch = Batch::new();
+        self.delete(&mut batch, prefix, name);
+        self.submit(batch)
+    }
+
+    /// Waits until the write with this ticket, and every earlier one, survives a power failure.
+    pub async fn durable(&self, ticket: Ticket) -> Result<()> {
+        let (sender, receiver) = oneshot::channel();
+        self.engine.on_durable(ticket, Box::new(move |result| drop(sender.send(result))));
+        let closed = |_| EngineError::Dead { cause: "closed before the batch was durable".to_owned() };
+        Ok(receiver.await.map_err(closed)??)
+    }
+
+    /// Waits until every write so far is durable.
+    pub async fn sync(&self) -> Result<()> {
+        self.durable(self.submit(Batch::new())?).await
+    }
+}

@@ -1,0 +1,116 @@
+//! The kinds of records in the vault. The numbers and the scopes are part of the disk format.
+
+/// The first byte of a record's key. Each comment gives the record's name and its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Prefix {
+    /// Identifier and year: the identifier key.
+    PatientKeys = 1,
+    /// Study UID: its registration.
+    Registrations = 2,
+    /// Record and revision: the manifest and its salt.
+    Manifests = 3,
+    /// Patient ID and identifier: the crosswalk rows about them.
+    Crosswalk = 5,
+    /// Two identifiers: the tag of their link, pending or in the ledger.
+    Links = 6,
+    /// The lower bound of the trusted clock.
+    Clock = 7,
+    /// Node: how much of its lookup budget it has used.
+    Budgets = 8,
+    /// Disclosure: the signed request that led to it.
+    Disclosures = 9,
+    /// Consent: the identifier that it was recorded under.
+    Consents = 10,
+    /// Epoch: whether this node is a voter in it. Also the blinding keys that another core node sealed to this one.
+    Voter = 11,
+    /// Tag: the study whose registration under it is pending.
+    PendingRegistrations = 12,
+    /// Tag: a registration by this node that is in the ledger and not in the archive.
+    MissingRegistrations = 13,
+    /// How far the ledger was scanned for missing registrations.
+    OwnEntryScan = 14,
+    /// The federation in which the archive's studies were last registered.
+    Federation = 15,
+    /// Disclosure: this node's receipt as the requester, until the disclosure is certified.
+    PendingReceipts = 16,
+    /// Disclosure: this side's signed receipt.
+    SignedReceipts = 17,
+    /// Identifier: the consent codes issued to the patient.
+    Codes = 20,
+    /// Consent: that it was revoked at this site, whatever the ledger says.
+    LocalRevocations = 21,
+    /// Consent: what this node recorded, until the ledger accepts it.
+    PendingConsents = 22,
+    /// Consent: the deadline that the patient was given for its revocation.
+    RevocationTimes = 23,
+    /// An observer's totals, and how far the ledger was counted.
+    Statistics = 24,
+    /// Sequence number: a record of the lookup log.
+    Lookups = 25,
+    /// The head of the lookup log.
+    LookupHead = 26,
+    /// Working copy: its patient's keys.
+    CopyKeys = 30,
+    /// Study UID: why the ledger rejected its registration.
+    RejectedRegistrations = 40,
+    /// Two identifiers: a link to resubmit after a tag conflict.
+    LinkRetries = 41,
+    /// Study UID: who had its records erased, and why.
+    Erasures = 42,
+    /// Two identifiers: both, while the removal of their link is pending.
+    PendingUnlinks = 43,
+    /// Patient ID and identifier: an operator confirmed the identifier despite its defect.
+    ConfirmedIdentifiers = 50,
+    /// Patient ID: identifiers that it was once registered or linked under.
+    FormerIdentifiers = 51,
+    /// Two contradicting statements: an operator accepted them as one person's.
+    SamePerson = 52,
+    /// Study UID: itself, while the study's identity may need review.
+    IdentityReview = 53,
+    /// How far the stored studies were checked against the present identity rules.
+    IdentityScan = 54,
+    /// Study UID: its records that were withdrawn so that it could be registered again.
+    Withdrawals = 55,
+}
+
+impl Prefix {
+    /// Whether the records depend on one federation's ledger or blinding keys, and are invisible in another.
+    pub(super) const fn is_per_federation(self) -> bool {
+        match self {
+            Self::PatientKeys
+            | Self::Registrations
+            | Self::Manifests
+            | Self::Links
+            | Self::Voter
+            | Self::PendingRegistrations
+            | Self::MissingRegistrations
+            | Self::OwnEntryScan
+            | Self::PendingReceipts
+            | Self::LocalRevocations
+            | Self::PendingConsents
+            | Self::RevocationTimes
+            | Self::Statistics
+            | Self::CopyKeys
+            | Self::RejectedRegistrations
+            | Self::LinkRetries
+            | Self::PendingUnlinks
+            | Self::IdentityScan
+            | Self::Withdrawals => true,
+            Self::Crosswalk
+            | Self::Clock
+            | Self::Budgets
+            | Self::Disclosures
+            | Self::Consents
+            | Self::Federation
+            | Self::SignedReceipts
+            | Self::Codes
+            | Self::Lookups
+            | Self::LookupHead
+            | Self::Erasures
+            | Self::ConfirmedIdentifiers
+            | Self::FormerIdentifiers
+            | Self::SamePerson
+            | Self::IdentityReview => false,
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Runs background workers, so that none can stop unnoticed.
+//!
+//! A worker that panics is restarted with exponential backoff and shown in the status: one bad study must not take
+//! ingest and reads down with it. A worker that returns an error cannot go on safely, and the process must end.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use event_listener::Event;
+use futures::FutureExt;
+use tessera_consensus::UnixMillis;
+
+use crate::lock;
+use crate::ports::Runtime;
+use crate::retry::Backoff;
+
+const RESTART_PAUSE_MIN: Duration = Duration::from_secs(1);
+const RESTART_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// A worker's fatal error.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("the {worker} task failed: {cause}")]
+pub struct WorkerFailed {
+    pub worker: &'static str,
+    pub cause: String,
+}
+
+/// The panics of one worker since the process started.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Panics {
+    pub worker: &'static str,
+    pub count: u64,
+    pub last_at: UnixMillis,
+    pub last_message: String,
+}
+
+pub struct Supervisor {
+    runtime: Arc<dyn Runtime>,
+    panics: Mutex<BTreeMap<&'static str, Panics>>,
+    failure: Mutex<Option<WorkerFailed>>,
+    failed: Event,
+}
+
+impl Supervisor {
+    pub fn new(runtime: Arc<dyn Runtime>) -> Arc<Self> {
+        Arc::new(Self { runtime, panics: Mutex::default(), failure: Mutex::default(), failed: Event::new() })
+    }
+
+    /// Runs `work(service)` until it returns.
+    pub fn spawn<S, F, E>(
+        self: &Arc<Self>,
+        worker: &'static str,
+        service: &Arc<S>,
+        work: impl Fn(Arc<S>) -> F + Send + 'static,
+    ) where
+        S: Send + Sync + 'static,
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Display,
+    {
+        let (this, service) = (self.clone(), service.clone());
+        self.runtime.spawn(Box::pin(async move {
+            let mut backoff = Backoff::new(RESTART_PAUSE_MIN, RESTART_PAUSE_MAX);
+            loop {
+                let started = this.runtime.monotonic();
+                match AssertUnwindSafe(work(service.clone())).catch_unwind().await {
+                    Ok(Ok(())) => return,
+                    Ok(Err(error)) => return this.fail(WorkerFailed { worker, cause: format!("{error:#}") }),
+                    Err(panic) => this.record_panic(worker, &*panic),
+                }
+                if Duration::from_millis(this.runtime.monotonic().since(started)) > RESTART_PAUSE_MAX {
+                    backoff.reset();
+                }
+                this.runtime.sleep(backoff.next_pause()).await;
+            }
+        }));
+    }
+
+    /// Waits for the first fatal error of any worker.
+    pub async fn failure(&self) -> WorkerFailed {
+        loop {
+            let failed = self.failed.listen();
+            if let Some(failure) = lock(&self.failure).clone() {
+                return failure;
+            }
+            failed.await;
+        }
+    }
+
+    pub fn panics(&self) -> Vec<Panics> {
+        lock(&self.panics).values().cloned().collect()
+    }
+
+    fn fail(&self, failure: WorkerFailed) {
+        lock(&self.failure).get_or_insert(failure);
+        self.failed.notify(usize::MAX);
+    }
+
+    fn record_panic(&self, worker: &'static str, panic: &(dyn Any + Send)) {
+        let text = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+        let (last_message, last_at) = (text.unwrap_or("no message").to_owned(), self.runtime.clocks().wall);
+        tracing::error!(worker, panic = last_message, "a background task panicked; restarting it");
+        let mut panics = lock(&self.panics);
+        let count = panics.get(worker).map_or(0, |earlier| earlier.count) + 1;
+        panics.insert(worker, Panics { worker, count, last_at, last_message });
+    }
+}

@@ -1,0 +1,132 @@
+//! The ports of a test node, apart from its runtime.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+use futures::future::{self, BoxFuture};
+use tessera_consensus::follow::{self, FollowReply, FollowRequest};
+use tessera_consensus::kernel::Outcome;
+use tessera_consensus::wire::v1::Submission;
+use tessera_consensus::{LedgerIndex, NodeId, UnixMillis};
+use tessera_federation::outbox::SubmitOutcome;
+use tessera_federation::retrieve::{Failure, Summary};
+use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+
+use crate::catalogue::StudyRecord;
+use crate::catalogue::copies::CopyId;
+use crate::catalogue::corrections::Corrected;
+use crate::ledger::Changes;
+use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, StudyCorrection, Transfer, Transfers};
+use crate::{Site, lock};
+
+/// Answers every request at once. In place of Raft, it collects the submitted commands for the next batch.
+#[derive(Default)]
+pub struct Network {
+    pub(super) sites: Mutex<BTreeMap<NodeId, Weak<Site>>>,
+    pub(super) submitted: Mutex<Vec<Submission>>,
+    is_down: AtomicBool,
+    evaluation_panics: AtomicBool,
+}
+
+impl Network {
+    /// While it is down, no peer answers. Core nodes still commit their own commands.
+    pub fn set_down(&self, is_down: bool) {
+        self.is_down.store(is_down, Ordering::SeqCst);
+    }
+
+    pub fn panic_in_next_evaluation(&self) {
+        self.evaluation_panics.store(true, Ordering::SeqCst);
+    }
+
+    fn reach(&self, node: NodeId) -> Result<Arc<Site>, PeerError> {
+        let site = lock(&self.sites).get(&node).and_then(Weak::upgrade);
+        site.filter(|_| !self.is_down.load(Ordering::SeqCst)).ok_or_else(|| PeerError("unreachable".into()))
+    }
+
+    /// The submitter reads real outcomes from the ledger, so these only say that the commands were accepted.
+    fn accept(&self, submissions: &[Submission]) -> Vec<SubmitOutcome> {
+        lock(&self.submitted).extend_from_slice(submissions);
+        vec![SubmitOutcome::Placed { index: LedgerIndex(0), outcome: Outcome::Applied }; submissions.len()]
+    }
+}
+
+pub(super) struct TestPeers {
+    pub network: Arc<Network>,
+    pub node: NodeId,
+    pub is_voter: bool,
+}
+
+fn peer_error(error: impl Display) -> PeerError {
+    PeerError(error.to_string())
+}
+
+impl Peers for TestPeers {
+    fn connected(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
+
+    fn submit_locally(&self, submissions: &[Submission]) -> Option<BoxFuture<'_, Vec<SubmitOutcome>>> {
+        self.is_voter.then(|| Box::pin(future::ready(self.network.accept(submissions))) as _)
+    }
+
+    fn submit(&self, node: NodeId, submissions: Vec<Submission>) -> PeerReply<'_, Vec<SubmitOutcome>> {
+        Box::pin(async move { self.network.reach(node).map(|_| self.network.accept(&submissions)) })
+    }
+
+    fn evaluate(&self, node: NodeId, request: BlindRequest) -> PeerReply<'_, BlindAnswer> {
+        assert!(!self.network.evaluation_panics.swap(false, Ordering::SeqCst), "injected panic");
+        Box::pin(async move {
+            let site = self.network.reach(node)?;
+            site.base.evaluator.evaluate(self.node, &request).await.map_err(peer_error)
+        })
+    }
+
+    fn blinding_keys(&self, node: NodeId) -> PeerReply<'_, Option<HpkeSealed>> {
+        Box::pin(async move { self.network.reach(node)?.base.evaluator.seal_keys_for(&self.node).map_err(peer_error) })
+    }
+
+    fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply> {
+        Box::pin(
+            async move { follow::serve(self.network.reach(node)?.base.ledger.replica(), &request).map_err(peer_error) },
+        )
+    }
+
+    fn report_fault(&self, node: NodeId, what: &dyn Display) {
+        panic!("the honest node {} was accused: {what}", node.short());
+    }
+}
+
+/// Objects exist only in the catalogue.
+pub(super) struct NoImages;
+
+impl Images for NoImages {
+    fn correct(&self, _: &StudyRecord, _: &StudyCorrection, _: &dyn Fn(u64)) -> Result<Corrected, ImageError> {
+        Err(ImageError("a test node stores no images".into()))
+    }
+
+    fn evict_expired_copies(&self, _: UnixMillis) -> Result<Vec<CopyId>, ImageError> {
+        Ok(Vec::new())
+    }
+}
+
+/// Transfers nothing, and remembers what running transfers would have been told.
+#[derive(Default)]
+pub struct TestTransfers(Mutex<Changes>);
+
+impl TestTransfers {
+    pub fn last_changes(&self) -> Changes {
+        *lock(&self.0)
+    }
+}
+
+impl Transfers for TestTransfers {
+    fn fetch(&self, _: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
+        panic!("a test node transfers no images");
+    }
+
+    fn access_changed(&self, changes: Changes) {
+        *lock(&self.0) = changes;
+    }
+}

@@ -1,0 +1,49 @@
+//! The site's access to the stored objects.
+
+use std::sync::Arc;
+
+use tessera_consensus::UnixMillis;
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::copies::CopyId;
+use tessera_site::catalogue::corrections::Corrected;
+use tessera_site::features::identity::Attributes;
+use tessera_site::ports::{ImageError, Images, StudyCorrection};
+
+use crate::archive::Archive;
+use crate::archive::ingest::now_ms;
+use crate::dicom::correction::Correction;
+use crate::member::rfc3339;
+use crate::say;
+
+pub struct ArchiveImages(pub Arc<Archive>);
+
+fn failed(error: anyhow::Error) -> ImageError {
+    ImageError(say::whole(&error))
+}
+
+impl Images for ArchiveImages {
+    fn correct(
+        &self,
+        study: &StudyRecord,
+        correction: &StudyCorrection,
+        copied: &dyn Fn(u64),
+    ) -> Result<Corrected, ImageError> {
+        let StudyCorrection { patient, attributes, is_move, institution, justification } = correction.clone();
+        let Attributes { name, sex, birth_date } = attributes;
+        let correction = Correction {
+            patient_id: Some(patient.patient_id),
+            issuer: Some(patient.issuer),
+            name,
+            sex,
+            birth_date,
+            is_move,
+            time: format!("{}+0000", rfc3339(now_ms()).replace(|c: char| !c.is_ascii_digit(), "")),
+            institution,
+        };
+        self.0.correct(study, &correction, &justification, copied).map_err(failed)
+    }
+
+    fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError> {
+        self.0.evict_expired_copies(now.0).map_err(failed)
+    }
+}

@@ -1,0 +1,13 @@
+//! The site's ports, implemented with tokio, libp2p and the pixel store.
+
+mod images;
+mod network;
+mod peer_faults;
+mod runtime;
+mod sink;
+mod transfers;
+
+pub use images::ArchiveImages;
+pub use network::Network;
+pub use runtime::{TokioRuntime, boot_id, clocks, monotonic};
+pub use transfers::{Host, NetTransfers};

@@ -1,0 +1,139 @@
+//! How the site reaches other nodes and the core: over libp2p, or through this node's own Raft instance.
+
+use std::fmt::Display;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use anyhow::Context;
+use futures::future::BoxFuture;
+use tessera_consensus::follow::{FollowReply, FollowRequest};
+use tessera_consensus::replica::Replica;
+use tessera_consensus::wire::v1::Submission;
+use tessera_consensus::{NodeId, kernel};
+use tessera_federation::outbox::SubmitOutcome;
+use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+use tessera_site::ports::{self, PeerError, PeerReply};
+
+use super::peer_faults::PeerFaults;
+use crate::archive::ingest::now_ms;
+use crate::member::core::CoreHandle;
+use crate::member::peers::{AskError, Peers};
+use crate::member::{locked, rfc3339};
+
+pub struct Network {
+    replica: Arc<Replica>,
+    peers: OnceLock<Peers>,
+    /// Set while this node is a voter.
+    core: Mutex<Option<CoreHandle>>,
+    faults: Mutex<PeerFaults>,
+}
+
+impl Network {
+    pub fn new(replica: Arc<Replica>) -> Self {
+        Self { replica, peers: OnceLock::new(), core: Mutex::default(), faults: Mutex::default() }
+    }
+
+    pub fn peers(&self) -> anyhow::Result<&Peers> {
+        self.peers.get().context("the node is still starting")
+    }
+
+    pub fn set_peers(&self, peers: Peers) -> anyhow::Result<()> {
+        self.peers.set(peers).ok().context("the network was started twice")
+    }
+
+    pub fn core(&self) -> Option<CoreHandle> {
+        locked(&self.core).clone()
+    }
+
+    pub fn set_core(&self, core: Option<CoreHandle>) {
+        *locked(&self.core) = core;
+    }
+
+    fn name_of(&self, peer: &NodeId) -> String {
+        let record = kernel::node(self.replica.view(), peer).ok().flatten();
+        record.map_or_else(|| peer.short(), |record| record.join.join.name)
+    }
+
+    /// Records that a member sent what no honest node sends.
+    pub fn report_fault(&self, peer: NodeId, what: &dyn Display) {
+        let logged = locked(&self.faults).record(peer, &what.to_string(), now_ms());
+        if let Some(fault) = logged {
+            let (name, times, what) = (self.name_of(&peer), fault.times, fault.what);
+            tracing::warn!(peer = name, node = peer.short(), times, what, "rejected invalid data from a member");
+        }
+    }
+
+    /// Records a failed request. Returns whether the peer is at fault.
+    pub fn request_failed(&self, peer: NodeId, error: &AskError) -> bool {
+        if error.is_fault() {
+            self.report_fault(peer, error);
+        } else {
+            tracing::debug!(?peer, %error, "a peer did not answer");
+        }
+        error.is_fault()
+    }
+
+    /// The status warnings about members' recent faults.
+    pub fn fault_warnings(&self) -> Vec<String> {
+        let recent = locked(&self.faults).recent(now_ms());
+        let warnings = recent.into_iter().map(|(peer, fault)| {
+            format!(
+                "{} sent invalid data ({} times, last at {}): {}. It was rejected and had no effect here; notify its \
+                 operator",
+                self.name_of(&peer),
+                fault.times,
+                rfc3339(fault.last_ms),
+                fault.what
+            )
+        });
+        warnings.collect()
+    }
+
+    #[cfg(test)]
+    pub fn clear_faults(&self) {
+        *locked(&self.faults) = PeerFaults::default();
+    }
+
+    fn request<'a, T, F>(&'a self, peer: NodeId, send: impl FnOnce(&'a Peers) -> F + Send + 'a) -> PeerReply<'a, T>
+    where
+        F: Future<Output = Result<T, AskError>> + Send,
+    {
+        Box::pin(async move {
+            let peers = self.peers().map_err(|error| PeerError(error.to_string()))?;
+            send(peers).await.map_err(|error| {
+                self.request_failed(peer, &error);
+                PeerError(error.to_string())
+            })
+        })
+    }
+}
+
+impl ports::Peers for Network {
+    fn connected(&self) -> Vec<NodeId> {
+        self.peers.get().map(Peers::connected).unwrap_or_default()
+    }
+
+    fn submit_locally(&self, submissions: &[Submission]) -> Option<BoxFuture<'_, Vec<SubmitOutcome>>> {
+        let (core, submissions) = (self.core()?, submissions.to_vec());
+        Some(Box::pin(async move { core.submit(submissions).await.into_iter().map(SubmitOutcome::from).collect() }))
+    }
+
+    fn submit(&self, node: NodeId, submissions: Vec<Submission>) -> PeerReply<'_, Vec<SubmitOutcome>> {
+        self.request(node, move |peers| peers.submit(node, submissions))
+    }
+
+    fn evaluate(&self, node: NodeId, request: BlindRequest) -> PeerReply<'_, BlindAnswer> {
+        self.request(node, move |peers| peers.blind_evaluate(node, request))
+    }
+
+    fn blinding_keys(&self, node: NodeId) -> PeerReply<'_, Option<HpkeSealed>> {
+        self.request(node, move |peers| peers.index_key(node))
+    }
+
+    fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply> {
+        self.request(node, move |peers| peers.follow(node, request))
+    }
+
+    fn report_fault(&self, node: NodeId, what: &dyn Display) {
+        Self::report_fault(self, node, what);
+    }
+}

@@ -1,0 +1,136 @@
+//! Both ends of an image transfer over libp2p.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use tessera_consensus::{Hash, NodeId, UnixMillis, follow};
+use tessera_federation::DisclosureId;
+use tessera_federation::net::{Changes, Fetch, HolderHost, fetch_through};
+use tessera_federation::retrieve::groups::GroupHash;
+use tessera_federation::retrieve::wire::v1::{RetrievalRequest, Seen, SignedReceipt};
+use tessera_federation::retrieve::{
+    Facts, Failure, HolderView, Identity, NewDisclosure, RequesterRecord, Ruling, Summary,
+};
+use tessera_site::DisclosureServices;
+use tessera_site::features::disclosure::Holder;
+use tessera_site::ledger;
+use tessera_site::ports::{Transfer, Transfers};
+use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, StoreError, group_bytes};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use super::Network;
+use super::sink::CopySink;
+use crate::archive::Archive;
+use crate::member::Member;
+
+/// Attempts after a lost connection. They take 8 s in all if the holder is gone.
+const ATTEMPTS: u32 = 5;
+
+pub struct NetTransfers {
+    pub network: Arc<Network>,
+    pub archive: Arc<Archive>,
+    pub identity: Identity,
+    /// The transfers that this node serves watch it.
+    pub changes: watch::Sender<Changes>,
+}
+
+impl Transfers for NetTransfers {
+    fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
+        let Transfer { copy, next_intent, now, progress } = transfer;
+        let sink = Arc::new(CopySink::new(self.archive.clone(), copy, progress));
+        let next =
+            move || Fetch { me: self.identity.clone(), intent: next_intent(), sink: sink.clone(), now: now.clone() };
+        Box::pin(async move {
+            let peers = self.network.peers().map_err(|error| Failure::Unreachable(error.to_string()))?;
+            fetch_through(peers.net(), ATTEMPTS, next).await
+        })
+    }
+
+    fn access_changed(&self, changes: ledger::Changes) {
+        self.changes.send_replace(Changes { certified: changes.announcements, rules: changes.access });
+    }
+}
+
+/// Connects the retrieval server, which calls it on blocking threads, to the holder service and the pixel store.
+pub struct Host {
+    member: Arc<Member>,
+    runtime: Handle,
+}
+
+impl Host {
+    pub fn new(member: Arc<Member>) -> Self {
+        Self { member, runtime: Handle::current() }
+    }
+
+    fn services(&self) -> &DisclosureServices {
+        &self.member.site.disclosure
+    }
+}
+
+impl HolderView for Host {
+    fn requester(&self, node: &NodeId) -> Option<RequesterRecord> {
+        self.services().holder.requester(node)
+    }
+
+    fn certified(&self) -> Option<Seen> {
+        self.services().holder.certified()
+    }
+
+    fn has(&self, seen: &Seen) -> bool {
+        self.services().holder.has(seen)
+    }
+
+    fn clock_is_trusted(&self) -> bool {
+        self.services().holder.clock_is_trusted()
+    }
+
+    fn freshness_limit_ms(&self, request: &RetrievalRequest) -> u64 {
+        self.services().holder.freshness_limit_ms(request)
+    }
+}
+
+impl HolderHost for Host {
+    fn now(&self) -> UnixMillis {
+        self.services().holder.now()
+    }
+
+    fn decide(&self, facts: &Facts) -> Ruling {
+        self.runtime.block_on(self.services().holder.rule(&facts.request)).unwrap_or_else(|error| {
+            tracing::error!(%error, "access decision failed; retrieval refused");
+            Holder::undecided()
+        })
+    }
+
+    fn write_disclosure(&self, disclosure: &NewDisclosure) -> Option<DisclosureId> {
+        let recorded = self.runtime.block_on(self.services().holder.record_disclosure(disclosure));
+        recorded.inspect_err(|error| tracing::error!(%error, "failed to record a disclosure; nothing is sent")).ok()
+    }
+
+    fn write_receipt(&self, receipt: &SignedReceipt) -> bool {
+        let recorded = self.runtime.block_on(self.services().receipts.record_as_holder(receipt));
+        recorded.inspect_err(|error| tracing::error!(%error, "failed to record a receipt")).is_ok()
+    }
+
+    fn catch_up(&self, _: &Seen, note: Option<&str>) {
+        let (Some(note), Ok(core)) = (note, self.member.replica.core()) else { return };
+        if let Ok(certificate) = follow::read_note(note, &core, self.member.replica.federation()) {
+            self.member.hear_of(certificate.into());
+        }
+    }
+
+    fn group_hashes(&self, hash: &Hash, _: u64) -> Option<Vec<GroupHash>> {
+        logged(self.member.archive.pixels().chunk_group_hashes(&ObjectHash::blake3(*hash.as_bytes())))
+    }
+
+    fn read_group(&self, hash: &Hash, size: u64, group: u32) -> Option<Vec<u8>> {
+        let bytes = group_bytes(group.into(), size)?;
+        let hash = ObjectHash::blake3(*hash.as_bytes());
+        logged(self.member.archive.pixels().read_range(&hash, u64::from(group) * GROUP_BYTES, bytes))
+    }
+}
+
+/// The requester only learns that the object is damaged; the details go to this node's log.
+fn logged<T>(read: Result<T, StoreError>) -> Option<T> {
+    read.inspect_err(|error| tracing::error!(%error, "failed to read a requested object")).ok()
+}

@@ -1,0 +1,66 @@
+//! The control socket's calls. Paths are part of what users script against.
+
+use std::sync::Arc;
+
+use axum::Router;
+use data_encoding::BASE64;
+use tessera_consensus::replica::tiles::Tile;
+
+use super::server::route;
+use crate::archive::Archive;
+use crate::member::Member;
+use crate::operations::Operations;
+
+pub fn router(member: Arc<Member>) -> Router {
+    site_routes(member.operations.clone()).merge(archive_routes(member.archive.clone())).merge(member_routes(member))
+}
+
+fn site_routes(operations: Arc<Operations>) -> Router {
+    type O = Arc<Operations>;
+    Router::new()
+        .route("/registered", route(|o: O, (): (), _| async move { o.await_registered().await }))
+        .route("/crosswalk", route(|o: O, call, _| async move { o.load_crosswalk(call).await }))
+        .route("/identity/list", route(|o: O, call, _| async move { o.list_identities(call).await }))
+        .route("/identity/decide", route(|o: O, call, r| async move { o.decide_identity(call, r).await }))
+        .route("/history", route(|o: O, call, _| async move { o.history(call).await }))
+        .route("/lookups", route(|o: O, call, _| async move { o.lookups(call).await }))
+        .route("/fetch", route(|o: O, call, r| async move { o.fetch(call, r).await }))
+        .route("/erase", route(|o: O, call, _| async move { o.erase(call).await }))
+        .route("/consent/code", route(|o: O, call, _| async move { o.issue_code(call).await }))
+        .route("/consent/grant", route(|o: O, call, _| async move { o.grant(call).await }))
+        .route("/consent/revoke", route(|o: O, call, _| async move { o.revoke(call).await }))
+        .route("/consent/list", route(|o: O, call, _| async move { o.consents(call).await }))
+        .route("/contract/propose", route(|o: O, call, _| async move { o.propose_contract(call).await }))
+        .route("/contract/agree", route(|o: O, call, _| async move { o.agree_to_contract(call).await }))
+        .route("/contract/end", route(|o: O, call, _| async move { o.end_contract(call).await }))
+        .route("/contract/list", route(|o: O, (): (), _| async move { o.contracts() }))
+        .with_state(operations)
+}
+
+fn archive_routes(archive: Arc<Archive>) -> Router {
+    type A = Arc<Archive>;
+    Router::new()
+        .route("/import", route(|a: A, call, r| async move { a.import(call, r).await }))
+        .route("/quarantine/list", route(|a: A, call, _| async move { a.aside(call).await }))
+        .route("/quarantine/show", route(|a: A, call, _| async move { a.look(call).await }))
+        .route("/quarantine/decide", route(|a: A, call, r| async move { a.decide_on(call, r).await }))
+        .route("/quarantine/decisions", route(|a: A, call, _| async move { a.decided(call).await }))
+        .with_state(archive)
+}
+
+fn member_routes(member: Arc<Member>) -> Router {
+    type M = Arc<Member>;
+    Router::new()
+        .route(
+            "/status",
+            route(|m: M, (): (), _| async move { tokio::task::spawn_blocking(move || m.status()).await? }),
+        )
+        .route("/certified", route(|m: M, beyond, _| async move { m.await_certified(beyond).await }))
+        .route("/checkpoint", route(|m: M, (): (), _| async move { m.certified_note() }))
+        .route("/tile", route(|m: M, tile: Tile, _| async move { Ok(BASE64.encode(&m.replica.tile(&tile)?)) }))
+        .route("/witnesses", route(|m: M, note, _| async move { m.gather_witnesses(note).await }))
+        .route("/members", route(|m: M, (): (), _| async move { m.members_shown() }))
+        .route("/rotate-keys", route(|m: M, (): (), _| async move { m.rotate_keys().await }))
+        .route("/membership", route(|m: M, call, _| async move { m.change_membership(call).await }))
+        .with_state(member)
+}

@@ -1,0 +1,74 @@
+//! Builds the site from this node's configuration, keys and adapters.
+
+use std::sync::Arc;
+
+use anyhow::Context;
+use tessera_consensus::replica::Replica;
+use tessera_consensus::wire::v1::Role;
+use tessera_federation::blind::SealingKey;
+use tessera_federation::outbox::Outbox;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::DomainGenesis;
+use tessera_policy::{Level, Rules};
+use tessera_site::store::Store;
+use tessera_site::{LocalSite, Ports, Site, SiteConfig, SiteSetup, clock};
+
+use crate::adapters::{ArchiveImages, NetTransfers, TokioRuntime, boot_id, clocks};
+use crate::config::Config;
+use crate::home::Secrets;
+
+const CONSENT_CODE_DAYS: u32 = 7;
+const HOUR_MS: u64 = 3_600_000;
+
+pub fn open(
+    secrets: &Secrets,
+    role: Role,
+    replica: &Arc<Replica>,
+    store: Arc<Store>,
+    transfers: &Arc<NetTransfers>,
+) -> anyhow::Result<Site> {
+    let (archive, node) = (&transfers.archive, transfers.identity.node);
+    let key = secrets.command.clone();
+    let outbox = Outbox::open(archive.engine().clone(), replica.federation(), node, key, rand::random())?;
+    Ok(Site::open(SiteSetup {
+        config: site_config(archive.config()),
+        node,
+        role,
+        sealing: Arc::new(SealingKey::from_seed(&secrets.sealing)),
+        domain: DomainGenesis::from_bytes(&replica.genesis().domain)?,
+        rules: Arc::new(rules(archive.config())?),
+        replica: replica.clone(),
+        catalogue: archive.catalogue().clone(),
+        clock: clock::load(&store, replica, boot_id(), clocks().wall)?,
+        store,
+        outbox: Arc::new(outbox),
+        ports: Ports {
+            runtime: Arc::new(TokioRuntime(tokio::runtime::Handle::current())),
+            peers: transfers.network.clone(),
+            images: Arc::new(ArchiveImages(archive.clone())),
+            transfers: transfers.clone(),
+        },
+        outcome_handler: None,
+    })?)
+}
+
+fn site_config(config: &Config) -> SiteConfig {
+    let sites = config.site.iter().map(|site| LocalSite {
+        id: site.id.clone(),
+        legal_name: site.legal_name.clone(),
+        issuer: site.issuer.clone(),
+    });
+    SiteConfig {
+        sites: sites.collect(),
+        shared_issuers: config.dicom.shared_issuers.clone(),
+        quiet_period_ms: config.archive.quiet_period_ms,
+        consent_code_days: config.policy.patient_code_days.unwrap_or(CONSENT_CODE_DAYS),
+        working_copy_ms: u64::from(config.policy.working_copy_hours) * HOUR_MS,
+    }
+}
+
+fn rules(config: &Config) -> anyhow::Result<Rules> {
+    let Some(path) = &config.policy.site_rules else { return Ok(Rules::federation_default()?) };
+    let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
+    Ok(Rules::parse(&[(Level::Federation, tessera_policy::FEDERATION_DEFAULT), (Level::Site, &text)])?)
+}

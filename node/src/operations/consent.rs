@@ -1,0 +1,197 @@
+//! `tessera consent`.
+
+use anyhow::anyhow;
+use tessera_federation::machine::rejections;
+use tessera_federation::wire::v1::EvidenceProof;
+use tessera_policy::{ConsentId, Grantee, PurposeScope, StudyScope, Uid};
+use tessera_site::features::consent::{
+    AccessAfterLifting, BlockingDenial, ConsentEntry, ConsentState, Effect, GrantConsent, GrantScope, IssueCode,
+    NoDenial, RevokeConsent, Revoked, Submitted,
+};
+
+use super::{Operations, joined, parse_purpose, time_text};
+use crate::control::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
+use crate::member::rfc3339;
+
+fn scope(to_site: &str, purpose: &str, study: Option<&str>, days: u32) -> anyhow::Result<GrantScope> {
+    let (to_site, purpose) = (to_site.parse()?, parse_purpose(purpose)?);
+    Ok(GrantScope { to_site, purpose, study: study.map(Uid::parse).transpose()?, days })
+}
+
+fn done(consent: ConsentId, submitted: &Submitted) -> ConsentDone {
+    ConsentDone {
+        consent: consent.to_string(),
+        ledger_index: submitted.index.map(|index| index.0),
+        certified: submitted.is_certified,
+        recorded_at: time_text(submitted.times.recorded),
+        effective_at_latest: time_text(submitted.times.deadline),
+        ..ConsentDone::default()
+    }
+}
+
+fn effect_text(effect: &Effect) -> String {
+    match effect {
+        Effect::Authorises(site) => format!("in force for images of {site}"),
+        Effect::CodeInvalid(site) => format!(
+            "authorises nothing at {site}: its code was not issued there for these terms, was already used, or had expired"
+        ),
+        Effect::CodeUnverified(site) => format!("{site} verifies the code when images are requested"),
+        Effect::SelfAttested => "authorises nothing: a requester cannot attest its own consent".into(),
+    }
+}
+
+fn state_text(state: &ConsentState) -> String {
+    match state {
+        ConsentState::Pending => "kept here, waits for the ledger".into(),
+        ConsentState::RevokedWhilePending => "revoked before it reached the ledger".into(),
+        ConsentState::Rejected(why) => {
+            format!("not recorded, because the ledger rejected it: {}", rejections::sentence(*why))
+        }
+        ConsentState::Uncertified => "not certified yet".into(),
+        ConsentState::Grant(effects) => joined(effects.iter().map(effect_text), "; "),
+        ConsentState::Denial => "in force".into(),
+        ConsentState::Void => {
+            "authorises nothing at this hospital: its identifier may be other people's too; record it again".into()
+        }
+        ConsentState::Expired => "ended".into(),
+        ConsentState::RevokedHere => "revoked here, not yet in the ledger".into(),
+        ConsentState::RevocationUncertified => "revoked, not certified yet".into(),
+        ConsentState::Revoked => "revoked".into(),
+    }
+}
+
+impl Operations {
+    pub async fn issue_code(&self, call: ConsentCodeCall) -> anyhow::Result<ConsentCode> {
+        let ConsentCodeCall { id, to_site, purpose, study, days } = call;
+        let request = IssueCode { patient: id, scope: scope(&to_site, &purpose, study.as_deref(), days)? };
+        let issued =
+            self.site.consent.codes.issue(&self.caller(""), request).await.map_err(|error| self.failed(error))?;
+        let (code, valid_days, until) = (issued.reveal(), issued.valid_days, rfc3339(issued.until.0));
+        Ok(ConsentCode { code, valid_days, to_site, purpose, until })
+    }
+
+    pub async fn grant(&self, call: ConsentGrantCall) -> anyhow::Result<ConsentDone> {
+        let scope = scope(&call.to_site, &call.purpose, call.study.as_deref(), call.days)?;
+        let request = GrantConsent { patient: call.id, scope, code: call.patient_code };
+        let granted = self.site.consent.consents.grant(&self.caller(""), request).await;
+        granted.map(|granted| done(granted.consent, &granted)).map_err(|error| self.failed(error))
+    }
+
+    pub async fn revoke(&self, call: ConsentRevokeCall) -> anyhow::Result<ConsentDone> {
+        let consent: ConsentId = call.consent.parse().map_err(|_| anyhow!("invalid consent ID {}", call.consent))?;
+        let request = RevokeConsent { consent, patient: call.id };
+        let revoked = self.site.consent.consents.revoke(&self.caller(&call.user), request).await;
+        Ok(match revoked.map_err(|error| self.failed(error))? {
+            Revoked::Grant(revocation) => done(consent, &revocation),
+            Revoked::Denial { revocation, access } => {
+                ConsentDone { denied: true, access: Some(self.access_text(&access)), ..done(consent, &revocation) }
+            }
+            Revoked::ByDenial { denial, author } => ConsentDone {
+                denial: Some(denial.consent.to_string()),
+                undone: vec![format!(
+                    "the consent itself stays in the ledger, because only {author} can revoke it; the denial overrides it"
+                )],
+                ..done(consent, &denial)
+            },
+            Revoked::OnlyHere { why, author } => ConsentDone {
+                consent: consent.to_string(),
+                undone: vec![
+                    self.no_denial_text(&why, &author),
+                    format!("other hospitals may still act on the consent: have it revoked at {author} as well"),
+                ],
+                ..ConsentDone::default()
+            },
+        })
+    }
+
+    pub async fn consents(&self, call: IdCall) -> anyhow::Result<Vec<ConsentShown>> {
+        let entries = self.site.consent.consents.list(&self.caller(&call.user), &call.id).await;
+        Ok(entries.map_err(|error| self.failed(error))?.iter().map(|entry| self.consent_shown(entry)).collect())
+    }
+
+    pub(super) fn how_to_lift(&self, blocking: &BlockingDenial) -> String {
+        let (denial, author) = (blocking.denial, self.site_name(&blocking.author));
+        if blocking.is_being_lifted {
+            return format!("denial {denial} applies until its revocation is certified; retry in a moment");
+        }
+        format!(
+            "the patient withdrew consent at {author}, and denial {denial} overrides every consent, including new \
+             ones. To lift it, the patient must ask {author} to run `tessera consent revoke {denial}`"
+        )
+    }
+
+    fn no_denial_text(&self, why: &NoDenial, author: &str) -> String {
+        match why {
+            NoDenial::PatientNotGiven => format!(
+                "nothing was written to the ledger: only {author}, which recorded the consent, can revoke it. Specify \
+                 the patient (--id) to record a denial that every hospital enforces"
+            ),
+            NoDenial::LookupFailed(error) => format!("nothing was written to the ledger: {}", self.describe(error)),
+            NoDenial::NotThisPatients => "nothing was written to the ledger: this patient has no such consent".into(),
+            NoDenial::NotRecorded(error) => format!(
+                "the denial was not recorded: {}. Only this hospital refuses access from now on: run the command again",
+                self.describe(error)
+            ),
+        }
+    }
+
+    fn access_text(&self, access: &tessera_site::Result<AccessAfterLifting>) -> String {
+        match access {
+            Err(error) => format!(
+                "access is open again where a consent is in force and no other denial applies; check with `tessera \
+                 consent list` (this node could not tell: {})",
+                self.describe(error)
+            ),
+            Ok(AccessAfterLifting::Closed(other)) => {
+                format!("access stays closed, because another denial applies: {}", self.how_to_lift(other))
+            }
+            Ok(AccessAfterLifting::Unblocked { grants, others }) => {
+                let open = match grants.is_empty() {
+                    false => format!("access is open again under consent {}", joined(grants, ", ")),
+                    true => {
+                        "the denial no longer blocks access, but no usable consent remains (a consent withdrawn at \
+                             this hospital stays void here): access is open again as soon as the patient gives a new \
+                             consent"
+                            .to_owned()
+                    }
+                };
+                let closed = others.iter().map(|other| format!("part of it stays closed: {}", self.how_to_lift(other)));
+                joined([open].into_iter().chain(closed), "; ")
+            }
+        }
+    }
+
+    fn consent_shown(&self, entry: &ConsentEntry) -> ConsentShown {
+        let (details, terms) = (&entry.details, &entry.details.terms);
+        let overridden = entry.overridden_by.as_ref().map(|by| {
+            format!("; authorises nothing until {} revokes denial {}", self.site_name(&by.author), by.denial)
+        });
+        ConsentShown {
+            consent: details.consent.to_string(),
+            decision: terms.decision().to_string(),
+            to_site: match terms.grantee() {
+                Grantee::Site(site) => site.to_string(),
+                Grantee::AllTreatingSites => "all treating sites".into(),
+            },
+            purposes: match terms.purposes() {
+                PurposeScope::Any => vec!["any".into()],
+                PurposeScope::Only(purposes) => purposes.iter().map(ToString::to_string).collect(),
+            },
+            studies: match terms.studies() {
+                StudyScope::All => Vec::new(),
+                StudyScope::Studies(studies) => studies.iter().map(|study| study.as_str().to_owned()).collect(),
+            },
+            recorded_by: details.author.to_string(),
+            evidence: match &details.proof {
+                EvidenceProof::Code { site, .. } => format!("{} (a code that {site} verifies)", details.evidence),
+                _ => details.evidence.to_string(),
+            },
+            until: terms.not_after().map(|time| rfc3339(time.as_u64())),
+            state: state_text(&entry.state) + &overridden.unwrap_or_default(),
+            recorded_at: time_text(entry.times.recorded),
+            effective_at_latest: time_text(entry.times.deadline),
+        }
+    }
+}

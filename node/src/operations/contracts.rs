@@ -1,0 +1,68 @@
+//! `tessera contract`.
+
+use anyhow::{Context, anyhow};
+use tessera_federation::ContractId;
+use tessera_policy::Purpose;
+use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
+
+use super::{Operations, joined};
+use crate::control::wire::{ContractCall, ContractShown, ProposeCall};
+use crate::member::rfc3339;
+
+const HOUR_MS: u64 = 3_600_000;
+
+fn contract_id(call: &ContractCall) -> anyhow::Result<ContractId> {
+    call.contract.parse().map_err(|_| anyhow!("invalid contract ID {}", call.contract))
+}
+
+impl Operations {
+    pub async fn propose_contract(&self, call: ProposeCall) -> anyhow::Result<ContractShown> {
+        let with = call.with.iter().map(|site| site.parse().with_context(|| format!("--with {site}")));
+        let purposes = call.purposes.iter().map(|name| name.parse().with_context(|| format!("--purpose {name}")));
+        let request = ProposeContract {
+            with: with.collect::<Result<_, _>>()?,
+            purposes: purposes.collect::<Result<_, _>>()?,
+            offline_ms: u64::from(call.hours) * HOUR_MS,
+            days: call.days,
+        };
+        self.contract_answer(self.site.contracts.propose(&self.caller(""), request).await)
+    }
+
+    pub async fn agree_to_contract(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
+        self.contract_answer(self.site.contracts.agree(&self.caller(""), contract_id(&call)?).await)
+    }
+
+    pub async fn end_contract(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
+        self.contract_answer(self.site.contracts.end(&self.caller(""), contract_id(&call)?).await)
+    }
+
+    pub fn contracts(&self) -> anyhow::Result<Vec<ContractShown>> {
+        let contracts = self.site.contracts.list(&self.caller("")).map_err(|error| self.failed(error))?;
+        Ok(contracts.into_iter().map(|contract| self.contract_shown(contract)).collect())
+    }
+
+    fn contract_answer(&self, result: tessera_site::Result<Contract>) -> anyhow::Result<ContractShown> {
+        result.map(|contract| self.contract_shown(contract)).map_err(|error| self.failed(error))
+    }
+
+    fn contract_shown(&self, Contract { terms, state }: Contract) -> ContractShown {
+        let purposes = terms.purposes.iter().map(|number| {
+            Purpose::try_from(*number).map_or_else(|_| format!("purpose {number}"), |purpose| purpose.to_string())
+        });
+        ContractShown {
+            contract: terms.contract.to_string(),
+            between: terms.parties.iter().map(|site| self.site_name(site)).collect(),
+            purposes: purposes.collect(),
+            hours: terms.freshness_limit_ms / HOUR_MS,
+            until: rfc3339(terms.not_after.0),
+            state: match state {
+                ContractState::Proposed(missing) => {
+                    format!("waits for {}", joined(missing.iter().map(|site| self.site_name(site)), ", "))
+                }
+                ContractState::Uncertified => "agreed, not certified yet".into(),
+                ContractState::InForce => "holds".into(),
+                ContractState::Ended => "ended".into(),
+            },
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Words the site's errors for people at the command line: with site names, and with the command that helps.
+
+use anyhow::anyhow;
+use tessera_federation::retrieve::Absent;
+use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_policy::Defect;
+use tessera_site::features::consent::{BlockingDenial, ConsentError};
+use tessera_site::features::contracts::ContractError;
+use tessera_site::features::disclosure::DisclosureError;
+use tessera_site::features::identity::IdentityError;
+use tessera_site::features::registration::RegistrationError;
+use tessera_site::patient_keys::KeyError;
+use tessera_site::{InputError, SiteError};
+
+use super::Operations;
+use super::warnings::CLOCK_REMEDY;
+use crate::archive::access::HolderRefused;
+use crate::member::rfc3339;
+
+/// Missing objects that are named.
+const NAMED_MAX: usize = 5;
+
+/// What follows the error's own text.
+fn remedy(error: &SiteError) -> &'static str {
+    match error {
+        SiteError::Input(InputError::UserRequired) => {
+            ": pass --user on the command line, or the user parameter or Tessera-User header for DICOMweb"
+        }
+        SiteError::Identity(error) => identity_remedy(error),
+        SiteError::Registration(RegistrationError::TimedOut { .. }) => "; `tessera status` shows the cause",
+        SiteError::Registration(RegistrationError::StillPending) => " (`tessera status`)",
+        SiteError::Consent(ConsentError::ClockAhead { .. }) => CLOCK_REMEDY,
+        SiteError::Consent(ConsentError::PatientRequired) => " with --id",
+        SiteError::Contract(ContractError::UnknownParty(_)) => ": `tessera status` lists site IDs in brackets",
+        SiteError::Contract(ContractError::OfflineTooLong) => " (--hours 336)",
+        SiteError::Contract(ContractError::Pending) => "; `tessera contract list` shows its progress",
+        _ => "",
+    }
+}
+
+fn identity_remedy(error: &IdentityError) -> &'static str {
+    match error {
+        IdentityError::RowDefective(Defect::Rounded) => {
+            ". Export the column as text; if the document really has this number, use `tessera identity confirm`"
+        }
+        IdentityError::RowDefective(Defect::ScientificNotation) => ". Export the column as text",
+        IdentityError::RowDefective(Defect::Malformed(..)) => {
+            ". If the document really has this number, use `tessera identity confirm`"
+        }
+        IdentityError::RowDefective(_) => ". Leave the row out until the number is known",
+        IdentityError::RowMaybeRounded => "; if the document has it, use `tessera identity confirm`",
+        IdentityError::NothingToCorrect => ": give --name, --sex or --birth-date",
+        IdentityError::SamePatientId => "; use `tessera identity correct` for its other data",
+        IdentityError::MoveContradicts(_) => {
+            ". If that is the right patient, repeat the command with --name, --sex and --birth-date"
+        }
+        IdentityError::NoResend(_) => "; `tessera identity` lists those that do",
+        IdentityError::NothingToConfirm => "; load it with `tessera crosswalk`",
+        _ => "",
+    }
+}
+
+fn incomplete(holder: &str, missing: &[Absent], received: u32) -> String {
+    let named = |absent: &Absent| format!("{} ({})", absent.sop_instance, absent.code.advice());
+    let mut named: Vec<String> = missing.iter().take(NAMED_MAX).map(named).collect();
+    if missing.len() > NAMED_MAX {
+        named.push(format!("and {} more", missing.len() - NAMED_MAX));
+    }
+    format!(
+        "{holder} could not send {} of the study's {} objects: {}. The study is not shown; the {received} objects \
+         received are kept for the next attempt. Contact its operator (`tessera status` there lists the damage), or \
+         fetch from another hospital that holds the study",
+        missing.len(),
+        received as usize + missing.len(),
+        named.join(", "),
+    )
+}
+
+impl Operations {
+    /// The error to answer with. A refusal keeps its type, from which the web gateway chooses a status.
+    pub(super) fn failed(&self, error: SiteError) -> anyhow::Error {
+        self.refusal(&error).map_or_else(|| anyhow!(self.describe(&error)), anyhow::Error::new)
+    }
+
+    pub(super) fn describe(&self, error: &SiteError) -> String {
+        match error {
+            SiteError::Keys(KeyError::BudgetExhausted { resets_at, retry_in_ms, .. }) => format!(
+                "{error}. It resets at {} and grows with the number of registered studies; the core is asked again in \
+                 {} s",
+                rfc3339(resets_at.0),
+                retry_in_ms.div_ceil(1_000)
+            ),
+            SiteError::Identity(IdentityError::LocalIdRequired) => {
+                "--patient must be a patient ID of this hospital".into()
+            }
+            SiteError::Identity(IdentityError::ConfirmedNotLinked(why)) => format!("{error}{}", remedy(why)),
+            SiteError::Disclosure(DisclosureError::TransferFailed { holder, failure }) => {
+                let kept = ". The study is not shown; the data verified so far is kept";
+                format!("{}: {failure}{}", self.site_name(holder), if failure.is_holders_fault() { kept } else { "" })
+            }
+            SiteError::Disclosure(DisclosureError::Incomplete { holder, missing, received }) => {
+                incomplete(&self.site_name(holder), missing, *received)
+            }
+            _ => format!("{error}{}", remedy(error)),
+        }
+    }
+
+    fn refusal(&self, error: &SiteError) -> Option<HolderRefused> {
+        let SiteError::Disclosure(error) = error else { return None };
+        let with_advice = |reasons: Vec<String>, denials: &[BlockingDenial]| -> Vec<String> {
+            reasons.into_iter().chain(denials.iter().map(|denial| self.how_to_lift(denial))).collect()
+        };
+        let here = |why: &str, reasons| {
+            let by = self.site.base.config.default_site().legal_name.clone();
+            HolderRefused { code: RefusalCode::DENIED, by, why: why.to_owned(), reasons }
+        };
+        Some(match error {
+            DisclosureError::Refused { holder, code, reasons, denials } => HolderRefused {
+                code: *code,
+                by: self.site_name(holder),
+                why: code.advice().to_owned(),
+                reasons: with_advice(reasons.clone(), denials),
+            },
+            DisclosureError::RevokedHere { denials, .. } => {
+                let reason = format!(
+                    "{error}. To allow it again, the patient must give a new consent, with a new code from the holding \
+                     hospital"
+                );
+                here("the holder was not contacted", with_advice(vec![reason], denials))
+            }
+            DisclosureError::AccessEnded(why) => {
+                here("the study was fetched, but access has since ended", vec![why.to_string()])
+            }
+            _ => return None,
+        })
+    }
+}

@@ -1,0 +1,153 @@
+//! `tessera history` and `tessera lookups`.
+
+use tessera_consensus::UnixMillis;
+use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
+use tessera_site::features::identity::Hint;
+
+use super::{Operations, joined, time_text};
+use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy, LookupShown, LookupsCall, LookupsDone};
+use crate::member::rfc3339;
+
+/// Days that a warning names.
+const DAYS_NAMED: usize = 5;
+
+fn hint_text(hint: &Hint) -> String {
+    match hint {
+        Hint::Similar(other) => format!("did you mean {}?", other.reveal_command_form()),
+        Hint::UpperCase(other) => {
+            format!("patient IDs are case-sensitive; did you mean {}?", other.reveal_command_form())
+        }
+        Hint::AddSite(issuer) => {
+            format!("if another hospital's device supplied the issuer {issuer}, add that site: {issuer}@SITE")
+        }
+    }
+}
+
+fn lookup_shown(lookup: Lookup) -> LookupShown {
+    let occasion = match lookup.occasion {
+        Occasion::History => "history",
+        Occasion::Consents => "consents",
+        Occasion::Revocation => "revocation of a consent",
+        Occasion::Fetch => "fetch",
+    };
+    LookupShown { time: rfc3339(lookup.time_ms), occasion: occasion.into(), user: lookup.user, studies: lookup.studies }
+}
+
+/// A restore from backup is no tampering, but a patient who asks must hear of it.
+fn chain_warnings(check: &ChainCheck) -> Vec<String> {
+    let days = |days: &[UnixMillis]| {
+        let named = days.iter().take(DAYS_NAMED).map(|day| rfc3339(day.0).chars().take(10).collect::<String>());
+        let more = if days.len() > DAYS_NAMED { ", ..." } else { "" };
+        (!days.is_empty()).then(|| format!("{} days ({}{more})", days.len(), joined(named, ", ")))
+    };
+    let missing = days(&check.days_missing).map(|days| {
+        format!(
+            "this directory was restored from an older backup: the ledger shows that this node logged lookups on \
+             {days}, but the local log has none of them; a newer backup has them"
+        )
+    });
+    let differing = days(&check.days_differing).map(|days| {
+        format!(
+            "on {days} the lookup log does not match this node's anchor in the ledger: either the node continued from \
+             an older backup, or the records were altered"
+        )
+    });
+    missing.into_iter().chain(differing).collect()
+}
+
+impl Operations {
+    pub async fn history(&self, call: HistoryCall) -> anyhow::Result<HistoryDone> {
+        let history =
+            self.site.history.of(&self.caller(&call.user), &call.id).await.map_err(|error| self.failed(error))?;
+        Ok(HistoryDone {
+            patient: history.patient.to_string(),
+            ledger_size: history.ledger_size,
+            as_of: time_text(history.as_of),
+            freshness_ms: history.freshness_ms,
+            studies: history.studies.into_iter().map(|entry| self.study_shown(entry)).collect(),
+            missing: history.gaps.iter().map(|gap| self.gap_text(gap)).collect(),
+            names_disagree: history.names_disagree,
+            hints: history.hints.iter().map(hint_text).collect(),
+        })
+    }
+
+    pub async fn lookups(&self, call: LookupsCall) -> anyhow::Result<LookupsDone> {
+        let report = self.site.lookups.log.report(&self.caller(""), call.id.as_deref()).await;
+        let report = report.map_err(|error| self.failed(error))?;
+        Ok(LookupsDone {
+            patient: report.patient.map(|patient| patient.to_string()).unwrap_or_default(),
+            lookups: report.lookups.into_iter().map(lookup_shown).collect(),
+            more: report.has_more,
+            checked: report.chain.records,
+            days_confirmed: report.chain.days_confirmed,
+            warnings: chain_warnings(&report.chain),
+        })
+    }
+
+    fn study_shown(&self, entry: HistoryEntry) -> HistoryStudy {
+        let images = entry.description.unwrap_or_default();
+        let mut shown = HistoryStudy {
+            site: entry.site.to_string(),
+            site_name: self.site_name(&entry.site),
+            revision: entry.revision,
+            here: entry.is_own,
+            copy_here: entry.has_copy,
+            collides: entry.collides,
+            certified: entry.is_certified,
+            record: entry.record.to_string(),
+            patient_name: images.patient_name,
+            description: images.study_description,
+            ..HistoryStudy::default()
+        };
+        if let Some(path) = entry.reached_by {
+            shown.under = path.under.to_string();
+            shown.linked_by = path.sites.iter().map(|site| self.site_name(site)).collect();
+        }
+        if let Some(study) = entry.study {
+            shown.study_uid = study.study_uid.as_str().to_owned();
+            shown.study_date = study.study_date.map(|date| date.to_string()).unwrap_or_default();
+            shown.modalities = study.modalities.iter().map(|modality| modality.as_str().to_owned()).collect();
+            shown.body_region = study.body_region.to_string();
+            shown.objects = study.objects;
+            shown.state = study.state.to_string();
+        }
+        shown
+    }
+
+    fn gap_text(&self, gap: &Gap) -> String {
+        match gap {
+            Gap::Identifier { identifier, error } => format!("records under {identifier}: {}", self.describe(error)),
+            Gap::TooManyIdentifiers => {
+                format!("more than {IDENTIFIERS_MAX} identifiers are linked; the remaining links were not followed")
+            }
+            Gap::Record(problem) => {
+                let site = problem.site.as_ref().map_or_else(|| "a site".to_owned(), ToString::to_string);
+                format!("a record of {site}: {}", problem.cause)
+            }
+            Gap::HiddenIdentifier(site) => format!(
+                "{site} also knows the patient under another identifier, which a lookup by this one does not reveal: \
+                 search by resident ID number, passport number or similar as well"
+            ),
+            Gap::Unregistered { count, quiet_period_ms } => format!(
+                "{count} studies at this hospital are not registered yet, which happens {} s after their last image",
+                quiet_period_ms.div_ceil(1_000)
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lookup_log_that_differs_from_its_anchors_is_explained() {
+        let days = |days: std::ops::Range<u64>| days.map(|day| UnixMillis(day * 86_400_000)).collect();
+        assert!(chain_warnings(&ChainCheck::default()).is_empty());
+        let check = ChainCheck { days_missing: days(0..6), days_differing: days(9..10), ..ChainCheck::default() };
+        let [missing, differing] = &chain_warnings(&check)[..] else { panic!("two warnings") };
+        assert!(missing.contains("older backup") && missing.contains("6 days (1970-01-01,"), "{missing}");
+        assert!(missing.contains("1970-01-05, ...)"), "{missing}");
+        assert!(differing.contains("1 days (1970-01-10)") && differing.contains("were altered"), "{differing}");
+    }
+}

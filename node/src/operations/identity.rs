@@ -1,0 +1,127 @@
+//! `tessera identity`.
+
+use std::collections::BTreeSet;
+
+use tessera_policy::Identifier;
+use tessera_site::catalogue::Description;
+use tessera_site::catalogue::corrections::{Corrected, LoggedDecision, patient_line};
+use tessera_site::features::identity::{self as site, Decided, IssueDetail};
+
+use super::{Operations, joined};
+use crate::control::identity::{
+    Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
+    IdentityListCall, IdentityListDone, IssueKind, IssueStudy,
+};
+use crate::control::server::Reporter;
+use crate::member::rfc3339;
+
+fn typed(action: IdentityAction) -> site::IdentityAction {
+    let typed = |Attributes { name, sex, birth_date }| site::Attributes { name, sex, birth_date };
+    match action {
+        IdentityAction::Accept { studies } => site::IdentityAction::Accept { studies },
+        IdentityAction::Correct { study, attributes } => {
+            site::IdentityAction::Correct { study, attributes: typed(attributes) }
+        }
+        IdentityAction::Move { study, patient_id, issuer, attributes } => {
+            site::IdentityAction::Move { study, patient_id, issuer, attributes: typed(attributes) }
+        }
+        IdentityAction::Keep { study } => site::IdentityAction::Keep { study },
+        IdentityAction::Confirm { patient, id } => site::IdentityAction::Confirm { patient, identifier: id },
+    }
+}
+
+fn issue_shown(issue: site::IdentityIssue) -> IdentityIssue {
+    let (kind, detail) = match &issue.detail {
+        IssueDetail::Resend(objects) => {
+            let patients: BTreeSet<String> = objects.iter().map(patient_line).collect();
+            (IssueKind::Resend, format!("{} objects were resent as {}", objects.len(), joined(patients, " and ")))
+        }
+        IssueDetail::Conflict { patient_ids, fields } => {
+            let ids: BTreeSet<String> = patient_ids.iter().map(Identifier::reveal_command_form).collect();
+            let (ids, fields) = (joined(ids, " and "), joined(fields, ", "));
+            (IssueKind::Conflict, format!("the images or rows of {ids} disagree on {fields}"))
+        }
+        IssueDetail::CrosswalkMismatch(reasons) => (IssueKind::CrosswalkMismatch, joined(reasons, "; ")),
+        IssueDetail::InvalidIdentifier(identifier, defect) => {
+            (IssueKind::InvalidIdentifier, format!("{} links nothing: {defect}", identifier.reveal_command_form()))
+        }
+    };
+    let shown = |study: Description| IssueStudy {
+        patient: patient_line(&study),
+        study_uid: study.study,
+        study_date: study.study_date,
+    };
+    let studies = issue.studies.into_iter().map(shown).collect();
+    IdentityIssue { kind, patient: issue.patient.reveal_command_form(), detail, studies }
+}
+
+fn decision_shown(logged: LoggedDecision) -> IdentityDecision {
+    let LoggedDecision { decided_ms, justification, subject, what } = logged;
+    IdentityDecision { decided: rfc3339(decided_ms), by: justification.by, reason: justification.reason, subject, what }
+}
+
+fn correction_done(study: &Description, corrected: Corrected, needs_review: bool) -> IdentityDecideDone {
+    let Corrected { objects, released, variants } = corrected;
+    let resends = (released + variants > 0).then(|| {
+        format!(
+            "{released} resent objects were added to the study; {variants} duplicate its objects and remain in the \
+             quarantine as variants"
+        )
+    });
+    let review = needs_review.then(|| "the study still needs review; see `tessera identity`".to_owned());
+    let outcome = format!(
+        "{objects} objects now belong to {}. The originals are kept. The old ledger record will be withdrawn, which \
+         closes working copies at other hospitals, and the study registered again",
+        patient_line(study)
+    );
+    IdentityDecideDone { outcome, notes: resends.into_iter().chain(review).collect() }
+}
+
+impl Operations {
+    pub async fn list_identities(&self, call: IdentityListCall) -> anyhow::Result<IdentityListDone> {
+        let (review, caller, limit) = (&self.site.identity.review, self.caller(""), call.limit as usize);
+        if call.decided {
+            let page = review.decisions(&caller, limit).await.map_err(|error| self.failed(error))?;
+            let decisions = page.items.into_iter().map(decision_shown).collect();
+            return Ok(IdentityListDone { decisions, more: page.has_more, issues: Vec::new() });
+        }
+        let page = review.issues(&caller, limit).await.map_err(|error| self.failed(error))?;
+        let issues = page.items.into_iter().map(issue_shown).collect();
+        Ok(IdentityListDone { issues, more: page.has_more, decisions: Vec::new() })
+    }
+
+    pub async fn decide_identity(
+        &self,
+        call: IdentityDecideCall,
+        reporter: Reporter,
+    ) -> anyhow::Result<IdentityDecideDone> {
+        let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };
+        let decided =
+            self.site.identity.review.decide(&self.caller(&call.by), decision, self.report_to(reporter)).await;
+        let (outcome, notes) = match decided.map_err(|error| self.failed(error))? {
+            Decided::Corrected { study, corrected, needs_review } => {
+                return Ok(correction_done(&study, corrected, needs_review));
+            }
+            Decided::Accepted { studies, still_in_doubt } => {
+                let note = |study| format!("study {study} still needs review; see `tessera identity`");
+                (format!("{studies} studies are accepted as one person's"), still_in_doubt.iter().map(note).collect())
+            }
+            Decided::Kept { study, resent_objects } => {
+                let outcome = format!(
+                    "study {study} stays with its patient and can be disclosed again; {resent_objects} resent objects \
+                     remain in the quarantine"
+                );
+                (outcome, Vec::new())
+            }
+            Decided::Confirmed { patient, identifier, report } => {
+                let done = self.crosswalk_done(&report);
+                let notes = done.contradicted.into_iter().chain(done.doubtful).map(|(_, why)| why).collect();
+                (
+                    format!("{} is confirmed for {}", identifier.reveal_command_form(), patient.reveal_command_form()),
+                    notes,
+                )
+            }
+        };
+        Ok(IdentityDecideDone { outcome, notes })
+    }
+}

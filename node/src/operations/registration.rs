@@ -1,0 +1,31 @@
+//! `tessera erase`, `tessera import --wait`, and a regulator's totals of registered studies.
+
+use tessera_site::features::registration::EraseStudy;
+use tessera_site::features::statistics::MonthlyVolume;
+
+use super::Operations;
+use crate::control::wire::{EraseCall, EraseDone, VolumeShown};
+
+impl Operations {
+    pub async fn erase(&self, call: EraseCall) -> anyhow::Result<EraseDone> {
+        let request = EraseStudy { study: call.study, reason: call.reason };
+        let erased = self.site.registration.erasure.erase(&self.caller(&call.by), request).await;
+        erased.map(|records| EraseDone { records }).map_err(|error| self.failed(error))
+    }
+
+    pub async fn await_registered(&self) -> anyhow::Result<()> {
+        self.site.registration.registrar.await_registered(&self.caller("")).await.map_err(|error| self.failed(error))
+    }
+
+    pub fn volumes(&self) -> Vec<VolumeShown> {
+        let shown = |MonthlyVolume { month, site, volume }| VolumeShown {
+            month: format!("{:04}-{:02}", month / 100, month % 100),
+            site: site.to_string(),
+            site_name: self.site_name(&site),
+            examinations: volume.studies,
+            objects: volume.objects,
+            bytes: volume.bytes,
+        };
+        self.site.statistics.volumes(&self.caller("")).into_iter().map(shown).collect()
+    }
+}

@@ -1,0 +1,125 @@
+//! The status warnings that come from the site's services.
+
+use tessera_site::features::history::UnreadableRecord;
+use tessera_site::submission::{CoreRefusal, Refused, Starved};
+
+use super::{Operations, joined};
+use crate::member::rfc3339;
+
+pub(super) const CLOCK_REMEDY: &str =
+    ": synchronise it with a time server, or this node will treat new checkpoints as stale";
+/// Studies or entries that a warning names.
+const NAMED_MAX: usize = 3;
+
+impl Operations {
+    pub fn clock_warnings(&self) -> Vec<String> {
+        let clock = &self.site.base.clock;
+        let ahead = clock.ahead_ms().map(|ms| {
+            format!("this machine's clock is {} s ahead of the federation's certified time{CLOCK_REMEDY}", ms / 1000)
+        });
+        ahead.into_iter().chain(clock.trusted().err().map(|error| error.to_string())).collect()
+    }
+
+    pub fn worker_warnings(&self) -> Vec<String> {
+        let warnings = self.site.supervisor.panics().into_iter().map(|panics| {
+            format!(
+                "the {} task has crashed and was restarted ({} times, last at {}): {}. This is a bug; report it with \
+                 the node's log",
+                panics.worker,
+                panics.count,
+                rfc3339(panics.last_at.0),
+                panics.last_message
+            )
+        });
+        warnings.collect()
+    }
+
+    pub fn statistics_warning(&self) -> Option<String> {
+        let count = self.site.statistics.unreadable();
+        (count > 0).then(|| format!("the statistics of {count} records are unreadable and excluded from the volumes"))
+    }
+
+    pub fn rejection_warning(&self) -> anyhow::Result<Option<String>> {
+        let rejected = self.site.registration.registrations.rejected()?;
+        let named = joined(rejected.iter().take(NAMED_MAX).map(|one| format!("{}: {}", one.study, one.why)), "; ");
+        Ok((!rejected.is_empty()).then(|| {
+            format!(
+                "the ledger rejected the registration of {} studies, so other hospitals cannot find them or see only \
+                 some of their images ({named}); each is retried when another of its images arrives",
+                rejected.len()
+            )
+        }))
+    }
+
+    pub fn identity_warning(&self) -> anyhow::Result<Option<String>> {
+        let open = self.site.identity.review.open_reviews()?;
+        let kinds = [
+            (open.resends, "studies resent under another patient ID"),
+            (open.conflicts, "studies whose patient data conflict"),
+            (open.invalid_identifiers, "crosswalk rows with invalid identifiers"),
+        ];
+        let kinds = joined(kinds.into_iter().filter_map(|(is_open, kind)| is_open.then_some(kind)), ", ");
+        Ok((!kinds.is_empty())
+            .then(|| format!("patient identities need review ({kinds}); `tessera identity` lists them")))
+    }
+
+    /// Why studies or commands do not reach the ledger.
+    pub fn submission_warnings(&self) -> Vec<String> {
+        let waiting = self.site.base.commands.outbox().waiting();
+        let stalled = self
+            .site
+            .registration
+            .registrar
+            .stalled_by()
+            .map(|error| format!("registration is paused; ingest and reads continue: {}", self.describe(&error)));
+        let refused = self.site.submitter.refused().map(|Refused { why, for_ms, retry_in_ms }| {
+            format!(
+                "the core has refused this node's commands for {} s: {why}{}. Nothing is lost: {waiting} commands stay \
+                 in the outbox; next retry in {} s",
+                for_ms / 1_000,
+                if why == CoreRefusal::OverQuota { " (`tessera quota`)" } else { "" },
+                retry_in_ms.div_ceil(1_000)
+            )
+        });
+        let starved = self.site.submitter.starved().map(|Starved { for_ms, entries }| {
+            format!(
+                "the ledger has grown by {entries} entries in {} s without including any of this node's {waiting} \
+                 pending commands: either no core node is reachable (check with `tessera doctor`), or the core is \
+                 withholding them; notify its operators. The commands stay in the outbox and are retried",
+                for_ms / 1_000
+            )
+        });
+        [stalled, refused, starved].into_iter().flatten().collect()
+    }
+
+    pub fn restore_warning(&self) -> anyhow::Result<Option<String>> {
+        Ok(self.site.registration.restore.missing_studies()?.map(|missing| {
+            format!(
+                "{}{} studies that this hospital registered ({} to {}) are missing or incomplete in this archive: this \
+                 directory was restored from an older backup. They remain in the ledger; resend their images, or \
+                 restore a newer backup",
+                if missing.is_capped { "at least " } else { "" },
+                missing.count,
+                rfc3339(missing.first.0),
+                rfc3339(missing.last.0)
+            )
+        }))
+    }
+
+    pub fn unreadable_warning(&self) -> anyhow::Result<Option<String>> {
+        let records = self.site.lookups.unreadable.all();
+        let named = records.iter().take(NAMED_MAX).map(|UnreadableRecord { index, author, fault }| {
+            let sites = self.site.base.ledger.sites_of(author)?.into_iter().map(|site| site.legal_name);
+            anyhow::Ok(format!("entry {} by {} ({fault})", index.0, joined(sites, ", ")))
+        });
+        let named = named.collect::<Result<Vec<_>, _>>()?.join("; ");
+        let more = if records.len() > NAMED_MAX { ", ..." } else { "" };
+        Ok((!records.is_empty()).then(|| {
+            format!(
+                "{} records of patients who were looked up are unreadable by any node and are ignored; contact their \
+                 authors: {named}{more}",
+                records.len()
+            )
+        }))
+    }
+}
