@@ -11,6 +11,7 @@ use tessera_simnet::mutation::Mutation;
 use tessera_simnet::network::{Line, Lines};
 use tessera_simnet::plan::{Plan, Size};
 use tessera_simnet::scenario::{Scenario, Span, size};
+use tessera_simnet::world::{Report, run, run_capacity};
 
 /// Hospitals that follow, where nothing else is said.
 const MEMBERS: u16 = 4;
@@ -55,6 +56,9 @@ pub struct Arguments {
     /// Run each seed twice and compare the event hashes.
     #[arg(long)]
     pub twice: bool,
+    /// Replace the site services with a load generator, to measure the ledger with hundreds of sites.
+    #[arg(long)]
+    capacity: bool,
     /// Inject a deliberate bug that the checks must detect.
     #[arg(long, value_enum)]
     mutation: Option<Mutation>,
@@ -125,6 +129,11 @@ pub struct Plans {
 }
 
 impl Arguments {
+    /// The function that runs a plan.
+    pub fn runner(&self) -> fn(&Plan) -> Report {
+        if self.capacity { run_capacity } else { run }
+    }
+
     /// Reads the scenario; says why when there can be no run.
     pub fn plans(&self) -> Result<Plans, String> {
         let members = match self.sites {
@@ -178,6 +187,7 @@ impl Arguments {
         }
         let mutation = self.mutation.and_then(|mutation| mutation.to_possible_value());
         words.extend(mutation.map(|mutation| format!("--mutation {}", mutation.get_name())));
+        words.extend(self.capacity.then(|| "--capacity".to_owned()));
         words.join(" ")
     }
 }

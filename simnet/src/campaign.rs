@@ -17,7 +17,10 @@ pub const SEEDS_THAT_MEET_ALL: u64 = 200;
 
 /// What the faults and the people are there for, as the journal counts it. A tenth of the seeds or more met each when it was
 /// put here, so that no campaign of [`SEEDS_THAT_MEET_ALL`] misses one by chance.
-const BRANCHES: [&str; 25] = [
+const BRANCHES: [&str; 28] = [
+    "study corrected",
+    "working copy closed",
+    "fetch refused by the requester",
     "crash between write and sync",
     "crash without unsynced write",
     "packet lost",

@@ -51,6 +51,7 @@ use crate::truth::Truth;
 
 mod certifying;
 mod following;
+mod site;
 mod waking;
 
 pub use waking::Inlet;
@@ -67,7 +68,7 @@ pub enum Event {
     GuardDurable(SigningGuard),
     /// There may be room for entries that were refused.
     TryAgain,
-    /// Something is due earlier than the task would wake.
+    /// Something is due earlier than the task would wake, or the site has a request.
     Sooner,
     /// This core node's own submission was answered.
     Submitted {
@@ -276,6 +277,22 @@ impl Driver {
         {
             return self.end(&error);
         }
+        let generates_load = self.services().is_none();
+        if generates_load {
+            self.generate_load(now);
+        }
+        self.spread_lies();
+        self.flood();
+        self.look_at_bounds();
+        self.forge_command();
+        self.tick_served();
+        self.tick_fetching();
+        if generates_load && let Err(error) = self.hospital.keep_floor(now, self.clock.read()) {
+            self.cannot(&error);
+        }
+    }
+
+    fn generate_load(&mut self, now: UnixMillis) {
         let amended = self.origin.amended();
         match self.origin.due(now) {
             Ok(Some((number, submissions))) => self.submit(number, submissions),
@@ -285,15 +302,6 @@ impl Driver {
         self.ask_for_keys();
         if self.origin.amended() != amended {
             self.tell_served_of_changes();
-        }
-        self.spread_lies();
-        self.flood();
-        self.look_at_bounds();
-        self.forge_command();
-        self.tick_served();
-        self.tick_fetching();
-        if let Err(error) = self.hospital.keep_floor(now, self.clock.read()) {
-            self.cannot(&error);
         }
     }
 
@@ -317,7 +325,7 @@ impl Driver {
             Event::Packet(packet) => self.packet(packet),
             Event::Applied(end) => self.applied(end),
             Event::TryAgain => self.tell_follower_of_state(),
-            Event::Sooner => {}
+            Event::Sooner => self.serve_site(),
             Event::GuardDurable(guard) => self.work(Task::Certify(certify::Input::GuardDurable { guard })),
             Event::Submitted { number, results } => self.origin.submitted(self.clock.steady(), number, &results, true),
             Event::Errand { errand, answer } => self.errand(errand, answer),
@@ -330,6 +338,9 @@ impl Driver {
     }
 
     fn errand(&mut self, errand: Errand, answer: oneshot::Sender<Done>) {
+        if let Some(services) = self.services() {
+            return services.errand(errand, answer);
+        }
         let takes_back = matches!(errand, Errand::TakeBack { .. });
         if let Err(error) = self.hospital.run(errand, self.clock.read(), &mut self.origin, answer) {
             self.cannot(&error);
@@ -383,6 +394,7 @@ impl Driver {
             self.oracle.applied(self.host, checkpoint);
         }
         self.work(Task::Certify(certify::Input::Applied(end)));
+        self.tell_site_of_ledger();
         self.tell_follower_of_state();
     }
 
@@ -460,7 +472,11 @@ impl Driver {
             Content::Message(bytes) => bytes,
             Content::Gossip { news, .. } => return self.hear(node, Heard::News(news)),
         };
-        match Message::from_bytes(&bytes) {
+        let Some(message) = Message::from_bytes(&bytes).map(|message| self.offer_to_site(from, message)).transpose()
+        else {
+            return;
+        };
+        match message {
             Ok(Message::Call { call, method, body }) => self.serve(from, call, method, body),
             Ok(Message::Answer { call, result }) => {
                 let peer = from.to_string();
@@ -642,12 +658,17 @@ impl Driver {
         if let Err(error) = self.truth.certified(&self.replica, certificate.checkpoint().size) {
             self.breach(Promise::OneHistory, &error);
         }
-        lock(&self.hospital.clock).certified(certificate.time(), self.clock.read());
+        match self.services() {
+            Some(_) => self.tell_site_of_ledger(),
+            None => lock(&self.hospital.clock).certified(certificate.time(), self.clock.read()),
+        }
         self.tell_served_of_changes();
         if self.certifier.is_some() {
             tasks.push_back(Task::Certify(certify::Input::CertificateSeen(certificate)));
         }
-        if let Err(error) = self.origin.certified() {
+        if self.services().is_none()
+            && let Err(error) = self.origin.certified()
+        {
             self.breach(Promise::NothingLost, &error);
         }
         self.change_keys();
@@ -690,7 +711,7 @@ impl Driver {
 }
 
 /// What a core node says to who submitted, in a world with this fault.
-fn answers(mut results: Vec<SubmitResult>, mutation: Option<Mutation>) -> Vec<SubmitResult> {
+pub(crate) fn answers(mut results: Vec<SubmitResult>, mutation: Option<Mutation>) -> Vec<SubmitResult> {
     if mutation == Some(Mutation::PresumeApplied) {
         results.iter_mut().flatten().for_each(|receipt| receipt.outcome = Outcome::Applied);
     }

@@ -17,7 +17,7 @@ use tessera_federation::retrieve::wire::v1::{Basis, RefusalCode, RetrievalId, Se
 use tessera_federation::retrieve::{
     Failure, Have, Intent, ObjectPlace, RequesterInput, RequesterOutput, RequesterSession, Selection, Summary,
 };
-use tessera_federation::wire::v1::ReceiptPublic;
+use tessera_federation::wire::v1::{Manifest, ReceiptPublic};
 use tessera_policy::{Purpose, Role, UserAssertion, UserId};
 use tessera_storage::engine::{Batch, EngineError, Table};
 
@@ -29,11 +29,12 @@ use crate::journal::Promise;
 use crate::matter::About;
 use crate::mutation::Mutation;
 use crate::network::{Host, Part};
+use crate::services::{patient_of, store_copy};
 use crate::serving::{SESSION_TICK_MS, seen};
 use crate::transport::Wire;
 
 /// Groups and whole objects that came from other hospitals.
-pub const COPIES: Table = "copies";
+pub const COPIES: Table = "received";
 
 /// What somebody at this hospital wants to see.
 #[derive(Clone, Copy, Debug)]
@@ -76,7 +77,15 @@ pub struct Fetching {
     /// It sends the request of an earlier session.
     replays: bool,
     ticked: UnixMillis,
-    answer: oneshot::Sender<Fetched>,
+    /// Set once the holder has offered it.
+    manifest: Option<Manifest>,
+    answer: Answer,
+}
+
+/// Who waits for the end of a retrieval.
+enum Answer {
+    Person(oneshot::Sender<Fetched>),
+    Site(oneshot::Sender<Result<Summary, Failure>>),
 }
 
 fn group_key(hash: &Hash, group: u32) -> Vec<u8> {
@@ -89,40 +98,55 @@ fn whole_key(hash: &Hash) -> Vec<u8> {
 
 impl Driver {
     pub fn fetch(&mut self, order: Order, answer: oneshot::Sender<Fetched>) {
+        match self.services() {
+            Some(services) if order.lie.is_none() => services.fetch(order, answer),
+            _ => self.fetch_directly(order, answer),
+        }
+    }
+
+    /// Asks the holder without the site's services: as the load generator, or as a dishonest node.
+    pub(crate) fn fetch_directly(&mut self, order: Order, answer: oneshot::Sender<Fetched>) {
         let id = RetrievalId::from_bytes(self.rng.random());
         let intent = self.intent(id, &order).unwrap_or_else(|error| {
             self.cannot(&error);
             None
         });
         self.ask_for_keys();
-        let Some((intent, examination)) = intent else {
-            let _ = answer.send(Fetched::NotNow);
-            return;
-        };
-        let now = self.clock.steady();
-        let number = self.network.next_number();
-        let fetching = Fetching {
-            holder: order.holder,
-            session: RequesterSession::open(now, self.identity(), intent),
-            wire: Wire::default(),
-            examination,
-            places: Vec::new(),
-            replays: order.lie == Some(Lie::Replay),
-            ticked: now,
-            answer,
-        };
+        match intent {
+            Some((intent, examination)) => {
+                self.open_fetching(intent, examination, order.lie == Some(Lie::Replay), Answer::Person(answer));
+            }
+            None => drop(answer.send(Fetched::NotNow)),
+        }
+    }
+
+    /// Runs a session for the site's retrieval service.
+    pub(crate) fn transfer(&mut self, intent: Intent, done: oneshot::Sender<Result<Summary, Failure>>) {
+        let examination = Examination::of_uid(&intent.study.study_uid).expect("a generated study");
+        self.open_fetching(intent, examination, false, Answer::Site(done));
+    }
+
+    fn open_fetching(&mut self, intent: Intent, examination: Examination, replays: bool, answer: Answer) {
+        let holder = self.founding.host_of(&intent.holder).expect("a node of this run");
+        let (ticked, number) = (self.clock.steady(), self.network.next_number());
+        let session = RequesterSession::open(ticked, self.identity(), intent);
+        let (wire, places, manifest) = (Wire::default(), Vec::new(), None);
+        let fetching = Fetching { holder, session, wire, examination, places, manifest, replays, ticked, answer };
         self.retrievals.own.insert(number, fetching);
-        self.network.stream(self.host, order.holder, number, Part::Open);
+        self.network.stream(self.host, holder, number, Part::Open);
     }
 
     /// What is asked for, if the ledger shows it here: the patient's newest examination at that hospital.
     fn intent(&self, id: RetrievalId, order: &Order) -> Result<Option<(Intent, Examination)>, HospitalError> {
         let holder = self.founding.identity(order.holder);
-        if !self.hospital.keys.has(order.patient) {
-            return Ok(None);
-        }
-        let key = self.hospital.keys.of(order.patient, &identifier(order.patient));
-        let history = history::look_up(&self.replica, key.as_slice())?;
+        let keys = match self.services() {
+            Some(services) => services.witness.keys_of(order.patient),
+            None if self.hospital.keys.has(order.patient) => {
+                Vec::from_iter(self.hospital.keys.of(order.patient, &identifier(order.patient)))
+            }
+            None => return Ok(None),
+        };
+        let history = history::look_up(&self.replica, &keys)?;
         let at_holder = |study: &&FoundStudy| study.details.site == holder.site && study.place.certified;
         let study = match order.lie {
             Some(Lie::Withdrawn) => {
@@ -240,7 +264,11 @@ impl Driver {
                 fetching.wire.put(self.said_before(fetching.replays, frame), false);
                 None
             }
-            RequesterOutput::Offered { .. } | RequesterOutput::Begin { .. } | RequesterOutput::End(_) => None,
+            RequesterOutput::Offered { manifest, .. } => {
+                fetching.manifest = Some(Manifest::clone(&manifest));
+                None
+            }
+            RequesterOutput::Begin { .. } | RequesterOutput::End(_) => None,
             RequesterOutput::Inspect(places) => {
                 let have = places.iter().map(|place| self.have(place)).collect::<Result<_, _>>()?;
                 fetching.places = places;
@@ -313,31 +341,52 @@ impl Driver {
             self.network.stream(self.host, fetching.holder, number, Part::ToHolder(frame.bytes));
         }
         self.network.stream(self.host, fetching.holder, number, Part::Closed);
-        let fetched = match result {
+        match &result {
+            Ok(summary) if summary.reused_bytes > 0 => self.journal.event("retrieval resumed", &[&self.host.bytes()]),
+            Ok(_) | Err(Failure::Refused(_)) => {}
+            Err(failure) => self.judge_failure(&fetching, failure),
+        }
+        // Whoever asked may have gone.
+        match fetching.answer {
+            Answer::Site(done) => {
+                let stored = |summary| self.store_copy(fetching.manifest, fetching.examination).map(|()| summary);
+                drop(done.send(result.and_then(stored)));
+            }
+            Answer::Person(answer) => drop(answer.send(self.fetched_directly(result))),
+        }
+    }
+
+    fn judge_failure(&self, fetching: &Fetching, failure: &Failure) {
+        self.journal.event("retrieval failed", &[&self.host.bytes()]);
+        // A node that replays another session's request gets the answer to that one.
+        let (holder, is_fault) = (fetching.holder, failure.is_holders_fault() && !fetching.replays);
+        // A node that does not know the holder's new keys yet takes its signatures for forgeries.
+        let may_be_key = matches!(failure, Failure::Breach(_)) && self.truth.has_renewed(holder);
+        if is_fault && !self.truth.lied(holder) && !may_be_key {
+            self.journal
+                .breach(Promise::WhatWasSent, format!("{} accuses {holder}, which is honest: {failure}", self.host));
+        }
+    }
+
+    fn store_copy(&self, manifest: Option<Manifest>, study: Examination) -> Result<(), Failure> {
+        let (Some(services), Some(manifest)) = (self.services(), manifest) else { return Ok(()) };
+        let (catalogue, patient) = (&services.site.base.catalogue, patient_of(self.founding.size, study));
+        store_copy(catalogue, &manifest, study, patient, self.clock.wall())
+            .map_err(|error| Failure::Sink(error.to_string()))
+    }
+
+    fn fetched_directly(&mut self, result: Result<Summary, Failure>) -> Fetched {
+        match result {
             Ok(summary) => {
-                if summary.reused_bytes > 0 {
-                    self.journal.event("retrieval resumed", &[&self.host.bytes()]);
-                }
-                if let Err(error) = self.origin.begin(About::Receipt(ReceiptPublic::of(&summary.receipt))) {
+                if self.services().is_none()
+                    && let Err(error) = self.origin.begin(About::Receipt(ReceiptPublic::of(&summary.receipt)))
+                {
                     self.cannot(&error);
                 }
                 if summary.missing.is_empty() { Fetched::Images } else { Fetched::NotNow }
             }
             Err(Failure::Refused(signed)) => Fetched::Refused(signed.refusal.code),
-            Err(failure) => {
-                self.journal.event("retrieval failed", &[&self.host.bytes()]);
-                // Who sent another session's request is answered about that one.
-                let (holder, is_fault) = (fetching.holder, failure.is_holders_fault() && !fetching.replays);
-                // Who has not heard of its new keys yet takes what they sign for a forgery, and nothing else.
-                let may_be_key = matches!(failure, Failure::Breach(_)) && self.truth.has_renewed(holder);
-                if is_fault && !self.truth.lied(holder) && !may_be_key {
-                    let what = format!("{} accuses {}, which is honest: {failure}", self.host, fetching.holder);
-                    self.journal.breach(Promise::WhatWasSent, what);
-                }
-                Fetched::NotNow
-            }
-        };
-        // Who asked may have gone.
-        let _ = fetching.answer.send(fetched);
+            Err(_) => Fetched::NotNow,
+        }
     }
 }

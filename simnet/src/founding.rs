@@ -129,6 +129,12 @@ impl Founding {
     }
 }
 
+/// The nodes' sealing keys, drawn again as [`Founding::new`] drew them.
+pub(crate) fn sealing_keys(plan: &Plan) -> Vec<SealingKey> {
+    let mut rng = stream(plan.seed, "founding");
+    plan.size.hosts().map(|host| identity(host, plan.size.is_core(host), &mut rng).1).collect()
+}
+
 fn seed_bytes(rng: &mut dyn CryptoRng) -> [u8; 32] {
     let mut bytes = [0; 32];
     rng.fill_bytes(&mut bytes);
@@ -188,7 +194,7 @@ pub fn numbers_of(patient: u16) -> Vec<Identifier> {
     std::iter::once(identifier(patient)).chain(old).collect()
 }
 
-fn keys_of(
+pub(crate) fn keys_of(
     numbers: impl Iterator<Item = Identifier>,
     keys: &OprfKeys,
     genesis: &DomainGenesis,

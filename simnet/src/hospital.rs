@@ -1,9 +1,5 @@
-//! What people do at one hospital: a patient takes a code along, gives it in, takes a consent back; and what the
-//! hospital's node keeps of it. The simulator's counterpart of the `node` crate's `consent`, `codes` and `revocation`.
-//!
-//! What counts as permitted is decided by the shipped code (`federation`, `deciding` and `confirmation`; `policy`); here
-//! are the tables that it needs, and the trusted clock. An answer is given only once it is durable.
-//! Not here: images on their way ([`crate::serving`], [`crate::fetching`]).
+//! People's errands, and the load generator's stand-in for consent and disclosure. It is used only in capacity runs;
+//! all other runs carry the errands out with the shipped services.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

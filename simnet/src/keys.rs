@@ -1,9 +1,5 @@
-//! The identifier keys that a hospital has, and how it comes by them: blindly, from a core node (RFC 9497). The simulator's
-//! counterpart of the `node` crate's `member::keys`.
-//!
-//! Without a patient's key nothing about the patient can be written or found. A hospital keeps those of its own patients, so
-//! that it needs no line for them; others' are gone with the process. What a core node answers is believed for its proof
-//! alone. A core node answers within a budget, which it keeps on its disk: nobody tests identities in bulk.
+//! The load generator's stand-in for patient keys: it obtains them blindly from a core node, and caches its own
+//! patients'. It is used only in capacity runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};

@@ -1,21 +1,18 @@
 //! The shipped code of a whole federation on one thread, with simulated time, network and disks.
 //!
-//! Core nodes and members run Raft, certification, following, outbox, blind index and the domain's machine as they
-//! are, while power fails, lines break, processes stop and clocks go wrong; then everything must have happened once, in
-//! one order, certified, everywhere. A seed replays exactly: same seed, same hash over all events.
+//! Nodes run Raft, certification, following and the site services as they are shipped, while power fails, links break,
+//! processes freeze and clocks go wrong. Afterwards everything must have happened once, in one order, certified,
+//! everywhere. A seed replays exactly: the same seed gives the same hash over all events.
 //!
-//! Start with [`world`] (a run), then [`plan`] (what a seed decides), [`scenario`] (what a person wrote), [`driver`]
-//! (how the sans-IO parts are carried out), [`oracle`] (what is checked, with a file for each promise) and [`truth`]
-//! (what that is held against). [`runtime`], [`disk`], [`clock`] and [`network`] are the simulated machine, [`node`]
-//! puts one together. [`origin`] and [`matter`] are registrations on their way, [`people`] go from hospital to
-//! hospital, [`hospital`] is what they find there; [`serving`], [`fetching`] and [`transport`] bring [`images`] across.
-//! [`lying`] is what a core node does that can't be trusted, [`rotation`] how keys change, [`mutation`] what the checks
-//! must find. [`founding`] is the federation, [`journal`] the event log, and [`shrink`] makes a failing plan small
-//! enough to read. [`commons`] is what followers share, [`gossip`] who tells whom. [`linear`] judges what clients were
-//! told, [`campaign`] counts what many seeds met; [`timeline`] keeps what people want to see of one, and [`page`] shows
-//! it.
-//!
-//! Not here: decisions. What cannot run in here is in the wrong place.
+//! - A run: [`world`], from a [`plan`] or a [`scenario`]; [`campaign`] runs many, and [`shrink`] reduces a failing one
+//! - The machine: [`runtime`], [`disk`], [`clock`], [`network`], [`gossip`], assembled by [`node`]
+//! - The process: [`driver`] carries out the sans-IO protocols, with [`serving`], [`fetching`] and [`transport`] for
+//!   images; the private module `services` runs `tessera_site` on it
+//! - The inputs: [`founding`], [`people`], [`images`], [`lying`], [`flooding`], [`rotation`]
+//! - The checks: [`oracle`], [`truth`], [`linear`], and the [`mutation`]s that they must detect
+//! - The output: [`journal`], [`pace`], [`timeline`], [`page`]
+//! - The load generator, which replaces the site services in capacity runs ([`world::run_capacity`]): [`origin`],
+//!   [`matter`], [`hospital`], [`keys`]
 
 pub mod campaign;
 pub mod clock;
@@ -47,6 +44,7 @@ pub mod plan;
 pub mod rotation;
 pub mod runtime;
 pub mod scenario;
+mod services;
 pub mod serving;
 pub mod shrink;
 pub mod timeline;

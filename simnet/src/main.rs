@@ -18,8 +18,8 @@ use tessera_simnet::campaign::{Coverage, SEEDS_THAT_MEET_ALL, in_order};
 use tessera_simnet::linear::export;
 use tessera_simnet::mutation::{SEEDS_MAX, TRIALS, find};
 use tessera_simnet::page::Page;
-use tessera_simnet::shrink::shrink;
-use tessera_simnet::world::{Report, run};
+use tessera_simnet::shrink::shrink_with;
+use tessera_simnet::world::Report;
 
 use crate::arguments::{Arguments, Plans};
 
@@ -99,7 +99,7 @@ fn run_one(arguments: &Arguments, plans: &Plans) -> Result<bool, String> {
     // What breaks a promise ends there, and shows no more.
     let missing = plans.missing(|name| !ran.held || ran.report.record.counters.contains_key(name));
     missing.iter().for_each(|name| println!("NOT COVERED, but required by the scenario: {name}"));
-    let shortest = (!ran.report.passed()).then(|| tell_shortest(ran.report.clone()));
+    let shortest = (!ran.report.passed()).then(|| tell_shortest(arguments, ran.report.clone()));
     if let Some(file) = &arguments.report {
         let about = plans.scenario.as_ref().map(|scenario| scenario.about.trim());
         let command = arguments.command(arguments.seed);
@@ -139,10 +139,10 @@ fn run_many(arguments: &Arguments, plans: &Plans) -> bool {
     });
     println!("{coverage}");
     for seed in failed.iter().take(STORIES_MAX) {
-        let again = run(&plans.of(*seed));
+        let again = arguments.runner()(&plans.of(*seed));
         if !again.passed() {
             println!("seed {seed}:");
-            tell_shortest(again);
+            tell_shortest(arguments, again);
         }
     }
     let mut missing = plans.missing(|name| coverage.has_met(name) || !failed.is_empty());
@@ -169,9 +169,9 @@ impl Ran {
     fn of(arguments: &Arguments, plans: &Plans, seed: u64) -> Self {
         let plan = plans.of(seed);
         let begun = Instant::now();
-        let report = run(&plan);
+        let report = arguments.runner()(&plan);
         let mut lines = verdict(&report, begun.elapsed());
-        let differs = arguments.twice && run(&plan) != report;
+        let differs = arguments.twice && arguments.runner()(&plan) != report;
         if differs {
             lines += "\n  the second run differs: the simulation is not deterministic";
         }
@@ -196,9 +196,9 @@ fn verdict(report: &Report, took: Duration) -> String {
     )
 }
 
-fn tell_shortest(failed: Report) -> Report {
+fn tell_shortest(arguments: &Arguments, failed: Report) -> Report {
     let faults = failed.plan.faults.len();
-    let shortest = shrink(failed);
+    let shortest = shrink_with(failed, arguments.runner());
     println!("  shortest failing trace, with {} of {faults} faults:", shortest.plan.faults.len());
     shortest.record.story.iter().for_each(|line| println!("  {line}"));
     shortest

@@ -1,8 +1,5 @@
-//! What an origin has to bring into the ledger, one thing at a time, and how far each has come: its catalogue.
-//!
-//! A matter says enough to write its command again, when its place went to another record or the process ended. It lies
-//! in the same engine as the outbox and is written in the same batch as its command, as a gateway's catalogue is.
-//! Not here: who sends it ([`crate::origin`]).
+//! The load generator's work items, and how far each has come. An item holds enough to write its command again, and is
+//! stored in the same batch as that command.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +16,7 @@ use tessera_policy::{ConsentId, ReleaseEvent, ReleaseState};
 use tessera_storage::engine::{Batch, Table, View};
 
 /// Matter number -> [`Matter`].
-pub const CATALOGUE: Table = "catalogue";
+pub const CATALOGUE: Table = "matters";
 /// Numbers below are the workload's; what people and transfers bring with them counts on from here.
 pub const OCCASIONAL: u32 = 1 << 20;
 /// Every so many matters of the workload, one is a break-glass notice on the urgent lane.

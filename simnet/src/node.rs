@@ -3,63 +3,52 @@
 //! What survives a crash is here (disks, the watermark beside the log, the wall clock); what does not is in
 //! [`crate::driver`], inside a [`Life`].
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
-use futures::channel::mpsc;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use tessera_consensus::certify::{self, Certifier};
-use tessera_consensus::checkpoint::SigningGuard;
-use tessera_consensus::clock::BootId;
-use tessera_consensus::follow::{FAR_ENTRIES, Follower, Mode};
 use tessera_consensus::kernel::{DOMAIN, Domain, Entry, Verdict, erasure::Term};
-use tessera_consensus::raft::aside::Aside;
-use tessera_consensus::raft::cluster::{Core, CoreSetup, StartError, Timing, seats};
+use tessera_consensus::raft::cluster::{Core, StartError};
 use tessera_consensus::raft::log_store;
-use tessera_consensus::raft::shortening::Keeping;
 use tessera_consensus::raft::state_machine::{RAFT_APPLIED, begins_here, has_left, leave};
-use tessera_consensus::raft::types::{CoreNode, RaftId};
 use tessera_consensus::raft::watermark::MemoryWatermark;
-use tessera_consensus::replica::snapshots::Offering;
-use tessera_consensus::replica::{self, Applied, Replica, ReplicaError};
+use tessera_consensus::replica::{self, Replica, ReplicaError};
 use tessera_consensus::state::Transaction;
 use tessera_consensus::wire::DecodeError;
 use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{Epoch, LedgerSize, UnixMillis};
 use tessera_federation::outbox::{OUTBOX, Outbox, OutboxError};
 use tessera_policy::Rules;
-use tessera_storage::engine::{Engine, EngineError, Table};
+use tessera_storage::engine::{EngineError, Table};
 use tessera_storage::memory::{MemoryEngine, MemoryImage};
 
 use crate::clock::{MachineClock, true_time};
-use crate::commons::{self, Commons, Shelf};
-use crate::disk::{Disk, Lies, Probe, synced};
-use crate::driver::{Asked, Driver, Event, Inlet, Lobby, Retrievals};
+use crate::commons::{self, Commons};
+use crate::disk::{Disk, Lies};
 use crate::fetching::COPIES;
-use crate::founding::{Founding, Identity};
-use crate::hospital::{HOSPITAL, Hospital, SharedClock, kept_clock};
+use crate::founding::Founding;
+use crate::hospital::HOSPITAL;
 use crate::journal::{Journal, Promise};
-use crate::keys::{Keyring, kept_budgets};
 use crate::matter::{CATALOGUE, Catalogue, catalogue};
 use crate::mutation::Mutation;
-use crate::network::{Calls, CoreLine, Host, Inbox, Network};
+use crate::network::{CoreLine, Host, Network};
 use crate::next::{NEXT, NextMachine};
 use crate::oracle::Oracle;
-use crate::origin::{Origin, OriginSetup, Workload};
 use crate::people::Doors;
 use crate::plan::{Plan, stream};
 use crate::rotation::KeyFile;
 use crate::runtime::{Life, NodeRuntime, lock};
+use crate::services::{self, Services, Witness};
 use crate::tongues::Tongues;
 use crate::truth::Truth;
 
+mod boot;
 mod health;
 mod recovering;
 
+use boot::{BootSetup, SeatSetup, boot};
 pub use health::DiskHealth;
 
 /// The signing guard has a disk of its own, as it has a file of its own beside the checkpoint key.
@@ -137,6 +126,8 @@ pub struct Node {
     is_frozen: bool,
     /// Since when it runs with nothing wrong of its own; `None`: something is.
     well_since: Option<UnixMillis>,
+    /// Set if it runs the shipped services instead of the load generator.
+    witness: Option<Arc<Witness>>,
 }
 
 /// What a running node shows.
@@ -145,14 +136,21 @@ pub struct Running {
     pub replica: Arc<Replica>,
     pub core: Option<SimCore>,
     pub outbox: Arc<Outbox>,
+    pub(crate) services: Option<Arc<Services>>,
 }
 
 impl Node {
+    /// A node that runs the load generator.
     pub fn new(host: Host, surroundings: Surroundings) -> Self {
+        Self::with_services(host, surroundings, None)
+    }
+
+    pub(crate) fn with_services(host: Host, surroundings: Surroundings, witness: Option<Arc<Witness>>) -> Self {
         let Surroundings { founding, journal, plan, .. } = &surroundings;
         let is_core = founding.identity(host).role == Role::Core;
         let rng = |part: &str| stream(plan.seed, &format!("{part} of {host}"));
         let mut tables = vec![OUTBOX, CATALOGUE, HOSPITAL, COPIES];
+        tables.extend(services::TABLES.into_iter().filter(|_| witness.is_some()));
         match is_core {
             true => tables.extend(replica::TABLES.into_iter().chain([RAFT_APPLIED])),
             false => tables.push(commons::OWN),
@@ -203,6 +201,7 @@ impl Node {
             slower: 1,
             is_frozen: false,
             well_since: None,
+            witness,
         }
     }
 
@@ -222,6 +221,10 @@ impl Node {
 
     pub fn running(&self) -> Option<&Running> {
         self.running.as_ref()
+    }
+
+    pub(crate) fn services(&self) -> Option<&Arc<Services>> {
+        self.running.as_ref()?.services.as_ref()
     }
 
     /// Writes that a crash now may lose: of the Raft log, or of the records of a node that follows.
@@ -294,6 +297,13 @@ impl Node {
         let Surroundings { oracle, founding, plan, .. } = &self.surroundings;
         // Who finds that its ledger is not the certified one has to end.
         let (Some(since), Some(running), false) = (self.well_since, &self.running, self.is_misled()) else { return };
+        if let Some(services) = &running.services {
+            let checked = services.steps_done().and_then(|steps| {
+                oracle.keeps_ingesting(self.host, since, steps, plan);
+                services.check_reads()
+            });
+            return checked.unwrap_or_else(|error| services.judge(&error));
+        }
         let (matters, site) = (self.matters(), &founding.identity(self.host).site);
         oracle.goes_on(self.host, since, &matters, plan);
         oracle.reads(self.host, site, &founding.patients, &running.replica, &matters);
@@ -401,6 +411,7 @@ impl Node {
             key_file: self.key_file.clone(),
             knows: self.knows,
             seat,
+            witness: self.witness.clone(),
         }));
         self.lives += 1;
         match setup.await {
@@ -450,7 +461,14 @@ impl Node {
         (self.has_seat, self.forgot) = (false, Some(epoch));
         self.others.clear();
         let forgets = self.guard.as_ref().is_none_or(|guard| guard.empty(&[GUARD]).is_ok());
-        let kept = catalogue(&MemoryEngine::restore(&backup)).into_keys().collect();
+        let restored = MemoryEngine::restore(&backup);
+        let kept = match &self.witness {
+            Some(witness) => {
+                witness.restored(self.host);
+                (0..services::steps_done(&restored).expect("a backup can be read")).collect()
+            }
+            None => catalogue(&restored).into_keys().collect(),
+        };
         self.surroundings.oracle.put_back(self.host, &kept);
         self.surroundings.truth.put_back(self.host);
         forgets
@@ -468,12 +486,14 @@ impl Node {
         self.surroundings.doors.close(self.host);
         if let Some(running) = self.running.take() {
             running.life.end();
+            running.services.iter().for_each(|services| services.report_panics());
             self.report(running.life.take_panics());
         }
     }
 
     /// Reports what panicked in the present life.
     pub fn report_panics(&self) {
+        self.services().into_iter().for_each(|services| services.report_panics());
         self.report(self.running.as_ref().map(|running| running.life.take_panics()).unwrap_or_default());
     }
 
@@ -488,279 +508,6 @@ impl Node {
         let view = self.running.as_ref().map(|running| running.replica.view());
         view.filter(|view| view.get(CATALOGUE, &[]).is_ok()).map(catalogue).unwrap_or_default()
     }
-}
-
-struct BootSetup {
-    host: Host,
-    clock: MachineClock,
-    life: Life,
-    surroundings: Surroundings,
-    lives: u32,
-    ledger: Arc<dyn Engine>,
-    ledger_probe: Probe,
-    health: Arc<DiskHealth>,
-    key_file: KeyFile,
-    knows: u32,
-    seat: Option<SeatSetup>,
-}
-
-/// What a core node has besides.
-struct SeatSetup {
-    raft: Arc<dyn Engine>,
-    guard: (Arc<dyn Engine>, Probe),
-    watermark: Arc<MemoryWatermark>,
-    tongues: Tongues,
-}
-
-/// A core node's part in the core.
-struct Seated {
-    core: SimCore,
-    certifier: Certifier,
-    guard: (Arc<dyn Engine>, Probe),
-}
-
-/// Core nodes keep their own ledger, the others have it in common.
-fn open_ledger(
-    identity: &Identity,
-    ledger: Arc<dyn Engine>,
-    surroundings: &Surroundings,
-    health: &Arc<DiskHealth>,
-    knows: u32,
-) -> Result<(Option<Arc<Shelf>>, Arc<Replica>), ReplicaError> {
-    let genesis = surroundings.founding.genesis.clone();
-    if identity.role == Role::Core {
-        // A state that is kept costs a copy of it here.
-        let offering =
-            Offering { entries_min: surroundings.plan.whole_from.unwrap_or(u64::MAX), every_ms: SNAPSHOT_EVERY_MS };
-        let replica = Replica::open(ledger, genesis, machine(health))?.offering(offering).knowing(knows);
-        return Ok((None, Arc::new(replica)));
-    }
-    let (shelf, replica) = Shelf::open(ledger, surroundings.commons.clone(), genesis, knows, health.clone())?;
-    Ok((Some(shelf), Arc::new(replica)))
-}
-
-fn seated_hosts(replica: &Replica, founding: &Founding) -> Result<BTreeMap<RaftId, Host>, ReplicaError> {
-    let host = |(seat, core): (RaftId, CoreNode)| founding.host_of(&core.node).map(|host| (seat, host));
-    Ok(seats(replica)?.into_iter().filter_map(host).collect())
-}
-
-async fn boot(setup: BootSetup) -> Result<Running, BootError> {
-    let BootSetup { host, clock, life, surroundings, lives, ledger, ledger_probe, health, key_file, knows, seat } =
-        setup;
-    let Surroundings { commons, founding, network, journal, oracle, truth, doors, plan, .. } = surroundings.clone();
-    let identity = key_file.identity(founding.identity(host), plan.mutation);
-    let (shelf, replica) = open_ledger(&identity, ledger, &surroundings, &health, knows)?;
-    let (events, inbox) = mpsc::unbounded();
-    let calls = Calls::default();
-    let seats = seated_hosts(&replica, &founding)?;
-    let trusted = trusted_clock(host, &health, &replica, &clock, &surroundings, lives)?;
-    // A recovery may have left it out of the core.
-    let own = seats.iter().find(|(_, of)| **of == host).map(|(seat, _)| *seat);
-    let seated = match seat.zip(own) {
-        Some((setup, seat)) => {
-            let (founding, tongues) = (founding.clone(), setup.tongues.clone());
-            let line = CoreLine { me: host, network: network.clone(), calls: calls.clone(), founding, tongues };
-            Some(take_seat(setup, seat, &identity, &replica, line, &events, (&clock, &trusted), plan.timing).await?)
-        }
-        None => None,
-    };
-    let (core, certifier, guard) =
-        seated.map_or((None, None, None), |it| (Some(it.core), Some(it.certifier), Some(it.guard)));
-    let hospital = hospital(&identity, &replica, trusted, &surroundings, lives)?;
-    let origin = origin(&identity, &replica, &hospital, &surroundings, lives)?;
-    doors.open(host, events.clone());
-    let driver = Driver {
-        host,
-        clock,
-        seats,
-        epoch: replica.core()?.epoch(),
-        signing: replica.core()?.epoch(),
-        fed: LedgerSize(0),
-        follower: follower(&replica, core.is_some(), &identity, &surroundings)?,
-        commons,
-        shelf,
-        replica: replica.clone(),
-        core: core.clone(),
-        certifier,
-        guard_waits: None,
-        guard_disk: guard,
-        mutation: plan.mutation,
-        origin,
-        command_key: identity.command.clone(),
-        key_file,
-        calls,
-        network,
-        sites: founding.identities.len(),
-        founding,
-        oracle,
-        journal,
-        life: life.clone(),
-        events,
-        leader: None,
-        certified_at: UnixMillis(0),
-        health,
-        has_ended: Cell::new(false),
-        raft_stopped: false,
-        admitted: None,
-        asked: Asked::default(),
-        lobby: Lobby::default(),
-        asked_at: BTreeMap::new(),
-        asking: None,
-        hospital,
-        truth,
-        ledger_probe,
-        retrievals: Retrievals::default(),
-        rng: stream(plan.seed, &format!("driver of {host}, life {lives}")),
-        ticked: UnixMillis(0),
-        wakes_us: 0,
-    };
-    let outbox = driver.origin.outbox();
-    set_going(driver, inbox);
-    Ok(Running { life, replica, core, outbox })
-}
-
-/// The follower of a node: members fetch entries, core nodes get theirs by Raft and take certificates.
-fn follower(
-    replica: &Replica,
-    is_core: bool,
-    identity: &Identity,
-    surroundings: &Surroundings,
-) -> Result<Follower, ReplicaError> {
-    let mode = if is_core { Mode::Certificates } else { Mode::Entries };
-    let follower = Follower::of(replica, mode)?.for_node(identity.node).reading(surroundings.commons.reader());
-    Ok(follower.far_at(surroundings.plan.whole_from.unwrap_or(FAR_ENTRIES)))
-}
-
-fn set_going(driver: Driver, inbox: Inbox<Event>) {
-    let (host, life) = (driver.host, driver.life.clone());
-    let (network, events, driver) = (driver.network.clone(), driver.events.clone(), Arc::new(Mutex::new(driver)));
-    let inlet = Inlet { driver: Arc::downgrade(&driver), life: life.clone(), events };
-    network.listen(host, Arc::new(move |packet| inlet.take(packet)));
-    life.spawn(Driver::run(driver, inbox));
-}
-
-/// What it has to bring into the ledger.
-fn origin(
-    identity: &Identity,
-    replica: &Arc<Replica>,
-    hospital: &Hospital,
-    Surroundings { oracle, plan, .. }: &Surroundings,
-    lives: u32,
-) -> Result<Origin, OutboxError> {
-    Origin::open(OriginSetup {
-        identity,
-        engine: replica.engine().clone(),
-        replica: replica.clone(),
-        keys: hospital.keys.clone(),
-        oracle: oracle.clone(),
-        rng: stream(plan.seed, &format!("origin of {}, life {lives}", identity.host)),
-        workload: Workload { commands: plan.commands, pause_ms_max: plan.pause_ms_max, day_ms: plan.day_ms },
-        size: plan.size,
-        mutation: plan.mutation,
-    })
-}
-
-/// What it knows of the time: where only the process gave way to the next one, as much as before.
-fn trusted_clock(
-    host: Host,
-    health: &DiskHealth,
-    replica: &Replica,
-    clock: &MachineClock,
-    surroundings: &Surroundings,
-    lives: u32,
-) -> Result<SharedClock, EngineError> {
-    if let Some(kept) = &*lock(&health.clock) {
-        return Ok(kept.clone());
-    }
-    let boot_id = BootId(stream(surroundings.plan.seed, &format!("boot {lives} of {host}")).random());
-    let trusted = Arc::new(Mutex::new(kept_clock(replica, boot_id, clock.wall())?));
-    Ok(lock(&health.clock).insert(trusted).clone())
-}
-
-/// What people find there in this life.
-fn hospital(
-    identity: &Identity,
-    replica: &Arc<Replica>,
-    clock: SharedClock,
-    surroundings: &Surroundings,
-    lives: u32,
-) -> Result<Hospital, BootError> {
-    let (host, plan, engine) = (identity.host, &surroundings.plan, replica.engine());
-    let stale = plan.mutation == Some(Mutation::DecideOnStaleState);
-    Ok(Hospital {
-        host,
-        site: identity.site.clone(),
-        clock,
-        budget: kept_budgets(&**engine, surroundings.founding.domain.oprf.budget)?,
-        keys: Keyring::open(engine.clone())?,
-        engine: engine.clone(),
-        replica: replica.clone(),
-        founding: surroundings.founding.clone(),
-        rules: surroundings.rules.clone(),
-        floor_kept: UnixMillis(0),
-        limit_ms: if stale { u64::MAX } else { plan.freshness_limit_ms },
-        truth: surroundings.truth.clone(),
-        rng: stream(plan.seed, &format!("hospital of {host}, life {lives}")),
-        mutation: plan.mutation,
-    })
-}
-
-fn certifier(
-    identity: &Identity,
-    guard: &dyn Engine,
-    replica: &Replica,
-    clock: &MachineClock,
-) -> Result<Certifier, BootError> {
-    let guard = guard.get(GUARD, GUARD_KEY)?.map(|bytes| SigningGuard::from_bytes(&bytes)).transpose()?;
-    let guard = guard.unwrap_or_default();
-    let signer = certify::Identity {
-        node: identity.node,
-        federation: replica.federation(),
-        name: identity.signer.clone(),
-        checkpoint_key: identity.checkpoint.clone(),
-    };
-    Ok(Certifier::new(signer, guard, replica.certificate(), clock.wall()))
-}
-
-/// A core node's log loses its beginning within any run.
-const KEEPING: Keeping = Keeping { keep_ms: 2_000, entries: 8, look_every: Duration::from_millis(500) };
-
-/// Starts Raft and the certifier. What Raft applies, and first the state that it begins with, goes to the driver.
-#[allow(clippy::too_many_arguments)]
-async fn take_seat(
-    SeatSetup { raft, guard, watermark, .. }: SeatSetup,
-    seat: RaftId,
-    identity: &Identity,
-    replica: &Arc<Replica>,
-    transport: CoreLine,
-    events: &mpsc::UnboundedSender<Event>,
-    (clock, trusted): (&MachineClock, &SharedClock),
-    timing: Timing,
-) -> Result<Seated, BootError> {
-    // As a node does: what an earlier life wrote last is signed under when it is on the disk.
-    synced(&*guard.0).await?;
-    let certifier = certifier(identity, &*guard.0, replica, clock)?.agreeing(lock(trusted).agreed());
-    let (events, clock, dating, trusted) = (events.clone(), clock.clone(), clock.clone(), trusted.clone());
-    // The driver is gone only when this life is over.
-    let tell = move |end| drop(events.unbounded_send(Event::Applied(end)));
-    if replica.size() > LedgerSize(0) {
-        tell(replica.checkpoint()?.into());
-    }
-    let setup = CoreSetup {
-        seat,
-        node: identity.node,
-        raft_engine: raft,
-        watermark,
-        replica: replica.clone(),
-        clock: Arc::new(move || clock.wall()),
-        dates: Arc::new(move || lock(&trusted).dating(dating.read())),
-        transport,
-        listener: Arc::new(move |done: &Applied| tell(done.end.clone())),
-        timing,
-        keeping: KEEPING,
-        aside: Aside::IN_PLACE,
-    };
-    Ok(Seated { core: Core::start(setup).await?, certifier, guard })
 }
 
 fn machine(health: &Arc<DiskHealth>) -> Arc<dyn Domain> {

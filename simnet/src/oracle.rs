@@ -13,6 +13,7 @@ use tessera_consensus::kernel::{KIND_RECOVERY, Outcome, erasure};
 use tessera_consensus::replica::{LedgerEntry, Replica, ReplicaError};
 use tessera_consensus::wire::v1::{Command, Leaf};
 use tessera_consensus::{Epoch, Hash, LedgerIndex, LedgerSize, NodeId, Sequence, Stream, UnixMillis};
+use tessera_federation::blind::IdentifierKey;
 use tessera_federation::{DisclosureId, RecordId};
 
 use crate::clock::true_time;
@@ -35,6 +36,8 @@ mod nothing_lost;
 mod one_history;
 mod revocation_bites;
 mod what_was_sent;
+
+pub(crate) use one_history::REPEATED;
 
 /// The entries of each origin that took effect.
 type AppliedByOrigin = BTreeMap<NodeId, BTreeSet<LedgerIndex>>;
@@ -154,8 +157,13 @@ impl Oracle {
     /// machine of its holder, or with a holder that was removed.
     pub fn is_over(&self, matter: &Matter) -> bool {
         let (About::Receipt(receipt), State::Held) = (&matter.about, &matter.state) else { return matter.is_over() };
+        self.may_be_lost(&receipt.disclosure)
+    }
+
+    /// Whether a disclosure may never reach the ledger, because its holder was restored from a backup or removed.
+    pub(crate) fn may_be_lost(&self, disclosure: &DisclosureId) -> bool {
         let seen = lock(&self.seen);
-        let holder = seen.disclosed.get(&receipt.disclosure);
+        let holder = seen.disclosed.get(disclosure);
         holder.is_some_and(|holder| seen.expelled.contains(holder) || seen.put_back.contains(holder))
     }
 
@@ -174,18 +182,45 @@ impl Oracle {
 
     /// All checks of the end. `ends` are the nodes as they stand.
     pub fn conclude(&self, founding: &Founding, ends: &[NodeEnd]) {
-        let mut read = ReadInCommon::new();
-        for end in ends {
-            if let Err(error) = self.conclude_node(founding, end, &mut read) {
-                let what = format!("{}'s ledger cannot be read: {error}", end.host);
-                self.journal.breach(Promise::OneHistory, what);
-            }
-        }
+        let check_matters = |end: &NodeEnd, applied: &AppliedByOrigin| {
+            self.matters_once(founding, end, applied);
+            self.erased_wholly(end)
+        };
+        self.check_ledgers(founding, ends, &founding.patients, check_matters);
         self.matters_kept(ends);
         judge(&self.clients.asked(), &self.journal);
     }
 
-    fn conclude_node(&self, founding: &Founding, end: &NodeEnd, read: &mut ReadInCommon) -> Result<(), ReplicaError> {
+    /// The checks of the end that do not depend on the load generator. `keys` are those of all patients' identifiers.
+    pub(crate) fn conclude_ledgers(&self, founding: &Founding, ends: &[NodeEnd], keys: &[IdentifierKey]) {
+        self.check_ledgers(founding, ends, keys, |_, _| Ok(()));
+        judge(&self.clients.asked(), &self.journal);
+    }
+
+    fn check_ledgers(
+        &self,
+        founding: &Founding,
+        ends: &[NodeEnd],
+        keys: &[IdentifierKey],
+        also: impl Fn(&NodeEnd, &AppliedByOrigin) -> Result<(), ReplicaError>,
+    ) {
+        let mut read = ReadInCommon::new();
+        for end in ends {
+            let applied = self.check_ledger(founding, end, keys, &mut read);
+            if let Err(error) = applied.and_then(|applied| also(end, &applied)) {
+                let what = format!("{}'s ledger cannot be read: {error}", end.host);
+                self.journal.breach(Promise::OneHistory, what);
+            }
+        }
+    }
+
+    fn check_ledger(
+        &self,
+        founding: &Founding,
+        end: &NodeEnd,
+        keys: &[IdentifierKey],
+        read: &mut ReadInCommon,
+    ) -> Result<Arc<AppliedByOrigin>, ReplicaError> {
         self.applied(end.host, end.replica.checkpoint()?);
         self.certificate_verifies(end)?;
         self.nothing_waits(end);
@@ -194,17 +229,15 @@ impl Oracle {
             Some(applied) => applied,
             None => {
                 let applied = self.walk(end)?;
-                self.ledger_is_complete(founding, end)?;
+                self.ledger_is_complete(keys, end)?;
                 self.strangers_are_out(founding, end)?;
                 Arc::new(applied)
             }
         };
-        self.matters_once(founding, end, &applied);
-        self.erased_wholly(end)?;
         if end.is_in_common {
-            read.insert(end.replica.size(), applied);
+            read.insert(end.replica.size(), applied.clone());
         }
-        Ok(())
+        Ok(applied)
     }
 
     /// Reads the whole ledger, once for all promises. Returns what was applied, by origin.

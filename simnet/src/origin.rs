@@ -1,12 +1,7 @@
-//! An origin at work: it brings matters into the ledger through the shipped outbox, sends what waits, and settles what is
-//! certified.
+//! The source of a node's commands: the load generator of capacity runs, or else the shipped site services.
 //!
-//! After a crash it knows from its catalogue ([`crate::matter`]) what it had taken, and goes on. What lost its place to
-//! another record is written again at the next free one, before the outbox forgets that it was rejected. What refers to
-//! something that the ledger does not have yet (a receipt to its disclosure, a revocation to its consent) is held until
-//! then.
-//!
-//! Sans-IO but for the engine: the driver carries [`Origin::due`] out.
+//! The generator writes [`crate::matter`]s through the shipped outbox, writes a command again after a tag conflict, and
+//! holds one back until what it refers to is certified. It is sans-IO; the driver carries out [`Origin::due`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -50,6 +45,7 @@ use crate::mutation::Mutation;
 use crate::network::Host;
 use crate::oracle::Oracle;
 use crate::plan::Size;
+use crate::services::Services;
 
 /// Commands in one submission.
 const SUBMIT_COMMANDS_MAX: usize = 32;
@@ -93,8 +89,19 @@ pub struct Workload {
 }
 
 impl Workload {
+    /// When a process that has just started begins with item `number`. At a slow pace, new nodes do not all begin at once.
+    pub(crate) fn first(&self, number: u32, is_new: bool, rng: &mut ChaCha8Rng) -> UnixMillis {
+        match self.day_ms {
+            Some(_) => self.next(number, true_time(), rng),
+            None if is_new && self.pause_ms_max >= FIELD_PAUSE_MS => {
+                true_time().plus_ms(rng.random_range(0..self.pause_ms_max))
+            }
+            None => true_time(),
+        }
+    }
+
     /// When matter `number` comes in, the one before having come now.
-    fn next(&self, number: u32, now: UnixMillis, rng: &mut ChaCha8Rng) -> UnixMillis {
+    pub(crate) fn next(&self, number: u32, now: UnixMillis, rng: &mut ChaCha8Rng) -> UnixMillis {
         let Some(until_ms) = self.day_ms else {
             return now.plus_ms(rng.random_range(PAUSE_MS_MIN..=self.pause_ms_max));
         };
@@ -133,6 +140,8 @@ pub struct Origin {
     /// answer may come when its asker has ended.
     submission: u64,
     under_way: Option<Vec<Submission>>,
+    /// If set, these write the node's commands and the generator is idle.
+    services: Option<Arc<Services>>,
 }
 
 /// What an origin of one life is made of.
@@ -158,18 +167,19 @@ struct Written {
 
 impl Origin {
     pub fn open(setup: OriginSetup<'_>) -> Result<Self, OutboxError> {
+        Self::open_with(setup, None)
+    }
+
+    pub(crate) fn open_with(setup: OriginSetup<'_>, services: Option<Arc<Services>>) -> Result<Self, OutboxError> {
         let OriginSetup { identity, engine, replica, keys, oracle, mut rng, workload, size, mutation } = setup;
         let (federation, key) = (replica.federation(), identity.command.clone());
         let entropy = if mutation == Some(Mutation::ReuseSequence) { 0 } else { rng.random() };
-        let outbox = Arc::new(Outbox::open(engine.clone(), federation, identity.node, key, entropy)?);
-        let matters = catalogue(&*engine);
-        // At a slow pace not all begin in the same moment.
-        let is_slow = matters.is_empty() && workload.pause_ms_max >= FIELD_PAUSE_MS;
-        let register_at = match workload.day_ms {
-            Some(_) => workload.next(begun(&matters), true_time(), &mut rng),
-            None if is_slow => true_time().plus_ms(rng.random_range(0..workload.pause_ms_max)),
-            None => true_time(),
+        let outbox = match &services {
+            Some(services) => services.site.base.commands.outbox().clone(),
+            None => Arc::new(Outbox::open(engine.clone(), federation, identity.node, key, entropy)?),
         };
+        let matters = catalogue(&*engine);
+        let register_at = workload.first(begun(&matters), matters.is_empty(), &mut rng);
         Ok(Self {
             host: identity.host,
             site: identity.site.clone(),
@@ -192,8 +202,13 @@ impl Origin {
             submit_at: UnixMillis(0),
             submission: now_us(),
             under_way: None,
+            services,
             engine,
         })
+    }
+
+    pub(crate) fn services(&self) -> Option<&Arc<Services>> {
+        self.services.as_ref()
     }
 
     /// To look at from outside.

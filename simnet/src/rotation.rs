@@ -102,7 +102,9 @@ impl Driver {
         }
         let (federation, sealing) = (self.replica.federation(), me.join.join.keys.sealing);
         let public = NextKeys::sign(federation, &me.node, sealing, next.each_ref()).to_bytes();
-        if let Err(error) = self.origin.begin(About::NextKeys { change, public }) {
+        if let Some(services) = self.services() {
+            services.submit_once(kernel::KIND_KEYS, public).err().inspect(|error| services.judge(error));
+        } else if let Err(error) = self.origin.begin(About::NextKeys { change, public }) {
             self.cannot(&error);
         }
     }

@@ -1,11 +1,12 @@
-//! Retrievals that a node serves: the shipped [`HolderSession`] decides, this carries out. The simulator's counterpart of
-//! `federation`'s `net::serve` and of the `node` crate's `host`.
+//! Retrievals that a node serves. The shipped [`HolderSession`] runs the protocol and the site's holder service decides;
+//! this carries their outputs out, as `federation`'s `net::serve` does in the node.
 //!
-//! Rulings, the disclosure and the receipt answer in the order in which they were asked for, each once the disk has what
-//! it rests on. Each frame that tells something of an examination is shown to the world's [`crate::truth`] as it leaves.
+//! Rulings, the disclosure and the receipt are answered in the order of their requests. Each frame that reveals something
+//! of a study is shown to [`crate::truth`] as it leaves.
 
 use std::time::Duration;
 
+use futures::channel::oneshot;
 use openraft::AsyncRuntime;
 use rand::Rng;
 use tessera_consensus::clock::Clocks;
@@ -16,14 +17,16 @@ use tessera_federation::deciding::{self, Present};
 use tessera_federation::history::{self, Cause, Problem};
 use tessera_federation::machine;
 use tessera_federation::retrieve::frame::Frame;
-use tessera_federation::retrieve::wire::v1::{Challenge, RefusalCode, RetrievalRequest, Seen, ToHolder, ToRequester};
+use tessera_federation::retrieve::wire::v1::{
+    Challenge, RefusalCode, RetrievalRequest, Seen, SignedReceipt, ToHolder, ToRequester,
+};
 use tessera_federation::retrieve::{
-    Allowed, Facts, FrameToRequester, HolderInput, HolderOutput, HolderSession, HolderView, Identity, Outcome,
-    RequesterRecord, Ruling,
+    Allowed, Facts, FrameToRequester, HolderInput, HolderOutput, HolderSession, HolderView, Identity, NewDisclosure,
+    Outcome, RequesterRecord, Ruling,
 };
 use tessera_federation::wire::v1::{AMENDMENT, CONSENT, ERASURE, REVOCATION, ReceiptPublic, UNLINK};
 use tessera_policy::{Decision, ReleaseState};
-use tessera_storage::engine::{EngineError, Ticket};
+use tessera_storage::engine::{EngineError, Table, Ticket};
 
 use crate::clock::{now_us, true_time};
 use crate::driver::{Driver, Event, Task};
@@ -39,6 +42,10 @@ use crate::timeline::PointKind;
 use crate::transport::{Outgoing, Wire};
 use crate::truth::Door;
 
+mod site;
+
+pub(crate) use site::AccessState;
+
 /// A session looks at the clock at least this often.
 pub const SESSION_TICK_MS: u64 = 500;
 
@@ -49,8 +56,10 @@ pub struct Served {
     wire: Wire,
     /// What was decided on.
     shown: Option<(Examination, StudyMatter)>,
-    /// The matter that is its disclosure, and whether the disk was seen to have it.
-    disclosure: Option<(u32, bool)>,
+    /// Where its disclosure is stored, and whether the disk was seen to have it.
+    disclosure: Option<(Table, Vec<u8>, bool)>,
+    /// Ends when the site has answered this session's newest question. Answers keep their order.
+    last_question: Option<oneshot::Receiver<()>>,
     /// Since when its own ledger says that nothing may go on leaving, and which ledger that was.
     closed_here: Option<UnixMillis>,
     looked_at: Option<(LedgerSize, LedgerSize)>,
@@ -134,6 +143,10 @@ impl Driver {
 
     /// What this node believes of the time and of its own knowledge.
     fn present(&self) -> Present {
+        if let Some(services) = self.services() {
+            let (now, age_ms) = (services.site.disclosure.holder.now(), services.site.base.clock.freshness_ms());
+            return Present { now, age_ms, limit_ms: self.founding.domain.freshness_limit_ms };
+        }
         let (clocks, present) = (self.clock.read(), self.hospital.present(self.clock.read()));
         match self.mutation {
             Some(Mutation::FreshnessFromWallClock) => {
@@ -167,6 +180,7 @@ impl Driver {
             wire: Wire::default(),
             shown: None,
             disclosure: None,
+            last_question: None,
             closed_here: None,
             looked_at: None,
             lane: Ticket::ZERO,
@@ -192,6 +206,10 @@ impl Driver {
             _ => None,
         };
         let echoed = echoed.filter(|_| self.mutation == Some(Mutation::IgnoresWhatOthersSaw));
+        if let Some(services) = self.services() {
+            let view = site::MutatedView { holder: &services.site.disclosure.holder, driver: self, echoed };
+            return served.session.step(self.present().now, input, &view);
+        }
         let view = Sight { replica, hospital, clocks, mutation: self.mutation, founding, echoed };
         served.session.step(self.present().now, input, &view)
     }
@@ -236,7 +254,8 @@ impl Driver {
         // The crosswalk of a simulated hospital is what the ledger has of it.
         let concerns = |kind| matches!(kind, CONSENT | REVOCATION | AMENDMENT | ERASURE | UNLINK);
         let in_ledger: u64 = counts.iter().filter(|(kind, _)| concerns(*kind)).map(|(_, count)| count).sum();
-        let rules = in_ledger + self.retrievals.taken_back + self.origin.amended();
+        let generated = in_ledger + self.retrievals.taken_back + self.origin.amended();
+        let rules = self.services().map_or(generated, |services| services.site.base.changes.current().access);
         let concerns = std::mem::replace(&mut self.retrievals.changes_told, rules) != rules;
         let numbers: Vec<u64> = self.retrievals.served.keys().copied().collect();
         numbers.into_iter().for_each(|number| self.served(number, HolderInput::StateChanged { concerns }));
@@ -302,9 +321,18 @@ impl Driver {
     /// The checks look at what leaves.
     fn leaves(&self, served: &mut Served, frame: &Outgoing) {
         let (true, Some((_, study))) = (frame.shows, served.shown) else { return };
-        let (state, since) = state_of(self.origin.matters(), &study);
-        if let Some((matter, seen @ false)) = &mut served.disclosure {
-            *seen = self.ledger_probe.durable(CATALOGUE, &matter.to_be_bytes()).is_some();
+        let withdrawn = match self.services().map(|services| &services.witness) {
+            Some(witness) => {
+                let unlinked = witness.unlinked_since(self.host, study.patient);
+                witness.withdrawn_since(self.host, &study.record).into_iter().chain(unlinked).min()
+            }
+            None => {
+                let (state, since) = state_of(self.origin.matters(), &study);
+                (state == ReleaseState::Withdrawn).then_some(since)
+            }
+        };
+        if let Some((table, key, seen @ false)) = &mut served.disclosure {
+            *seen = self.ledger_probe.durable(table, key).is_some();
         }
         let door = Door { patient: study.patient, holder: self.host, requester: served.peer };
         let here = (self.replica.size(), self.replica.certified_size());
@@ -316,8 +344,8 @@ impl Driver {
         }
         self.truth.leaves(Leaving {
             door,
-            disclosure_is_durable: served.disclosure.is_some_and(|(_, durable)| durable),
-            withdrawn: (state == ReleaseState::Withdrawn).then_some(since),
+            disclosure_is_durable: served.disclosure.as_ref().is_some_and(|(.., durable)| *durable),
+            withdrawn,
             closed_here: served.closed_here,
             certified: self.replica.certificate().map_or(UnixMillis(0), |newest| newest.time()),
         });
@@ -334,11 +362,18 @@ impl Driver {
                 HolderOutput::Resume => served.wire.resume(),
                 HolderOutput::DiscardUnsent => served.wire.discard(),
                 HolderOutput::CatchUp { note, .. } => self.hear_of(note),
+                HolderOutput::Decide(facts) if self.services().is_some() => self.ask_for_ruling(number, served, &facts),
                 HolderOutput::Decide(facts) => self.decide(number, served, &facts),
                 HolderOutput::WriteDisclosure(disclosure)
                     if !self.retrievals.desk.discloses(self.clock.steady(), &disclosure) =>
                 {
                     self.answer(number, served, Ticket::ZERO, HolderInput::DisclosedTooMuch);
+                }
+                HolderOutput::WriteDisclosure(disclosure) if self.services().is_some() => {
+                    self.record_disclosure(number, served, NewDisclosure::clone(&disclosure));
+                }
+                HolderOutput::WriteReceipt(receipt) if self.services().is_some() => {
+                    self.record_receipt(number, served, SignedReceipt::clone(&receipt));
                 }
                 HolderOutput::WriteDisclosure(disclosure) => {
                     let me = self.founding.identity(self.host).node;
@@ -346,7 +381,7 @@ impl Driver {
                     let id = public.disclosure;
                     match self.origin.begin(About::Disclosure(public)) {
                         Ok((matter, ticket)) => {
-                            served.disclosure = Some((matter, false));
+                            served.disclosure = Some((CATALOGUE, matter.to_be_bytes().to_vec(), false));
                             let early = self.mutation == Some(Mutation::DiscloseAfterFirstByte);
                             let ticket = if early { Ticket::ZERO } else { ticket };
                             self.answer(number, served, ticket, HolderInput::DisclosureDurable(id));

@@ -10,6 +10,11 @@ const RUNS_MAX: usize = 200;
 
 /// The smallest failing run that was found; the given one if nothing can be left out.
 pub fn shrink(failed: Report) -> Report {
+    shrink_with(failed, run)
+}
+
+/// [`shrink`] for a report that `run` produced.
+pub fn shrink_with(failed: Report, run: fn(&Plan) -> Report) -> Report {
     let Some(promise) = failed.record.breaches.first().map(|breach| breach.promise) else { return failed };
     let breaks = |plan: &Plan| {
         let report = run(plan);

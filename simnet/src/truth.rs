@@ -127,6 +127,11 @@ impl Truth {
         self.note(denial, door, true, UnixMillis(u64::MAX / 2));
     }
 
+    /// A denial that ends with the grant whose terms it copies.
+    pub(crate) fn denied_until(&self, denial: ConsentId, door: Door, until: UnixMillis) {
+        self.note(denial, door, true, until);
+    }
+
     fn note(&self, consent: ConsentId, door: Door, denies: bool, until: UnixMillis) {
         let word = Word { door, denies, until, told_holder: None };
         lock(&self.known).words.entry(consent).or_insert(word);
@@ -219,7 +224,7 @@ impl Truth {
         let (known, now) = (lock(&self.known), true_time());
         let past = |since: Option<&UnixMillis>, grace_ms: u64| since.is_some_and(|since| now.since(*since) > grace_ms);
         let denies = |(id, word): (&ConsentId, &Word)| {
-            let revoked = known.revoked.contains_key(id);
+            let revoked = known.revoked.contains_key(id) || now.plus_ms(SKEW_MS) > word.until;
             word.denies && word.door.concerns(door) && past(known.certified.get(id), grace_ms) && !revoked
         };
         if known.words.iter().any(denies) {

@@ -9,12 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
-use openraft::async_runtime::watch::WatchReceiver;
 use openraft_rt_sim::SimRuntime;
+use tessera_consensus::Epoch;
 use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
 use tessera_consensus::keys::remembered::Remembering;
 use tessera_consensus::recovery::Decision;
-use tessera_consensus::{Epoch, LedgerIndex};
 use tessera_policy::Rules;
 
 use crate::clock::{now_us, true_time};
@@ -22,18 +21,18 @@ use crate::commons::Commons;
 use crate::founding::Founding;
 use crate::journal::{Journal, Promise, Record};
 use crate::linear::clients::Asked;
-use crate::matter::begun;
 use crate::network::{Cut, Host, Network};
 use crate::node::{Node, Surroundings};
-use crate::oracle::{NodeEnd, Oracle};
-use crate::origin::entry_counts;
+use crate::oracle::Oracle;
 use crate::pace::Measured;
 use crate::people::{Doors, People};
 use crate::plan::{Contract, Fault, Plan, Timed, Who};
+use crate::services::Witness;
 use crate::timeline::{Sample, Standing, Timeline, Trouble};
 use crate::truth::Truth;
 
 mod changing;
+mod conclusion;
 mod membership;
 mod operators;
 
@@ -66,13 +65,23 @@ impl Report {
     }
 }
 
-/// Runs `plan` from beginning to end on simulated time.
+/// Runs `plan` from beginning to end on simulated time. Every node runs the shipped site services.
 pub fn run(plan: &Plan) -> Report {
+    simulate(plan, true)
+}
+
+/// Runs `plan` with a load generator in place of the site services. It is faster and smaller, for measuring the ledger
+/// with hundreds of sites, and says nothing about the workflows.
+pub fn run_capacity(plan: &Plan) -> Report {
+    simulate(plan, false)
+}
+
+fn simulate(plan: &Plan, has_services: bool) -> Report {
     let journal = Journal::default();
     let mut runtime = SimRuntime::with_seed(plan.seed);
     let _remembering = Remembering::begin();
     let (simulated_ms, asked, measured) = runtime.block_on(async {
-        let mut world = World::new(plan.clone(), journal.clone());
+        let mut world = World::new(plan.clone(), journal.clone(), has_services);
         world.live().await;
         world.sample();
         world.end();
@@ -220,10 +229,12 @@ struct World {
     said: BTreeSet<Host>,
     /// Whether the operators have agreed on the next version of the protocol.
     begins_protocol: bool,
+    /// Set if the nodes run the shipped services.
+    witness: Option<Arc<Witness>>,
 }
 
 impl World {
-    fn new(plan: Plan, journal: Journal) -> Self {
+    fn new(plan: Plan, journal: Journal, has_services: bool) -> Self {
         let founding = Arc::new(Founding::new(&plan));
         let newcomers = founding.newcomers.clone();
         let network = Network::new(plan.seed, plan.size, plan.lines.clone(), newcomers, journal.clone());
@@ -242,7 +253,9 @@ impl World {
             rules: Arc::new(Rules::federation_default().expect("the shipped rules")),
             plan: plan.clone(),
         };
-        let nodes = plan.size.hosts().map(|host| (host, Node::new(host, surroundings.clone()))).collect();
+        let witness = has_services.then(|| Arc::new(Witness::new(&plan, founding.clone(), truth.clone())));
+        let node = |host| (host, Node::with_services(host, surroundings.clone(), witness.clone()));
+        let nodes = plan.size.hosts().map(node).collect();
         let people = People::new(doors, truth, journal.clone());
         let (timeline, agenda) = (journal.timeline(), Agenda::default());
         let core = plan.size.hosts().filter(|host| plan.size.is_core(*host)).collect();
@@ -260,6 +273,7 @@ impl World {
             changes: 0,
             said: BTreeSet::new(),
             begins_protocol: false,
+            witness,
         }
     }
 
@@ -710,64 +724,6 @@ impl World {
         let size = |node: &Node| node.running().map_or("down".into(), |running| running.replica.size().0.to_string());
         let sizes: Vec<String> = self.nodes.values().map(size).collect();
         format!("ledgers of {} entries", sizes.join(", "))
-    }
-
-    /// All matters took effect, all ledgers are equally long and certified to their ends by the present core.
-    fn is_quiet(&self) -> bool {
-        if self.people.on_their_way() > 0 {
-            return false;
-        }
-        let mut sizes = BTreeSet::new();
-        for node in self.members() {
-            let Some(running) = node.running() else { return false };
-            sizes.insert(running.replica.size());
-            let certified = running.replica.certificate().map(|certificate| *certificate.checkpoint());
-            let is_certified = certified.is_some_and(|certified| {
-                // By the core that signs now, which may be a new one.
-                certified.size == running.replica.size() && Some(certified.epoch) == node.signs_in()
-            });
-            // Sealed bodies that did not come with their entries. What followers have in common has them all.
-            let lacks = || !running.replica.lacking(LedgerIndex(0), 1).is_ok_and(|lacking| lacking.is_empty());
-            if sizes.len() > 1 || !is_certified || running.outbox.waiting() > 0 || running.core.is_some() && lacks() {
-                return false;
-            }
-        }
-        // Last, for it reads much.
-        self.members().map(Node::matters).all(|matters| {
-            begun(&matters) >= self.plan.commands && matters.values().all(|matter| self.oracle.is_over(matter))
-        })
-    }
-
-    fn conclude(&mut self) {
-        self.nodes.values().for_each(Node::report_panics);
-        if !self.is_quiet() {
-            let what = format!(
-                "after {} s all is not done: {}, {} people are on their way",
-                self.plan.patience_ms / 1000,
-                self.sizes(),
-                self.people.on_their_way()
-            );
-            self.journal.breach(Promise::Liveness, what);
-        }
-        let ends: Vec<NodeEnd> = self
-            .members()
-            .filter_map(|node| {
-                let running = node.running()?;
-                if running.core.as_ref().is_some_and(|core| core.raft().metrics().borrow_watched().purged.is_some()) {
-                    self.journal.event("Raft log shortened", &[&node.host.bytes()]);
-                }
-                let (replica, waiting) = (running.replica.clone(), running.outbox.waiting());
-                let is_in_common = !self.plan.size.is_core(node.host);
-                Some(NodeEnd { host: node.host, replica, is_in_common, waiting, matters: node.matters() })
-            })
-            .collect();
-        self.oracle.conclude(&self.founding, &ends);
-        self.protocol_has_begun(&ends[0]);
-        self.people.truth.convicted(ends[0].replica.view(), &self.founding);
-        if !self.journal.has_breaches() {
-            let applied = entry_counts(ends[0].replica.view());
-            self.journal.tell(&format!("all is certified everywhere: {}; {applied}", self.sizes()));
-        }
     }
 
     fn end(&mut self) {

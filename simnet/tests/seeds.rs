@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use tessera_simnet::mutation::{TRIALS, find};
 use tessera_simnet::plan::{Fault, Plan, Size, kinds};
-use tessera_simnet::world::{Report, run};
+use tessera_simnet::world::{Report, run, run_capacity};
 
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=4;
 const SWARM_SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
@@ -53,6 +53,15 @@ const NEWEST_REGRESSIONS: [(u64, &str); 6] = [
     (5111, "an outbox took a change of keys for rejected that was not the newest when its ledger had come again"),
     (4500, "a core node that had to end, misled by its leader, was expected to take images"),
     (9580, "an old copy was expected to show what its hospital had erased since"),
+];
+
+/// The same among the faults of the site services.
+const SERVICE_REGRESSIONS: [(u64, &str); 5] = [
+    (7, "after a recovery of the core, the removal of a link overtook the link, which then stayed in force"),
+    (15, "a core node without a certificate charged lookups to another day's budget"),
+    (58, "records relied on a presence that a recovery discarded, and nobody found them"),
+    (86, "a holder allowed a record that a correction replaced while it was deciding"),
+    (126, "an erasure was reported as done already while the replica was being downloaded again"),
 ];
 
 fn must_pass(report: &Report) {
@@ -117,7 +126,17 @@ fn faults_that_were_found_stay_mended() {
     let newest = |(seed, what)| (Plan::swarm(seed, Size { core: 4, members: 4 }, 1), what);
     let earlier = first_pages.into_iter().chain(swarms).chain(LATER_REGRESSIONS.map(later));
     for (plan, what) in earlier.chain(LATEST_REGRESSIONS.map(latest)).chain(NEWEST_REGRESSIONS.map(newest)) {
-        let (report, seed) = (run(&plan), plan.seed);
+        // They were found with the load generator, so only that run has the same sequence of events.
+        for (report, seed) in [(run_capacity(&plan), plan.seed), (run(&plan), plan.seed)] {
+            assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
+        }
+    }
+}
+
+#[test]
+fn faults_of_the_site_services_stay_fixed() {
+    for (seed, what) in SERVICE_REGRESSIONS {
+        let report = run(&Plan::swarm(seed, Size { core: 4, members: 4 }, 1));
         assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
     }
 }

@@ -9,6 +9,7 @@ use std::error::Error;
 use tessera_consensus::certify::{self, CosignResult, ReplyFault};
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SigningGuard};
 use tessera_consensus::follow::{self, News};
+use tessera_consensus::kernel::KIND_EVIDENCE;
 use tessera_storage::engine::{Batch, EngineError};
 
 use super::{Driver, Event, Task};
@@ -79,7 +80,12 @@ impl Driver {
             }
             certify::Output::Evidence(evidence) => {
                 self.accuse(Some(evidence.accused()), Promise::NothingForged, &"it signed what no honest node signs");
-                if let Err(error) = self.origin.begin(About::Evidence { public: evidence.to_bytes() }) {
+                if let Some(services) = self.services() {
+                    services
+                        .submit_once(KIND_EVIDENCE, evidence.to_bytes())
+                        .err()
+                        .inspect(|error| services.judge(error));
+                } else if let Err(error) = self.origin.begin(About::Evidence { public: evidence.to_bytes() }) {
                     self.cannot(&error);
                 }
             }

@@ -110,6 +110,7 @@ impl Driver {
     /// The ledger here goes up to there now.
     fn has_come_to(&mut self, checkpoint: Checkpoint, tasks: &mut VecDeque<Task>) {
         self.oracle.applied(self.host, checkpoint);
+        self.tell_site_of_ledger();
         self.admit();
         let frontier = self.replica.frontier();
         match self.believed_core() {

@@ -25,6 +25,8 @@ const TICK_MS: u64 = 50;
 /// And where nothing was certified for [`CALM_MS`].
 const CALM_TICK_MS: u64 = 250;
 const CALM_MS: u64 = 1_000;
+/// An idle node still notices a fault that begins, such as a flood.
+const IDLE_TICK_MS: u64 = 1_000;
 
 /// Where packets for a driver come in.
 pub struct Inlet {
@@ -106,6 +108,7 @@ impl Driver {
                 driver.handle(event);
             }
             if driver.has_ended.get() {
+                driver.services().into_iter().for_each(|services| services.stop());
                 return;
             }
             pause_ms = driver.catch_up();
@@ -153,7 +156,11 @@ impl Driver {
         if certifies || self.health.has_failed() || self.health.floods() || retrieves {
             return ticked.plus_ms(TICK_MS);
         }
-        let parts = [self.follower.due(ticked), self.origin.due_at(), self.hospital.floor_due_at()];
+        let generator = match self.services() {
+            Some(_) => ticked.plus_ms(IDLE_TICK_MS),
+            None => self.origin.due_at().min(self.hospital.floor_due_at()),
+        };
+        let parts = [self.follower.due(ticked), generator];
         let calm = self.core.is_some().then(|| ticked.plus_ms(CALM_TICK_MS));
         let keys = self.asking.as_ref().map(|asking| asking.until);
         let awaited = self.lobby.awaited.iter().map(|awaited| awaited.until);

@@ -22,9 +22,14 @@ const TAKING_MS_MAX: u64 = 5_000;
 impl Oracle {
     /// `host` takes what comes in. `since`: from when on it could.
     pub fn goes_on(&self, host: Host, since: UnixMillis, matters: &Catalogue, plan: &Plan) {
+        self.keeps_ingesting(host, since, begun(matters), plan);
+    }
+
+    /// The same for a node that has done `steps` of its workload.
+    pub(crate) fn keeps_ingesting(&self, host: Host, since: UnixMillis, steps: u32, plan: &Plan) {
         let idle_ms = lock(&self.seen).taken.get(&host).map_or(since, |taken| since.max(*taken));
         let idle_ms = true_time().since(idle_ms);
-        if begun(matters) < plan.commands && idle_ms > plan.idle_ms_max() + TAKING_MS_MAX {
+        if steps < plan.commands && idle_ms > plan.idle_ms_max() + TAKING_MS_MAX {
             let what = format!("{host} has taken nothing for {idle_ms} ms");
             self.journal.breach(Promise::CutOffNotShutDown, what);
         }

@@ -73,8 +73,8 @@ impl Truth {
         if !disclosure_is_durable {
             breach(format!("images leave {whom} before the disclosure is written down"));
         }
-        if withdrawn.is_some_and(|since| true_time().since(since) > HANDED_OVER_MS) {
-            breach(format!("images leave {whom}, though the examination was withdrawn"));
+        if let Some(ago_ms) = withdrawn.map(|since| true_time().since(since)).filter(|ms| *ms > HANDED_OVER_MS) {
+            breach(format!("images leave {whom}, though the examination was withdrawn {ago_ms} ms ago"));
         }
         self.ends_when_told(&whom, closed_here);
         let age_ms = true_time().since(certified);

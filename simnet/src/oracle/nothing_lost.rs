@@ -6,12 +6,12 @@
 use tessera_consensus::replica::ReplicaError;
 use tessera_consensus::wire::v1::Leaf;
 use tessera_consensus::{Hash, LedgerIndex};
+use tessera_federation::blind::IdentifierKey;
 use tessera_federation::history::{self, Cause};
 use tessera_federation::machine;
 use tessera_federation::wire::v1::{AMENDMENT, STUDY};
 
 use super::{Entry, NodeEnd, Oracle, Seen};
-use crate::founding::Founding;
 use crate::journal::Promise;
 use crate::network::Host;
 use crate::runtime::lock;
@@ -47,6 +47,13 @@ impl Oracle {
         }
     }
 
+    /// Every workload step that was acknowledged is among the first `steps`, which the site still has.
+    pub(crate) fn steps_kept(&self, host: Host, steps: u32) {
+        if let Some((_, lost)) = lock(&self.seen).acknowledged.range((host, steps)..=(host, u32::MAX)).next() {
+            self.journal.breach(Promise::NothingLost, format!("{host} lost step {lost} after acknowledging it"));
+        }
+    }
+
     /// An entry has its sealed body until that is erased, and is the command that its origin has a receipt for.
     pub(super) fn entry_is_kept(&self, Entry { host, index, row, command, is_gone }: &Entry, seen: &Seen) {
         let breach = |what| self.journal.breach(Promise::NothingLost, what);
@@ -60,13 +67,13 @@ impl Oracle {
 
     /// This replica has every entry that an origin has a receipt for, and patients' histories from it hold what all
     /// sites registered, and nothing unreadable.
-    pub(super) fn ledger_is_complete(&self, founding: &Founding, end: &NodeEnd) -> Result<(), ReplicaError> {
+    pub(super) fn ledger_is_complete(&self, keys: &[IdentifierKey], end: &NodeEnd) -> Result<(), ReplicaError> {
         let (host, known) = (end.host, end.replica.size());
         let breach = |what| self.journal.breach(Promise::NothingLost, what);
         if let Some((index, _)) = lock(&self.seen).receipts.iter().find(|(index, _)| !known.contains(**index)) {
             breach(format!("{host} lacks entry {}, of which an origin has a receipt", index.0));
         }
-        let history = history::look_up(&end.replica, &founding.patients)?;
+        let history = history::look_up(&end.replica, keys)?;
         let (erased, problems): (Vec<_>, Vec<_>) =
             history.problems.iter().partition(|problem| problem.cause == Cause::Erased);
         if let Some(problem) = problems.first() {

@@ -37,7 +37,7 @@ impl Seen {
 }
 
 /// What an old copy is told of things that its earlier life has written already.
-const REPEATED: [Rejection; 7] = [
+pub(crate) const REPEATED: [Rejection; 7] = [
     Rejection::NO_CHANGE,
     rejections::TAG_TAKEN,
     rejections::PRESENCE_TAKEN,

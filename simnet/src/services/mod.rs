@@ -1,0 +1,272 @@
+//! Runs the shipped site services ([`tessera_site`]) on a simulated node.
+//!
+//! - `runtime`, `peers`, `archive`: the site's ports on simulated time, links and disks
+//! - `workload`: what modalities and operators do at the hospital
+//! - `desk`, `fetch`: what patients and physicians ask for
+//! - `witness`: what the run has seen from outside the nodes
+//! - `checks`: what must hold of a site while it runs and at the end
+//!
+//! The services run as async tasks. The node's [`Driver`](crate::driver::Driver) carries the retrieval sessions, and the
+//! tasks reach it through [`Request`]s.
+
+mod archive;
+mod checks;
+mod desk;
+mod fetch;
+mod operator;
+mod peers;
+mod runtime;
+mod witness;
+mod workload;
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+
+use futures::channel::{mpsc, oneshot};
+use rand::Rng;
+use rand_chacha::ChaCha8Rng;
+use tessera_consensus::Lane;
+use tessera_consensus::replica::Replica;
+use tessera_consensus::wire::v1::Kind;
+use tessera_federation::outbox::Outbox;
+use tessera_federation::retrieve::{Failure, HolderInput, Intent, Summary};
+use tessera_policy::Role;
+use tessera_site::catalogue::Catalogue;
+use tessera_site::clock::SharedClock;
+use tessera_site::store::{Prefix, Store, VAULT, Vault};
+use tessera_site::submission::CommandContext;
+use tessera_site::{Caller, LocalSite, Ports, Site, SiteConfig, SiteError, SiteSetup, StorageError};
+use tessera_storage::engine::{Batch, Table, Ticket};
+
+pub(crate) use archive::store_copy;
+pub(crate) use witness::{Promised, Witness, patient_of};
+pub(crate) use workload::steps_done;
+
+use crate::clock::MachineClock;
+use crate::driver::Event;
+use crate::fetching::{Fetched, Order};
+use crate::founding::Identity;
+use crate::journal::Promise;
+use crate::mutation::Mutation;
+use crate::network::Host;
+use crate::node::{DiskHealth, SimCore, Surroundings};
+use crate::plan::stream;
+use crate::runtime::{Life, lock};
+use crate::serving::AccessState;
+
+/// The simulated hospital's own notes: how far its workload has come, and what its operator has left to do.
+const NOTES: Table = "workload";
+/// The tables of a site's engine, besides the outbox.
+pub(crate) const TABLES: [Table; 4] =
+    [tessera_site::catalogue::CATALOGUE, tessera_site::catalogue::copies::COPIES, VAULT, NOTES];
+
+const QUIET_PERIOD_MS: u64 = 200;
+const DAY_MS: u64 = 86_400_000;
+
+/// What a site's task needs from the driver.
+pub(crate) enum Request {
+    /// Run a retrieval session for the site.
+    Transfer {
+        intent: Box<Intent>,
+        done: oneshot::Sender<Result<Summary, Failure>>,
+    },
+    /// Ask a holder directly, as a node would that does not run the shipped checks.
+    DishonestFetch {
+        order: Order,
+        answer: oneshot::Sender<Fetched>,
+    },
+    /// The holder service has answered a session. `before` is the state when a decision began.
+    Answered {
+        session: u64,
+        input: Box<HolderInput>,
+        before: Option<AccessState>,
+    },
+    AccessChanged,
+    /// An error that only a faulty or full disk excuses.
+    Failed(Promise, String),
+}
+
+/// Carries [`Request`]s to the driver.
+pub(crate) struct Mailbox {
+    requests: Mutex<VecDeque<Request>>,
+    events: mpsc::UnboundedSender<Event>,
+}
+
+impl Mailbox {
+    pub fn post(&self, request: Request) {
+        lock(&self.requests).push_back(request);
+        // This fails only when the process has ended.
+        let _ = self.events.unbounded_send(Event::Sooner);
+    }
+
+    pub fn take(&self) -> Option<Request> {
+        lock(&self.requests).pop_front()
+    }
+}
+
+/// What one process of a node gives its site.
+pub(crate) struct Process<'a> {
+    pub identity: &'a Identity,
+    pub world: &'a Surroundings,
+    pub witness: &'a Arc<Witness>,
+    pub replica: &'a Arc<Replica>,
+    pub core: Option<SimCore>,
+    pub clock: &'a MachineClock,
+    pub health: &'a Arc<DiskHealth>,
+    pub life: &'a Life,
+    /// How many processes the node has had before.
+    pub run: u32,
+    pub events: mpsc::UnboundedSender<Event>,
+}
+
+/// A site's storage, which is opened before Raft because the clock is loaded from it.
+pub(crate) struct Storage {
+    catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+}
+
+impl Storage {
+    pub fn open(host: Host, replica: &Replica, seed: u64, run: u32) -> Self {
+        let catalogue = Catalogue::new(replica.engine().clone());
+        let site_key = stream(seed, &format!("site key of {host}")).random();
+        let nonces = runtime::fork(&mut stream(seed, &format!("nonces of {host}, run {run}")));
+        let store = Store::new(catalogue.engine().clone(), Vault::new(&site_key, replica.federation(), nonces));
+        Self { catalogue, store }
+    }
+}
+
+/// One process's site.
+pub(crate) struct Services {
+    host: Host,
+    pub site: Arc<Site>,
+    pub mailbox: Arc<Mailbox>,
+    pub witness: Arc<Witness>,
+    pub peers: Arc<peers::SimulatedPeers>,
+    runtime: Arc<runtime::SimulatedRuntime>,
+    world: Arc<Surroundings>,
+    health: Arc<DiskHealth>,
+}
+
+fn site_config(identity: &Identity) -> SiteConfig {
+    let (id, legal_name) = (identity.site.clone(), identity.join.join.sites[0].legal_name.clone());
+    SiteConfig {
+        sites: vec![LocalSite { issuer: id.as_str().to_uppercase(), id, legal_name }],
+        shared_issuers: witness::SHARED_ISSUERS.map(str::to_owned).to_vec(),
+        quiet_period_ms: QUIET_PERIOD_MS,
+        consent_code_days: 30,
+        working_copy_ms: 3 * DAY_MS,
+    }
+}
+
+impl Services {
+    /// Opens the site, and starts its workers and the hospital's workload.
+    pub fn start(process: Process<'_>, storage: Storage, clock: SharedClock) -> Result<Arc<Self>, SiteError> {
+        let Process { identity, witness, replica, health, run, .. } = process;
+        let (host, world) = (identity.host, Arc::new(process.world.clone()));
+        let (mutation, Storage { catalogue, store }) = (world.plan.mutation, storage);
+        let mut rng = stream(world.plan.seed, &format!("site of {host}, run {run}"));
+        let config = site_config(identity);
+        catalogue.upgrade(&[(identity.site.clone(), config.default_site().issuer.clone())])?;
+        if mutation == Some(Mutation::ForgetsBudgets) {
+            let (budgets, mut batch) = (Prefix::Budgets as u8, Batch::new());
+            batch.delete_range(VAULT, [budgets], [budgets + 1]);
+            store.submit(batch)?;
+        }
+        let entropy = if mutation == Some(Mutation::ReuseSequence) { 0 } else { rng.random() };
+        let key = identity.command.clone();
+        let outbox = Outbox::open(store.engine().clone(), replica.federation(), identity.node, key, entropy)?;
+        let mailbox = Arc::new(Mailbox { requests: Mutex::default(), events: process.events.clone() });
+        let runtime = Arc::new(runtime::SimulatedRuntime::new(&process, runtime::fork(&mut rng)));
+        let peers = Arc::new(peers::SimulatedPeers::new(&process, world.clone()));
+        let outcomes = Arc::new(checks::OutcomeCheck::new(host, world.clone(), witness.clone()));
+        let archive =
+            Arc::new(archive::SimulatedArchive::new(catalogue.clone(), mailbox.clone(), process.clock.clone()));
+        let site = Arc::new(Site::open(SiteSetup {
+            config,
+            node: identity.node,
+            role: identity.role,
+            sealing: witness.sealing_key(host),
+            domain: peers.believed_domain(),
+            rules: world.rules.clone(),
+            replica: replica.clone(),
+            catalogue,
+            store,
+            outbox: Arc::new(outbox),
+            clock,
+            ports: Ports {
+                runtime: runtime.clone(),
+                peers: peers.clone(),
+                images: archive.clone(),
+                transfers: archive,
+            },
+            outcome_handler: Some(outcomes.clone()),
+        })?);
+        peers.attach(&site);
+        outcomes.attach(&site);
+        let services = Arc::new(Self {
+            host,
+            site,
+            mailbox,
+            witness: witness.clone(),
+            peers,
+            runtime,
+            world,
+            health: health.clone(),
+        });
+        services.start_tasks(rng);
+        Ok(services)
+    }
+
+    fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng) {
+        self.site.ledger_advanced();
+        self.site.start();
+        self.spawn(|this| async move {
+            let failure = this.site.supervisor.failure().await;
+            this.mailbox.post(Request::Failed(Promise::NothingLost, failure.to_string()));
+        });
+        self.spawn(|this| this.run_workload(rng));
+    }
+
+    /// Starts a task that ends with the process.
+    pub fn spawn<F: Future<Output = ()> + Send + 'static>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F) {
+        self.site.base.ports.runtime.spawn(Box::pin(task(self.clone())));
+    }
+
+    /// The process has ended by itself: none of the site's tasks runs again.
+    pub fn stop(&self) {
+        self.runtime.stop();
+    }
+
+    fn caller(&self) -> Caller {
+        Caller {
+            site: self.site.base.config.default_site().id.clone(),
+            user: "physician-1".into(),
+            role: Role::Physician,
+        }
+    }
+
+    /// Judges an operation's error. Refusals and outages are part of a run; errors of the site's own data are not.
+    pub fn judge(&self, error: &SiteError) {
+        let is_own_fault = match error {
+            SiteError::Storage(StorageError::OutboxFull(_)) => false,
+            SiteError::Storage(_) | SiteError::Identity(_) => true,
+            SiteError::Input(_) => error.code() != "input.unknown_site",
+            SiteError::Consent(_) => matches!(error.code(), "consent.rejected" | "consent.foreign_denial"),
+            _ => false,
+        };
+        if is_own_fault {
+            self.mailbox.post(Request::Failed(Promise::NothingLost, format!("{}: {error}", error.code())));
+        }
+    }
+
+    /// Queues a command about the federation's nodes, as the node's process does, unless this node has done so before.
+    pub fn submit_once(&self, kind: Kind, public: Vec<u8>) -> Result<Ticket, SiteError> {
+        let key = [b"submitted ", &kind.0.to_be_bytes()[..], blake3::hash(&public).as_bytes()].concat();
+        let (base, mut batch) = (&self.site.base, Batch::new());
+        if base.catalogue.view().get(NOTES, &key)?.is_some() {
+            return base.store.submit(batch);
+        }
+        batch.put(NOTES, key, []);
+        base.commands.enqueue(vec![CommandContext::None.draft(Lane::Urgent, kind, public, None)], batch)
+    }
+}

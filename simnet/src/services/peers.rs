@@ -1,0 +1,239 @@
+//! The site's peers port over the simulated network, and a core node's answers to blinded lookups. Every command that
+//! leaves a node, and every receipt that comes back, is shown to the oracle here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Duration;
+
+use futures::channel::oneshot;
+use futures::future::{self, BoxFuture};
+use openraft::AsyncRuntime;
+use tessera_consensus::follow::{FollowReply, FollowRequest};
+use tessera_consensus::raft::intake::SubmitResult;
+use tessera_consensus::wire::v1::Submission;
+use tessera_consensus::{LedgerIndex, NodeId};
+use tessera_federation::blind::oprf::Evaluator;
+use tessera_federation::blind::{OprfKeys, YearSeeds, found_oprf};
+use tessera_federation::outbox::{Settled, SubmitOutcome};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, HpkeSealed};
+use tessera_site::Site;
+use tessera_site::ports::{PeerError, PeerReply, Peers};
+use tessera_site::submission::CommandContext;
+
+use super::{Process, Services, Witness};
+use crate::driver::answers;
+use crate::founding::YEAR;
+use crate::journal::Promise;
+use crate::mutation::Mutation;
+use crate::network::{Host, Message};
+use crate::node::{SimCore, Surroundings};
+use crate::plan::stream;
+use crate::runtime::{NodeRuntime, lock};
+
+/// Shorter than libp2p's, because a simulated link loses whole messages that TCP would retransmit.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// Marks the call number of a [`Message::Answer`] that carries a [`BlindAnswer`] instead of a Raft reply.
+const BLIND_ANSWER: u64 = 1 << 63;
+/// A freshness limit that no run reaches.
+const TEN_YEARS_MS: u64 = 3_650 * super::DAY_MS;
+
+pub(crate) struct SimulatedPeers {
+    host: Host,
+    world: Arc<Surroundings>,
+    witness: Arc<Witness>,
+    core: Option<SimCore>,
+    site: OnceLock<Weak<Site>>,
+    /// Requests that await their reply, by number.
+    waiting: Mutex<BTreeMap<u64, oneshot::Sender<Message>>>,
+    /// Peers whose last request timed out. They stand for libp2p's closed connections.
+    silent: Mutex<BTreeSet<Host>>,
+}
+
+fn unsupported<T: Send + 'static>() -> PeerReply<'static, T> {
+    Box::pin(future::ready(Err(PeerError(
+        "simulated nodes prune nothing, and the core is founded with its keys".into(),
+    ))))
+}
+
+impl SimulatedPeers {
+    pub(super) fn new(process: &Process<'_>, world: Arc<Surroundings>) -> Self {
+        let (host, witness, core) = (process.identity.host, process.witness.clone(), process.core.clone());
+        Self { host, world, witness, core, site: OnceLock::new(), waiting: Mutex::default(), silent: Mutex::default() }
+    }
+
+    pub(super) fn attach(&self, site: &Arc<Site>) {
+        self.site.get_or_init(|| Arc::downgrade(site));
+    }
+
+    /// The founding parameters as the site is told them, which two mutations falsify.
+    pub(super) fn believed_domain(&self) -> DomainGenesis {
+        let mut domain = self.world.founding.domain.clone();
+        if self.world.plan.mutation == Some(Mutation::DecideOnStaleState) {
+            domain.freshness_limit_ms = TEN_YEARS_MS;
+        }
+        if let Some(seeds) = self.impostor() {
+            let founded = found_oprf(YEAR, &seeds, domain.oprf.budget, &[], &mut stream(0, "impostor"));
+            domain.oprf = founded.expect("nothing is sealed").0;
+        }
+        domain
+    }
+
+    /// The keys of a false core, whose proofs a member accepts under [`Mutation::ProofNotChecked`].
+    fn impostor(&self) -> Option<YearSeeds> {
+        let plan = &self.world.plan;
+        let is_deceived = plan.mutation == Some(Mutation::ProofNotChecked) && !plan.size.is_core(self.host);
+        is_deceived.then(|| YearSeeds::draw(&mut stream(plan.seed, "impostor")))
+    }
+
+    /// Takes a reply to one of the site's requests. Any other message is given back.
+    pub fn take_reply(&self, message: Message) -> Option<Message> {
+        let number = match message {
+            Message::Submitted { number, .. } => number,
+            Message::Answer { call, .. } | Message::Broken { call } if call & BLIND_ANSWER != 0 => call ^ BLIND_ANSWER,
+            other => return Some(other),
+        };
+        match lock(&self.waiting).remove(&number) {
+            Some(waiting) => drop(waiting.send(message)),
+            None => self.world.journal.event("late answer", &[&self.host.bytes()]),
+        }
+        None
+    }
+
+    fn host_of(&self, node: &NodeId) -> Host {
+        self.world.founding.host_of(node).expect("a node of this run")
+    }
+
+    async fn request(&self, to: Host, message: impl FnOnce(u64) -> Message) -> Result<Message, PeerError> {
+        let (number, (sender, reply)) = (self.world.network.next_number(), oneshot::channel());
+        lock(&self.waiting).insert(number, sender);
+        self.world.network.send(self.host, to, &message(number));
+        let reply = NodeRuntime::timeout(REQUEST_TIMEOUT, reply).await;
+        lock(&self.waiting).remove(&number);
+        if let Ok(Ok(reply)) = reply {
+            lock(&self.silent).remove(&to);
+            return Ok(reply);
+        }
+        lock(&self.silent).insert(to);
+        Err(PeerError("timed out".into()))
+    }
+
+    fn observe_sent(&self, submissions: &[Submission]) {
+        for submission in submissions {
+            self.world.oracle.sent(self.host, &submission.command);
+            self.witness.observe_command(submission);
+        }
+        self.world.oracle.clients.sent(self.host, submissions);
+    }
+
+    /// Nobody is held to the receipts of a core node that lies.
+    fn observe_results(&self, from: Host, sent: &[Submission], results: Vec<SubmitResult>) -> Vec<SubmitOutcome> {
+        let is_honest = from == self.host || !self.world.truth.forgers().contains(&from);
+        let binding = if is_honest { &results[..] } else { &[] };
+        self.world.oracle.clients.answered(sent, binding);
+        for (submission, receipt) in
+            sent.iter().zip(binding).filter_map(|(sent, result)| Some((sent, result.as_ref().ok()?)))
+        {
+            self.world.oracle.receipt(self.host, receipt.index, submission.command.hash());
+            if self.world.plan.mutation == Some(Mutation::DoneAtCommit) {
+                self.report_early(submission, receipt.index);
+            }
+        }
+        results.into_iter().map(SubmitOutcome::from).collect()
+    }
+
+    fn report_early(&self, submission: &Submission, index: LedgerIndex) {
+        let (body, Some(site)) = (&submission.command.body, self.site.get().and_then(Weak::upgrade)) else { return };
+        let draft = CommandContext::None.draft(body.stream.lane, body.kind, body.public.clone(), None);
+        let (lane, kind, public, matter) = (draft.lane, draft.kind, draft.public, draft.matter);
+        drop(site.submitter.report(&Settled { lane, kind, public, matter, index, outcome: Ok(()) }));
+    }
+}
+
+impl Peers for SimulatedPeers {
+    fn connected(&self) -> Vec<NodeId> {
+        let silent = lock(&self.silent);
+        let core =
+            (1..=self.world.plan.size.core).map(Host).filter(|host| *host != self.host && !silent.contains(host));
+        core.map(|host| self.world.founding.identity(host).node).collect()
+    }
+
+    fn submit_locally(&self, submissions: &[Submission]) -> Option<BoxFuture<'_, Vec<SubmitOutcome>>> {
+        let (core, submissions) = (self.core.as_ref()?, submissions.to_vec());
+        Some(Box::pin(async move {
+            self.observe_sent(&submissions);
+            let results = answers(core.submit(submissions.clone()).await, self.world.plan.mutation);
+            self.observe_results(self.host, &submissions, results)
+        }))
+    }
+
+    fn submit(&self, node: NodeId, submissions: Vec<Submission>) -> PeerReply<'_, Vec<SubmitOutcome>> {
+        Box::pin(async move {
+            let to = self.host_of(&node);
+            self.observe_sent(&submissions);
+            match self.request(to, |number| Message::Submit { number, submissions: submissions.clone() }).await? {
+                Message::Submitted { results, .. } => Ok(self.observe_results(to, &submissions, results)),
+                _ => Err(PeerError("the connection broke".into())),
+            }
+        })
+    }
+
+    fn evaluate(&self, node: NodeId, request: BlindRequest) -> PeerReply<'_, BlindAnswer> {
+        Box::pin(async move {
+            if let Some(seeds) = self.impostor() {
+                let reply = OprfKeys::from_seeds(YEAR, &seeds).evaluate(&request, YEAR, &mut stream(0, "impostor"));
+                return reply.map(BlindAnswer::Evaluated).map_err(|error| PeerError(error.to_string()));
+            }
+            match self.request(self.host_of(&node), |number| Message::Evaluate { number, request }).await? {
+                Message::Answer { result: Ok(bytes), .. } => {
+                    BlindAnswer::from_bytes(&bytes).map_err(|error| PeerError(error.to_string()))
+                }
+                _ => Err(PeerError("the peer gave no evaluation".into())),
+            }
+        })
+    }
+
+    fn blinding_keys(&self, _: NodeId) -> PeerReply<'_, Option<HpkeSealed>> {
+        unsupported()
+    }
+
+    fn follow(&self, _: NodeId, _: FollowRequest) -> PeerReply<'_, FollowReply> {
+        unsupported()
+    }
+
+    fn report_fault(&self, node: NodeId, what: &dyn Display) {
+        let (peer, truth, journal) = (self.host_of(&node), &self.world.truth, &self.world.journal);
+        if truth.forgers().contains(&peer) {
+            journal.event("liar accused", &[&self.host.bytes()]);
+        } else if !truth.lied(peer) && !truth.has_renewed(peer) {
+            journal.breach(Promise::NothingForged, format!("{} accuses {peer}, which is honest: {what}", self.host));
+        }
+    }
+}
+
+impl Services {
+    /// Has the site answer another node's blinded lookup.
+    pub fn evaluate(self: &Arc<Self>, from: Host, number: u64, request: BlindRequest) {
+        self.spawn(|this| async move {
+            let Surroundings { founding, network, journal, oracle, .. } = &*this.world;
+            let mut answer = this.site.base.evaluator.evaluate(founding.identity(from).node, &request).await;
+            match &mut answer {
+                Ok(BlindAnswer::Evaluated(reply)) => {
+                    oracle.evaluated(this.host, from, request.elements() as u64, &founding.domain.oprf.budget);
+                    if this.health.forges() {
+                        journal.event("lie: evaluation", &[&this.host.bytes()]);
+                        reply.years[0].elements[0] = request.years[0].elements[0];
+                    }
+                }
+                Ok(BlindAnswer::Refused(BlindRefusal::OverBudget { .. })) => {
+                    journal.event("evaluation refused: budget", &[&from.bytes()]);
+                }
+                Ok(BlindAnswer::Refused(_)) => journal.event("evaluation refused", &[&from.bytes()]),
+                Err(error) => this.judge(error),
+            }
+            let result = answer.map(|answer| answer.to_bytes()).map_err(|error| error.to_string());
+            network.send(this.host, from, &Message::Answer { call: number | BLIND_ANSWER, result });
+        });
+    }
+}

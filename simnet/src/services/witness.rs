@@ -1,0 +1,187 @@
+//! What a run knows about its patients and has seen its sites promise. It survives every crash, and no site reads it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use tessera_consensus::UnixMillis;
+use tessera_consensus::wire::v1::Submission;
+use tessera_federation::blind::{Binding, IdentifierKey, Part, SealingKey};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{CONSENT, ConsentDetails, ConsentPublic, Sealed};
+use tessera_federation::{ContractId, DisclosureId, RecordId, policy_site};
+use tessera_policy::{ConsentDecision, ConsentId, Grantee, Identifier};
+
+use crate::clock::true_time;
+use crate::founding::{self, Founding, PATIENT_PREFIX, has_old_number, identifier, old_identifier};
+use crate::hospital::Slip;
+use crate::images::Examination;
+use crate::matter::study_number;
+use crate::network::Host;
+use crate::plan::{Plan, Size, stream};
+use crate::runtime::lock;
+use crate::truth::{Door, Truth};
+
+/// The issuers of [`local_id`].
+pub(super) const SHARED_ISSUERS: [&str; 2] = ["SIMULATED", "OLD"];
+
+/// The patient ID in a patient's images.
+pub(super) fn local_id(patient: u16) -> Identifier {
+    if has_old_number(patient) { old_identifier(patient) } else { identifier(patient) }
+}
+
+/// The identifier that a patient presents. If it is not the [`local_id`], each hospital links the two in its crosswalk.
+pub(super) fn presented_id(patient: u16) -> Identifier {
+    match has_old_number(patient) {
+        true => Identifier::parse(&format!("insurance:510100/{PATIENT_PREFIX}{patient:04}")).expect("an identifier"),
+        false => identifier(patient),
+    }
+}
+
+pub(crate) fn patient_of(size: Size, study: Examination) -> u16 {
+    size.patient_of(study.host, study_number(study.number))
+}
+
+/// Something that a site has reported as durable, and that must reach the ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Promised {
+    Consent(ConsentId),
+    Revocation(ConsentId),
+    Disclosure(DisclosureId),
+}
+
+/// What one site has reported as done. A restore from backup voids it.
+#[derive(Default)]
+struct Done {
+    promised: BTreeSet<Promised>,
+    /// Records that a correction or an erasure has withdrawn, and since when.
+    withdrawn: BTreeMap<RecordId, UnixMillis>,
+    /// Patients whose crosswalk row is removed, and since when.
+    unlinked: BTreeMap<u16, UnixMillis>,
+}
+
+#[derive(Default)]
+struct Seen {
+    slips: Vec<Slip>,
+    consents: BTreeSet<ConsentId>,
+    proposers: BTreeMap<ContractId, Host>,
+    done: BTreeMap<Host, Done>,
+}
+
+pub(crate) struct Witness {
+    founding: Arc<Founding>,
+    truth: Truth,
+    sealing_keys: Vec<Arc<SealingKey>>,
+    /// The true key of each of the patients' identifiers.
+    keys: BTreeMap<Identifier, IdentifierKey>,
+    seen: Mutex<Seen>,
+}
+
+impl Witness {
+    pub fn new(plan: &Plan, founding: Arc<Founding>, truth: Truth) -> Self {
+        let patients = || 0..plan.size.patients();
+        let mut keys: BTreeMap<_, _> = patients().map(identifier).zip(founding.patients.iter().cloned()).collect();
+        let linked = patients().filter(|patient| has_old_number(*patient));
+        let linked: Vec<Identifier> = linked.flat_map(|patient| [local_id(patient), presented_id(patient)]).collect();
+        let mut rng = stream(plan.seed, "keys of linked identifiers");
+        let linked_keys = founding::keys_of(linked.iter().cloned(), &founding.evaluator, &founding.domain, &mut rng);
+        keys.extend(linked.into_iter().zip(linked_keys));
+        let sealing_keys = founding::sealing_keys(plan).into_iter().map(Arc::new).collect();
+        Self { founding, truth, sealing_keys, keys, seen: Mutex::default() }
+    }
+
+    pub(super) fn sealing_key(&self, host: Host) -> Arc<SealingKey> {
+        self.sealing_keys[usize::from(host.0) - 1].clone()
+    }
+
+    pub(super) fn key(&self, identifier: &Identifier) -> Option<&IdentifierKey> {
+        self.keys.get(identifier)
+    }
+
+    /// The keys of a patient's identifiers.
+    pub fn keys_of(&self, patient: u16) -> Vec<IdentifierKey> {
+        let identifiers = BTreeSet::from([local_id(patient), presented_id(patient)]);
+        identifiers.iter().map(|identifier| self.keys[identifier].clone()).collect()
+    }
+
+    pub fn all_keys(&self) -> Vec<IdentifierKey> {
+        self.keys.values().cloned().collect()
+    }
+
+    pub(super) fn issued(&self, slip: &Slip) {
+        lock(&self.seen).slips.push(slip.clone());
+    }
+
+    /// Reads a consent as it leaves its node, so that the truth does not depend on an answer reaching the patient.
+    pub(super) fn observe_command(&self, Submission { command, sealed }: &Submission) {
+        let (CONSENT, Some(sealed)) = (command.body.kind, sealed) else { return };
+        let public = ConsentPublic::from_bytes(&command.body.public).expect("the site's own command");
+        let seen = &mut *lock(&self.seen);
+        if !seen.consents.insert(public.consent) {
+            return;
+        }
+        let sealed = Sealed::from_bytes(sealed).expect("the site's own command");
+        let open = |patient: u16| {
+            let binding = Binding::tag(CONSENT, Part::Details, &public.tag);
+            Some((patient, self.keys[&presented_id(patient)].open_format::<ConsentDetails>(binding, &sealed).ok()?))
+        };
+        let Some((patient, ConsentDetails { consent, terms, proof, .. })) =
+            (0..self.founding.size.patients()).find_map(open)
+        else {
+            return;
+        };
+        let is_grantee =
+            |host: &Host| *terms.grantee() == Grantee::Site(policy_site(&self.founding.identity(*host).site));
+        let requester = self.founding.size.hosts().find(is_grantee).expect("a hospital of this run");
+        let until = UnixMillis(terms.not_after().expect("every grant ends").as_u64());
+        if terms.decision() == ConsentDecision::Deny {
+            return self.truth.denied_until(consent, Door { patient, holder: requester, requester }, until);
+        }
+        let confirms = |slip: &&Slip| {
+            (slip.patient, slip.to) == (patient, requester)
+                && slip.code.confirms(&self.founding.identity(slip.holder).site, &consent, &terms, &proof)
+        };
+        if let Some(slip) = seen.slips.iter().find(confirms) {
+            self.truth.agreed(consent, Door { patient, holder: slip.holder, requester }, until);
+        }
+    }
+
+    /// The hospital that proposes a contract: the first one that is asked to sign it.
+    pub(super) fn proposer(&self, contract: ContractId, asked: Host) -> Host {
+        *lock(&self.seen).proposers.entry(contract).or_insert(asked)
+    }
+
+    fn with_done<T>(&self, host: Host, read_or_change: impl FnOnce(&mut Done) -> T) -> T {
+        read_or_change(lock(&self.seen).done.entry(host).or_default())
+    }
+
+    pub fn promise(&self, host: Host, promised: Promised) {
+        self.with_done(host, |done| done.promised.insert(promised));
+    }
+
+    pub(super) fn promised(&self, host: Host) -> BTreeSet<Promised> {
+        self.with_done(host, |done| done.promised.clone())
+    }
+
+    pub(super) fn withdrew(&self, host: Host, record: RecordId) {
+        self.with_done(host, |done| *done.withdrawn.entry(record).or_insert_with(true_time));
+    }
+
+    pub fn withdrawn_since(&self, host: Host, record: &RecordId) -> Option<UnixMillis> {
+        self.with_done(host, |done| done.withdrawn.get(record).copied())
+    }
+
+    pub(super) fn set_unlinked(&self, host: Host, patient: u16, is_unlinked: bool) {
+        self.with_done(host, |done| match is_unlinked {
+            true => done.unlinked.insert(patient, true_time()),
+            false => done.unlinked.remove(&patient),
+        });
+    }
+
+    pub fn unlinked_since(&self, host: Host, patient: u16) -> Option<UnixMillis> {
+        self.with_done(host, |done| done.unlinked.get(&patient).copied())
+    }
+
+    pub fn restored(&self, host: Host) {
+        lock(&self.seen).done.remove(&host);
+    }
+}
