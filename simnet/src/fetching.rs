@@ -1,5 +1,5 @@
 //! Examinations that a node fetches from others: the shipped [`RequesterSession`] checks, this carries out. The
-//! simulator's counterpart of `federation`'s `net::fetch` and of the `node` crate's `requester`.
+//! simulator's counterpart of `federation`'s `net::fetch` and of the node's `adapters::transfers`.
 //!
 //! Groups lie on the node's simulated disk until their object is whole, so a fetch goes on after a crash where it stopped.
 //! Requesters may lie ([`Lie`]): whatever they say, the holder's decision is judged by what is true.
