@@ -58,7 +58,7 @@ pub struct Arguments {
     pub twice: bool,
     /// Replace the site services with a load generator, to measure the ledger with hundreds of sites.
     #[arg(long)]
-    capacity: bool,
+    pub capacity: bool,
     /// Inject a deliberate bug that the checks must detect.
     #[arg(long, value_enum)]
     mutation: Option<Mutation>,

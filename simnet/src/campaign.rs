@@ -17,10 +17,7 @@ pub const SEEDS_THAT_MEET_ALL: u64 = 200;
 
 /// What the faults and the people are there for, as the journal counts it. A tenth of the seeds or more met each when it was
 /// put here, so that no campaign of [`SEEDS_THAT_MEET_ALL`] misses one by chance.
-const BRANCHES: [&str; 28] = [
-    "study corrected",
-    "working copy closed",
-    "fetch refused by the requester",
+const BRANCHES: [&str; 25] = [
     "crash between write and sync",
     "crash without unsynced write",
     "packet lost",
@@ -47,6 +44,9 @@ const BRANCHES: [&str; 28] = [
     "past replayed",
     "member resumed",
 ];
+
+/// The same for the site services, which a capacity run does not have.
+pub const SERVICE_BRANCHES: [&str; 3] = ["study corrected", "working copy closed", "fetch refused by the requester"];
 
 /// Counters of faults begin with this.
 const FAULT: &str = "fault: ";

@@ -14,7 +14,7 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
-use tessera_simnet::campaign::{Coverage, SEEDS_THAT_MEET_ALL, in_order};
+use tessera_simnet::campaign::{Coverage, SEEDS_THAT_MEET_ALL, SERVICE_BRANCHES, in_order};
 use tessera_simnet::linear::export;
 use tessera_simnet::mutation::{SEEDS_MAX, TRIALS, find};
 use tessera_simnet::page::Page;
@@ -148,7 +148,11 @@ fn run_many(arguments: &Arguments, plans: &Plans) -> bool {
     let mut missing = plans.missing(|name| coverage.has_met(name) || !failed.is_empty());
     if arguments.is_swarm() && plans.can_meet_all() {
         match coverage.is_long() {
-            true => missing.extend(coverage.missing().into_iter().map(str::to_owned)),
+            true => {
+                let of_services =
+                    SERVICE_BRANCHES.into_iter().filter(|name| !arguments.capacity && !coverage.has_met(name));
+                missing.extend(coverage.missing().into_iter().chain(of_services).map(str::to_owned));
+            }
             false => println!("coverage is only checked with {SEEDS_THAT_MEET_ALL} or more seeds"),
         }
     }

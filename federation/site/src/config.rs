@@ -2,6 +2,8 @@
 
 use tessera_consensus::SiteId;
 
+use crate::{Caller, InputError, Result};
+
 /// A hospital that this node represents.
 #[derive(Clone, Debug)]
 pub struct LocalSite {
@@ -36,6 +38,14 @@ impl SiteConfig {
 
     pub fn is_own(&self, site: &SiteId) -> bool {
         self.sites.iter().any(|own| own.id == *site)
+    }
+
+    /// The site in whose name a caller writes records. It must be one of this node's.
+    pub fn site_of<'a>(&self, caller: &'a Caller) -> Result<&'a SiteId> {
+        match self.is_own(&caller.site) {
+            true => Ok(&caller.site),
+            false => Err(InputError::ForeignCaller(caller.site.clone()).into()),
+        }
     }
 
     /// The site with this ID, or else the default site.

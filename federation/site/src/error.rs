@@ -53,6 +53,8 @@ pub enum SiteError {
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "input.", serialize_all = "snake_case")]
 pub enum InputError {
+    #[error("this node does not represent the site {0}")]
+    ForeignCaller(SiteId),
     #[error(transparent)]
     InvalidIdentifier(#[from] IdentifierError),
     #[error(transparent)]

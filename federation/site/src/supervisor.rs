@@ -45,6 +45,11 @@ pub struct Supervisor {
     failed: Event,
 }
 
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
+    let text = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+    text.unwrap_or("no message")
+}
+
 impl Supervisor {
     pub fn new(runtime: Arc<dyn Runtime>) -> Arc<Self> {
         Arc::new(Self { runtime, panics: Mutex::default(), failure: Mutex::default(), failed: Event::new() })
@@ -79,6 +84,23 @@ impl Supervisor {
         }));
     }
 
+    /// Runs a worker whose queue a repeatable panic would block for good. Its panic is fatal.
+    pub fn spawn_critical<E: Display>(
+        self: &Arc<Self>,
+        worker: &'static str,
+        work: impl Future<Output = Result<(), E>> + Send + 'static,
+    ) {
+        let this = self.clone();
+        self.runtime.spawn(Box::pin(async move {
+            let cause = match AssertUnwindSafe(work).catch_unwind().await {
+                Ok(Ok(())) => return,
+                Ok(Err(error)) => format!("{error:#}"),
+                Err(panic) => format!("it panicked: {}", panic_message(&*panic)),
+            };
+            this.fail(WorkerFailed { worker, cause });
+        }));
+    }
+
     /// Waits for the first fatal error of any worker.
     pub async fn failure(&self) -> WorkerFailed {
         loop {
@@ -100,8 +122,7 @@ impl Supervisor {
     }
 
     fn record_panic(&self, worker: &'static str, panic: &(dyn Any + Send)) {
-        let text = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-        let (last_message, last_at) = (text.unwrap_or("no message").to_owned(), self.runtime.clocks().wall);
+        let (last_message, last_at) = (panic_message(panic).to_owned(), self.runtime.clocks().wall);
         tracing::error!(worker, panic = last_message, "a background task panicked; restarting it");
         let mut panics = lock(&self.panics);
         let count = panics.get(worker).map_or(0, |earlier| earlier.count) + 1;

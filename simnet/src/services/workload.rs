@@ -121,6 +121,10 @@ impl Services {
         } else {
             drafts.push(self.notice(step, rng));
         }
+        // The registrar waits for a first certificate, and a core that has certified nothing cannot be recovered.
+        if step == 0 {
+            drafts.push(self.notice(step, rng));
+        }
         if let Some(study) = RESEND.study(step) {
             self.resend(study)?;
         }

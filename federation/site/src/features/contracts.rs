@@ -91,7 +91,8 @@ impl Contracts {
         if request.offline_ms > CONTRACT_FRESHNESS_MS_MAX {
             return Err(ContractError::OfflineTooLong.into());
         }
-        let parties: BTreeSet<SiteId> = request.with.into_iter().chain([caller.site.clone()]).collect();
+        let parties: BTreeSet<SiteId> =
+            request.with.into_iter().chain([self.config.site_of(caller)?.clone()]).collect();
         let purposes: BTreeSet<_> = request.purposes.into_iter().map(Into::into).collect();
         let now = self.clock.now();
         let terms = ContractPublic {

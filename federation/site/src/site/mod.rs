@@ -16,7 +16,6 @@ pub use wiring::{Base, ConsentServices, DisclosureServices, IdentityServices, Lo
 
 use crate::catalogue::Catalogue;
 use crate::clock::{Clock, SharedClock};
-use crate::features::consent::Recorder;
 use crate::features::contracts::Contracts;
 use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
@@ -133,7 +132,9 @@ impl Site {
     /// Starts the workers. The process must end when [`Supervisor::failure`] returns.
     pub fn start(&self) {
         let supervisor = &self.supervisor;
-        supervisor.spawn("outbox", &self.submitter, Submitter::run);
+        // Revocations depend on these two, so the node must not go on disclosing without them.
+        supervisor.spawn_critical("outbox", self.submitter.clone().run());
+        supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
         match self.base.ledger.is_observer() {
             true => supervisor.spawn("statistics", &self.statistics, Statistics::run),
@@ -143,7 +144,6 @@ impl Site {
         supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);
         supervisor.spawn("resend hold", &self.identity.reconciler, Reconciler::watch_holds);
         supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
-        supervisor.spawn("consent retry", &self.consent.recorder, Recorder::run_retries);
         supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
         supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);
     }

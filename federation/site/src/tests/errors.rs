@@ -72,6 +72,7 @@ const CODES: &[&str] = &[
     "identity.row_not_stored",
     "identity.same_patient_id",
     "identity.study_not_found",
+    "input.foreign_caller",
     "input.invalid_identifier",
     "input.invalid_justification",
     "input.invalid_row",

@@ -15,7 +15,8 @@ fn studies_that_always_fail_hold_up_no_other() {
         node.store_at("no site", image(&format!("1.2.{number}"), 1), 1);
     }
     node.store_quiet(image("1.3", 1));
-    let round = || error_code(ready(node.registration.registrar.register_quiet()));
+    let round =
+        || ready(node.registration.registrar.register_quiet()).expect("a round").failure.expect("a failure").code();
     assert_eq!(round(), Some("input.invalid_site"));
     assert!(node.registration_of("1.3").is_none(), "the failing studies come first and end the round");
     assert_eq!(round(), Some("input.invalid_site"));

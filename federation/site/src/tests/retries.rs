@@ -176,3 +176,19 @@ fn a_grant_revoked_while_its_retry_awaits_a_key_is_not_resubmitted() {
     assert_eq!(node.outbox().waiting(), waiting, "the ledger never had it, and never gets it");
     assert_eq!(pending_states(node, &[consent]), [None]);
 }
+
+#[test]
+fn a_study_that_lost_a_conflict_no_longer_claims_its_slot() {
+    let world = World::new();
+    for (at, study) in [(A, "1.2.3"), (B, "1.2.4")] {
+        world[at].store_quiet(image(study, 1));
+        world[at].register_quiet();
+    }
+    let slot = || world[B].registration_of("1.2.4").expect("a registration").tag;
+    let claimed = slot();
+    world.commit();
+    assert!(machine::tag(world[B].replica().view(), &claimed).expect("a working disk").is_none(), "A came first");
+    assert_ne!(slot(), claimed, "the erasure of the study that takes the slot would count as this study's");
+    world.register(B);
+    assert!(machine::tag(world[B].replica().view(), &slot()).expect("a working disk").is_some());
+}

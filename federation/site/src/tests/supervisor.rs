@@ -95,3 +95,14 @@ fn a_panic_in_the_registrar_does_not_stop_registration() {
     assert_eq!(node.supervisor.panics(), [panics]);
     assert!(node.supervisor.failure().now_or_never().is_none());
 }
+
+#[test]
+fn the_panic_of_a_critical_worker_is_the_failure() {
+    let executor = Executor::default();
+    let supervisor = Supervisor::new(executor.runtime());
+    let flaky = Arc::new(Flaky { runtime: executor.runtime(), runs: Mutex::default() });
+    supervisor.spawn_critical("flaky", flaky.clone().run());
+    executor.advance(HOUR_MS);
+    assert_eq!(*lock(&flaky.runs), [0]);
+    assert_eq!(ready(supervisor.failure()).to_string(), "the flaky task failed: it panicked: run 1 failed");
+}

@@ -5,9 +5,9 @@ use std::sync::{Arc, Weak};
 use super::QueryError;
 
 /// The task that waits for a search.
-pub(super) struct Caller(pub(super) Weak<()>);
+pub(super) struct Cancellation(pub(super) Weak<()>);
 
-impl Caller {
+impl Cancellation {
     /// Fails once the caller has dropped the search. Long searches call this between steps.
     pub fn check_waiting(&self) -> Result<(), QueryError> {
         if self.0.strong_count() > 0 { Ok(()) } else { Err(QueryError::Cancelled) }
@@ -15,11 +15,11 @@ impl Caller {
 }
 
 pub(super) async fn run<T: Send + 'static>(
-    work: impl FnOnce(&Caller) -> Result<T, QueryError> + Send + 'static,
+    work: impl FnOnce(&Cancellation) -> Result<T, QueryError> + Send + 'static,
 ) -> Result<T, QueryError> {
     let waiting = Arc::new(());
-    let caller = Caller(Arc::downgrade(&waiting));
-    let done = tokio::task::spawn_blocking(move || work(&caller)).await;
+    let cancellation = Cancellation(Arc::downgrade(&waiting));
+    let done = tokio::task::spawn_blocking(move || work(&cancellation)).await;
     drop(waiting);
     done.map_err(|error| QueryError::Internal(error.to_string()))?
 }
@@ -33,8 +33,8 @@ mod tests {
     #[tokio::test]
     async fn dropping_the_future_cancels_the_work() {
         let (ended, hears) = std::sync::mpsc::channel();
-        let work = move |caller: &Caller| {
-            while caller.check_waiting().is_ok() {
+        let work = move |cancellation: &Cancellation| {
+            while cancellation.check_waiting().is_ok() {
                 std::thread::yield_now();
             }
             ended.send(()).map_err(|error| QueryError::Internal(error.to_string()))

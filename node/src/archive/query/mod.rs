@@ -43,7 +43,7 @@ pub async fn studies(
         return patient_studies::search(access, query, patient, &context.user).await;
     }
     let access = access.clone();
-    Ok((cancellation::run(move |caller| search::studies(&access, &query, caller)).await?, Coverage::Local))
+    Ok((cancellation::run(move |cancellation| search::studies(&access, &query, cancellation)).await?, Coverage::Local))
 }
 
 /// Finds series in the study that `within` opens, or in all studies that may be shown.
@@ -53,7 +53,7 @@ pub async fn series(
     within: Option<StudyAccess>,
 ) -> Result<Found<SeriesRecord>, QueryError> {
     let (access, query) = (access.clone(), scoped(query, within.as_ref())?);
-    cancellation::run(move |caller| search::series(&access, &query, within.as_ref(), caller)).await
+    cancellation::run(move |cancellation| search::series(&access, &query, within.as_ref(), cancellation)).await
 }
 
 /// Finds instances in the study that `within` opens, or in all studies that may be shown.
@@ -63,7 +63,7 @@ pub async fn instances(
     within: Option<StudyAccess>,
 ) -> Result<Found<InstanceMatch>, QueryError> {
     let (access, query) = (access.clone(), scoped(query, within.as_ref())?);
-    cancellation::run(move |caller| search::instances(&access, &query, within.as_ref(), caller)).await
+    cancellation::run(move |cancellation| search::instances(&access, &query, within.as_ref(), cancellation)).await
 }
 
 fn scoped(mut query: Query, within: Option<&StudyAccess>) -> Result<Query, QueryError> {

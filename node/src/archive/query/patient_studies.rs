@@ -11,7 +11,7 @@ use tessera_site::catalogue::copies::{CopyRecord, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
 
 use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID, TagNumber};
-use super::cancellation::{self, Caller};
+use super::cancellation::{self, Cancellation};
 use super::candidates::CANDIDATES_MAX;
 use super::{Coverage, Found, LocalStudy, Query, QueryError, RemoteStudy, StudyMatch, Warning, paging};
 use crate::archive::access::Access;
@@ -64,8 +64,9 @@ pub(super) async fn search(
         Err(reason) => (HistoryDone::default(), Some(Warning::HistoryFailed(reason))),
     };
     let (access, HistoryDone { studies, as_of, missing, .. }) = (access.clone(), history);
-    let merge =
-        move |caller: &Caller| Merge { access: &access, query: &query, patient: &patient }.run(&studies, caller);
+    let merge = move |cancellation: &Cancellation| {
+        Merge { access: &access, query: &query, patient: &patient }.run(&studies, cancellation)
+    };
     let mut found = cancellation::run(merge).await?;
     found.warnings.extend(failure.into_iter().chain(missing.into_iter().map(Warning::HistoryIncomplete)));
     Ok((found, Coverage::Federation { as_of }))
@@ -79,7 +80,7 @@ struct Merge<'a> {
 
 impl Merge<'_> {
     /// Merges the studies under the patient's local ID with those of the history. Blocks for the disk.
-    fn run(&self, history: &[HistoryStudy], caller: &Caller) -> Result<Found<StudyMatch>, QueryError> {
+    fn run(&self, history: &[HistoryStudy], cancellation: &Cancellation) -> Result<Found<StudyMatch>, QueryError> {
         let by_uid = by_uid(history);
         let patient = LocalPatient::of(&self.patient.issuer, &self.patient.patient_id);
         let locals = catalogue::studies_of(self.access.view(), &patient, CANDIDATES_MAX + 1)?;
@@ -90,7 +91,7 @@ impl Merge<'_> {
         let (mut matches, mut unmatchable) = (Vec::new(), 0);
         let (mut linked, mut colliding) = (Vec::new(), Vec::new());
         for uid in uids {
-            caller.check_waiting()?;
+            cancellation.check_waiting()?;
             let (records, is_local) = (by_uid.get(uid).map(Vec::as_slice).unwrap_or_default(), locals.contains(uid));
             match self.entry(uid, is_local, records)? {
                 Entry::Match(study) => {

@@ -8,7 +8,7 @@ use tessera_site::catalogue::{self, SeriesRecord, StudyRecord};
 use tessera_storage::engine::View;
 
 use super::attributes::{Level, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
-use super::cancellation::Caller;
+use super::cancellation::Cancellation;
 use super::candidates::{self, CANDIDATES_MAX, Candidate};
 use super::paging::Page;
 use super::{Found, InstanceMatch, LocalStudy, Query, QueryError, StudyMatch, Warning};
@@ -35,7 +35,7 @@ struct Search<'a> {
     query: &'a Query,
     level: Level,
     scope: Scope<'a>,
-    caller: &'a Caller,
+    cancellation: &'a Cancellation,
 }
 
 impl<'a> Search<'a> {
@@ -44,10 +44,10 @@ impl<'a> Search<'a> {
         query: &'a Query,
         level: Level,
         within: Option<&'a StudyAccess>,
-        caller: &'a Caller,
+        cancellation: &'a Cancellation,
     ) -> Self {
         let scope = within.map_or(Scope::All(access), |proof| proof.copy().map_or(Scope::Own, Scope::Copy));
-        Self { view: access.view(), query, level, scope, caller }
+        Self { view: access.view(), query, level, scope, cancellation }
     }
 
     /// Collects the requested page of the results that `expand` yields for each matching study.
@@ -80,7 +80,7 @@ impl<'a> Search<'a> {
         candidates.sort_by(|a, b| b.sort_key().cmp(&a.sort_key()));
         let mut shown_copies = BTreeSet::new();
         for candidate in candidates {
-            self.caller.check_waiting()?;
+            self.cancellation.check_waiting()?;
             let hit = match candidate.copy {
                 None => catalogue::study(self.view, &candidate.uid)?.map(|study| Hit { study, copy: None }),
                 Some(copy) => {
@@ -103,8 +103,12 @@ impl<'a> Search<'a> {
     }
 }
 
-pub(super) fn studies(access: &Access, query: &Query, caller: &Caller) -> Result<Found<StudyMatch>, QueryError> {
-    let search = Search::new(access, query, Level::Study, None, caller);
+pub(super) fn studies(
+    access: &Access,
+    query: &Query,
+    cancellation: &Cancellation,
+) -> Result<Found<StudyMatch>, QueryError> {
+    let search = Search::new(access, query, Level::Study, None, cancellation);
     search.collect(|hit| Ok(vec![StudyMatch::Local(LocalStudy::new(access.archive(), hit.study))]))
 }
 
@@ -112,18 +116,19 @@ pub(super) fn series(
     access: &Access,
     query: &Query,
     within: Option<&StudyAccess>,
-    caller: &Caller,
+    cancellation: &Cancellation,
 ) -> Result<Found<SeriesRecord>, QueryError> {
-    Search::new(access, query, Level::Series, within, caller).collect(|hit| series_of(access.view(), query, &hit))
+    Search::new(access, query, Level::Series, within, cancellation).collect(|hit| series_of(access.view(), query, &hit))
 }
 
 pub(super) fn instances(
     access: &Access,
     query: &Query,
     within: Option<&StudyAccess>,
-    caller: &Caller,
+    cancellation: &Cancellation,
 ) -> Result<Found<InstanceMatch>, QueryError> {
-    Search::new(access, query, Level::Instance, within, caller).collect(|hit| instances_of(access.view(), query, &hit))
+    Search::new(access, query, Level::Instance, within, cancellation)
+        .collect(|hit| instances_of(access.view(), query, &hit))
 }
 
 /// Sorts by a series or instance number, with missing and invalid ones last.
@@ -178,8 +183,14 @@ mod tests {
         engine.submit(batch).expect("submitted");
         let query = Query::default();
         let waiting = std::sync::Arc::new(());
-        let caller = Caller(std::sync::Arc::downgrade(&waiting));
-        let search = Search { view: &engine, query: &query, level: Level::Study, scope: Scope::Own, caller: &caller };
+        let cancellation = Cancellation(std::sync::Arc::downgrade(&waiting));
+        let search = Search {
+            view: &engine,
+            query: &query,
+            level: Level::Study,
+            scope: Scope::Own,
+            cancellation: &cancellation,
+        };
         let look = || search.each_study(1, |_| Ok(ControlFlow::Continue(())));
         assert_eq!(look().expect("it still waits"), None);
         drop(waiting);

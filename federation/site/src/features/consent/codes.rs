@@ -72,6 +72,7 @@ impl Codes {
         // A code that is redeemed on its last day still gives all the days that the patient agreed to.
         let until = scope.end(redeem_by)?;
         self.ledger.require_site(&scope.to_site)?;
+        self.config.site_of(caller)?;
         if self.config.is_own(&scope.to_site) {
             return Err(ConsentError::OwnSite(scope.to_site).into());
         }

@@ -51,19 +51,19 @@ impl Consents {
     /// consent, so a caller who lost the answer learns the ID to revoke it by.
     pub async fn grant(&self, caller: &Caller, request: GrantConsent) -> Result<Submitted> {
         let GrantConsent { patient, scope, code } = request;
-        let identifier = self.input.for_consent(&patient).await?;
+        let (site, identifier) = (self.config.site_of(caller)?, self.input.for_consent(&patient).await?);
         let end = scope.end(validity_start(&self.clock)?)?;
         self.ledger.require_site(&scope.to_site)?;
         let terms = scope.terms(end)?;
         let consent = match code {
-            None => self.recorder.record(&caller.site, identifier, terms, |_, _| EvidenceProof::Attestation).await?,
+            None => self.recorder.record(site, identifier, terms, |_, _| EvidenceProof::Attestation).await?,
             Some(text) => {
                 let (issuer, code) = self.parse_code(&text)?;
                 let _granting = self.granting.lock().await;
                 let prove = |consent: &ConsentId, terms: &ConsentTerms| code.confirm(&issuer, consent, terms);
                 match self.recorded_before(&identifier, &terms, &issuer, &code).await? {
                     Some(consent) => consent,
-                    None => self.recorder.record(&caller.site, identifier, terms, prove).await?,
+                    None => self.recorder.record(site, identifier, terms, prove).await?,
                 }
             }
         };

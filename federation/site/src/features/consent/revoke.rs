@@ -58,6 +58,7 @@ pub enum NoDenial {
 
 impl Consents {
     pub async fn revoke(&self, caller: &Caller, request: RevokeConsent) -> Result<Revoked> {
+        self.config.site_of(caller)?;
         let consent = request.consent;
         match machine::consent(self.ledger.state(), &consent)? {
             Some(known) if known.revoked.is_some() => {}

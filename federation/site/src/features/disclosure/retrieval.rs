@@ -24,7 +24,7 @@ use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Peers, Progress, Runtime, Stage, Transfer, Transfers};
 use crate::retry::Trigger;
-use crate::{Caller, Result, SiteConfig};
+use crate::{Caller, Result, SiteConfig, SiteError};
 
 #[derive(Clone, Debug)]
 pub struct FetchStudy {
@@ -76,8 +76,12 @@ impl Retrieval {
         caller: &Caller,
         request: &FetchStudy,
         progress: OnProgress,
-        _lock: &StudyGuard,
+        lock: &StudyGuard,
     ) -> Result<Fetched> {
+        self.config.site_of(caller)?;
+        if lock.uid() != request.study {
+            return Err(SiteError::inconsistent("a fetch holds the lock of another study"));
+        }
         let person = self.persons.look_up(caller, &self.input.parse(&request.patient)?, Occasion::Fetch).await?;
         let study = self.find(&person, request)?;
         let holder =

@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use tessera_consensus::kernel::Rejection;
 use tessera_consensus::{Lane, SiteId};
 use tessera_federation::RecordId;
 use tessera_federation::blind::{Binding, IdentifierKey, Part};
@@ -12,7 +13,7 @@ use tessera_federation::history::{self, FoundStudy, NextFree, PlaceError};
 use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Draft, Settled};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, Manifest, StudyDetails, StudyPublic, StudySealed, Tag};
+use tessera_federation::wire::v1::{self, Manifest, StudyDetails, StudyPublic, StudySealed, Tag, TagAlgorithm};
 use tessera_policy::{Identifier, Resolution};
 use tessera_storage::engine::Batch;
 
@@ -226,19 +227,23 @@ impl Registrar {
         Ok(())
     }
 
-    /// Reopens a study whose command lost its slot. It does nothing if the study has been registered again since.
-    fn reopen(&self, uid: &str, rejected: &Tag) -> Result<()> {
-        let _writing = self.catalogue.lock();
-        if self.registrations.get(uid)?.is_none_or(|known| known.tag != *rejected) {
-            return Ok(());
-        }
-        if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
-            let mut batch = Batch::new();
-            self.registrations.delete_pending(&mut batch, rejected);
+    /// Handles the rejection of a study's command. After a conflict the study is reopened, unless it has been registered
+    /// again since.
+    fn on_rejected(&self, uid: &str, tag: &Tag, settled: &Settled, rejection: Rejection) -> Result<()> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        let Some(known) = self.registrations.get(uid)?.filter(|known| known.tag == *tag) else { return Ok(()) };
+        // Another study may take the slot, and that one's withdrawal must not count as this one's. A random tag is in
+        // no ledger.
+        let superseded = StudyPublic::from_bytes(&settled.public)?.supersedes;
+        let unused = || Tag::from_parts(TagAlgorithm::KeyedBlake3, self.runtime.random());
+        self.registrations.put(&mut batch, &Registration { tag: superseded.unwrap_or_else(unused), ..known });
+        self.registrations.delete_pending(&mut batch, tag);
+        if !is_conflict(rejection) {
+            self.registrations.put_rejected(&mut batch, uid, rejections::sentence(rejection));
+        } else if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
             catalogue::reopen(&mut study, &mut batch);
-            self.catalogue.submit(batch)?;
         }
-        Ok(())
+        Ok(self.catalogue.submit(batch).map(drop)?)
     }
 }
 
@@ -251,13 +256,7 @@ impl OutcomeHandler for Registrar {
         let CommandContext::Study { study, tag } = context else { return Ok(()) };
         match settled.outcome {
             Ok(()) => self.registrations.clear_rejected(study),
-            Err(rejection) if is_conflict(rejection) => self.reopen(study, tag),
-            Err(rejection) => {
-                let mut batch = Batch::new();
-                self.registrations.delete_pending(&mut batch, tag);
-                self.registrations.put_rejected(&mut batch, study, rejections::sentence(rejection));
-                self.store.submit(batch).map(drop)
-            }
+            Err(rejection) => self.on_rejected(study, tag, settled, rejection),
         }
     }
 }

@@ -25,11 +25,14 @@ pub(crate) struct WorkerState {
 }
 
 /// What a round left to do.
+#[derive(Default)]
 pub(crate) struct Remaining {
-    /// When the next open study becomes quiet.
+    /// When the next open study that this round has not attempted is quiet.
     next_quiet: Option<UnixMillis>,
     /// A quiet study waits for the outcome of one of this node's commands.
     is_waiting: bool,
+    /// The first one.
+    pub failure: Option<SiteError>,
 }
 
 impl Registrar {
@@ -63,24 +66,19 @@ impl Registrar {
         let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
         loop {
             let (mut events, outcomes) = (vec![self.catalogue.on_study_opened()], self.commands.on_outcomes());
-            let round = self.register_quiet().await;
-            self.set_stalled(round.as_ref().err());
+            let Remaining { next_quiet, is_waiting, failure } = self
+                .register_quiet()
+                .await
+                .unwrap_or_else(|error| Remaining { failure: Some(error), ..Remaining::default() });
+            self.set_stalled(failure.as_ref());
             self.runtime.sleep(ROUND_PAUSE).await;
-            let until_quiet = |time: UnixMillis| Duration::from_millis(time.since(self.clock.wall()));
-            let pause = match round {
-                Ok(Remaining { next_quiet, is_waiting: false }) => {
-                    backoff.reset();
-                    next_quiet.map(until_quiet)
-                }
-                Ok(Remaining { next_quiet, is_waiting: true }) => {
-                    events.push(outcomes);
-                    next_quiet.map(until_quiet).into_iter().chain([backoff.next_pause()]).min()
-                }
-                Err(_) => {
-                    events.push(outcomes);
-                    Some(backoff.next_pause())
-                }
-            };
+            let mut pause = next_quiet.map(|time| Duration::from_millis(time.since(self.clock.wall())));
+            if is_waiting || failure.is_some() {
+                events.push(outcomes);
+                pause = pause.into_iter().chain([backoff.next_pause()]).min();
+            } else {
+                backoff.reset();
+            }
             match pause {
                 Some(pause) => drop(self.runtime.timeout(pause, select_all(events)).await),
                 None => drop(select_all(events).await),
@@ -88,23 +86,23 @@ impl Registrar {
         }
     }
 
-    /// Registers the studies that are quiet. The first failure is the round's error.
+    /// Registers the studies that are quiet.
     pub(crate) async fn register_quiet(&self) -> Result<Remaining> {
         let cursor = lock(&self.worker).cursor.clone();
         let quiet = self.catalogue.quiet_studies(self.clock.wall().0, self.config.quiet_period_ms, &cursor)?;
-        let (mut failures, mut is_waiting) = (Vec::new(), false);
+        let (mut failures, mut is_waiting, mut next_quiet) = (Vec::new(), false, quiet.next_ms.map(UnixMillis));
         for study in quiet.studies {
             let uid = study.description.study.clone();
             lock(&self.worker).cursor.clone_from(&uid);
             failures.extend(self.register(study).await.err());
             if failures.len() == FAILURES_MAX {
+                next_quiet = Some(self.clock.wall());
                 break;
             }
             let after = catalogue::study(self.catalogue.view(), &uid)?;
             is_waiting |= after.is_some_and(|study| matches!(study.phase, Phase::Receiving { .. }));
         }
-        let remaining = Remaining { next_quiet: quiet.next_ms.map(UnixMillis), is_waiting };
-        failures.into_iter().next().map_or(Ok(remaining), Err)
+        Ok(Remaining { next_quiet, is_waiting, failure: failures.into_iter().next() })
     }
 
     fn set_stalled(&self, error: Option<&SiteError>) {

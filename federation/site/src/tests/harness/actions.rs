@@ -167,7 +167,7 @@ impl Node {
     /// One round of the registrar.
     #[track_caller]
     pub fn register_quiet(&self) {
-        ok(self.registration.registrar.register_quiet());
+        assert!(ok(self.registration.registrar.register_quiet()).failure.is_none());
     }
 
     pub fn registration_of(&self, study: &str) -> Option<Registration> {
