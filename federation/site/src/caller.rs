@@ -2,7 +2,7 @@
 
 use tessera_consensus::SiteId;
 use tessera_federation::policy_site;
-use tessera_policy::{Role, UserAssertion, UserId};
+use tessera_policy::{Role, Title, UserAssertion, UserId};
 
 use crate::{InputError, Result};
 
@@ -14,15 +14,32 @@ pub struct Caller {
     /// Empty if the request names nobody.
     pub user: String,
     pub role: Role,
+    pub title: Option<Title>,
+    /// The caller has signed in, and sees only what belongs to its site. A node's operator sees all of its sites.
+    pub is_confined: bool,
 }
 
 impl Caller {
+    /// The node's operator, or a user of a node without accounts. The name is the request's own claim.
+    pub fn operator(site: SiteId, user: &str, role: Role) -> Self {
+        Self { site, user: user.to_owned(), role, title: None, is_confined: false }
+    }
+
+    pub(crate) fn anonymous(site: SiteId) -> Self {
+        Self::operator(site, "", Role::Service)
+    }
+
+    /// Whether the caller may see what belongs to this one of the node's sites.
+    pub fn may_see(&self, site: &str) -> bool {
+        !self.is_confined || self.site.as_str() == site
+    }
+
     /// What this node tells a holder about the caller. Another site is never asked anonymously.
     pub fn assertion(&self) -> Result<UserAssertion> {
         if self.user.trim().is_empty() {
             return Err(InputError::UserRequired.into());
         }
-        Ok(UserAssertion::new(policy_site(&self.site), UserId::parse(self.user.trim())?, self.role, None))
+        Ok(UserAssertion::new(policy_site(&self.site), UserId::parse(self.user.trim())?, self.role, self.title))
     }
 }
 
@@ -35,7 +52,7 @@ mod tests {
         for (user, expected) in
             [(" d001 ", Ok(Role::Nurse)), ("", Err("input.user_required")), ("two words", Err("input.invalid_user"))]
         {
-            let caller = Caller { site: "county-a".parse().expect("a site"), user: user.into(), role: Role::Nurse };
+            let caller = Caller::operator("county-a".parse().expect("a site"), user, Role::Nurse);
             assert_eq!(caller.assertion().map(|asserted| asserted.role()).map_err(|error| error.code()), expected);
         }
     }

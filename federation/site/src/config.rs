@@ -25,6 +25,8 @@ pub struct SiteConfig {
     pub consent_code_days: u32,
     /// How long a fetched study may be shown.
     pub working_copy_ms: u64,
+    /// A session ends after this long without a request.
+    pub session_idle_ms: u64,
 }
 
 impl SiteConfig {
@@ -45,6 +47,20 @@ impl SiteConfig {
         match self.is_own(&caller.site) {
             true => Ok(&caller.site),
             false => Err(InputError::ForeignCaller(caller.site.clone()).into()),
+        }
+    }
+
+    /// Whether this node has sites that the caller must not see.
+    pub fn hides_sites_from(&self, caller: &Caller) -> bool {
+        caller.is_confined && self.sites.len() > 1
+    }
+
+    /// The site that a caller asks to create something for, or else the caller's own.
+    pub(crate) fn site_managed_by(&self, caller: &Caller, wanted: Option<SiteId>) -> Result<SiteId> {
+        let site = wanted.unwrap_or_else(|| caller.site.clone());
+        match self.is_own(&site) && caller.may_see(site.as_str()) {
+            true => Ok(site),
+            false => Err(InputError::ForeignCaller(site).into()),
         }
     }
 

@@ -15,6 +15,7 @@ use tessera_storage::engine::EngineError;
 
 use crate::catalogue::CatalogueError;
 use crate::catalogue::quarantine::JustificationError;
+use crate::features::accounts::AccountError;
 use crate::features::consent::ConsentError;
 use crate::features::contracts::ContractError;
 use crate::features::disclosure::DisclosureError;
@@ -47,13 +48,15 @@ pub enum SiteError {
     Disclosure(#[from] DisclosureError),
     #[error(transparent)]
     Contract(#[from] ContractError),
+    #[error(transparent)]
+    Account(#[from] AccountError),
 }
 
 /// A value in a request is invalid.
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "input.", serialize_all = "snake_case")]
 pub enum InputError {
-    #[error("this node does not represent the site {0}")]
+    #[error("you cannot act for the site {0} at this node")]
     ForeignCaller(SiteId),
     #[error(transparent)]
     InvalidIdentifier(#[from] IdentifierError),
@@ -118,6 +121,7 @@ impl SiteError {
             Self::Consent(error) => error.into(),
             Self::Disclosure(error) => error.into(),
             Self::Contract(error) => error.into(),
+            Self::Account(error) => error.into(),
         }
     }
 
@@ -133,6 +137,7 @@ impl SiteError {
             ConsentError::VARIANTS,
             DisclosureError::VARIANTS,
             ContractError::VARIANTS,
+            AccountError::VARIANTS,
         ]
         .concat()
     }

@@ -30,7 +30,7 @@ pub use config::{LocalSite, SiteConfig};
 pub use error::{InputError, Result, SiteError, StorageError};
 pub use site::{
     Base, ConsentServices, DisclosureServices, IdentityServices, LookupServices, Ports, RegistrationServices, Site,
-    SiteSetup,
+    SiteSetup, UserServices,
 };
 
 const DAY_MS: u64 = 86_400_000;

@@ -146,7 +146,10 @@ impl Services {
                 }
             }
         }
-        if let Some(rejected) = self.site.registration.registrations.rejected()?.first() {
+        // A restored site may try to revise a record that it withdrew after its backup, and reports that.
+        let is_excused = |why: &str| self.is_restored() && why == rejections::sentence(rejections::WITHDRAWN);
+        if let Some(rejected) = self.site.registration.registrations.rejected()?.iter().find(|it| !is_excused(&it.why))
+        {
             self.breach(Promise::NothingLost, format!("study {} was rejected: {}", rejected.study, rejected.why));
         }
         if !self.is_restored() && self.site.registration.restore.missing_studies()?.is_some() {

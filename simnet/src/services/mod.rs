@@ -155,6 +155,7 @@ fn site_config(identity: &Identity) -> SiteConfig {
         quiet_period_ms: QUIET_PERIOD_MS,
         consent_code_days: 30,
         working_copy_ms: 3 * DAY_MS,
+        session_idle_ms: DAY_MS,
     }
 }
 
@@ -238,11 +239,7 @@ impl Services {
     }
 
     fn caller(&self) -> Caller {
-        Caller {
-            site: self.site.base.config.default_site().id.clone(),
-            user: "physician-1".into(),
-            role: Role::Physician,
-        }
+        Caller::operator(self.site.base.config.default_site().id.clone(), "physician-1", Role::Physician)
     }
 
     /// Judges an operation's error. Refusals and outages are part of a run; errors of the site's own data are not.

@@ -1,5 +1,7 @@
 //! The workflows, one module for each feature.
 
+pub mod accounts;
+pub mod audit;
 pub mod consent;
 pub mod contracts;
 pub mod disclosure;

@@ -34,6 +34,15 @@ impl Ledger {
         Ok(kernel::nodes(self.state())?.into_iter().find(|node| node.is_active() && represents(node)))
     }
 
+    /// The sites of all active nodes but observers, by ID.
+    pub fn hospitals(&self) -> Result<Vec<SiteDeclaration>> {
+        let nodes =
+            kernel::nodes(self.state())?.into_iter().filter(|node| node.is_active() && node.role != Role::Observer);
+        let mut sites: Vec<SiteDeclaration> = nodes.flat_map(|node| node.join.join.sites).collect();
+        sites.sort_by(|one, other| one.id.cmp(&other.id));
+        Ok(sites)
+    }
+
     pub fn knows_site(&self, site: &SiteId) -> Result<bool> {
         Ok(self.node_of(site)?.is_some())
     }

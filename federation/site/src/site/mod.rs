@@ -12,7 +12,9 @@ use tessera_federation::outbox::Outbox;
 use tessera_federation::wire::v1::DomainGenesis;
 use tessera_policy::Rules;
 
-pub use wiring::{Base, ConsentServices, DisclosureServices, IdentityServices, LookupServices, RegistrationServices};
+pub use wiring::{
+    Base, ConsentServices, DisclosureServices, IdentityServices, LookupServices, RegistrationServices, UserServices,
+};
 
 use crate::catalogue::Catalogue;
 use crate::clock::{Clock, SharedClock};
@@ -62,6 +64,7 @@ pub struct Site {
     pub lookups: LookupServices,
     pub consent: ConsentServices,
     pub disclosure: DisclosureServices,
+    pub users: UserServices,
     pub history: Arc<History>,
     pub contracts: Arc<Contracts>,
     pub statistics: Arc<Statistics>,
@@ -82,6 +85,7 @@ impl Site {
         let lookups = LookupServices::new(&base, &identity, &registrations);
         let consent = ConsentServices::new(&base, &identity, &lookups);
         let disclosure = DisclosureServices::new(&base, setup.rules, &identity, &registrations, &lookups, &consent);
+        let users = UserServices::open(&base, &identity, &lookups, &disclosure)?;
         let history = Arc::new(History {
             config: config.clone(),
             persons: lookups.persons.clone(),
@@ -121,6 +125,7 @@ impl Site {
             lookups,
             consent,
             disclosure,
+            users,
             history,
             contracts,
             statistics,

@@ -7,8 +7,10 @@ use tessera_policy::Rules;
 use super::{Ports, SiteSetup};
 use crate::catalogue::Catalogue;
 use crate::clock::Clock;
+use crate::features::accounts::{Accounts, SignIn, Tokens};
+use crate::features::audit::Audit;
 use crate::features::consent::{Codes, ConsentRecords, Consents, Deadlines, Recorder};
-use crate::features::disclosure::{Authoriser, Holder, Receipts, Retrieval, WorkingCopies};
+use crate::features::disclosure::{Authoriser, CopyOrigins, Holder, Receipts, Retrieval, WorkingCopies};
 use crate::features::history::{LookupLog, Persons, UnreadableRecords};
 use crate::features::identity::{CrosswalkLoader, Identities, IdentityReview, Links, PatientInput, Reconciler};
 use crate::features::registration::{Erasure, Registrar, Registrations, RestoreCheck};
@@ -274,6 +276,7 @@ pub struct DisclosureServices {
     pub authoriser: Arc<Authoriser>,
     pub holder: Arc<Holder>,
     pub receipts: Arc<Receipts>,
+    pub origins: Arc<CopyOrigins>,
     pub copies: Arc<WorkingCopies>,
     pub retrieval: Arc<Retrieval>,
 }
@@ -318,7 +321,9 @@ impl DisclosureServices {
             runtime: base.ports.runtime.clone(),
             added: Default::default(),
         });
+        let origins = Arc::new(CopyOrigins { config: base.config.clone(), store: base.store.clone() });
         let copies = Arc::new(WorkingCopies {
+            origins: origins.clone(),
             config: base.config.clone(),
             consents: consent.records.clone(),
             identities: identity.identities.clone(),
@@ -346,6 +351,47 @@ impl DisclosureServices {
             transfers: base.ports.transfers.clone(),
             runtime: base.ports.runtime.clone(),
         });
-        Self { authoriser, holder, receipts, copies, retrieval }
+        Self { authoriser, holder, receipts, origins, copies, retrieval }
+    }
+}
+
+pub struct UserServices {
+    pub audit: Arc<Audit>,
+    pub accounts: Arc<Accounts>,
+    pub sign_in: SignIn,
+    pub tokens: Tokens,
+}
+
+impl UserServices {
+    pub(super) fn open(
+        base: &Base,
+        identity: &IdentityServices,
+        lookups: &LookupServices,
+        disclosure: &DisclosureServices,
+    ) -> Result<Self> {
+        let audit = Arc::new(Audit {
+            config: base.config.clone(),
+            log: lookups.log.clone(),
+            input: identity.input.clone(),
+            identities: identity.identities.clone(),
+            origins: disclosure.origins.clone(),
+            catalogue: base.catalogue.clone(),
+            store: base.store.clone(),
+            runtime: base.ports.runtime.clone(),
+            recent: Default::default(),
+        });
+        let accounts = Arc::new(Accounts::open(
+            base.config.clone(),
+            base.store.clone(),
+            audit.clone(),
+            base.ports.runtime.clone(),
+        )?);
+        let tokens = Tokens {
+            accounts: accounts.clone(),
+            store: base.store.clone(),
+            clock: base.clock.clone(),
+            writing: Default::default(),
+        };
+        Ok(Self { audit, sign_in: SignIn { accounts: accounts.clone() }, accounts, tokens })
     }
 }

@@ -51,6 +51,8 @@ pub enum Prefix {
     LookupHead = 26,
     /// Working copy: its patient's keys.
     CopyKeys = 30,
+    /// Working copy: the patient and the sites that it was fetched for.
+    CopyOrigins = 31,
     /// Study UID: why the ledger rejected its registration.
     RejectedRegistrations = 40,
     /// Two identifiers: a link to resubmit after a tag conflict.
@@ -71,6 +73,10 @@ pub enum Prefix {
     IdentityScan = 54,
     /// Study UID: its records that were withdrawn so that it could be registered again.
     Withdrawals = 55,
+    /// User name in lower case: the account.
+    Accounts = 60,
+    /// A token's hash: the token.
+    Tokens = 61,
 }
 
 impl Prefix {
@@ -91,6 +97,7 @@ impl Prefix {
             | Self::RevocationTimes
             | Self::Statistics
             | Self::CopyKeys
+            | Self::CopyOrigins
             | Self::RejectedRegistrations
             | Self::LinkRetries
             | Self::PendingUnlinks
@@ -110,7 +117,9 @@ impl Prefix {
             | Self::ConfirmedIdentifiers
             | Self::FormerIdentifiers
             | Self::SamePerson
-            | Self::IdentityReview => false,
+            | Self::IdentityReview
+            | Self::Accounts
+            | Self::Tokens => false,
         }
     }
 }

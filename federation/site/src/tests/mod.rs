@@ -1,5 +1,7 @@
 //! Tests of the workflows on several sites that share a ledger. Start with [`harness`].
 
+mod accounts;
+mod audit;
 mod authorship;
 mod clock;
 mod consents;

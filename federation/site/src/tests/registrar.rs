@@ -3,7 +3,7 @@
 use tessera_federation::machine::rejections;
 use tessera_federation::wire::v1::{self, Tag, TagAlgorithm};
 
-use super::harness::{A, World, error_code, image, ready};
+use super::harness::{A, World, image, ready};
 use crate::features::registration::FAILURES_MAX;
 use crate::submission::CommandContext;
 
@@ -16,7 +16,7 @@ fn studies_that_always_fail_hold_up_no_other() {
     }
     node.store_quiet(image("1.3", 1));
     let round =
-        || ready(node.registration.registrar.register_quiet()).expect("a round").failure.expect("a failure").code();
+        || ready(node.registration.registrar.register_quiet()).expect("a round").failure.map(|error| error.code());
     assert_eq!(round(), Some("input.invalid_site"));
     assert!(node.registration_of("1.3").is_none(), "the failing studies come first and end the round");
     assert_eq!(round(), Some("input.invalid_site"));

@@ -14,7 +14,7 @@ use super::records::PendingState;
 use super::terms::validity_start;
 use super::{CodeError, ConsentError, Consents, GrantScope, RevocationTimes, code_text};
 use crate::patient_keys::Caching;
-use crate::{Caller, Result};
+use crate::{Caller, InputError, Result};
 
 /// How long an operation waits for certification before it answers that the command is pending.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(15);
@@ -54,6 +54,11 @@ impl Consents {
         let (site, identifier) = (self.config.site_of(caller)?, self.input.for_consent(&patient).await?);
         let end = scope.end(validity_start(&self.clock)?)?;
         self.ledger.require_site(&scope.to_site)?;
+        // Only the holder verifies a code, and it trusts its own grants without one. A made-up code would therefore let
+        // a user who may not attest consents open this site's images to another.
+        if code.is_some() && !caller.may_see(scope.to_site.as_str()) {
+            return Err(InputError::ForeignCaller(scope.to_site).into());
+        }
         let terms = scope.terms(end)?;
         let consent = match code {
             None => self.recorder.record(site, identifier, terms, |_, _| EvidenceProof::Attestation).await?,

@@ -17,7 +17,7 @@ use super::recorder::revocation_draft;
 use super::terms::{denial_of, is_denial};
 use super::{AccessAfterLifting, ConsentError, Consents, Submitted};
 use crate::features::history::{Occasion, Person};
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, InputError, Result, SiteError};
 
 #[derive(Debug)]
 pub struct RevokeConsent {
@@ -59,6 +59,7 @@ pub enum NoDenial {
 impl Consents {
     pub async fn revoke(&self, caller: &Caller, request: RevokeConsent) -> Result<Revoked> {
         self.config.site_of(caller)?;
+        self.refuse_siblings_consent(caller, &request).await?;
         let consent = request.consent;
         match machine::consent(self.ledger.state(), &consent)? {
             Some(known) if known.revoked.is_some() => {}
@@ -86,6 +87,21 @@ impl Consents {
             false => Err(ConsentError::NotCertified.into()),
         };
         Ok(Revoked::Denial { revocation, access })
+    }
+
+    /// The ledger lets a node revoke what any of its sites recorded, but a signed-in user acts for one site only.
+    async fn refuse_siblings_consent(&self, caller: &Caller, request: &RevokeConsent) -> Result<()> {
+        if !self.config.hides_sites_from(caller) {
+            return Ok(());
+        }
+        let entries = self.list(caller, request.patient.as_deref().ok_or(ConsentError::PatientRequired)?).await?;
+        let entry = entries.into_iter().find(|entry| entry.details.consent == request.consent);
+        match entry.ok_or(ConsentError::NotFound(request.consent))?.details.author {
+            author if self.config.is_own(&author) && author != caller.site => {
+                Err(InputError::ForeignCaller(author).into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Makes the consent void at this site, even if the outbox has no room for `drafts`.

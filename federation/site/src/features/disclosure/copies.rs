@@ -16,8 +16,8 @@ use tessera_federation::history::{self, Cause, FoundStudy, Problem};
 use tessera_policy::{ConsentDecision, ConsentId, Purpose, Uid};
 use tessera_storage::engine::Batch;
 
-use super::DisclosureError;
 use super::grants::FetchScope;
+use super::{CopyOrigins, DisclosureError};
 use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::clock::Clock;
@@ -29,7 +29,7 @@ use crate::patient_keys::{PatientKeys, stored_key};
 use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
 use crate::store::{Prefix, Store};
-use crate::{Result, SiteConfig, lock};
+use crate::{Caller, Result, SiteConfig, lock};
 
 /// How often expired copies are evicted while there are any copies.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
@@ -66,6 +66,7 @@ pub(crate) struct CopyFacts {
 pub struct WorkingCopies {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) consents: Arc<ConsentRecords>,
+    pub(crate) origins: Arc<CopyOrigins>,
     pub(crate) identities: Arc<Identities>,
     pub(crate) keys: Arc<PatientKeys>,
     pub(crate) catalogue: Arc<Catalogue>,
@@ -92,6 +93,16 @@ impl WorkingCopies {
     pub fn why_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
         let now = self.clock.wall().max(self.clock.lower_bound());
         copy.closed(purpose, now.0, |authorisation| Ok(self.closed_since(&*self.facts(copy)?, authorisation.seen)))
+    }
+
+    /// The same for one caller, who may use only what was fetched for its site.
+    pub fn why_closed_to(
+        &self,
+        caller: &Caller,
+        copy: &CopyRecord,
+        purpose: Option<Purpose>,
+    ) -> Result<Option<Closed>> {
+        self.why_closed(&self.origins.as_seen_by(caller, copy)?, purpose)
     }
 
     /// Whether two copies were fetched for one patient.
@@ -234,6 +245,7 @@ impl WorkingCopies {
             let mut batch = Batch::new();
             for copy in &evicted {
                 self.store.delete(&mut batch, Prefix::CopyKeys, &copy.bytes());
+                self.origins.delete(&mut batch, copy);
                 lock(&self.cache).remove(copy);
             }
             self.store.submit(batch)?;

@@ -10,6 +10,7 @@ mod authoriser;
 mod copies;
 mod grants;
 mod holder;
+mod origins;
 mod receipts;
 mod retrieval;
 
@@ -26,6 +27,7 @@ pub use copies::WorkingCopies;
 #[cfg(test)]
 pub(crate) use grants::FetchScope;
 pub use holder::Holder;
+pub use origins::CopyOrigins;
 pub use receipts::Receipts;
 pub use retrieval::{FetchStudy, Fetched, Retrieval};
 
@@ -37,6 +39,8 @@ use crate::features::consent::BlockingDenial;
 pub enum DisclosureError {
     #[error("this node's ledger diverges from the federation's")]
     Diverged,
+    #[error("the study belongs to another site of this same node, and cannot be fetched; ask that site for it")]
+    SameNode,
     /// A record that cannot be read may be a denial.
     #[error(transparent)]
     ConsentsUnreadable(Unread),

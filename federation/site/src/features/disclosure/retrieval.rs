@@ -84,6 +84,9 @@ impl Retrieval {
         }
         let person = self.persons.look_up(caller, &self.input.parse(&request.patient)?, Occasion::Fetch).await?;
         let study = self.find(&person, request)?;
+        if self.config.is_own(&study.site) && !caller.may_see(study.site.as_str()) {
+            return Err(DisclosureError::SameNode.into());
+        }
         let holder =
             self.ledger.node_of(&study.site)?.ok_or_else(|| DisclosureError::HolderInactive(study.site.clone()))?;
         progress(Progress::at(Stage::Contacting(study.site.clone())));
@@ -116,6 +119,7 @@ impl Retrieval {
         if !missing.is_empty() {
             return Err(DisclosureError::Incomplete { holder: copy.holder, missing, received: held }.into());
         }
+        self.copies.origins.put(&copy, &person.identifiers, purpose, &caller.site)?;
         let record = self.copies.authorise(&copy, &person, &scope(), disclosure, seen).await?;
         if let Some(why) = self.copies.why_closed(&record, Some(purpose))? {
             return Err(DisclosureError::AccessEnded(why).into());

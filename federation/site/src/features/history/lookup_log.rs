@@ -1,4 +1,5 @@
-//! The log of who looked a patient up at this node: a hash chain whose daily head is anchored in the ledger.
+//! The log of patient lookups and other [audit events](crate::features::audit) at this node: a hash chain whose daily
+//! head is anchored in the ledger.
 //!
 //! Invariants:
 //! 1. A lookup that cannot be logged durably is not answered.
@@ -12,7 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
-use tessera_consensus::{Hash, Lane, UnixMillis};
+use tessera_consensus::{Hash, Lane, SiteId, UnixMillis};
 use tessera_federation::machine;
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
@@ -22,6 +23,7 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::{LookupError, Person};
 use crate::clock::Clock;
+use crate::features::audit::{Action, Event};
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -39,13 +41,30 @@ const ANCHORS_MAX: usize = 36_525;
 const USER_CHARS_MAX: usize = 200;
 const HEAD: &[u8] = b"head";
 
-/// Why a patient was looked up. It is stored, so the order is part of the disk format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Why a patient was looked up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Occasion {
     History,
     Consents,
     Revocation,
     Fetch,
+}
+
+const OCCASIONS: [(Occasion, Action); 4] = [
+    (Occasion::History, Action::HistoryLookup),
+    (Occasion::Consents, Action::ConsentLookup),
+    (Occasion::Revocation, Action::RevocationLookup),
+    (Occasion::Fetch, Action::FetchLookup),
+];
+
+/// What a record is about. The order is part of the disk format. Release 8905e2b wrote the first four.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Subject {
+    History,
+    Consents,
+    Revocation,
+    Fetch,
+    Event(Event),
 }
 
 /// One record of the chain.
@@ -55,13 +74,37 @@ pub struct Lookup {
     pub time_ms: u64,
     /// The time that decides its day: never before the previous record's, and never in the future.
     pub(crate) chain_ms: u64,
-    pub occasion: Occasion,
+    subject: Subject,
     /// Empty if the request named nobody.
     pub user: String,
     /// The identifier that was given, and those that links led to.
     pub identifiers: Vec<Identifier>,
     /// How many studies were found.
     pub studies: u32,
+}
+
+impl Lookup {
+    fn action(&self) -> Action {
+        match &self.subject {
+            Subject::History => Action::HistoryLookup,
+            Subject::Consents => Action::ConsentLookup,
+            Subject::Revocation => Action::RevocationLookup,
+            Subject::Fetch => Action::FetchLookup,
+            Subject::Event(event) => event.action,
+        }
+    }
+
+    /// `None` for an event that is no lookup.
+    pub fn occasion(&self) -> Option<Occasion> {
+        OCCASIONS.into_iter().find(|(_, action)| *action == self.action()).map(|(occasion, _)| occasion)
+    }
+
+    pub(crate) fn event(&self, default_site: &SiteId) -> Event {
+        match &self.subject {
+            Subject::Event(event) => event.clone(),
+            _ => Event::by(&Caller::anonymous(default_site.clone()), self.action()),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -95,7 +138,10 @@ impl Head {
 /// The result of recomputing the chain and comparing it with the ledger. Days are given by their start.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ChainCheck {
+    /// Lookups.
     pub records: u64,
+    /// All other records.
+    pub events: u64,
     /// Days whose anchor matches.
     pub days_confirmed: u64,
     /// Days whose anchor differs: the node went on from a backup, or records were altered.
@@ -139,7 +185,7 @@ impl LookupLog {
         meant.extend(patient.clone());
         let (mut newest, mut has_more) = (VecDeque::new(), false);
         let chain = self.verify(&mut |lookup| {
-            if meant.iter().any(|identifier| lookup.identifiers.contains(identifier)) {
+            if lookup.occasion().is_some() && meant.iter().any(|identifier| lookup.identifiers.contains(identifier)) {
                 newest.push_front(lookup);
                 has_more |= newest.len() > RETURNED_MAX;
                 newest.truncate(RETURNED_MAX);
@@ -150,22 +196,35 @@ impl LookupLog {
 
     /// Logs a lookup durably.
     pub(super) async fn append(&self, caller: &Caller, occasion: Occasion, person: &Person) -> Result<()> {
-        let ticket = self.write(caller, occasion, person)?;
+        let action = OCCASIONS.into_iter().find(|(known, _)| *known == occasion).map_or(Action::Search, |it| it.1);
+        let studies = u32::try_from(person.found.current().len()).unwrap_or(u32::MAX);
+        let ticket = self.write(caller, Event::by(caller, action), person.identifiers.clone(), studies)?;
         self.appended.fire();
         self.store.durable(ticket).await.map_err(|error| LookupError::NotLogged(Box::new(error)).into())
     }
 
-    fn write(&self, caller: &Caller, occasion: Occasion, person: &Person) -> Result<Ticket> {
+    /// Logs any other event durably.
+    pub(crate) async fn append_event(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>) -> Result<()> {
+        let ticket = self.write(caller, event, identifiers, 0)?;
+        self.appended.fire();
+        self.store.durable(ticket).await
+    }
+
+    pub(crate) fn record(&self, number: u64) -> Result<Lookup> {
+        Ok(self.store.get(Prefix::Lookups, &number.to_be_bytes())?.ok_or(LookupError::RecordMissing(number))?)
+    }
+
+    fn write(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>, studies: u32) -> Result<Ticket> {
         let _appending = lock(&self.appending);
         let head = self.head()?;
         let lookup = Lookup {
             previous: head.hash,
             time_ms: self.clock.now().0,
             chain_ms: self.clock.lower_bound().0.max(head.chain_ms),
-            occasion,
+            subject: Subject::Event(event),
             user: caller.user.trim().chars().take(USER_CHARS_MAX).collect(),
-            identifiers: person.identifiers.clone(),
-            studies: u32::try_from(person.found.current().len()).unwrap_or(u32::MAX),
+            identifiers,
+            studies,
         };
         let batch = |head: Head| {
             let mut batch = Batch::new();
@@ -219,20 +278,21 @@ impl LookupLog {
     /// Recomputes the chain, passing each record to `visit`, and compares it with the ledger's anchors.
     pub(crate) fn verify(&self, visit: &mut dyn FnMut(Lookup)) -> Result<ChainCheck> {
         let (stored, mut head, mut heads) = (self.head()?, Head::default(), BTreeMap::new());
+        let mut events = 0;
         while head.count < stored.count {
-            let lookup: Option<Lookup> = self.store.get(Prefix::Lookups, &head.count.to_be_bytes())?;
-            let lookup = lookup.ok_or(LookupError::RecordMissing(head.count))?;
+            let lookup = self.record(head.count)?;
             if lookup.previous != head.hash {
                 return Err(LookupError::RecordAltered(head.count).into());
             }
             head = head.after(&lookup);
             heads.insert(head.day(), head.hash);
+            events += u64::from(lookup.occasion().is_none());
             visit(lookup);
         }
         if head.hash != stored.hash {
             return Err(SiteError::from(LookupError::HeadAltered));
         }
-        let mut check = ChainCheck { records: stored.count, ..ChainCheck::default() };
+        let mut check = ChainCheck { records: stored.count - events, events, ..ChainCheck::default() };
         for (day, anchored) in self.anchors()? {
             match heads.get(&day) {
                 Some(head) if anchored.contains(head) => check.days_confirmed += 1,

@@ -86,12 +86,13 @@ impl History {
     /// The history of a patient, given by an identifier as it was typed.
     pub async fn of(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<PatientHistory> {
         let patient = self.input.parse(patient)?;
-        let (this, person) = (self.clone(), self.persons.look_up(caller, &patient, Occasion::History).await?);
-        self.runtime.offload(move || this.assemble(patient, &person)).await
+        let person = self.persons.look_up(caller, &patient, Occasion::History).await?;
+        let (this, caller) = (self.clone(), caller.clone());
+        self.runtime.offload(move || this.assemble(&caller, patient, &person)).await
     }
 
-    fn assemble(&self, patient: Identifier, person: &Person) -> Result<PatientHistory> {
-        let entries = person.found.current().into_iter().map(|study| self.entry(person, study));
+    fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person) -> Result<PatientHistory> {
+        let entries = person.found.current().into_iter().map(|study| self.entry(caller, person, study));
         let studies = entries.collect::<Result<Vec<_>>>()?;
         let names = studies.iter().filter_map(|entry| Some(entry.description.as_ref()?.patient_name.as_str()));
         Ok(PatientHistory {
@@ -100,20 +101,25 @@ impl History {
             freshness_ms: self.clock.freshness_ms(),
             gaps: person.gaps.iter().cloned().chain(self.unregistered(person, &studies)?).collect(),
             names_disagree: names_disagree(names),
-            hints: if studies.is_empty() { self.input.hints(&patient)? } else { Vec::new() },
+            // Hints name the patient IDs of any of the node's sites.
+            hints: if studies.is_empty() && !self.config.hides_sites_from(caller) {
+                self.input.hints(&patient)?
+            } else {
+                Vec::new()
+            },
             patient,
             studies,
         })
     }
 
-    fn entry(&self, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
+    fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
         let (site, record) = (found.details.site.clone(), found.details.record);
         let reached_by = person
             .studies_under
             .get(&(site.clone(), record))
             .and_then(|under| Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.clone() }));
         let mut entry = HistoryEntry {
-            is_own: self.config.is_own(&site),
+            is_own: self.config.is_own(&site) && caller.may_see(site.as_str()),
             site,
             record,
             revision: found.details.revision,
@@ -125,16 +131,16 @@ impl History {
             description: None,
         };
         if let Some(shown) = &found.details.shown {
-            self.add_local_images(&mut entry, person, shown.study_uid.as_str())?;
+            self.add_local_images(caller, &mut entry, person, shown.study_uid.as_str())?;
         }
         Ok(entry)
     }
 
     /// Adds what this archive has under the study's UID.
-    fn add_local_images(&self, entry: &mut HistoryEntry, person: &Person, uid: &str) -> Result<()> {
+    fn add_local_images(&self, caller: &Caller, entry: &mut HistoryEntry, person: &Person, uid: &str) -> Result<()> {
         let (view, studies) = (self.catalogue.view(), &person.found.studies);
         // A copy that cannot be checked is not shown; fetching it says why.
-        let is_open = |copy: &CopyRecord| matches!(self.copies.why_closed(copy, None), Ok(None));
+        let is_open = |copy: &CopyRecord| matches!(self.copies.why_closed_to(caller, copy, None), Ok(None));
         let is_patients = |copy: &CopyId| {
             studies.iter().any(|study| study.details.record == copy.record && study.details.site == copy.holder)
         };
@@ -146,9 +152,9 @@ impl History {
         let has_copy = copies::of_study(view, uid)?.iter().any(|copy| is_of_entry(copy) && is_open(copy));
         entry.has_copy = !entry.is_own && has_copy;
         entry.collides = found.collides;
-        entry.description = found.shown.map(|shown| match shown {
-            Shown::Own(own) => own.description,
-            Shown::Copy(copy) => copy.study.description,
+        entry.description = found.shown.and_then(|shown| match shown {
+            Shown::Own(own) => caller.may_see(&own.site).then_some(own.description),
+            Shown::Copy(copy) => Some(copy.study.description),
         });
         Ok(())
     }
@@ -159,7 +165,8 @@ impl History {
         for identifier in &person.identifiers {
             locals.extend(self.identities.supported_pairs(identifier)?);
         }
-        let own = listed.iter().filter(|entry| entry.is_own).filter_map(|entry| entry.study.as_ref());
+        let own =
+            listed.iter().filter(|entry| self.config.is_own(&entry.site)).filter_map(|entry| entry.study.as_ref());
         let (own, mut count): (BTreeSet<&str>, _) = (own.map(|study| study.study_uid.as_str()).collect(), 0);
         for local in &locals {
             for uid in self.identities.studies_of(local)?.into_iter().map(|study| study.description.study) {

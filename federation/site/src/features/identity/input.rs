@@ -11,7 +11,7 @@ use super::{CONFIRMED, Identities, IdentityError};
 use crate::catalogue::{self, StudyRecord};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
-use crate::{Result, SiteConfig};
+use crate::{Caller, Result, SiteConfig};
 
 /// Patient IDs are padded with zeros to at most this length when looking for a similar one.
 const PADDED_CHARS_MAX: usize = 20;
@@ -88,6 +88,27 @@ impl PatientInput {
             }
         }
         Ok(known)
+    }
+
+    /// The patient ID of one of this archive's studies, as it can be typed.
+    pub fn local_id(&self, study: &StudyRecord) -> Option<String> {
+        self.identities.resolve(study).ok().map(|patient| patient.local.reveal_command_form())
+    }
+
+    /// On a node with several sites, turns a bare patient ID into one of the caller's own site.
+    pub fn qualify(&self, caller: &Caller, text: &str) -> String {
+        let config = &self.config;
+        let is_resident = || {
+            let resident = Identifier::new(IdentifierKind::Resident, Issuer::state(), text);
+            text.trim().chars().count() == 18 && resident.is_ok_and(|resident| looks_like_resident(&resident))
+        };
+        match (config.hides_sites_from(caller) && !has_kind(text), is_resident()) {
+            (false, _) => text.to_owned(),
+            (true, true) => format!("resident:{}", text.trim()),
+            (true, false) => {
+                format!("hospital:{}/{}", config.site_or_default(caller.site.as_str()).issuer, text.trim())
+            }
+        }
     }
 
     /// The identifiers that a typed one stands for. New records go under the first.

@@ -120,6 +120,7 @@ mod tests {
             quiet_period_ms: 0,
             consent_code_days: 1,
             working_copy_ms: 0,
+            session_idle_ms: 0,
         };
         let issuers = Issuers::of(&config).expect("issuers");
         for (site, issuer, expected) in [

@@ -146,7 +146,7 @@ impl IdentityReview {
             let resolution = self.identities.resolve(&study)?;
             let patient = resolution.local.clone();
             if may_be_borrowed(&resolution) {
-                let detail = IssueDetail::CrosswalkMismatch(resolution.stopped.iter().cloned().collect());
+                let detail = IssueDetail::CrosswalkMismatch(resolution.stopped.to_vec());
                 issues.push(IdentityIssue {
                     patient: patient.clone(),
                     detail,

@@ -231,16 +231,21 @@ impl Registrar {
     /// again since.
     fn on_rejected(&self, uid: &str, tag: &Tag, settled: &Settled, rejection: Rejection) -> Result<()> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        let Some(known) = self.registrations.get(uid)?.filter(|known| known.tag == *tag) else { return Ok(()) };
+        if !is_conflict(rejection) {
+            self.registrations.put_rejected(&mut batch, uid, rejections::sentence(rejection));
+        }
+        let Some(known) = self.registrations.get(uid)?.filter(|known| known.tag == *tag) else {
+            return self.store.submit(batch).map(drop);
+        };
         // Another study may take the slot, and that one's withdrawal must not count as this one's. A random tag is in
         // no ledger.
         let superseded = StudyPublic::from_bytes(&settled.public)?.supersedes;
         let unused = || Tag::from_parts(TagAlgorithm::KeyedBlake3, self.runtime.random());
         self.registrations.put(&mut batch, &Registration { tag: superseded.unwrap_or_else(unused), ..known });
         self.registrations.delete_pending(&mut batch, tag);
-        if !is_conflict(rejection) {
-            self.registrations.put_rejected(&mut batch, uid, rejections::sentence(rejection));
-        } else if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
+        if is_conflict(rejection)
+            && let Some(mut study) = catalogue::study(self.catalogue.view(), uid)?
+        {
             catalogue::reopen(&mut study, &mut batch);
         }
         Ok(self.catalogue.submit(batch).map(drop)?)

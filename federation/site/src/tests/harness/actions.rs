@@ -42,7 +42,7 @@ impl Node {
     }
 
     fn caller_named(&self, user: &str) -> Caller {
-        Caller { site: self.site_id(), user: user.to_owned(), role: Role::Physician }
+        Caller::operator(self.site_id(), user, Role::Physician)
     }
 
     /// Queues a bulk command that no service has built.

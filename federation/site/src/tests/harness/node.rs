@@ -57,6 +57,7 @@ impl Host {
             quiet_period_ms: QUIET_PERIOD_MS,
             consent_code_days: 7,
             working_copy_ms: 3 * DAY_MS,
+            session_idle_ms: 15 * 60_000,
         };
         let [disk, ledger_disk] = [&[CATALOGUE, COPIES, OUTBOX, VAULT][..], &replica::TABLES]
             .map(|tables| MemoryEngine::open(tables).expect("valid tables").auto_flush(true));

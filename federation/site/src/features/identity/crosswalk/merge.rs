@@ -21,7 +21,7 @@ struct Comparison {
 
 fn disagreement(resolution: &Resolution) -> Option<Vec<Disagreement>> {
     resolution.stopped.iter().find_map(|why| match why {
-        UnlinkedReason::Disagreement { fields, .. } => Some(fields.iter().copied().collect()),
+        UnlinkedReason::Disagreement { fields, .. } => Some(fields.to_vec()),
         _ => None,
     })
 }

@@ -1,0 +1,94 @@
+//! Who may use this node: local accounts, their sessions, and tokens for programs.
+//!
+//! Accounts are disabled and never deleted, so a node that has required sign-in once always does.
+
+mod directory;
+mod lockout;
+mod password;
+mod sessions;
+mod sign_in;
+mod tokens;
+mod totp;
+
+use std::collections::BTreeSet;
+
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::SiteId;
+use tessera_policy::{Role, Title};
+
+pub use directory::{Account, AccountChange, Accounts, NewAccount};
+pub use password::Password;
+pub use sessions::{Activity, SessionKey};
+pub use sign_in::{Credentials, SignIn, SignedIn};
+pub use tokens::{NewToken, Token, Tokens};
+pub use totp::TotpSetup;
+
+use crate::Caller;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "account.", serialize_all = "snake_case")]
+pub enum AccountError {
+    #[error("the name {0} is already in use")]
+    NameTaken(String),
+    #[error("names that end in {} are reserved for tokens", tokens::USER_SUFFIX)]
+    NameReserved,
+    #[error("no account is named {0}")]
+    NotFound(String),
+    #[error("at least one role is required")]
+    RoleRequired,
+    #[error("the display name must have at most {} characters, on one line", directory::DISPLAY_NAME_CHARS_MAX)]
+    InvalidDisplayName,
+    #[error("a password must have {} to {} characters, on one line", password::CHARS_MIN, password::CHARS_MAX)]
+    PasswordLength,
+    #[error("the password is too easy to guess: use more different characters, and leave out the user name")]
+    PasswordGuessable,
+    #[error("you cannot disable your own account or remove your own administrator role")]
+    OwnAccess,
+    #[error("this node holds as many accounts or tokens as it can")]
+    TooMany,
+    #[error("wrong user name or password")]
+    WrongCredentials,
+    #[error("the current password is wrong")]
+    WrongPassword,
+    #[error("enter the code from your authenticator app")]
+    CodeRequired,
+    #[error("the code is wrong or was already used; wait for the next one")]
+    WrongCode,
+    #[error("no authenticator setup is in progress; start it again")]
+    NoTotpSetup,
+    #[error("too many failed attempts; try again in {} min, or ask an administrator", .retry_in_s.div_ceil(60))]
+    Locked { retry_in_s: u64 },
+    #[error("the session has ended; sign in again")]
+    SessionEnded,
+    #[error("the token is unknown, expired or revoked")]
+    InvalidToken,
+    #[error("no token has the ID or name {0}")]
+    TokenNotFound(String),
+    #[error("a token must be valid for 1 to {} days", tokens::DAYS_MAX)]
+    InvalidDays,
+    #[error("create an account first: until then this node asks for no credentials")]
+    NoAccounts,
+}
+
+/// A person or program whose credentials are valid.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Principal {
+    pub name: String,
+    pub site: SiteId,
+    pub roles: BTreeSet<Role>,
+    pub title: Option<Title>,
+    pub is_program: bool,
+}
+
+impl Principal {
+    /// The caller for a request that `role` permits. A program is unattended whatever its roles are.
+    pub fn acting_as(&self, role: Role) -> Caller {
+        let role = if self.is_program { Role::Service } else { role };
+        Caller { site: self.site.clone(), user: self.name.clone(), role, title: self.title, is_confined: true }
+    }
+
+    /// The caller for a request that needs no particular role.
+    pub fn caller(&self) -> Caller {
+        self.acting_as(self.roles.first().copied().unwrap_or(Role::Service))
+    }
+}

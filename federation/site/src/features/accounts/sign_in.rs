@@ -1,0 +1,166 @@
+//! What users do with their own account: sign in and out, change the password, and set up an authenticator.
+
+use std::sync::Arc;
+
+use tessera_policy::USER_ID_CHARS_MAX;
+
+use super::directory::{Stored, key_of};
+use super::totp::SecondFactor;
+use super::{Account, AccountError, Accounts, Activity, Password, SessionKey, TotpSetup};
+use crate::features::audit::{Action, Concerning};
+use crate::{Caller, Result, lock};
+
+#[derive(Debug)]
+pub struct Credentials {
+    pub name: String,
+    pub password: Password,
+    /// The authenticator's code, if the user has one.
+    pub code: Option<String>,
+    /// The client's network address, for the audit log.
+    pub address: String,
+}
+
+/// A valid session.
+#[derive(Clone)]
+pub struct SignedIn {
+    pub key: SessionKey,
+    pub account: Account,
+    /// How long it lasts without further use.
+    pub remaining_ms: u64,
+}
+
+pub struct SignIn {
+    pub(crate) accounts: Arc<Accounts>,
+}
+
+impl SignedIn {
+    fn account_key(&self) -> String {
+        key_of(&self.account.principal.name)
+    }
+}
+
+impl SignIn {
+    pub async fn sign_in(&self, credentials: Credentials) -> Result<SignedIn> {
+        let accounts = &self.accounts;
+        let Credentials { name, password, code, address } = credentials;
+        let key: String = key_of(&name).chars().take(2 * USER_ID_CHARS_MAX).collect();
+        let stored = accounts.get(&key)?;
+        lock(&accounts.lockout).begin(&key, stored.is_some(), accounts.runtime.monotonic())?;
+        // A name without an account is not logged, because it may be a password in the wrong field.
+        let caller = stored.clone().map_or_else(
+            || Caller::anonymous(accounts.config.default_site().id.clone()),
+            |stored| accounts.account(stored).principal.caller(),
+        );
+        let stored = stored.filter(|stored| accounts.is_usable(stored));
+        let is_right = accounts.hasher.verify(password, stored.as_ref().map(|it| it.password_hash.clone())).await;
+        let checked = match stored.as_ref().filter(|_| is_right) {
+            Some(stored) => self.check_code(&key, stored, code).await,
+            None => Err(AccountError::WrongCredentials.into()),
+        };
+        if let Err(error) = checked {
+            if error.code() == "account.code_required" {
+                lock(&accounts.lockout).cancel(&key);
+            } else {
+                let detail = format!("{} from {address}", error.code());
+                accounts.audit.record_change(&caller, Action::SignInFailed, Concerning::Nobody, detail).await;
+            }
+            return Err(error);
+        }
+        accounts.audit.record_access(&caller, Action::SignIn, Concerning::Nobody, format!("from {address}")).await?;
+        lock(&accounts.lockout).clear(&key);
+        let session = SessionKey(hex::encode(accounts.runtime.random::<32>()));
+        lock(&accounts.sessions).start(&session, &key, accounts.runtime.monotonic());
+        // A password reset in the meantime has ended the user's sessions, and must not miss this one.
+        if accounts.get(&key)?.map(|it| it.password_hash) != stored.map(|it| it.password_hash) {
+            lock(&accounts.sessions).end(&session);
+        }
+        self.resume(session, Activity::User)
+    }
+
+    async fn check_code(&self, key: &str, stored: &Stored, code: Option<String>) -> Result<()> {
+        if stored.second_factor.is_none() {
+            return Ok(());
+        }
+        let code = code.filter(|code| !code.trim().is_empty()).ok_or(AccountError::CodeRequired)?;
+        let now = self.accounts.runtime.clocks().wall;
+        let redeem = |mut stored: Stored| {
+            let used = stored.second_factor.and_then(|factor| factor.redeem(&code, now));
+            stored.second_factor = Some(used.ok_or(AccountError::WrongCode)?);
+            Ok(stored)
+        };
+        self.accounts.update(key, redeem).await.map(drop)
+    }
+
+    /// Checks a session, and reads its account as it is now.
+    pub fn resume(&self, key: SessionKey, activity: Activity) -> Result<SignedIn> {
+        let (accounts, now) = (&self.accounts, self.accounts.runtime.monotonic());
+        let found = lock(&accounts.sessions).resume(&key, activity, now).map(|(it, ms)| (it.account.clone(), ms));
+        let (account, remaining_ms) = found.ok_or(AccountError::SessionEnded)?;
+        let stored = accounts.get(&account)?.filter(|it| accounts.is_usable(it)).ok_or(AccountError::SessionEnded)?;
+        Ok(SignedIn { key, account: accounts.account(stored), remaining_ms })
+    }
+
+    pub async fn sign_out(&self, session: &SignedIn) {
+        lock(&self.accounts.sessions).end(&session.key);
+        self.record(session, Action::SignOut, "").await;
+    }
+
+    /// Also ends the user's other sessions.
+    pub async fn change_password(&self, session: &SignedIn, current: Password, new: Password) -> Result<()> {
+        let (accounts, key) = (&self.accounts, session.account_key());
+        self.confirm_password(session, current).await?;
+        let hash = accounts.hasher.hash_new(&session.account.principal.name, new).await?;
+        let replace = |mut stored: Stored| {
+            stored.password_hash = hash;
+            Ok(stored)
+        };
+        accounts.update(&key, replace).await?;
+        lock(&accounts.sessions).end_all_of(&key, Some(&session.key));
+        self.record(session, Action::AccountChanged, "own password").await;
+        Ok(())
+    }
+
+    /// Makes a new secret, which replaces any earlier one once [`Self::confirm_totp`] has succeeded.
+    pub async fn begin_totp(&self, session: &SignedIn, password: Password) -> Result<TotpSetup> {
+        self.confirm_password(session, password).await?;
+        let (factor, principal) = (SecondFactor::new(self.accounts.runtime.random()), &session.account.principal);
+        let setup = factor.setup(principal.site.as_str(), &principal.name);
+        self.with_setup(session, |pending| *pending = Some(factor))?;
+        Ok(setup)
+    }
+
+    pub async fn confirm_totp(&self, session: &SignedIn, code: &str) -> Result<()> {
+        let factor = self.with_setup(session, |pending| pending.clone())?.ok_or(AccountError::NoTotpSetup)?;
+        let factor = factor.redeem(code, self.accounts.runtime.clocks().wall).ok_or(AccountError::WrongCode)?;
+        let replace = |mut stored: Stored| {
+            stored.second_factor = Some(factor);
+            Ok(stored)
+        };
+        self.accounts.update(&session.account_key(), replace).await?;
+        self.record(session, Action::AccountChanged, "own authenticator").await;
+        self.with_setup(session, |pending| *pending = None)
+    }
+
+    fn with_setup<T>(&self, session: &SignedIn, access: impl FnOnce(&mut Option<SecondFactor>) -> T) -> Result<T> {
+        let (mut sessions, now) = (lock(&self.accounts.sessions), self.accounts.runtime.monotonic());
+        let (open, _) = sessions.resume(&session.key, Activity::User, now).ok_or(AccountError::SessionEnded)?;
+        Ok(access(&mut open.totp_setup))
+    }
+
+    /// Whoever finds an unattended session gets no more guesses than at the sign-in page.
+    async fn confirm_password(&self, session: &SignedIn, password: Password) -> Result<()> {
+        let (accounts, key) = (&self.accounts, &session.account_key());
+        lock(&accounts.lockout).begin(key, true, accounts.runtime.monotonic())?;
+        if !accounts.hasher.verify(password, accounts.get(key)?.map(|stored| stored.password_hash)).await {
+            self.record(session, Action::SignInFailed, "account.wrong_password").await;
+            return Err(AccountError::WrongPassword.into());
+        }
+        lock(&accounts.lockout).cancel(key);
+        Ok(())
+    }
+
+    async fn record(&self, session: &SignedIn, action: Action, detail: &str) {
+        let caller = session.account.principal.caller();
+        self.accounts.audit.record_change(&caller, action, Concerning::Nobody, detail.to_owned()).await;
+    }
+}

@@ -1,0 +1,125 @@
+//! Bearer tokens for programs. Only a token's hash is stored, so it is shown once.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::{Role, UserId};
+
+use super::directory::{checked_roles, key_of, role_list};
+use super::{AccountError, Accounts, Principal};
+use crate::clock::Clock;
+use crate::features::audit::{Action, Concerning};
+use crate::store::{Prefix, Store};
+use crate::{Caller, DAY_MS, Result, lock};
+
+/// Follows a token's name wherever a user name is recorded, so that no program passes for a person.
+pub(super) const USER_SUFFIX: &str = "@token";
+pub(super) const DAYS_MAX: u32 = 3_660;
+/// Lets secret scanners recognise a token.
+const SECRET_PREFIX: &str = "tessera_";
+const TOKENS_MAX: usize = 10_000;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Token {
+    hash: [u8; 32],
+    pub name: String,
+    pub site: SiteId,
+    pub roles: BTreeSet<Role>,
+    pub created: UnixMillis,
+    pub expires: UnixMillis,
+}
+
+#[derive(Debug)]
+pub struct NewToken {
+    pub name: String,
+    /// The caller's site if absent.
+    pub site: Option<SiteId>,
+    pub roles: BTreeSet<Role>,
+    pub days: u32,
+}
+
+pub struct Tokens {
+    pub(crate) accounts: Arc<Accounts>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) writing: Mutex<()>,
+}
+
+fn hash_of(secret: &str) -> [u8; 32] {
+    blake3::derive_key("tessera 2026-12 API token", secret.as_bytes())
+}
+
+impl Token {
+    /// Identifies the token without revealing it.
+    pub fn id(&self) -> String {
+        hex::encode(&self.hash[..6])
+    }
+}
+
+impl Tokens {
+    /// Returns the token and its secret.
+    pub async fn create(&self, caller: &Caller, request: NewToken) -> Result<(Token, String)> {
+        if !self.accounts.exist() {
+            return Err(AccountError::NoAccounts.into());
+        }
+        if !(1..=DAYS_MAX).contains(&request.days) {
+            return Err(AccountError::InvalidDays.into());
+        }
+        let name: String = UserId::parse(request.name.trim())?.into();
+        UserId::parse(&format!("{name}{USER_SUFFIX}"))?;
+        let secret = format!("{SECRET_PREFIX}{}", hex::encode(self.accounts.runtime.random::<32>()));
+        let created = self.clock.now();
+        let token = Token {
+            hash: hash_of(&secret),
+            name,
+            site: self.accounts.config.site_managed_by(caller, request.site)?,
+            roles: checked_roles(request.roles)?,
+            created,
+            expires: created.plus_ms(u64::from(request.days) * DAY_MS),
+        };
+        let ticket = {
+            let _writing = lock(&self.writing);
+            let all: Vec<Token> = self.store.all(Prefix::Tokens, TOKENS_MAX)?;
+            if all.iter().any(|other| key_of(&other.name) == key_of(&token.name)) {
+                return Err(AccountError::NameTaken(token.name).into());
+            }
+            if all.len() == TOKENS_MAX {
+                return Err(AccountError::TooMany.into());
+            }
+            self.store.write(Prefix::Tokens, &token.hash, &token)?
+        };
+        let detail = format!("{} ({}) at {}: roles {}", token.name, token.id(), token.site, role_list(&token.roles));
+        self.accounts.audit.record_change(caller, Action::TokenCreated, Concerning::Nobody, detail).await;
+        self.store.durable(ticket).await.map(|()| (token, secret))
+    }
+
+    /// The tokens of the caller's sites, by name.
+    pub fn list(&self, caller: &Caller) -> Result<Vec<Token>> {
+        let mut all: Vec<Token> = self.store.all(Prefix::Tokens, TOKENS_MAX)?;
+        all.retain(|token| caller.may_see(token.site.as_str()));
+        all.sort_by_cached_key(|token| key_of(&token.name));
+        Ok(all)
+    }
+
+    pub async fn revoke(&self, caller: &Caller, id_or_name: &str) -> Result<Token> {
+        let (all, wanted) = (self.list(caller)?, key_of(id_or_name));
+        let by_name = || all.iter().find(|token| key_of(&token.name) == wanted);
+        let token = all.iter().find(|token| token.id() == wanted).or_else(by_name);
+        let token = token.ok_or_else(|| AccountError::TokenNotFound(id_or_name.trim().to_owned()))?;
+        let ticket = self.store.remove(Prefix::Tokens, &token.hash)?;
+        let detail = format!("{} ({})", token.name, token.id());
+        self.accounts.audit.record_change(caller, Action::TokenRevoked, Concerning::Nobody, detail).await;
+        self.store.durable(ticket).await.map(|()| token.clone())
+    }
+
+    pub fn authenticate(&self, secret: &str) -> Result<Principal> {
+        // Setting the wall clock back does not revive a token.
+        let now = self.clock.wall().max(self.clock.lower_bound());
+        let is_valid = |token: &Token| now < token.expires && self.accounts.config.is_own(&token.site);
+        let token = self.store.get::<Token>(Prefix::Tokens, &hash_of(secret))?.filter(is_valid);
+        let Token { name, site, roles, .. } = token.ok_or(AccountError::InvalidToken)?;
+        Ok(Principal { name: format!("{name}{USER_SUFFIX}"), site, roles, title: None, is_program: true })
+    }
+}

@@ -1,0 +1,60 @@
+//! The stored form of an audit event.
+
+use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::SiteId;
+use tessera_policy::Role;
+
+use crate::Caller;
+
+/// The order is part of the disk format, and the names are part of the API: add new actions at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr, VariantNames)]
+#[strum(serialize_all = "snake_case")]
+pub enum Action {
+    HistoryLookup,
+    ConsentLookup,
+    RevocationLookup,
+    FetchLookup,
+    SignIn,
+    SignInFailed,
+    SignOut,
+    Search,
+    View,
+    Export,
+    Fetch,
+    FetchFailed,
+    ConsentCodeIssued,
+    ConsentGranted,
+    ConsentRevoked,
+    CrosswalkChanged,
+    IdentityDecided,
+    StudyErased,
+    Import,
+    QuarantineDecided,
+    ContractChanged,
+    MembershipChanged,
+    AccountAdded,
+    AccountChanged,
+    TokenCreated,
+    TokenRevoked,
+    AuditSearch,
+    AuditExport,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Event {
+    pub action: Action,
+    pub site: SiteId,
+    /// The role in which the user acted, if the user had signed in.
+    pub role: Option<Role>,
+    /// A Study Instance UID.
+    pub study: Option<String>,
+    pub detail: String,
+}
+
+impl Event {
+    pub(crate) fn by(caller: &Caller, action: Action) -> Self {
+        let role = caller.is_confined.then_some(caller.role);
+        Self { action, site: caller.site.clone(), role, study: None, detail: String::new() }
+    }
+}
