@@ -101,7 +101,7 @@ compat-fixture: ## Build release 8905e2b and rewrite the stored federation of th
 
 # The 200 seeds must replay exactly and, together, reach every fault and recovery path that the simulator counts.
 soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --core 7 --sites 50")
-	@tests/bootstrap.sh build
+	@tests/bootstrap.sh compilers
 	cargo build --locked --profile soak -p tessera-simnet
 	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
 	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 $(CARGO_TARGET_DIR)/soak/tessera-simnet $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)

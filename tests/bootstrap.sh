@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -140,6 +140,16 @@ have_npm() {
     install_packages npm && have npm
 }
 
+# The web console, which the program embeds. It is rebuilt only if its sources have changed.
+console() {
+    local script="$here/../node/console/build.sh"
+    "$script" is-current && return 0
+    have_npm || fail "the console is built with npm, which is missing. Install with: $advice"
+    node -e 'process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)' || fail "the console needs Node.js 18 or newer"
+    say "building the console (log: $cache/logs/console.log)"
+    logged console "$script" build || fail "cannot build the console; see $cache/logs/console.log"
+}
+
 # Installs shellcheck, ruff, ESLint and tsc, for tests/lint/run.sh. The stamp holds the versions that were installed.
 linters() {
     have shellcheck || install_packages shellcheck || fail "the lint step needs shellcheck. Install with: $advice"
@@ -239,23 +249,24 @@ network() {
 }
 
 case "${1:-}" in
-build) compilers ;;
-install) compilers && { viewer || true; } ;;
-lint) compilers && cargo_tools && linters ;;
+compilers) compilers ;;
+build) compilers && console ;;
+install) compilers && console && { viewer || true; } ;;
+lint) compilers && console && cargo_tools && linters ;;
 demo)
-    compilers && { viewer || true; }
+    compilers && console && { viewer || true; }
     { have storescu || install_packages dcmtk; } || say "the demo imports files instead of sending them: DCMTK is missing. Install with: $advice"
     ;;
-bench) compilers && dcmtk ;;
-bench-ledger) compilers && etcd_server ;;
-bench-followers) compilers && socket_statistics ;;
+bench) compilers && console && dcmtk ;;
+bench-ledger) compilers && console && etcd_server ;;
+bench-followers) compilers && console && socket_statistics ;;
 # All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
 test)
-    compilers && cargo_tools && linters && dcmtk && small_tools && python_clients || exit
+    compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients || exit
     for group in browser network; do
         "$group" || say "without the $group tests: $why"
     done
     ;;
-browser | network) compilers && dcmtk && small_tools && python_clients && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
-*) fail "usage: tests/bootstrap.sh build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network" ;;
+browser | network) compilers && console && dcmtk && small_tools && python_clients && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
+*) fail "usage: tests/bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network" ;;
 esac

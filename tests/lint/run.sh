@@ -44,6 +44,8 @@ while read -r file; do
 done < <(files_matching "$scripts" | grep -vE '(^|/)tests/|\.(test|spec)\.[a-z]+$')
 [ ${#standalone[@]} = 0 ] || "${tsc[@]}" --target es2022 --module preserve --moduleDetection force "${standalone[@]}" || status=1
 while read -r project; do
-    "${tsc[@]}" --project "$project" || status=1
+    # A project with packages of its own has a script that installs them and then runs tsc.
+    script=$(dirname "$project")/build.sh
+    if [ -x "$script" ]; then "$script" check; else "${tsc[@]}" --project "$project"; fi || status=1
 done < <(files_matching '(^|/)tsconfig\.json$')
 exit "$status"

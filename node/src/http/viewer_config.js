@@ -41,6 +41,32 @@ XMLHttpRequest.prototype.open = function (method, address, ...options) {
   return tesseraOpenRequest.call(this, method, tesseraScopeToOpenStudies(address), ...options);
 };
 
+// Marks the viewer with user, site and time, so that a photograph of it can be traced. An ended session keeps its mark.
+function tesseraWatermark() {
+  const layer = document.createElement('div');
+  layer.id = 'tessera-watermark';
+  layer.setAttribute('aria-hidden', 'true');
+  layer.style.cssText = `position: fixed; inset: 0; z-index: 9999; display: grid; grid-template-columns: repeat(3, 1fr);
+    place-items: center; overflow: hidden; pointer-events: none; color: rgb(160 160 160 / 25%); font: 14px sans-serif`;
+  const tiles = Array.from({ length: 9 }, () => layer.appendChild(document.createElement('span')));
+  for (const tile of tiles) tile.style.cssText = 'white-space: nowrap; transform: rotate(-22deg)';
+  let owner = '';
+  async function update() {
+    const state = await fetch('/api/v1/session', { headers: { 'Tessera-Background': '1' } })
+      .then(answer => answer.json())
+      .catch(() => null);
+    if (state?.session) owner = `${state.session.user.name} · ${state.site_name}`;
+    if (!owner) return;
+    // Swedish writes times as YYYY-MM-DD HH:MM:SS.
+    const time = new Date().toLocaleString('sv').slice(0, -3);
+    for (const tile of tiles) tile.textContent = `${owner} · ${time}`;
+    document.documentElement.append(layer);
+  }
+  update();
+  setInterval(update, 30_000);
+}
+tesseraWatermark();
+
 window.config = {
   name: 'tessera',
   routerBasename: null,

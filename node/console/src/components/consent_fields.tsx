@@ -1,0 +1,20 @@
+// The purpose and duration of a consent.
+import { InputNumber, Select } from 'antd';
+import { useText } from '../i18n';
+import { Field } from './form';
+
+/** The purposes for which a clinician opens images. */
+export const CARE_PURPOSES = ['treatment', 'recognition', 'consultation', 'emergency'];
+export const DEFAULT_TERMS = { purpose: 'treatment', days: 30 };
+
+export const DaysField = () => <Field name="days" label="days" required><InputNumber min={1} precision={0} /></Field>;
+
+export function TermsFields() {
+  const { options } = useText();
+  return (
+    <div className="tiles">
+      <Field name="purpose" label="purpose" required><Select options={options('purpose', CARE_PURPOSES)} /></Field>
+      <DaysField />
+    </div>
+  );
+}

@@ -1,0 +1,42 @@
+// Shows errors, notices and the loading state.
+import type { UseQueryResult } from '@tanstack/react-query';
+import { Alert, type AlertProps, Button, Spin } from 'antd';
+import type { ReactNode } from 'react';
+import { problemOf } from '../api/client';
+import { useText } from '../i18n';
+
+/** The translated error. The server's own message may add particulars, so it stays available. */
+export function Explanation({ error }: { error: unknown }) {
+  const { t, explain } = useText();
+  const problem = problemOf(error);
+  const text = explain(problem);
+  const hasDetails = text !== problem.message && !/^(account|auth)\./.test(problem.code);
+  return (
+    <div>
+      {text}
+      {hasDetails && <details className="muted"><summary>{t('details')}</summary>{problem.message}</details>}
+    </div>
+  );
+}
+
+export function Failure({ error, retry }: { error: unknown; retry?: () => unknown }) {
+  const { t } = useText();
+  if (!error) return null;
+  const action = retry && <Button size="small" onClick={() => retry()}>{t('retry')}</Button>;
+  return <Alert type="error" showIcon title={<Explanation error={error} />} action={action} />;
+}
+
+export function Notice({ type, title, lines = [] }: { type: AlertProps['type']; title: string; lines?: string[] }) {
+  const list = <ul className="messages">{lines.map((line, index) => <li key={index}>{line}</li>)}</ul>;
+  return <Alert type={type} showIcon title={title} description={lines.length ? list : undefined} />;
+}
+
+export function Loaded<T>({ query, children }: { query: UseQueryResult<T>; children: (data: T) => ReactNode }) {
+  return (
+    <>
+      <Failure error={query.error} retry={query.refetch} />
+      {query.isLoading && <Spin />}
+      {query.data !== undefined && children(query.data)}
+    </>
+  );
+}

@@ -1,0 +1,71 @@
+// Tables, and lists that the API returns page by page.
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { Button, Table, type TableProps } from 'antd';
+import type { ReactNode } from 'react';
+import { type TextKey, useText } from '../i18n';
+import { Failure, Notice } from './feedback';
+
+export type Column<Row> = [title: TextKey, cell: (row: Row) => ReactNode];
+
+type Props<Row> = { columns: Column<Row>[] } & Pick<TableProps<Row>, 'rowSelection' | 'loading' | 'pagination'>;
+
+export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[]; keyOf?: (row: Row) => string }) {
+  const { t } = useText();
+  const { rows, columns, keyOf, ...table } = props;
+  const positions = new Map(rows.map((row, index) => [row, index]));
+  return (
+    <Table<Row>
+      size="middle"
+      pagination={false}
+      scroll={{ x: 'max-content' }}
+      locale={{ emptyText: t('empty') }}
+      dataSource={rows}
+      rowKey={keyOf ?? (row => positions.get(row) ?? -1)}
+      columns={columns.map(([key, cell]) => ({
+        key,
+        title: t(key),
+        render: (_, row) => <div className="cell" data-label={t(key)}><div>{cell(row)}</div></div>,
+      }))}
+      {...table}
+    />
+  );
+}
+
+interface Page<Row> {
+  items: Row[];
+  next?: string | null;
+  truncated: boolean;
+}
+
+export function usePages<Row>(queryKey: unknown[], read: (params: { query: { cursor?: string } }) => Promise<Page<Row>>) {
+  const query = useInfiniteQuery({
+    queryKey,
+    queryFn: ({ pageParam }) => read({ query: { cursor: pageParam } }),
+    initialPageParam: undefined as string | undefined,
+    getNextPageParam: page => page.next,
+  });
+  return { query, rows: query.data?.pages.flatMap(page => page.items) ?? [] };
+}
+
+type Pages<Row> = ReturnType<typeof usePages<Row>>;
+
+export function PageControls<Row>({ pages: { query } }: { pages: Pages<Row> }) {
+  const { t } = useText();
+  return (
+    <>
+      <Failure error={query.error} retry={query.refetch} />
+      {query.data?.pages.some(page => page.truncated) && <Notice type="warning" title={t('truncated')} />}
+      {query.hasNextPage && <Button loading={query.isFetching} onClick={() => query.fetchNextPage()}>{t('more')}</Button>}
+    </>
+  );
+}
+
+export function PagedTable<Row extends object>(props: Props<Row> & { pages: Pages<Row>; keyOf?: (row: Row) => string }) {
+  const { pages, ...table } = props;
+  return (
+    <div className="stack">
+      {!pages.query.isLoadingError && <DataTable rows={pages.rows} loading={pages.query.isLoading} {...table} />}
+      <PageControls pages={pages} />
+    </div>
+  );
+}

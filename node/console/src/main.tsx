@@ -1,0 +1,34 @@
+// The entry point: language, theme and session.
+import { QueryClientProvider } from '@tanstack/react-query';
+import { ConfigProvider } from 'antd';
+import english from 'antd/es/locale/en_GB';
+import chinese from 'antd/es/locale/zh_CN';
+import { createRoot } from 'react-dom/client';
+import { newQueryClient } from './api/client';
+import './app.css';
+import { useText } from './i18n';
+import { addNonceToNewStyles, nonce } from './nonce';
+import { SessionGate } from './session/gate';
+
+const THEME = { token: { colorPrimary: '#0b6a86', colorLink: '#0b6a86', fontFamily: 'inherit', motion: false } };
+const sessionQueries = newQueryClient();
+
+function Console() {
+  const { t, language } = useText();
+  return (
+    <ConfigProvider
+      csp={{ nonce }}
+      theme={THEME}
+      locale={language === 'zh' ? chinese : english}
+      button={{ autoInsertSpace: false }}
+      form={{ validateMessages: { required: t('required'), whitespace: t('required') } }}
+    >
+      <QueryClientProvider client={sessionQueries}>
+        <SessionGate />
+      </QueryClientProvider>
+    </ConfigProvider>
+  );
+}
+
+addNonceToNewStyles();
+createRoot(document.getElementById('root')!).render(<Console />);

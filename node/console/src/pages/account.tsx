@@ -1,0 +1,79 @@
+// The user's own password and authenticator.
+import { Card, type FormRule, Input, QRCode } from 'antd';
+import { useState } from 'react';
+import { api, call, type Schema } from '../api/client';
+import { Notice } from '../components/feedback';
+import { ActionForm, Field } from '../components/form';
+import { useText } from '../i18n';
+import { refreshSession, useSession } from '../session/state';
+
+export function Account() {
+  const { t, term, terms } = useText();
+  const { user } = useSession().session;
+  const facts = [user.name, user.display_name, terms('role', user.roles), term('title', user.title ?? '')];
+  return (
+    <>
+      <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
+      <div className="columns">
+        <Card title={t('changePassword')}><Password /></Card>
+        <Card title={t('totp')}><Authenticator isSetUp={user.has_totp} /></Card>
+      </div>
+    </>
+  );
+}
+
+const CurrentPassword = () => (
+  <Field name="current_password" label="currentPassword" required><Input.Password autoComplete="current-password" /></Field>
+);
+
+function Password() {
+  const { t } = useText();
+  const [changes, setChanges] = useState(0);
+  async function change({ current_password, password }: Schema['PasswordChange']) {
+    await call(api.PUT('/account/password', { body: { current_password, password } }));
+    setChanges(changes + 1);
+  }
+  const isRepeated: FormRule = form => ({
+    async validator(_, value) {
+      if (value && value !== form.getFieldValue('password')) throw new Error(t('passwordsDiffer'));
+    },
+  });
+  return (
+    <div className="stack">
+      {changes > 0 && <Notice type="success" title={t('passwordChanged')} />}
+      <ActionForm key={changes} submit="changePassword" action={change}>
+        <CurrentPassword />
+        <Field name="password" label="newPassword" extra={t('passwordRule')} required><Input.Password autoComplete="new-password" /></Field>
+        <Field name="repeated" label="repeatPassword" dependencies={['password']} rules={[isRepeated]} required>
+          <Input.Password autoComplete="new-password" />
+        </Field>
+      </ActionForm>
+    </div>
+  );
+}
+
+function Authenticator({ isSetUp }: { isSetUp: boolean }) {
+  const { t } = useText();
+  const [setup, setSetup] = useState<Schema['TotpSecret']>();
+  const begin = async (body: Schema['TotpRequest']) => setSetup(await call(api.POST('/account/totp', { body })));
+  async function confirm(body: Schema['TotpConfirmation']) {
+    await call(api.PUT('/account/totp', { body }));
+    setSetup(undefined);
+    refreshSession();
+  }
+  return setup ? (
+    <div className="stack">
+      <p>{t('totpScan')}</p>
+      <QRCode type="svg" size={200} value={setup.uri} />
+      <p className="secret">{setup.secret}</p>
+      <ActionForm key="confirm" submit="confirm" action={confirm} onCancel={() => setSetup(undefined)}>
+        <Field name="code" label="totpCode" required><Input inputMode="numeric" autoComplete="one-time-code" /></Field>
+      </ActionForm>
+    </div>
+  ) : (
+    <div className="stack">
+      <Notice type={isSetUp ? 'success' : 'info'} title={t(isSetUp ? 'totpOn' : 'totpOff')} />
+      <ActionForm key="begin" submit="totpBegin" action={begin}><CurrentPassword /></ActionForm>
+    </div>
+  );
+}

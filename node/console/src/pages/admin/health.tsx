@@ -1,0 +1,68 @@
+// The node's health and its connections.
+import { useQuery } from '@tanstack/react-query';
+import { Badge, Card, Descriptions } from 'antd';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Loaded, Notice } from '../../components/feedback';
+import { DataTable } from '../../components/table';
+import { Tiles } from '../../components/tiles';
+import { formatBytes, formatTime } from '../../format';
+import { type TextKey, useText } from '../../i18n';
+import { useSession } from '../../session/state';
+
+const REFRESH_MS = 5_000;
+
+export function Health() {
+  const enabled = !useSession().isLocked;
+  const queryFn = () => call(api.GET('/status', BACKGROUND));
+  const query = useQuery({ queryKey: ['status'], queryFn, refetchInterval: REFRESH_MS, enabled });
+  return <Loaded query={query}>{status => <Status status={status} isCurrent={!query.isError} />}</Loaded>;
+}
+
+function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries'>; isCurrent: boolean }) {
+  const { t, term } = useText();
+  const facts: [TextKey, string][] = [
+    ['node', status.name],
+    ['role', term('node', status.role)],
+    ['federation', status.federation],
+    ['leader', status.leader ?? '—'],
+    ['ledger', `${status.certified_size} / ${status.ledger_size}`],
+    ['certifiedAt', formatTime(status.certified_at)],
+  ];
+  return (
+    <>
+      {status.warnings.length
+        ? <Notice type="warning" title={t('warnings')} lines={status.warnings} />
+        : isCurrent && <Notice type="success" title={t('healthy')} />}
+      <Tiles
+        figures={[
+          ['studies', status.studies],
+          ['objects', status.objects],
+          ['size', formatBytes(status.bytes)],
+          ['copies', status.copies],
+          ['quarantine', status.quarantined],
+          ['pending', status.outbox_pending],
+        ]}
+      />
+      <Card><Descriptions items={facts.map(([key, children]) => ({ key, label: t(key), children }))} /></Card>
+      <h2>{t('peers')}</h2>
+      <DataTable
+        rows={status.peers}
+        columns={[
+          ['node', row => row.name],
+          ['state', row => <Badge status={row.connected ? 'success' : 'default'} text={t(row.connected ? 'connected' : 'disconnected')} />],
+          ['role', row => term('node', row.role)],
+          ['site', row => row.sites.join(', ')],
+        ]}
+      />
+      {!!status.relays?.length && (
+        <>
+          <h2>{t('relays')}</h2>
+          <DataTable
+            rows={status.relays}
+            columns={[['node', row => row.name], ['state', row => term('node', row.state)], ['detail', row => row.why]]}
+          />
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,53 @@
+// The federation's nodes, and the changes that await approval.
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Button, Popconfirm, Tag } from 'antd';
+import { api, call } from '../../api/client';
+import { Failure, Loaded, Notice } from '../../components/feedback';
+import { DataTable } from '../../components/table';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+
+export function Members() {
+  const { t, term } = useText();
+  const { is_shared } = useSession();
+  const query = useQuery({ queryKey: ['members'], queryFn: () => call(api.GET('/members')) });
+  const approve = useMutation({
+    mutationFn: (id: string) => call(api.POST('/proposals/{id}/approval', { params: { path: { id } } })),
+    onSettled: () => query.refetch(),
+  });
+  return (
+    <Loaded query={query}>
+      {({ members, proposals, protocol }) => (
+        <>
+          <p className="muted">{t('protocol', { version: protocol })}</p>
+          <DataTable
+            rows={members}
+            columns={[
+              ['node', row => row.name],
+              ['role', row => term('node', row.role)],
+              ['state', row => <Tag color={row.standing === 'active' ? 'green' : 'red'}>{term('node', row.standing)}</Tag>],
+              ['site', row => row.sites.join(', ')],
+              ['warnings', row => <p className="prose">{row.convicted.join('; ') || '—'}</p>],
+            ]}
+          />
+          <h2>{t('proposals')}</h2>
+          <Failure error={approve.error} />
+          {approve.data && <Notice type="success" title={t('recorded')} lines={[approve.data.what]} />}
+          <DataTable
+            rows={proposals}
+            columns={[
+              ['detail', row => <p className="prose">{row.what}</p>],
+              ['approvedBy', row => row.approved_by.join(', ')],
+              ['waitsFor', row => row.waits_for.join(', ')],
+              ['actions', row => !is_shared && (
+                <Popconfirm title={t('askApprove')} okText={t('confirm')} onConfirm={() => approve.mutate(row.id)}>
+                  <Button size="small" loading={approve.isPending && approve.variables === row.id}>{t('approve')}</Button>
+                </Popconfirm>
+              )],
+            ]}
+          />
+        </>
+      )}
+    </Loaded>
+  );
+}

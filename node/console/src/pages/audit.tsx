@@ -1,0 +1,117 @@
+// Searches, exports and verifies the audit trail and the site's disclosures.
+import { useMutation } from '@tanstack/react-query';
+import { Button, Input, Tabs } from 'antd';
+import { type FormEvent, useState } from 'react';
+import { api, call, type Schema } from '../api/client';
+import { Failure, Notice } from '../components/feedback';
+import { PagedTable, usePages } from '../components/table';
+import { download } from '../download';
+import { formatTime, halfWidth } from '../format';
+import { useText } from '../i18n';
+
+/** `id` differs for each search, so that repeating one reads again. */
+interface Search {
+  body: Schema['AuditQuery'];
+  id: number;
+}
+
+type List = 'audit' | 'disclosures';
+
+export function Audit() {
+  const { t } = useText();
+  const [search, setSearch] = useState<Search>({ body: {}, id: 0 });
+  const [list, setList] = useState<List>('audit');
+  const verify = useMutation({ mutationFn: () => call(api.POST('/audit/verification')) });
+  const exportList = useMutation({
+    mutationFn: () => call(api.POST(`/${list}/export`, { body: search.body, parseAs: 'blob' })),
+    onSuccess: content => download(`${list}.csv`, content),
+  });
+
+  function submit(event: FormEvent<HTMLFormElement>) {
+    event.preventDefault();
+    const values = new FormData(event.currentTarget);
+    const text = (name: string) => halfWidth(String(values.get(name)));
+    setSearch({ body: { patient: text('patient'), user: text('user') }, id: search.id + 1 });
+  }
+
+  const tabs = [
+    { key: 'audit', label: t('trail'), children: <Trail search={search} /> },
+    { key: 'disclosures', label: t('disclosures'), children: <Disclosures search={search} /> },
+  ];
+  return (
+    <>
+      <form className="tiles" autoComplete="off" onSubmit={submit}>
+        <Input name="patient" aria-label={t('patientId')} placeholder={t('patientId')} />
+        <Input name="user" aria-label={t('userName')} placeholder={t('userName')} />
+        <Button type="primary" htmlType="submit">{t('search')}</Button>
+        <Button loading={exportList.isPending} onClick={() => exportList.mutate()}>{t('exportCsv')}</Button>
+        <Button loading={verify.isPending} onClick={() => verify.mutate()}>{t('verify')}</Button>
+      </form>
+      <Failure error={exportList.error} />
+      <Failure error={verify.error} />
+      {verify.data && <Verification result={verify.data} />}
+      <Tabs destroyOnHidden items={tabs} activeKey={list} onChange={key => setList(key as List)} />
+    </>
+  );
+}
+
+function Verification({ result }: { result: Schema['AuditVerification'] }) {
+  const { t } = useText();
+  const lines = [
+    ...result.days_differing.map(day => t('daysDiffering', { day: day.slice(0, 10) })),
+    ...result.days_missing.map(day => t('daysMissing', { day: day.slice(0, 10) })),
+  ];
+  const title = t('verified', { records: result.records, days: result.days_confirmed });
+  return <Notice type={lines.length ? 'error' : 'success'} title={title} lines={lines} />;
+}
+
+function Identifiers({ of: [first, ...others] }: { of: string[] }) {
+  const { t } = useText();
+  return (
+    <div>
+      {first}
+      {!!others.length && (
+        <details className="muted">
+          <summary>{t('otherIds', { count: others.length })}</summary>
+          {others.map(id => <p key={id}>{id}</p>)}
+        </details>
+      )}
+    </div>
+  );
+}
+
+function Trail({ search }: { search: Search }) {
+  const { term } = useText();
+  const pages = usePages(['audit', search], params => call(api.POST('/audit/search', { params, body: search.body })));
+  return (
+    <PagedTable
+      pages={pages}
+      columns={[
+        ['time', row => formatTime(row.time)],
+        ['user', row => row.user || '—'],
+        ['role', row => term('role', row.role ?? '')],
+        ['action', row => term('action', row.action)],
+        ['patient', row => <Identifiers of={row.patient} />],
+        ['detail', row => <div className="prose"><p>{row.detail}</p><p className="muted">{row.study}</p></div>],
+      ]}
+    />
+  );
+}
+
+function Disclosures({ search }: { search: Search }) {
+  const { term } = useText();
+  const pages = usePages(['disclosures', search], params => call(api.POST('/disclosures/search', { params, body: search.body })));
+  return (
+    <PagedTable
+      pages={pages}
+      columns={[
+        ['time', row => formatTime(row.time)],
+        ['requester', row => row.requester_name],
+        ['user', row => <>{row.user}<p className="muted">{term('role', row.role)} {term('title', row.title ?? '')}</p></>],
+        ['purpose', row => term('purpose', row.purpose)],
+        ['patient', row => <Identifiers of={row.patient} />],
+        ['studyUid', row => <p className="prose">{row.study}</p>],
+      ]}
+    />
+  );
+}

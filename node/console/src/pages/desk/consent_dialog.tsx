@@ -1,0 +1,87 @@
+// Issues a code with its printable slip, enters a code, or records a consent given in person.
+import { Button, Descriptions, Input, QRCode, Select } from 'antd';
+import { useState } from 'react';
+import { api, call, type Schema } from '../../api/client';
+import { useSites } from '../../api/sites';
+import { DEFAULT_TERMS, TermsFields } from '../../components/consent_fields';
+import { Failure } from '../../components/feedback';
+import { ActionForm, Dialog, Field } from '../../components/form';
+import { formatTime, halfWidth } from '../../format';
+import { type TextKey, useText } from '../../i18n';
+import { useSession } from '../../session/state';
+
+export type ConsentTask = 'issueCode' | 'enterCode' | 'attest';
+type Terms = Schema['ConsentTerms'];
+
+interface Issued {
+  terms: Terms;
+  code: Schema['ConsentCode'];
+}
+
+interface Props {
+  task: ConsentTask;
+  patient: string;
+  onRecorded: (outcome: Schema['ConsentOutcome']) => void;
+  onClose: () => void;
+}
+
+export function ConsentDialog({ task, patient, onRecorded, onClose }: Props) {
+  const { t } = useText();
+  const { query, sites } = useSites();
+  const ownSite = useSession().session.user.site;
+  const [issued, setIssued] = useState<Issued>();
+
+  async function submit({ code = '', to_site = ownSite, study, purpose, days }: Terms & { code?: string }) {
+    const terms = { patient, to_site, purpose, days, study: study?.trim() || undefined };
+    if (task === 'issueCode') setIssued({ terms, code: await call(api.POST('/consent-codes', { body: terms })) });
+    else if (task === 'attest') onRecorded(await call(api.POST('/consents/attestations', { body: terms })));
+    else onRecorded(await call(api.POST('/consents', { body: { terms, code: halfWidth(code) } })));
+  }
+
+  const others = sites.filter(site => !site.is_own).map(({ id, name }) => ({ value: id, label: name }));
+  return (
+    <Dialog title={t(task)} onClose={onClose}>
+      <Failure error={query.error} retry={query.refetch} />
+      {issued ? <Slip {...issued} /> : (
+        <ActionForm submit="confirm" action={submit} initial={DEFAULT_TERMS} onCancel={onClose}>
+          {task === 'enterCode'
+            ? <Field name="code" label="code" extra={t('codeTerms')} required><Input autoFocus /></Field>
+            : (
+              <Field name="to_site" label="toSite" extra={task === 'attest' && t('attestHelp')} required>
+                <Select showSearch={{ optionFilterProp: 'label' }} options={others} />
+              </Field>
+            )}
+          <TermsFields />
+          <Field name="study" label="studyUid"><Input placeholder={t('allStudies')} /></Field>
+        </ActionForm>
+      )}
+    </Dialog>
+  );
+}
+
+/** Whoever finds the slip sees only the end of the patient's ID. */
+function Slip({ terms, code }: Issued) {
+  const { t, term } = useText();
+  const { nameOf } = useSites();
+  const facts: [TextKey, string | number][] = [
+    ['patient', `****${terms.patient.slice(-4)}`],
+    ['issuedBy', useSession().site_name],
+    ['toSite', nameOf(code.to_site)],
+    ['purpose', term('purpose', code.purpose)],
+    ['days', terms.days],
+    ['study', terms.study ?? t('allStudies')],
+    ['until', formatTime(code.until)],
+  ];
+  return (
+    <>
+      <section className="slip stack">
+        <h2>{t('slip')}</h2>
+        <QRCode type="svg" value={code.code} bordered={false} />
+        <p className="secret">{code.code}</p>
+        <Descriptions size="small" column={1} items={facts.map(([key, children]) => ({ key, label: t(key), children }))} />
+        <p>{t('slipHelp', { days: code.valid_days })}</p>
+      </section>
+      <Button type="primary" onClick={() => window.print()}>{t('print')}</Button>
+    </>
+  );
+}

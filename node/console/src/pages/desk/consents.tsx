@@ -1,0 +1,108 @@
+// A patient's consents and denials. Clinicians list them and enter codes; the desk does the rest.
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Button, Popconfirm, Tag } from 'antd';
+import { useState } from 'react';
+import { api, call, type Schema } from '../../api/client';
+import { useSites } from '../../api/sites';
+import { Failure, Loaded, Notice } from '../../components/feedback';
+import { type Search, SearchBox } from '../../components/search_box';
+import { DataTable } from '../../components/table';
+import { formatTime } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { ConsentDialog, type ConsentTask } from './consent_dialog';
+
+type Consent = Schema['Consent'];
+
+const COLOURS: Record<string, string> = { 'in-force': 'green', unverified: 'blue', pending: 'gold', denial: 'red' };
+
+const hasEnded = (consent: Consent) => ['revoked', 'expired', 'rejected'].includes(consent.state_code ?? '');
+
+export function Consents() {
+  const [search, setSearch] = useState<Search>();
+  return (
+    <>
+      <SearchBox label="patientId" onSearch={setSearch} />
+      {search && <PatientConsents key={search.id} search={search} />}
+    </>
+  );
+}
+
+function PatientConsents({ search }: { search: Search }) {
+  const { t, term, terms } = useText();
+  const { nameOf } = useSites();
+  const isDesk = useSession().session.permissions.includes('desk');
+  const [task, setTask] = useState<ConsentTask>();
+  const [outcome, setOutcome] = useState<Schema['ConsentOutcome']>();
+  const body = { patient: search.text };
+  const query = useQuery({ queryKey: ['consents', search], queryFn: () => call(api.POST('/consents/search', { body })) });
+  const revoke = useMutation({
+    mutationFn: (id: string) => call(api.POST('/consents/{id}/revocation', { params: { path: { id } }, body })),
+    onMutate: () => setOutcome(undefined),
+    onSuccess: setOutcome,
+    onSettled: () => query.refetch(),
+  });
+
+  function recorded(result: Schema['ConsentOutcome']) {
+    setTask(undefined);
+    setOutcome(result);
+    void query.refetch();
+  }
+
+  function revocation(row: Consent) {
+    if (!isDesk || hasEnded(row)) return null;
+    const { consent, decision } = row;
+    const isDenial = decision === 'deny';
+    return (
+      <Popconfirm title={t(isDenial ? 'askLift' : 'askRevoke')} okText={t('confirm')} onConfirm={() => revoke.mutate(consent)}>
+        <Button danger size="small" loading={revoke.isPending && revoke.variables === consent}>{t(isDenial ? 'lift' : 'revoke')}</Button>
+      </Popconfirm>
+    );
+  }
+
+  const tasks: ConsentTask[] = isDesk ? ['issueCode', 'enterCode', 'attest'] : ['enterCode'];
+  return (
+    <Loaded query={query}>
+      {consents => (
+        <>
+          <div className="row spread">
+            <h2>{search.text}</h2>
+            <div className="row">
+              {tasks.map((it, index) => <Button key={it} type={index ? 'default' : 'primary'} onClick={() => setTask(it)}>{t(it)}</Button>)}
+            </div>
+          </div>
+          <Failure error={revoke.error} />
+          {outcome && <Outcome outcome={outcome} />}
+          <DataTable
+            rows={[...consents.filter(it => !hasEnded(it)), ...consents.filter(hasEnded)]}
+            keyOf={row => row.consent}
+            columns={[
+              ['state', row => (
+                <>
+                  <Tag color={COLOURS[row.state_code ?? '']} title={row.state}>{term('consentState', row.state_code ?? '', row.state)}</Tag>
+                  {row.effective_at_latest && <p className="muted note">{t('deadline', { time: formatTime(row.effective_at_latest) })}</p>}
+                </>
+              )],
+              ['toSite', row => (row.to_site === 'all treating sites' ? t('allSites') : nameOf(row.to_site))],
+              ['purpose', row => terms('purpose', row.purposes)],
+              ['study', row => <p className="prose">{row.studies.join(', ') || t('allStudies')}</p>],
+              ['recordedBy', row => nameOf(row.recorded_by)],
+              ['until', row => formatTime(row.until)],
+              ['actions', revocation],
+            ]}
+          />
+          {task && <ConsentDialog task={task} patient={search.text} onRecorded={recorded} onClose={() => setTask(undefined)} />}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function Outcome({ outcome }: { outcome: Schema['ConsentOutcome'] }) {
+  const { t } = useText();
+  const { undone, certified, denial, access, effective_at_latest: deadline } = outcome;
+  const lines = [...undone, denial && t('denialRecorded'), access, deadline && t('deadline', { time: formatTime(deadline) })];
+  const title = t(undone.length ? 'partlyDone' : certified ? 'recorded' : 'queued');
+  const type = undone.length || !certified ? 'warning' : 'success';
+  return <Notice type={type} title={title} lines={lines.filter((line): line is string => !!line)} />;
+}

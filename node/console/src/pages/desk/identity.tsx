@@ -1,0 +1,92 @@
+// Identities that need review, and the decisions so far.
+import { Button, Card, Spin, Tabs } from 'antd';
+import { useState } from 'react';
+import { api, call, type Schema } from '../../api/client';
+import { Notice } from '../../components/feedback';
+import { DataTable, PageControls, PagedTable, usePages } from '../../components/table';
+import { formatDate, formatTime } from '../../format';
+import { useText } from '../../i18n';
+import { IdentityDialog, type IdentityTask } from './identity_dialog';
+
+export function Identity() {
+  const { t } = useText();
+  const items = [
+    { key: 'issues', label: t('issues'), children: <Issues /> },
+    { key: 'decisions', label: t('decisions'), children: <Decisions /> },
+  ];
+  return <Tabs destroyOnHidden items={items} />;
+}
+
+function Issues() {
+  const { t } = useText();
+  const pages = usePages(['issues'], params => call(api.GET('/identity/issues', { params })));
+  const [task, setTask] = useState<IdentityTask>();
+  const [result, setResult] = useState<Schema['IdentityOutcome']>();
+  function decided(outcome: Schema['IdentityOutcome']) {
+    setTask(undefined);
+    setResult(outcome);
+    void pages.query.refetch();
+  }
+  return (
+    <div className="stack">
+      <div className="row">
+        {(['correct', 'move', 'confirmId'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
+      </div>
+      {result && <Notice type="success" title={t('recorded')} lines={[result.outcome, ...result.notes]} />}
+      {pages.query.isLoading && <Spin />}
+      {pages.query.isSuccess && !pages.rows.length && <Notice type="info" title={t('noIssues')} />}
+      {pages.rows.map((issue, index) => <Issue key={index} issue={issue} onTask={setTask} />)}
+      <PageControls pages={pages} />
+      {task && <IdentityDialog task={task} onDecided={decided} onClose={() => setTask(undefined)} />}
+    </div>
+  );
+}
+
+function Issue({ issue, onTask }: { issue: Schema['IdentityIssue']; onTask: (task: IdentityTask) => void }) {
+  const { t, term } = useText();
+  const button = (task: IdentityTask) => <Button size="small" onClick={() => onTask(task)}>{t(task.kind)}</Button>;
+  const { kind, patient, studies } = issue;
+  return (
+    <Card>
+      <div className="stack">
+        <div className="row spread">
+          <h2>{term('issue', kind)} · {patient}</h2>
+          {kind === 'invalid-identifier' && button({ kind: 'confirmId', patient })}
+          {(kind === 'conflict' || kind === 'crosswalk-mismatch') && button({ kind: 'accept', studies: studies.map(it => it.study_uid) })}
+        </div>
+        <p className="muted">{issue.detail}</p>
+        {!!studies.length && (
+          <DataTable
+            rows={studies}
+            columns={[
+              ['date', row => formatDate(row.study_date)],
+              ['patient', row => row.patient],
+              ['studyUid', row => <p className="prose">{row.study_uid}</p>],
+              ['actions', ({ study_uid: study }) => (
+                <div className="row">
+                  {button({ kind: kind === 'resend' ? 'keep' : 'correct', study })}
+                  {button({ kind: 'move', study })}
+                </div>
+              )],
+            ]}
+          />
+        )}
+      </div>
+    </Card>
+  );
+}
+
+function Decisions() {
+  const pages = usePages(['decisions'], params => call(api.GET('/identity/decisions', { params })));
+  return (
+    <PagedTable
+      pages={pages}
+      columns={[
+        ['time', row => formatTime(row.decided)],
+        ['user', row => row.by],
+        ['detail', row => <p className="prose">{row.subject}<br />{row.what}</p>],
+        ['reason', row => <p className="prose">{row.reason}</p>],
+      ]}
+    />
+  );
+}

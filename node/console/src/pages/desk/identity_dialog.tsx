@@ -1,0 +1,78 @@
+// Asks for the particulars and the reason of an identity decision.
+import { Input, Select } from 'antd';
+import { api, call, type Schema } from '../../api/client';
+import { Field, FormDialog } from '../../components/form';
+import { halfWidth } from '../../format';
+import { useText } from '../../i18n';
+
+export interface IdentityTask {
+  kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId';
+  studies?: string[];
+  study?: string;
+  patient?: string;
+}
+
+type Values = Partial<Record<'study' | 'patient' | 'id' | 'patient_id' | 'issuer' | 'name' | 'sex' | 'birth_date', string>>;
+
+function actionOf({ kind, studies = [] }: IdentityTask, values: Values): Schema['IdentityAction'] {
+  const text = (name: keyof Values) => halfWidth(values[name] ?? '');
+  const optional = (name: keyof Values) => values[name]?.trim() || undefined;
+  const study = text('study');
+  const attributes = { name: optional('name'), sex: optional('sex'), birth_date: optional('birth_date') };
+  switch (kind) {
+    case 'accept':
+      return { accept: { studies } };
+    case 'keep':
+      return { keep: { study } };
+    case 'correct':
+      return { correct: { study, attributes } };
+    case 'move':
+      return { move: { study, patient_id: text('patient_id'), issuer: optional('issuer'), attributes } };
+    case 'confirmId':
+      return { confirm: { patient: text('patient'), id: text('id') } };
+  }
+}
+
+interface Props {
+  task: IdentityTask;
+  onDecided: (outcome: Schema['IdentityOutcome']) => void;
+  onClose: () => void;
+}
+
+export function IdentityDialog({ task, onDecided, onClose }: Props) {
+  const { t, options } = useText();
+  const { kind, study, patient } = task;
+  const rewrites = kind === 'correct' || kind === 'move';
+  async function decide({ reason, ...values }: Values & { reason: string }) {
+    onDecided(await call(api.POST('/identity/decisions', { body: { action: actionOf(task, values), reason } })));
+  }
+  return (
+    <FormDialog title={t(kind)} submit="confirm" action={decide} initial={{ study, patient }} onCancel={onClose}>
+      {(rewrites || kind === 'keep') && (
+        <Field name="study" label="studyUid" extra={rewrites && t('rewriteHelp')} required><Input readOnly={!!study} /></Field>
+      )}
+      {kind === 'confirmId' && (
+        <>
+          <Field name="patient" label="localId" required><Input /></Field>
+          <Field name="id" label="documentId" required><Input placeholder="resident:…" /></Field>
+        </>
+      )}
+      {kind === 'move' && (
+        <div className="tiles">
+          <Field name="patient_id" label="rightPatient" required><Input /></Field>
+          <Field name="issuer" label="issuer"><Input placeholder={t('unchanged')} /></Field>
+        </div>
+      )}
+      {rewrites && (
+        <>
+          <Field name="name" label="patientName"><Input placeholder={t('unchanged')} /></Field>
+          <div className="tiles">
+            <Field name="sex" label="sex"><Select allowClear placeholder={t('unchanged')} options={options('sex')} /></Field>
+            <Field name="birth_date" label="birthDate"><Input placeholder="YYYY-MM-DD" /></Field>
+          </div>
+        </>
+      )}
+      <Field name="reason" label="reason" required><Input /></Field>
+    </FormDialog>
+  );
+}

@@ -1,0 +1,49 @@
+// Shows the sign-in or the workspace. An expired session hides the workspace, which only the same user gets back.
+import { QueryClientProvider } from '@tanstack/react-query';
+import { ConfigProvider } from 'antd';
+import { useEffect, useRef, useState } from 'react';
+import { newQueryClient } from '../api/client';
+import { Loaded } from '../components/feedback';
+import { useRoute } from '../route';
+import { Shell } from '../shell';
+import { SignIn } from './sign_in';
+import { SessionContext, type SignedIn, useActivityReports, useNode } from './state';
+
+export function SessionGate() {
+  const { query, node, signedIn } = useNode();
+  const [last, setLast] = useState<SignedIn>();
+  if (signedIn && signedIn !== last) setLast(signedIn);
+  useActivityReports(!!signedIn);
+
+  const route = useRoute();
+  const viewer = signedIn && route.startsWith('viewer?') ? `/${route}` : undefined;
+  useEffect(() => {
+    if (viewer) window.location.replace(viewer);
+  }, [viewer]);
+
+  if (!node) return <main><Loaded query={query}>{() => null}</Loaded></main>;
+  if (viewer) return null;
+  return (
+    <>
+      {last && <Workspace key={`${last.session.user.site}/${last.session.user.name}`} state={last} isLocked={!signedIn} />}
+      {!signedIn && <SignIn node={node} hasExpired={!!last} />}
+    </>
+  );
+}
+
+/** Owns one user's cached answers and dialogs, so that they are hidden and discarded together. */
+function Workspace({ state, isLocked }: { state: SignedIn; isLocked: boolean }) {
+  const [queries] = useState(newQueryClient);
+  const container = useRef<HTMLDivElement>(null);
+  return (
+    <div ref={container} hidden={isLocked}>
+      <ConfigProvider getPopupContainer={() => container.current ?? document.body}>
+        <QueryClientProvider client={queries}>
+          <SessionContext value={{ ...state, isLocked }}>
+            <Shell />
+          </SessionContext>
+        </QueryClientProvider>
+      </ConfigProvider>
+    </div>
+  );
+}

@@ -1,0 +1,60 @@
+// Keeps the page's view of the session current, and reports the user's activity to the node.
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { createContext, useContext, useEffect } from 'react';
+import { api, BACKGROUND, call, type Schema, sessionEvents, setCsrfToken } from '../api/client';
+
+export type Node = Schema['SessionState'];
+export type SignedIn = Node & { session: Schema['Session'] };
+
+const POLL_S = 20;
+const POLL_TIMEOUT_MS = 10_000;
+const ACTIVITY_INTERVAL_MS = 20_000;
+const INPUT_EVENTS = ['pointerdown', 'keydown', 'wheel'];
+
+export const SessionContext = createContext<(SignedIn & { isLocked: boolean }) | null>(null);
+export const useSession = () => useContext(SessionContext)!;
+
+/** Asks the node for the session again. */
+export const refreshSession = () => sessionEvents.dispatchEvent(new Event('stale'));
+
+async function readSession() {
+  const abort = new AbortController();
+  setTimeout(() => abort.abort(), POLL_TIMEOUT_MS);
+  const node = await call(api.GET('/session', { ...BACKGROUND, signal: abort.signal }));
+  setCsrfToken(node.session?.csrf_token ?? '');
+  return node;
+}
+
+export function useNode() {
+  const client = useQueryClient();
+  const query = useQuery({
+    queryKey: ['session'],
+    queryFn: readSession,
+    refetchOnWindowFocus: true,
+    refetchIntervalInBackground: true,
+    refetchInterval: ({ state }) => Math.min(POLL_S, (state.data?.session?.expires_in_s ?? POLL_S) + 1) * 1000,
+  });
+  useEffect(() => {
+    const refresh = () => void client.invalidateQueries();
+    sessionEvents.addEventListener('stale', refresh);
+    return () => sessionEvents.removeEventListener('stale', refresh);
+  }, [client]);
+  const { data: node, dataUpdatedAt, errorUpdatedAt } = query;
+  // The page also locks on time when the node cannot be reached.
+  const isLive = !!node?.session && errorUpdatedAt < dataUpdatedAt + node.session.expires_in_s * 1000;
+  return { query, node, signedIn: isLive ? (node as SignedIn) : undefined };
+}
+
+export function useActivityReports(isEnabled: boolean) {
+  useEffect(() => {
+    if (!isEnabled) return;
+    let reportedAt = Date.now();
+    const report = (event: Event) => {
+      if (!event.isTrusted || Date.now() - reportedAt < ACTIVITY_INTERVAL_MS) return;
+      reportedAt = Date.now();
+      call(api.POST('/session/activity')).catch(refreshSession);
+    };
+    INPUT_EVENTS.forEach(name => window.addEventListener(name, report, { capture: true, passive: true }));
+    return () => INPUT_EVENTS.forEach(name => window.removeEventListener(name, report, { capture: true }));
+  }, [isEnabled]);
+}

@@ -1,0 +1,79 @@
+// The header, and the pages that the user's permissions allow.
+import { useMutation } from '@tanstack/react-query';
+import { Button, Dropdown, Menu } from 'antd';
+import type { ComponentType } from 'react';
+import { api, call, type Schema } from './api/client';
+import { Failure } from './components/feedback';
+import { LanguageSwitch } from './components/language_switch';
+import { Watermark } from './components/watermark';
+import { type TextKey, useText } from './i18n';
+import { Account } from './pages/account';
+import { Health } from './pages/admin/health';
+import { Members } from './pages/admin/members';
+import { Quarantine } from './pages/admin/quarantine';
+import { Tokens } from './pages/admin/tokens';
+import { Users } from './pages/admin/users';
+import { Audit } from './pages/audit';
+import { Consents } from './pages/desk/consents';
+import { Identity } from './pages/desk/identity';
+import { Patients } from './pages/patients/search';
+import { Statistics } from './pages/statistics/overview';
+import { useRoute } from './route';
+import { useSession } from './session/state';
+
+interface Page {
+  /** Both the route and the title. */
+  id: TextKey;
+  permission: Schema['Permission'];
+  View: ComponentType;
+  showsPatients?: boolean;
+  needsSingleSite?: boolean;
+}
+
+const ACCOUNT: Page = { id: 'account', permission: 'own-account', View: Account };
+const PAGES: Page[] = [
+  { id: 'patients', permission: 'patients', View: Patients, showsPatients: true },
+  { id: 'consents', permission: 'consents', View: Consents, showsPatients: true },
+  { id: 'identity', permission: 'desk', View: Identity, showsPatients: true, needsSingleSite: true },
+  { id: 'health', permission: 'administration', View: Health },
+  { id: 'members', permission: 'administration', View: Members },
+  { id: 'users', permission: 'administration', View: Users },
+  { id: 'tokens', permission: 'administration', View: Tokens },
+  { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true, needsSingleSite: true },
+  { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
+  { id: 'statistics', permission: 'statistics', View: Statistics },
+];
+
+export function Shell() {
+  const { t } = useText();
+  const { session, site_name, is_shared } = useSession();
+  const route = useRoute();
+  const pages = PAGES.filter(page => session.permissions.includes(page.permission) && !(is_shared && page.needsSingleSite));
+  const page = [...pages, ACCOUNT].find(({ id }) => id === route) ?? pages[0] ?? ACCOUNT;
+  const link = ({ id }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}</a> });
+  // Loading the page again discards everything that it holds.
+  const signOut = useMutation({
+    mutationFn: () => call(api.DELETE('/session')),
+    onSuccess: () => window.location.replace('/console/'),
+  });
+  const userMenu = [link(ACCOUNT), { key: 'out', label: t('signOut'), onClick: () => signOut.mutate() }];
+  return (
+    <>
+      <header>
+        <span className="brand">Tessera</span>
+        <span className="site muted">{site_name}</span>
+        <nav><Menu mode="horizontal" selectedKeys={[page.id]} items={pages.map(link)} /></nav>
+        <LanguageSwitch />
+        <Dropdown trigger={['click']} menu={{ items: userMenu }}>
+          <Button aria-haspopup="menu">{session.user.display_name || session.user.name}</Button>
+        </Dropdown>
+      </header>
+      <main className="stack">
+        <Failure error={signOut.error} />
+        <h1>{t(page.id)}</h1>
+        <page.View />
+      </main>
+      {page.showsPatients && <Watermark />}
+    </>
+  );
+}
