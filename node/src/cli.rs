@@ -13,6 +13,7 @@ mod patients;
 #[cfg(test)]
 mod reference;
 mod tools;
+mod users;
 
 use std::path::PathBuf;
 
@@ -27,6 +28,7 @@ pub use node::{Init, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
 pub use tools::{Bench, Demo, Phantom};
+pub use users::{Token, User};
 
 const AFTER_HELP: &str = "\
     Try everything on this machine:\n  \
@@ -92,6 +94,12 @@ pub enum Command {
     Doctor(Status),
     /// Replace a lost archive database; recovers the images, but not the crosswalk, lookup log or consent codes
     RebuildArchive(Dir),
+    /// Manage the accounts with which people sign in.
+    #[command(subcommand)]
+    User(User),
+    /// Manage the tokens with which programs use the API and DICOMweb.
+    #[command(subcommand)]
+    Token(Token),
     /// Import DICOM files and directories into the archive
     Import(Import),
     /// Map hospital patient IDs to resident ID numbers and other identifiers

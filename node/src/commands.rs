@@ -9,6 +9,7 @@ mod ledger;
 mod membership;
 mod phantom;
 mod quarantine;
+mod users;
 
 use std::path::PathBuf;
 
@@ -25,6 +26,8 @@ use crate::control::wire::{
 use crate::home::Home;
 use crate::say::{self, say};
 use crate::{demo, doctor, founding, node, recovery};
+
+pub use users::random_password;
 
 pub async fn run(cli: Cli) -> anyhow::Result<()> {
     match cli.command {
@@ -63,6 +66,8 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,
         Command::RebuildArchive(dir) => crate::databases::rebuild_archive(&dir),
+        Command::User(command) => users::user(command).await,
+        Command::Token(command) => users::token(command).await,
         Command::Import(options) => import(options).await,
         Command::Crosswalk(options) => crosswalk::run(options).await,
         Command::Identity(options) => identity::run(options).await,

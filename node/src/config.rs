@@ -64,7 +64,7 @@ pub struct Config {
     /// Access rules, consent codes and working copies.
     #[serde(default)]
     pub policy: PolicyConfig,
-    /// Users. They do not sign in, so the node asserts their role on the operator's authority.
+    /// Users. Accounts are managed with `tessera user`.
     #[serde(default)]
     pub people: PeopleConfig,
 }
@@ -146,15 +146,27 @@ pub struct SenderConfig {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HttpConfig {
-    /// Listen address. If unset, HTTP is disabled. A non-loopback address requires `guarded_by_others`.
+    /// Listen address. If unset, HTTP is disabled. A non-loopback address requires HTTPS or `guarded_by_others`.
     pub listen: Option<SocketAddr>,
     /// Additional host names under which browsers or a reverse proxy may open the console.
     pub hosts: Vec<String>,
-    /// The console shows all names and images and has no authentication. Set this to `true` only if an authenticating
-    /// proxy or a firewall protects a listen address that other machines can reach.
+    /// Set this to `true` only if a proxy or a firewall protects a listen address that other machines can reach. Until
+    /// the node has an account, whoever reaches it sees all names and images.
     pub guarded_by_others: bool,
     /// Directory of the prebuilt OHIF viewer (`dist` of the npm package `@ohif/app`). If unset, no viewer is served.
     pub viewer: Option<PathBuf>,
+    /// PEM file with the server's certificate, followed by any intermediate ones. With it the node serves only HTTPS.
+    /// A relative path starts at the node's directory.
+    pub tls_certificate: Option<PathBuf>,
+    /// PEM file with the certificate's unencrypted private key.
+    pub tls_key: Option<PathBuf>,
+}
+
+impl HttpConfig {
+    /// Whether other machines can reach the node with nothing in between.
+    pub fn is_exposed(&self) -> bool {
+        self.listen.is_some_and(|listen| !listen.ip().is_loopback()) && !self.guarded_by_others
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -313,9 +325,12 @@ impl Default for PolicyConfig {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeopleConfig {
-    /// Role asserted to other sites for this node's users: `physician`, `radiologist`, `nurse`, ... If unset, the role
+    /// Role asserted to other sites for users who do not sign in: on the command line, and on a node without accounts.
+    /// `physician`, `radiologist`, `nurse`, ... If unset, the role
     /// is `service` (an unattended program), which the federation's rules grant no access.
     pub role: Option<String>,
+    /// Minutes without activity after which a user is signed out (1 to 720). If unset, 15.
+    pub idle_timeout_minutes: Option<u32>,
 }
 
 impl Config {
@@ -369,10 +384,16 @@ impl Config {
                 "an AE title must have at most 16 printable ASCII characters, and no backslash",
             );
         }
-        if self.http.listen.is_some_and(|listen| !listen.ip().is_loopback()) && !self.http.guarded_by_others {
+        if self.http.tls_certificate.is_some() != self.http.tls_key.is_some() {
+            return invalid("http.tls_key", "HTTPS needs both tls_certificate and tls_key");
+        }
+        if self.people.idle_timeout_minutes.is_some_and(|minutes| !(1..=720).contains(&minutes)) {
+            return invalid("people.idle_timeout_minutes", "it must be 1 to 720");
+        }
+        if self.http.is_exposed() && self.http.tls_key.is_none() {
             let why = "other machines could reach the console, which shows all names and images without \
-                       authentication: listen on 127.0.0.1, or put an authenticating proxy in front of it and set \
-                       http.guarded_by_others";
+                       authentication or encryption: listen on 127.0.0.1, set http.tls_certificate and http.tls_key, \
+                       or put a proxy in front of it and set http.guarded_by_others";
             return invalid("http.listen", why);
         }
         let role_known = |role: &String| role.parse::<tessera_policy::Role>().is_ok();

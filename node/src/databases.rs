@@ -129,6 +129,9 @@ pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
     say!("Created an empty archive database. The next start catalogues the stored images again.");
     say!("Not recovered: {LOST_IN_REBUILD}.");
     say!("Load the crosswalk again, and repeat those decisions and revocations.");
+    say!(
+        "Accounts and tokens are lost too: without one, HTTP asks for no credentials. Add them with `tessera user add`."
+    );
     if !seats.is_empty() {
         say!("This node is no longer a voter in the core; request a new seat with `tessera promote`.");
     }

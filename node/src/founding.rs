@@ -85,7 +85,7 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         archive: ArchiveConfig { quiet_period_ms: options.quiet_period_ms, ..Default::default() },
         ledger: LedgerConfig::default(),
         policy: PolicyConfig::default(),
-        people: PeopleConfig { role: options.users_role.clone() },
+        people: PeopleConfig { role: options.users_role.clone(), ..Default::default() },
     })
 }
 

@@ -3,6 +3,7 @@
 //! Not for decisions: those belong to policy, consensus and federation, where the simulator can run them.
 
 mod adapters;
+mod api;
 mod archive;
 mod bench;
 mod cli;

@@ -21,6 +21,7 @@ mod program;
 mod samples;
 mod scratch;
 mod wait;
+mod web;
 
 pub use browser::{Browser, Visit};
 pub use chance::Chance;
@@ -41,3 +42,4 @@ pub use program::{Outcome, run, tessera, tessera_program, viewer_folder};
 pub use samples::{DataSet, RealFile, Sample, data_sets, large_object, objects, real_files, small_objects};
 pub use scratch::Scratch;
 pub use wait::{PAUSE_MAX, let_pass, poll, wait_until};
+pub use web::{Client, Reply};

@@ -5,9 +5,10 @@ use clap::{Command, CommandFactory};
 use super::Cli;
 
 /// Headings and their commands, in display order. Every visible command is in exactly one group.
-pub(super) const GROUPS: [(&str, &[&str]); 7] = [
+pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     ("Getting started", &["demo", "init", "node"]),
     ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
+    ("Users", &["user", "token"]),
     ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
     ("Consent and contracts", &["consent", "contract"]),
     (

@@ -1,6 +1,7 @@
 //! The values of the control socket and of `--json` for `tessera identity`. Fields are added, never renamed.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IdentityListCall {
@@ -17,7 +18,7 @@ pub struct IdentityListDone {
     pub more: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum IssueKind {
     /// Objects of a study arrived under another patient ID.
@@ -30,7 +31,7 @@ pub enum IssueKind {
     InvalidIdentifier,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct IdentityIssue {
     pub kind: IssueKind,
     /// The local patient ID, as `--id` takes it.
@@ -39,7 +40,7 @@ pub struct IdentityIssue {
     pub studies: Vec<IssueStudy>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct IssueStudy {
     pub study_uid: String,
     pub study_date: String,
@@ -47,7 +48,7 @@ pub struct IssueStudy {
     pub patient: String,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct IdentityDecision {
     pub decided: String,
     pub by: String,
@@ -63,7 +64,7 @@ pub struct IdentityDecideCall {
     pub reason: String,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum IdentityAction {
     Accept { studies: Vec<String> },
@@ -74,14 +75,15 @@ pub enum IdentityAction {
 }
 
 /// New patient attributes; `None` keeps one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Attributes {
     pub name: Option<String>,
     pub sex: Option<String>,
     pub birth_date: Option<String>,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = IdentityOutcome)]
 pub struct IdentityDecideDone {
     pub outcome: String,
     /// What else the operator should know or do.

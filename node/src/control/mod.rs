@@ -8,4 +8,5 @@ pub mod client;
 pub mod identity;
 pub mod routes;
 pub mod server;
+pub mod users;
 pub mod wire;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use data_encoding::BASE64;
 use tessera_consensus::replica::tiles::Tile;
+use tessera_site::features::audit::{Action, Concerning};
 
 use super::server::route;
 use crate::archive::Archive;
@@ -34,16 +35,25 @@ fn site_routes(operations: Arc<Operations>) -> Router {
         .route("/contract/agree", route(|o: O, call, _| async move { o.agree_to_contract(call).await }))
         .route("/contract/end", route(|o: O, call, _| async move { o.end_contract(call).await }))
         .route("/contract/list", route(|o: O, (): (), _| async move { o.contracts() }))
+        .route("/import", route(|o: O, call, r| async move { o.import(call, r).await }))
+        .route("/quarantine/show", route(|o: O, call, _| async move { o.show_quarantined(call).await }))
+        .route("/quarantine/decide", route(|o: O, call, r| async move { o.decide_quarantined(call, r).await }))
+        .route("/user/add", route(|o: O, call, _| async move { o.add_user(call).await }))
+        .route(
+            "/user/change",
+            route(|o: O, (name, change): (String, _), _| async move { o.change_user(&name, change).await }),
+        )
+        .route("/user/list", route(|o: O, (): (), _| async move { o.users() }))
+        .route("/token/add", route(|o: O, call, _| async move { o.create_token(call).await }))
+        .route("/token/list", route(|o: O, (): (), _| async move { o.tokens() }))
+        .route("/token/revoke", route(|o: O, id: String, _| async move { o.revoke_token(&id).await }))
         .with_state(operations)
 }
 
 fn archive_routes(archive: Arc<Archive>) -> Router {
     type A = Arc<Archive>;
     Router::new()
-        .route("/import", route(|a: A, call, r| async move { a.import(call, r).await }))
         .route("/quarantine/list", route(|a: A, call, _| async move { a.aside(call).await }))
-        .route("/quarantine/show", route(|a: A, call, _| async move { a.look(call).await }))
-        .route("/quarantine/decide", route(|a: A, call, r| async move { a.decide_on(call, r).await }))
         .route("/quarantine/decisions", route(|a: A, call, _| async move { a.decided(call).await }))
         .with_state(archive)
 }
@@ -60,7 +70,21 @@ fn member_routes(member: Arc<Member>) -> Router {
         .route("/tile", route(|m: M, tile: Tile, _| async move { Ok(BASE64.encode(&m.replica.tile(&tile)?)) }))
         .route("/witnesses", route(|m: M, note, _| async move { m.gather_witnesses(note).await }))
         .route("/members", route(|m: M, (): (), _| async move { m.members_shown() }))
-        .route("/rotate-keys", route(|m: M, (): (), _| async move { m.rotate_keys().await }))
-        .route("/membership", route(|m: M, call, _| async move { m.change_membership(call).await }))
+        .route(
+            "/rotate-keys",
+            route(|m: M, (): (), _| async move {
+                let done = m.rotate_keys().await?;
+                m.operations.record("", Action::MembershipChanged, Concerning::Nobody, "key rotation".into()).await;
+                Ok(done)
+            }),
+        )
+        .route(
+            "/membership",
+            route(|m: M, call, _| async move {
+                let done = m.change_membership(call).await?;
+                m.operations.record("", Action::MembershipChanged, Concerning::Nobody, done.what.clone()).await;
+                Ok(done)
+            }),
+        )
         .with_state(member)
 }

@@ -6,6 +6,7 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// One line of an answer.
 #[derive(Debug, Serialize, Deserialize)]
@@ -17,7 +18,7 @@ pub enum Line {
 }
 
 /// How far a long call is.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Progress {
     /// What is being done, in words.
     pub stage: String,
@@ -148,7 +149,8 @@ pub struct LookupShown {
 }
 
 /// A patient's examinations at all sites, as this node's replica knows them.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = History)]
 pub struct HistoryDone {
     /// The identifier, masked.
     pub patient: String,
@@ -172,7 +174,7 @@ pub struct HistoryDone {
 pub const NAMES_DISAGREE: &str = "the patient names on the local images disagree: some of these studies may belong to \
                                   another person, because of a wrong identifier or a wrong link";
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct HistoryStudy {
     pub study_uid: String,
     pub site: String,
@@ -250,7 +252,8 @@ pub struct ConsentGrantCall {
 }
 
 /// How far a consent or its revocation has come.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = ConsentOutcome)]
 pub struct ConsentDone {
     pub consent: String,
     /// Absent: it is kept here and waits for the ledger.
@@ -365,14 +368,16 @@ pub enum MembershipCall {
     },
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = MembershipChange)]
 pub struct ChangeDone {
     pub what: String,
     /// `None`: it is in effect.
     pub waits: Option<ProposalShown>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Members)]
 pub struct MembersDone {
     /// The version of the protocol that entries are applied by, and the newest that this program knows.
     pub protocol: u32,
@@ -381,7 +386,8 @@ pub struct MembersDone {
     pub proposals: Vec<ProposalShown>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Member)]
 pub struct MemberShown {
     pub name: String,
     pub node: String,
@@ -394,7 +400,8 @@ pub struct MemberShown {
 }
 
 /// A change that waits for approvals.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Proposal)]
 pub struct ProposalShown {
     pub id: String,
     pub what: String,
@@ -422,7 +429,7 @@ pub struct IdCall {
     pub user: String,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConsentCode {
     pub code: String,
     /// Days within which it must be used.
@@ -433,7 +440,8 @@ pub struct ConsentCode {
     pub until: String,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Consent)]
 pub struct ConsentShown {
     pub consent: String,
     pub decision: String,
@@ -445,6 +453,10 @@ pub struct ConsentShown {
     pub evidence: String,
     pub until: Option<String>,
     pub state: String,
+    /// The state for programs: `in-force`, `unverified` (until the holder checks the code), `ineffective`, `overridden`,
+    /// `denial`, `pending`, `rejected`, `expired` or `revoked`.
+    #[serde(default)]
+    pub state_code: String,
     /// Of the revocation, or of a denial: time of its ledger entry, and from when on no holder acts against it. A
     /// revoked denial has only the first.
     pub recorded_at: Option<String>,
@@ -452,7 +464,8 @@ pub struct ConsentShown {
 }
 
 /// What the node is and does.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Status)]
 pub struct StatusDone {
     pub name: String,
     pub node: String,
@@ -491,7 +504,8 @@ pub struct StatusDone {
     pub warnings: Vec<String>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Relay)]
 pub struct RelayShown {
     pub name: String,
     /// `held`: others reach this node through it; `spare`: it is there for when another fails; `failed`.
@@ -501,7 +515,8 @@ pub struct RelayShown {
 }
 
 /// What a relay has to do.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Relaying)]
 pub struct CarriedShown {
     /// Members that others reach through it.
     pub members: usize,
@@ -510,7 +525,8 @@ pub struct CarriedShown {
 }
 
 /// One site's examinations of one month.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Volume)]
 pub struct VolumeShown {
     /// `yyyy-mm` of the examinations.
     pub month: String,
@@ -521,7 +537,8 @@ pub struct VolumeShown {
     pub bytes: u64,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Peer)]
 pub struct PeerShown {
     pub node: String,
     pub name: String,
@@ -566,7 +583,8 @@ pub struct QuarantineListDone {
     pub items: Vec<QuarantineShown>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = QuarantinedObject)]
 pub struct QuarantineShown {
     /// The number by which it is named.
     pub item: String,
@@ -612,7 +630,8 @@ pub struct QuarantineDecideCall {
     pub reason: String,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = QuarantineOutcome)]
 pub struct QuarantineDecideDone {
     pub filed: u64,
     pub known_already: u64,

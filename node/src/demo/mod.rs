@@ -8,6 +8,7 @@
 //! step that failed. Only `kill -9` of the demo leaves its temporary directory behind.
 
 pub(crate) mod federation;
+mod sign_ins;
 mod story;
 
 use std::path::{Path, PathBuf};
@@ -88,7 +89,8 @@ pub async fn run(options: cli::Demo) -> anyhow::Result<()> {
 async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>, once: bool, ending: &mut Ending) -> Told {
     let story = async {
         federation.found(root, &[]).await?;
-        story::tell(federation, root, data).await
+        story::tell(federation, root, data).await?;
+        if once { Ok(()) } else { sign_ins::prepare(federation, root).await }
     };
     let told = tokio::select! {
         told = story => told,

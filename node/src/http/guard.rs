@@ -6,7 +6,7 @@
 //!   loopback, a browser's request must come from a page of ours, by its Origin or Referer.
 //! - What is no browser (a PACS, a script) is not asked for either.
 //!
-//! Not here: who the user is; this node's pages are for its own house, and sign-in stands before them.
+//! Who the user is, is checked in [`super::auth`].
 
 use std::sync::Arc;
 

@@ -7,41 +7,58 @@
 //! disk run on blocking threads; no patient number is logged; a page of another origin can make a browser do nothing
 //! here but open a page.
 
+mod app;
+pub mod auth;
 mod console;
 mod dicomweb;
 mod error;
 mod guard;
 mod negotiation;
 mod origin;
+pub mod problem;
 mod server;
 mod stream;
 #[cfg(test)]
 mod testing;
+pub mod tls;
 mod viewer;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use axum::Router;
 use axum::body::Body;
+use axum::middleware::from_fn_with_state;
+use tessera_site::Caller;
 use tokio::sync::OwnedSemaphorePermit;
 
+use self::auth::Gate;
 use self::stream::{Sink, StreamError};
 use crate::archive::Archive;
 use crate::archive::access::{Access, StudyAccess};
 
-pub use server::{Limits, serve};
+pub use server::{ClientAddress, Limits, serve};
 
 /// What the handlers share.
+#[derive(Clone)]
 struct Service {
     archive: Arc<Archive>,
     access: Arc<Access>,
-    streams: stream::Streams,
-    frame_tables: dicomweb::FrameTables,
+    streams: Arc<stream::Streams>,
+    frame_tables: Arc<dicomweb::FrameTables>,
 }
 
 type Shared = Arc<Service>;
 
 impl Service {
+    fn new(access: Arc<Access>) -> Self {
+        Self { archive: access.archive().clone(), access, streams: Arc::default(), frame_tables: Arc::default() }
+    }
+
+    fn for_caller(&self, caller: &Caller) -> Shared {
+        Arc::new(Self { access: self.access.for_caller(caller), ..self.clone() })
+    }
+
     /// Streams data of a study from a blocking thread, and aborts as soon as `proof` no longer holds.
     fn body(
         &self,
@@ -55,19 +72,13 @@ impl Service {
 }
 
 /// The whole web side of a node. `viewer` is the directory of the prebuilt OHIF viewer.
-pub fn router(access: Arc<Access>, viewer: Option<PathBuf>) -> axum::Router {
-    let archive = access.archive().clone();
-    let title = archive.config().default_site().legal_name.clone();
-    let hosts = guard::Hosts::of(&archive.config().http);
-    let service = Arc::new(Service {
-        archive,
-        access,
-        streams: stream::Streams::default(),
-        frame_tables: dicomweb::FrameTables::default(),
-    });
-    let own = console::routes().nest("/dicom-web", dicomweb::routes()).with_state(service);
-    own.merge(viewer::Viewer::open(viewer.as_deref(), &title).routes())
-        .layer(axum::middleware::from_fn_with_state(hosts, guard::same_origin))
+pub fn router(gate: &Gate, api: Router, viewer: Option<PathBuf>) -> Router {
+    let config = gate.service().archive.config();
+    let viewer = viewer::Viewer::open(viewer.as_deref(), &config.default_site().legal_name);
+    let own = console::routes(gate).nest("/dicom-web", dicomweb::routes(gate)).merge(api).merge(app::routes());
+    own.merge(viewer.routes())
+        .layer(from_fn_with_state(gate.clone(), app::redirect_to_console))
+        .layer(from_fn_with_state(guard::Hosts::of(&config.http), guard::same_origin))
 }
 
 /// Runs a call that blocks for the disk.

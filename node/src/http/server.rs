@@ -6,19 +6,23 @@
 //! is small, within the same again. A client that takes nothing of what was sent for [`Limits::answer_patience`], or that
 //! has vanished, is cut off by the kernel. Beyond the bounds a connection is closed; the node goes on.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::StatusCode;
+use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
 
 use crate::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 
@@ -47,8 +51,12 @@ impl Default for Limits {
     }
 }
 
-/// Serves until it is dropped.
-pub async fn serve(listener: TcpListener, routes: Router, limits: Limits) {
+/// The address that a request's connection comes from.
+#[derive(Clone, Copy)]
+pub struct ClientAddress(pub IpAddr);
+
+/// Serves until it is dropped; with `tls`, only HTTPS.
+pub async fn serve(listener: TcpListener, routes: Router, limits: Limits, tls: Option<TlsAcceptor>) {
     let places = Places::new(limits.connections_max, limits.connections_max.div_ceil(2));
     let turned_away = TurnedAway::from("HTTP");
     let routes = routes.layer(from_fn_with_state(limits, whole_request));
@@ -62,21 +70,52 @@ pub async fn serve(listener: TcpListener, routes: Router, limits: Limits) {
             }
         };
         match places.take(peer.ip()) {
-            Ok(place) => drop(tokio::spawn(answer(stream, peer, routes.clone(), limits, place))),
+            Ok(place) => drop(tokio::spawn(answer(stream, peer, routes.clone(), limits, tls.clone(), place))),
             Err(full) => turned_away.tell(peer, &full),
         }
     }
 }
 
-async fn answer(stream: TcpStream, peer: SocketAddr, routes: Router, limits: Limits, _place: Place) {
+async fn answer(
+    stream: TcpStream,
+    peer: SocketAddr,
+    routes: Router,
+    limits: Limits,
+    tls: Option<TlsAcceptor>,
+    _place: Place,
+) {
     if let Err(error) = cut_off_after(&stream, limits.answer_patience) {
         tracing::debug!(%peer, %error, "failed to set the timeout of an HTTP connection");
     }
+    let Some(tls) = tls else { return exchange(stream, peer, false, routes, limits).await };
+    match tokio::time::timeout(limits.request_patience, tls.accept(stream)).await {
+        Ok(Ok(stream)) => exchange(stream, peer, true, routes, limits).await,
+        Ok(Err(error)) => tracing::debug!(%peer, %error, "a TLS handshake failed"),
+        Err(_) => tracing::debug!(%peer, "a TLS handshake timed out"),
+    }
+}
+
+async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    peer: SocketAddr,
+    is_tls: bool,
+    routes: Router,
+    limits: Limits,
+) {
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(move |mut request: hyper::Request<Incoming>| {
+        request.extensions_mut().insert(ClientAddress(peer.ip()));
+        if is_tls {
+            // Links and cookies then follow one rule, with or without a proxy.
+            request.headers_mut().insert("x-forwarded-proto", HeaderValue::from_static("https"));
+        }
+        routes.call(request)
+    });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(limits.request_patience)
         .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(routes))
+        .serve_connection(TokioIo::new(stream), service)
         .await;
     // A client that leaves in the midst, or whose time is over.
     if let Err(error) = served {
@@ -128,7 +167,7 @@ mod tests {
             .route("/form", post(|body: String| async { body }));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        tokio::spawn(serve(listener, routes, Limits { connections_max: 4, request_patience, answer_patience }));
+        tokio::spawn(serve(listener, routes, Limits { connections_max: 4, request_patience, answer_patience }, None));
         address
     }
 

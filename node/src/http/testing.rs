@@ -11,11 +11,14 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
+use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{StudyGuard, StudyRecord};
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::MemoryEngine;
 use tower::ServiceExt;
 
+use super::auth::Gate;
 use crate::archive::access::{Access, Federated, HolderRefused};
 use crate::archive::ingest::{Origin, now_ms};
 use crate::archive::{Archive, TABLES, testing as copied};
@@ -127,6 +130,14 @@ impl Federated for Told {
         patient == format!("hospital:CA/{}", own.patient.patient_id)
     }
 
+    fn for_caller(self: Arc<Self>, _: &Caller) -> Arc<dyn Federated> {
+        self
+    }
+
+    fn record(&self, action: Action, _: Concerning, _: String) -> BoxFuture<'_, anyhow::Result<()>> {
+        unreachable!("nobody has signed in, so {action:?} is not audited")
+    }
+
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {
         async { Ok(StatusDone { federation: "county-trial".into(), ..Default::default() }) }.boxed()
     }
@@ -191,7 +202,8 @@ impl Web {
         let engine = Arc::new(MemoryEngine::open(&TABLES).expect("an engine").auto_flush(true));
         let archive = copied::open_with(engine, folder.path(), config);
         let told = Arc::new(Told::default());
-        let router = super::router(Access::new(archive.clone(), told.clone()), None);
+        let router =
+            super::router(&Gate::new(Access::new(archive.clone(), told.clone()), None), axum::Router::new(), None);
         Self { archive, told, router, _folder: folder }
     }
 

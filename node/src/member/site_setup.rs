@@ -18,6 +18,7 @@ use crate::config::Config;
 use crate::home::Secrets;
 
 const CONSENT_CODE_DAYS: u32 = 7;
+const IDLE_TIMEOUT_MINUTES: u32 = 15;
 const HOUR_MS: u64 = 3_600_000;
 
 pub fn open(
@@ -64,6 +65,7 @@ fn site_config(config: &Config) -> SiteConfig {
         quiet_period_ms: config.archive.quiet_period_ms,
         consent_code_days: config.policy.patient_code_days.unwrap_or(CONSENT_CODE_DAYS),
         working_copy_ms: u64::from(config.policy.working_copy_hours) * HOUR_MS,
+        session_idle_ms: u64::from(config.people.idle_timeout_minutes.unwrap_or(IDLE_TIMEOUT_MINUTES)) * 60_000,
     }
 }
 

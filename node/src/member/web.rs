@@ -6,54 +6,82 @@ use anyhow::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_policy::Purpose;
+use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{StudyGuard, StudyRecord};
+use tessera_site::features::audit::{Action, Concerning};
 
 use super::Member;
+use crate::api;
 use crate::archive::access::{Access, Federated};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
-use crate::http::{Limits, router, serve};
+use crate::http::auth::{Authenticator, Gate};
+use crate::http::{Limits, router, serve, tls};
+use crate::operations::Operations;
 
-struct Web(Arc<Member>);
+struct Web {
+    member: Arc<Member>,
+    operations: Arc<Operations>,
+}
 
 impl Federated for Web {
     fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>> {
-        self.0.operations.history(call).boxed()
+        self.operations.history(call).boxed()
     }
 
     fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
-        self.0.operations.fetch_locked(call, Reporter::silent(), guard).boxed()
+        self.operations.fetch_locked(call, Reporter::silent(), guard).boxed()
     }
 
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
-        Ok(self.0.site.disclosure.copies.why_closed(copy, purpose)?)
+        Ok(self.member.site.disclosure.copies.why_closed_to(&self.operations.caller(""), copy, purpose)?)
     }
 
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool {
-        self.0.site.disclosure.copies.are_one_patients(one, other).unwrap_or(false)
+        self.member.site.disclosure.copies.are_one_patients(one, other).unwrap_or(false)
     }
 
     fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> bool {
-        self.0.site.disclosure.copies.may_be_own_patients(copy, own).unwrap_or(false)
+        self.member.site.disclosure.copies.may_be_own_patients(copy, own).unwrap_or(false)
     }
 
     fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool {
-        self.0.site.identity.input.is_patient_of(patient, own)
+        self.member.site.identity.input.is_patient_of(&self.operations.patient(patient), own)
+    }
+
+    fn for_caller(self: Arc<Self>, caller: &Caller) -> Arc<dyn Federated> {
+        Arc::new(Self { member: self.member.clone(), operations: self.operations.for_caller(caller) })
+    }
+
+    fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>> {
+        let (audit, caller) = (&self.member.site.users.audit, self.operations.caller(""));
+        async move { Ok(audit.record_access(&caller, action, about, detail).await?) }.boxed()
     }
 
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {
-        let member = self.0.clone();
+        let member = self.member.clone();
         async move { tokio::task::spawn_blocking(move || member.status()).await? }.boxed()
     }
 }
 
-/// Serves pages, DICOMweb and viewer, where the configuration says so.
+/// Serves the console, the API, DICOMweb and the viewer, if the configuration says so.
 pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
-    let Some(listen) = member.config.http.listen else { return Ok(()) };
+    let config = &member.config.http;
+    let Some(listen) = config.listen else { return Ok(()) };
+    let tls = tls::acceptor(config, member.home.root())?;
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[http] listen {listen}"))?;
-    let viewer = member.config.http.viewer.clone();
-    let routes = router(Access::new(member.archive.clone(), Arc::new(Web(member.clone()))), viewer);
-    tokio::spawn(serve(listener, routes, Limits::default()));
+    let authenticator = Arc::new(Authenticator::new(member.site.clone(), config));
+    match (authenticator.has_accounts(), config.is_exposed()) {
+        (true, _) => {}
+        (false, true) => {
+            tracing::warn!("HTTP refuses all requests for data until `tessera user add` creates an account")
+        }
+        (false, false) => tracing::info!("HTTP asks for no credentials until `tessera user add` creates an account"),
+    }
+    let web = Web { member: member.clone(), operations: member.operations.clone() };
+    let gate = Gate::new(Access::new(member.archive.clone(), Arc::new(web)), Some(authenticator.clone()));
+    let api = api::router(api::Backend { member: member.clone(), authenticator }, &gate)?;
+    tokio::spawn(serve(listener, router(&gate, api, config.viewer.clone()), Limits::default(), tls));
     Ok(())
 }

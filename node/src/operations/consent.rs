@@ -4,6 +4,7 @@ use anyhow::anyhow;
 use tessera_federation::machine::rejections;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, Grantee, PurposeScope, StudyScope, Uid};
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consent::{
     AccessAfterLifting, BlockingDenial, ConsentEntry, ConsentState, Effect, GrantConsent, GrantScope, IssueCode,
     NoDenial, RevokeConsent, Revoked, Submitted,
@@ -62,28 +63,58 @@ fn state_text(state: &ConsentState) -> String {
     }
 }
 
+fn state_code(entry: &ConsentEntry) -> &'static str {
+    match &entry.state {
+        ConsentState::Pending | ConsentState::Uncertified => "pending",
+        ConsentState::Rejected(_) => "rejected",
+        ConsentState::Grant(_) if entry.overridden_by.is_some() => "overridden",
+        ConsentState::Grant(effects) if effects.iter().any(|it| matches!(it, Effect::CodeUnverified(_))) => {
+            "unverified"
+        }
+        ConsentState::Grant(effects) if effects.iter().any(|it| matches!(it, Effect::Authorises(_))) => "in-force",
+        ConsentState::Grant(_) | ConsentState::Void => "ineffective",
+        ConsentState::Denial => "denial",
+        ConsentState::Expired => "expired",
+        ConsentState::RevokedWhilePending
+        | ConsentState::RevokedHere
+        | ConsentState::RevocationUncertified
+        | ConsentState::Revoked => "revoked",
+    }
+}
+
 impl Operations {
     pub async fn issue_code(&self, call: ConsentCodeCall) -> anyhow::Result<ConsentCode> {
         let ConsentCodeCall { id, to_site, purpose, study, days } = call;
-        let request = IssueCode { patient: id, scope: scope(&to_site, &purpose, study.as_deref(), days)? };
+        let patient = self.patient(&id);
+        let request = IssueCode { patient: patient.clone(), scope: scope(&to_site, &purpose, study.as_deref(), days)? };
         let issued =
             self.site.consent.codes.issue(&self.caller(""), request).await.map_err(|error| self.failed(error))?;
+        self.record("", Action::ConsentCodeIssued, Concerning::Patient(patient), format!("to {to_site} for {purpose}"))
+            .await;
         let (code, valid_days, until) = (issued.reveal(), issued.valid_days, rfc3339(issued.until.0));
         Ok(ConsentCode { code, valid_days, to_site, purpose, until })
     }
 
     pub async fn grant(&self, call: ConsentGrantCall) -> anyhow::Result<ConsentDone> {
         let scope = scope(&call.to_site, &call.purpose, call.study.as_deref(), call.days)?;
-        let request = GrantConsent { patient: call.id, scope, code: call.patient_code };
+        let patient = self.patient(&call.id);
+        let request = GrantConsent { patient: patient.clone(), scope, code: call.patient_code };
         let granted = self.site.consent.consents.grant(&self.caller(""), request).await;
-        granted.map(|granted| done(granted.consent, &granted)).map_err(|error| self.failed(error))
+        let granted = granted.map_err(|error| self.failed(error))?;
+        let detail = format!("{} to {} for {}", granted.consent, call.to_site, call.purpose);
+        self.record("", Action::ConsentGranted, Concerning::Patient(patient), detail).await;
+        Ok(done(granted.consent, &granted))
     }
 
     pub async fn revoke(&self, call: ConsentRevokeCall) -> anyhow::Result<ConsentDone> {
         let consent: ConsentId = call.consent.parse().map_err(|_| anyhow!("invalid consent ID {}", call.consent))?;
-        let request = RevokeConsent { consent, patient: call.id };
+        let patient = call.id.map(|id| self.patient(&id));
+        let request = RevokeConsent { consent, patient: patient.clone() };
         let revoked = self.site.consent.consents.revoke(&self.caller(&call.user), request).await;
-        Ok(match revoked.map_err(|error| self.failed(error))? {
+        let revoked = revoked.map_err(|error| self.failed(error))?;
+        let about = patient.map_or(Concerning::Nobody, Concerning::Patient);
+        self.record(&call.user, Action::ConsentRevoked, about, consent.to_string()).await;
+        Ok(match revoked {
             Revoked::Grant(revocation) => done(consent, &revocation),
             Revoked::Denial { revocation, access } => {
                 ConsentDone { denied: true, access: Some(self.access_text(&access)), ..done(consent, &revocation) }
@@ -107,7 +138,7 @@ impl Operations {
     }
 
     pub async fn consents(&self, call: IdCall) -> anyhow::Result<Vec<ConsentShown>> {
-        let entries = self.site.consent.consents.list(&self.caller(&call.user), &call.id).await;
+        let entries = self.site.consent.consents.list(&self.caller(&call.user), &self.patient(&call.id)).await;
         Ok(entries.map_err(|error| self.failed(error))?.iter().map(|entry| self.consent_shown(entry)).collect())
     }
 
@@ -190,6 +221,7 @@ impl Operations {
             },
             until: terms.not_after().map(|time| rfc3339(time.as_u64())),
             state: state_text(&entry.state) + &overridden.unwrap_or_default(),
+            state_code: state_code(entry).into(),
             recorded_at: time_text(entry.times.recorded),
             effective_at_latest: time_text(entry.times.deadline),
         }

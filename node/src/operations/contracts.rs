@@ -3,6 +3,7 @@
 use anyhow::{Context, anyhow};
 use tessera_federation::ContractId;
 use tessera_policy::Purpose;
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 
 use super::{Operations, joined};
@@ -25,15 +26,15 @@ impl Operations {
             offline_ms: u64::from(call.hours) * HOUR_MS,
             days: call.days,
         };
-        self.contract_answer(self.site.contracts.propose(&self.caller(""), request).await)
+        self.contract_answer("propose", self.site.contracts.propose(&self.caller(""), request).await).await
     }
 
     pub async fn agree_to_contract(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
-        self.contract_answer(self.site.contracts.agree(&self.caller(""), contract_id(&call)?).await)
+        self.contract_answer("agree", self.site.contracts.agree(&self.caller(""), contract_id(&call)?).await).await
     }
 
     pub async fn end_contract(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
-        self.contract_answer(self.site.contracts.end(&self.caller(""), contract_id(&call)?).await)
+        self.contract_answer("end", self.site.contracts.end(&self.caller(""), contract_id(&call)?).await).await
     }
 
     pub fn contracts(&self) -> anyhow::Result<Vec<ContractShown>> {
@@ -41,8 +42,14 @@ impl Operations {
         Ok(contracts.into_iter().map(|contract| self.contract_shown(contract)).collect())
     }
 
-    fn contract_answer(&self, result: tessera_site::Result<Contract>) -> anyhow::Result<ContractShown> {
-        result.map(|contract| self.contract_shown(contract)).map_err(|error| self.failed(error))
+    async fn contract_answer(
+        &self,
+        verb: &str,
+        result: tessera_site::Result<Contract>,
+    ) -> anyhow::Result<ContractShown> {
+        let shown = self.contract_shown(result.map_err(|error| self.failed(error))?);
+        self.record("", Action::ContractChanged, Concerning::Nobody, format!("{verb} {}", shown.contract)).await;
+        Ok(shown)
     }
 
     fn contract_shown(&self, Contract { terms, state }: Contract) -> ContractShown {

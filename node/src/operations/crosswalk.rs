@@ -1,5 +1,6 @@
 //! `tessera crosswalk`.
 
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::{Contradiction, CrosswalkReport, LoadCrosswalk, RowWarning};
 
 use super::{Operations, joined};
@@ -57,6 +58,10 @@ impl Operations {
             CrosswalkDone { rows: count, ..self.crosswalk_done(&report.map_err(|error| self.failed(error))?) };
         done.refused.extend(unreadable);
         done.refused.sort();
+        if !dry_run && done.new + done.removed > 0 {
+            let detail = format!("{} rows added, {} removed", done.new, done.removed);
+            self.record("", Action::CrosswalkChanged, Concerning::Nobody, detail).await;
+        }
         Ok(done)
     }
 

@@ -1,6 +1,5 @@
 //! Words the site's errors for people at the command line: with site names, and with the command that helps.
 
-use anyhow::anyhow;
 use tessera_federation::retrieve::Absent;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Defect;
@@ -19,6 +18,28 @@ use crate::member::rfc3339;
 
 /// Missing objects that are named.
 const NAMED_MAX: usize = 5;
+
+/// A site's error, worded for the command line. The API reads its code.
+#[derive(Debug, thiserror::Error)]
+#[error("{text}")]
+pub struct Failure {
+    text: String,
+    pub error: SiteError,
+}
+
+/// A request's field has a value that cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct InvalidField {
+    pub field: &'static str,
+    pub message: String,
+}
+
+impl InvalidField {
+    pub fn new(field: &'static str, message: impl ToString) -> Self {
+        Self { field, message: message.to_string() }
+    }
+}
 
 /// What follows the error's own text.
 fn remedy(error: &SiteError) -> &'static str {
@@ -79,7 +100,7 @@ fn incomplete(holder: &str, missing: &[Absent], received: u32) -> String {
 impl Operations {
     /// The error to answer with. A refusal keeps its type, from which the web gateway chooses a status.
     pub(super) fn failed(&self, error: SiteError) -> anyhow::Error {
-        self.refusal(&error).map_or_else(|| anyhow!(self.describe(&error)), anyhow::Error::new)
+        self.refusal(&error).map_or_else(|| Failure { text: self.describe(&error), error }.into(), anyhow::Error::new)
     }
 
     pub(super) fn describe(&self, error: &SiteError) -> String {
@@ -111,7 +132,7 @@ impl Operations {
             reasons.into_iter().chain(denials.iter().map(|denial| self.how_to_lift(denial))).collect()
         };
         let here = |why: &str, reasons| {
-            let by = self.site.base.config.default_site().legal_name.clone();
+            let by = self.site.base.config.site_or_default(self.caller("").site.as_str()).legal_name.clone();
             HolderRefused { code: RefusalCode::DENIED, by, why: why.to_owned(), reasons }
         };
         Some(match error {

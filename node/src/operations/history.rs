@@ -23,14 +23,19 @@ fn hint_text(hint: &Hint) -> String {
     }
 }
 
-fn lookup_shown(lookup: Lookup) -> LookupShown {
-    let occasion = match lookup.occasion {
+fn lookup_shown(lookup: Lookup) -> Option<LookupShown> {
+    let occasion = match lookup.occasion()? {
         Occasion::History => "history",
         Occasion::Consents => "consents",
         Occasion::Revocation => "revocation of a consent",
         Occasion::Fetch => "fetch",
     };
-    LookupShown { time: rfc3339(lookup.time_ms), occasion: occasion.into(), user: lookup.user, studies: lookup.studies }
+    Some(LookupShown {
+        time: rfc3339(lookup.time_ms),
+        occasion: occasion.into(),
+        user: lookup.user,
+        studies: lookup.studies,
+    })
 }
 
 /// A restore from backup is no tampering, but a patient who asks must hear of it.
@@ -57,8 +62,12 @@ fn chain_warnings(check: &ChainCheck) -> Vec<String> {
 
 impl Operations {
     pub async fn history(&self, call: HistoryCall) -> anyhow::Result<HistoryDone> {
-        let history =
-            self.site.history.of(&self.caller(&call.user), &call.id).await.map_err(|error| self.failed(error))?;
+        let history = self
+            .site
+            .history
+            .of(&self.caller(&call.user), &self.patient(&call.id))
+            .await
+            .map_err(|error| self.failed(error))?;
         Ok(HistoryDone {
             patient: history.patient.to_string(),
             ledger_size: history.ledger_size,
@@ -76,7 +85,7 @@ impl Operations {
         let report = report.map_err(|error| self.failed(error))?;
         Ok(LookupsDone {
             patient: report.patient.map(|patient| patient.to_string()).unwrap_or_default(),
-            lookups: report.lookups.into_iter().map(lookup_shown).collect(),
+            lookups: report.lookups.into_iter().filter_map(lookup_shown).collect(),
             more: report.has_more,
             checked: report.chain.records,
             days_confirmed: report.chain.days_confirmed,

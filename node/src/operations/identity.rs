@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::Description;
 use tessera_site::catalogue::corrections::{Corrected, LoggedDecision, patient_line};
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::{self as site, Decided, IssueDetail};
 
 use super::{Operations, joined};
@@ -27,6 +28,17 @@ fn typed(action: IdentityAction) -> site::IdentityAction {
         }
         IdentityAction::Keep { study } => site::IdentityAction::Keep { study },
         IdentityAction::Confirm { patient, id } => site::IdentityAction::Confirm { patient, identifier: id },
+    }
+}
+
+fn concerned(action: &IdentityAction) -> (&'static str, Vec<Concerning>) {
+    let about = |study: &String| Concerning::Study(study.trim().to_owned());
+    match action {
+        IdentityAction::Accept { studies } => ("accept", studies.iter().map(about).collect()),
+        IdentityAction::Correct { study, .. } => ("correct", vec![about(study)]),
+        IdentityAction::Move { study, .. } => ("move", vec![about(study)]),
+        IdentityAction::Keep { study } => ("keep", vec![about(study)]),
+        IdentityAction::Confirm { patient, .. } => ("confirm", vec![Concerning::Patient(patient.clone())]),
     }
 }
 
@@ -95,10 +107,16 @@ impl Operations {
         call: IdentityDecideCall,
         reporter: Reporter,
     ) -> anyhow::Result<IdentityDecideDone> {
+        let (verb, concerned) = concerned(&call.action);
+        let detail = format!("{verb}: {}", call.reason);
         let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };
-        let decided =
-            self.site.identity.review.decide(&self.caller(&call.by), decision, self.report_to(reporter)).await;
-        let (outcome, notes) = match decided.map_err(|error| self.failed(error))? {
+        let progress = self.report_to(move |progress| reporter.step(progress));
+        let decided = self.site.identity.review.decide(&self.caller(&call.by), decision, progress).await;
+        let decided = decided.map_err(|error| self.failed(error))?;
+        for about in concerned {
+            self.record(&call.by, Action::IdentityDecided, about, detail.clone()).await;
+        }
+        let (outcome, notes) = match decided {
             Decided::Corrected { study, corrected, needs_review } => {
                 return Ok(correction_done(&study, corrected, needs_review));
             }

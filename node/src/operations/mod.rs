@@ -3,6 +3,7 @@
 //! Each operation parses a wire request into a typed one, calls the service, and words the result or the error for
 //! people. Nothing here decides anything.
 
+mod archive;
 mod consent;
 mod contracts;
 mod crosswalk;
@@ -13,27 +14,37 @@ mod registration;
 mod retrieval;
 #[cfg(test)]
 mod tests;
+mod users;
 mod warnings;
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use anyhow::anyhow;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Purpose, Role};
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::ports::{OnProgress, Stage};
 use tessera_site::{Caller, Site};
 
 use crate::archive::Archive;
 use crate::config::Config;
-use crate::control::server::Reporter;
 use crate::control::wire::Progress;
 use crate::member::rfc3339;
 
+pub use errors::{Failure, InvalidField};
+pub use users::role_name;
+
+#[derive(Clone)]
 pub struct Operations {
     site: Arc<Site>,
     archive: Arc<Archive>,
-    /// Users do not sign in, so all have the configured role. Without one they count as unattended programs.
+    /// The role of users who have not signed in. If none is configured, they count as unattended programs.
     role: Role,
+    /// If set, every call is this caller's, whatever user it names.
+    signed_in: Option<Caller>,
+    /// The running fetches by Study Instance UID.
+    fetching: Arc<Mutex<BTreeMap<String, Progress>>>,
 }
 
 fn users_role(config: &Config) -> anyhow::Result<Role> {
@@ -54,19 +65,40 @@ fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> S
 
 impl Operations {
     pub fn new(site: Arc<Site>, archive: Arc<Archive>) -> anyhow::Result<Arc<Self>> {
-        Ok(Arc::new(Self { role: users_role(archive.config())?, site, archive }))
+        Ok(Arc::new(Self {
+            role: users_role(archive.config())?,
+            site,
+            archive,
+            signed_in: None,
+            fetching: Arc::default(),
+        }))
     }
 
-    /// The named user of the default site. The name is the request's own claim.
-    fn caller(&self, user: &str) -> Caller {
-        Caller { site: self.site.base.config.default_site().id.clone(), user: user.to_owned(), role: self.role }
+    pub fn for_caller(&self, caller: &Caller) -> Arc<Self> {
+        Arc::new(Self { signed_in: Some(caller.clone()), ..self.clone() })
+    }
+
+    /// The signed-in caller, or else the named user of the default site.
+    pub fn caller(&self, user: &str) -> Caller {
+        let claimed = || Caller::operator(self.site.base.config.default_site().id.clone(), user, self.role);
+        self.signed_in.clone().unwrap_or_else(claimed)
+    }
+
+    /// A typed identifier, as the caller means it.
+    pub fn patient(&self, typed: &str) -> String {
+        self.site.identity.input.qualify(&self.caller(""), typed)
+    }
+
+    /// Adds what has happened to the audit trail.
+    pub async fn record(&self, user: &str, action: Action, about: Concerning, detail: String) {
+        self.site.users.audit.record_change(&self.caller(user), action, about, detail).await;
     }
 
     fn site_name(&self, site: &SiteId) -> String {
         self.site.base.ledger.site_name(site)
     }
 
-    fn report_to(&self, reporter: Reporter) -> OnProgress {
+    fn report_to(&self, step: impl Fn(Progress) + Send + Sync + 'static) -> OnProgress {
         let ledger = self.site.base.ledger.clone();
         Arc::new(move |progress| {
             let stage = match &progress.stage {
@@ -74,7 +106,7 @@ impl Operations {
                 Stage::Fetching => "fetching".to_owned(),
                 Stage::Correcting => "correcting".to_owned(),
             };
-            reporter.step(Progress {
+            step(Progress {
                 stage,
                 objects_done: progress.objects_done,
                 objects_total: progress.objects_total,

@@ -1,5 +1,6 @@
 //! `tessera erase`, `tessera import --wait`, and a regulator's totals of registered studies.
 
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::registration::EraseStudy;
 use tessera_site::features::statistics::MonthlyVolume;
 
@@ -8,9 +9,11 @@ use crate::control::wire::{EraseCall, EraseDone, VolumeShown};
 
 impl Operations {
     pub async fn erase(&self, call: EraseCall) -> anyhow::Result<EraseDone> {
-        let request = EraseStudy { study: call.study, reason: call.reason };
+        let request = EraseStudy { study: call.study.clone(), reason: call.reason.clone() };
         let erased = self.site.registration.erasure.erase(&self.caller(&call.by), request).await;
-        erased.map(|records| EraseDone { records }).map_err(|error| self.failed(error))
+        let records = erased.map_err(|error| self.failed(error))?;
+        self.record(&call.by, Action::StudyErased, Concerning::Study(call.study), call.reason).await;
+        Ok(EraseDone { records })
     }
 
     pub async fn await_registered(&self) -> anyhow::Result<()> {

@@ -5,11 +5,12 @@
 //! `TESSERA_SHOTS=FOLDER` keeps the pictures: somebody should look at them when a page changes.
 
 use std::collections::BTreeMap;
+use std::process::Command;
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, Browser, Examination, Federation, Phantom, REGULATOR, Role, Seat, Visit, dcmtk, entries_of, objects,
-    python,
+    A, ALLIANCE, Browser, Examination, Federation, Phantom, Process, REGULATOR, Role, Scratch, Seat, Visit,
+    WORK_DEADLINE, dcmtk, entries_of, objects, python, run, tessera_program, tests_folder, viewer_folder,
 };
 
 /// One core hospital and one that follows: enough where only two sites have to do with one another.
@@ -520,4 +521,20 @@ fn browser_lists_only_the_open_patients_studies_as_priors() {
     assert_eq!(shown(15), ["Clinic head", "Clinic spine"]);
     let page_loads = visit.requests.iter().filter(|path| *path == "/app-config.js").count();
     assert_eq!(page_loads, 1, "all navigation happened inside the viewer");
+}
+
+/// `tests/js/console_roles.mjs` follows what the demo prints, with each of its sign-ins.
+#[test]
+fn every_role_of_the_demo_does_its_work_in_the_console() {
+    let scratch = Scratch::new();
+    let mut demo = Command::new(tessera_program());
+    demo.arg("demo").env("TMPDIR", scratch.folder("temporary"));
+    demo.env("TESSERA_VIEWER_DIR", viewer_folder().expect("the viewer: tests/bootstrap.sh browser"));
+    let mut demo = Process::start("demo", scratch.path(), demo);
+    demo.wait_for_log("until you press Ctrl-C", 3 * WORK_DEADLINE);
+    let mut walk = Command::new("node");
+    walk.arg(tests_folder().join("js/console_roles.mjs"));
+    walk.args([scratch.file("demo.txt", demo.log()), scratch.folder("shots")]);
+    run(walk).success();
+    assert!(demo.end().success());
 }

@@ -1,10 +1,14 @@
 //! The interface through which the access checks reach the rest of the federation.
 
+use std::sync::Arc;
+
 use futures::future::BoxFuture;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
+use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{StudyGuard, StudyRecord};
+use tessera_site::features::audit::{Action, Concerning};
 
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 
@@ -25,6 +29,10 @@ pub trait Federated: Send + Sync + 'static {
     /// Whether one of this site's studies is the patient's, judging only by locally known identifiers. It contacts no
     /// other node and looks up no records.
     fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool;
+    /// The same for a caller who has signed in: the user names in calls are then ignored.
+    fn for_caller(self: Arc<Self>, caller: &Caller) -> Arc<dyn Federated>;
+    /// Adds an access to the audit trail. After an error the access must be refused.
+    fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>>;
     /// Reports this node's status.
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>>;
 }

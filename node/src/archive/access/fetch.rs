@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use tessera_site::features::audit::Action;
+
 use super::presence::Presence;
 use super::{Access, AccessError, HolderRefused, RequestContext, StudyAccess};
 use crate::control::wire::{FetchCall, FetchDone};
@@ -13,6 +15,20 @@ impl Access {
     /// Returns the proof that a study is complete here and may be shown. If it is not, and the request states patient,
     /// purpose and user, fetches it. That includes a closed or expired copy, on which the holder then decides again.
     pub async fn open(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<StudyAccess, AccessError> {
+        let proof = self.find_or_fetch(study, context).await?;
+        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+    }
+
+    /// A gateway calls this before it sends a study's objects as files.
+    pub async fn record_export(&self, proof: &StudyAccess) -> Result<(), AccessError> {
+        self.record(Action::Export, proof.concerning(), "DICOM objects".into()).await
+    }
+
+    async fn find_or_fetch(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
         if let Presence::Open(proof) = self.presence(study, context).await? {
             return Ok(proof);
         }

@@ -7,6 +7,7 @@
 //! - A working copy is shown only while it is complete, unexpired and not closed by the ledger. This also holds during
 //!   a transfer (DESIGN P5).
 //! - A request that names a patient is shown nothing of another patient.
+//! - A caller who has signed in sees only its own site's studies and copies, and each access is audited first.
 //! - Concurrent requests for a study cause one fetch.
 
 mod error;
@@ -20,6 +21,9 @@ mod proof;
 use std::sync::Arc;
 
 use tessera_policy::Purpose;
+use tessera_site::Caller;
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::engine::View;
 use tokio::sync::Semaphore;
 
@@ -38,8 +42,10 @@ const FETCHES_MAX: usize = 4;
 pub struct Access {
     archive: Arc<Archive>,
     federated: Arc<dyn Federated>,
-    fetch_slots: Semaphore,
-    lookups: patient_match::LookupCache,
+    fetch_slots: Arc<Semaphore>,
+    lookups: Arc<patient_match::LookupCache>,
+    /// `None` where nobody signs in.
+    caller: Option<Caller>,
 }
 
 /// What a requester states about a request. The holder decides a fetch on these values. Empty text means not stated.
@@ -67,7 +73,40 @@ impl RequestContext {
 
 impl Access {
     pub fn new(archive: Arc<Archive>, federated: Arc<dyn Federated>) -> Arc<Self> {
-        Arc::new(Self { archive, federated, fetch_slots: Semaphore::new(FETCHES_MAX), lookups: Default::default() })
+        let fetch_slots = Arc::new(Semaphore::new(FETCHES_MAX));
+        Arc::new(Self { archive, federated, fetch_slots, lookups: Arc::default(), caller: None })
+    }
+
+    /// The checks for a caller who has signed in.
+    pub fn for_caller(&self, caller: &Caller) -> Arc<Self> {
+        Arc::new(Self {
+            archive: self.archive.clone(),
+            federated: self.federated.clone().for_caller(caller),
+            fetch_slots: self.fetch_slots.clone(),
+            lookups: self.lookups.clone(),
+            caller: Some(caller.clone()),
+        })
+    }
+
+    /// The signed-in caller's name, or else the one that the request asserts.
+    pub fn user(&self, asserted: String) -> String {
+        self.caller.as_ref().map_or(asserted, |caller| caller.user.clone())
+    }
+
+    pub(super) fn may_see(&self, own: &StudyRecord) -> bool {
+        self.caller.as_ref().is_none_or(|caller| caller.may_see(&own.site))
+    }
+
+    /// Whether some of this archive's studies may be hidden from the caller.
+    pub(super) fn is_restricted(&self) -> bool {
+        self.caller.is_some() && self.archive.config().site.len() > 1
+    }
+
+    pub(super) async fn record(&self, action: Action, about: Concerning, detail: String) -> Result<(), AccessError> {
+        if self.caller.is_none() {
+            return Ok(());
+        }
+        self.federated.record(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
     }
 
     pub fn archive(&self) -> &Arc<Archive> {

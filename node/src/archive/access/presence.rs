@@ -32,7 +32,7 @@ impl Candidates {
         let (view, purpose) = (access.view(), context.parsed_purpose()?);
         let is_holder = |site: &SiteId| context.holder.as_ref().is_none_or(|holder| site.as_str() == holder);
         let own = match access.archive.config().site.iter().any(|site| is_holder(&site.id)) {
-            true => catalogue::study(view, study)?,
+            true => catalogue::study(view, study)?.filter(|own| access.may_see(own)),
             false => None,
         };
         let mut copies = copies::newest_first(copies::of_study(view, study)?);

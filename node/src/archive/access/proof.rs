@@ -3,6 +3,7 @@
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{self, CopyRecord};
 use tessera_site::catalogue::{self, ObjectRecord};
+use tessera_site::features::audit::Concerning;
 
 use super::{Access, AccessError, CopyUnavailable};
 
@@ -31,6 +32,14 @@ impl StudyAccess {
 
     pub fn study_uid(&self) -> &str {
         &self.study_uid
+    }
+
+    pub(super) fn concerning(&self) -> Concerning {
+        let uid = self.study_uid.clone();
+        match self.copy() {
+            None => Concerning::Study(uid),
+            Some(copy) => Concerning::Copy(copy.id.clone(), uid),
+        }
     }
 
     /// The working copy, or `None` for one of this site's own studies.

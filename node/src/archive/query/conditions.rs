@@ -38,6 +38,8 @@ pub struct Query {
     pub not_catalogued: Vec<String>,
     /// The studies that are open in the viewer. Empty in a standard search.
     priors_of: BTreeSet<String>,
+    /// The conditions as they were given, for the audit trail.
+    pub(super) terms: Vec<String>,
 }
 
 impl Default for Query {
@@ -49,6 +51,7 @@ impl Default for Query {
             unmatched: Vec::new(),
             not_catalogued: Vec::new(),
             priors_of: BTreeSet::new(),
+            terms: Vec::new(),
         }
     }
 }
@@ -67,6 +70,7 @@ impl Query {
         if value.trim().is_empty() || value == "*" {
             return Ok(());
         }
+        self.terms.push(format!("{name}={value}"));
         if tag == MODALITIES_IN_STUDY {
             self.conditions.push(Condition { tag, rule: Rule::OneOf(list(value)) });
             return Ok(());
@@ -96,6 +100,7 @@ impl Query {
         if !(1..=OPEN_STUDIES_MAX).contains(&open_studies.len()) {
             return Err(QueryError::OpenStudyCount);
         }
+        self.terms.extend(open_studies.iter().map(|uid| format!("priors of {uid}")));
         self.priors_of = open_studies;
         Ok(())
     }

@@ -19,8 +19,9 @@ mod search;
 use std::sync::Arc;
 
 use tessera_site::catalogue::SeriesRecord;
+use tessera_site::features::audit::{Action, Concerning};
 
-use self::attributes::{Level, STUDY_INSTANCE_UID};
+use self::attributes::{Level, PATIENT_ID, STUDY_INSTANCE_UID};
 use self::patient_studies::QueriedPatient;
 use super::access::{Access, RequestContext, StudyAccess};
 
@@ -36,6 +37,7 @@ pub async fn studies(
     context: &RequestContext,
 ) -> Result<(Found<StudyMatch>, Coverage), QueryError> {
     query.check_offset()?;
+    record_search(access, &query, "studies").await?;
     if query.asks_for_priors() {
         return Ok((priors(access, &query, context).await?, Coverage::Local));
     }
@@ -52,6 +54,9 @@ pub async fn series(
     query: Query,
     within: Option<StudyAccess>,
 ) -> Result<Found<SeriesRecord>, QueryError> {
+    if within.is_none() {
+        record_search(access, &query, "series").await?;
+    }
     let (access, query) = (access.clone(), scoped(query, within.as_ref())?);
     cancellation::run(move |cancellation| search::series(&access, &query, within.as_ref(), cancellation)).await
 }
@@ -62,8 +67,17 @@ pub async fn instances(
     query: Query,
     within: Option<StudyAccess>,
 ) -> Result<Found<InstanceMatch>, QueryError> {
+    if within.is_none() {
+        record_search(access, &query, "instances").await?;
+    }
     let (access, query) = (access.clone(), scoped(query, within.as_ref())?);
     cancellation::run(move |cancellation| search::instances(&access, &query, within.as_ref(), cancellation)).await
+}
+
+async fn record_search(access: &Access, query: &Query, level: &str) -> Result<(), QueryError> {
+    let patient = QueriedPatient::of(query).map(|it| it.command_form()).or(query.exact(PATIENT_ID).map(str::to_owned));
+    let detail = format!("{level} {}", query.terms.join("; ")).trim_end().to_owned();
+    Ok(access.record(Action::Search, patient.map_or(Concerning::Nobody, Concerning::Patient), detail).await?)
 }
 
 fn scoped(mut query: Query, within: Option<&StudyAccess>) -> Result<Query, QueryError> {

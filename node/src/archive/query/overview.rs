@@ -1,22 +1,30 @@
-//! Summaries of the archive for an operator's overview. Both functions block for the disk.
+//! Summaries of the archive for an operator's overview.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tessera_site::catalogue::{self, StudyRecord, copies};
+use tessera_site::features::audit::{Action, Concerning};
 
-use super::QueryError;
+use super::{QueryError, cancellation};
 use crate::archive::Archive;
+use crate::archive::access::Access;
 use crate::control::wire::HistoryDone;
 
-/// Returns this site's own `limit` newest studies by study date.
-pub fn latest_studies(archive: &Archive, limit: usize) -> Result<Vec<StudyRecord>, QueryError> {
-    let view = archive.catalogue().view();
-    let uids = catalogue::studies_by_date(view, "", "99999999", limit)?;
-    let records: Result<Vec<_>, _> = uids.iter().map(|(_, uid)| catalogue::study(view, uid)).collect();
-    Ok(records?.into_iter().flatten().collect())
+/// Returns those of the archive's `limit` newest studies that the caller may see.
+pub async fn latest_studies(access: &Arc<Access>, limit: usize) -> Result<Vec<StudyRecord>, QueryError> {
+    access.record(Action::Search, Concerning::Nobody, "latest studies".into()).await?;
+    let access = access.clone();
+    cancellation::run(move |_| {
+        let uids = catalogue::studies_by_date(access.view(), "", "99999999", limit)?;
+        let records: Result<Vec<_>, _> = uids.iter().map(|(_, uid)| catalogue::study(access.view(), uid)).collect();
+        Ok(records?.into_iter().flatten().filter(|study| access.may_see(study)).collect())
+    })
+    .await
 }
 
 /// Counts the objects in the working copies of a history's studies, by UID. A copy can be older than its original.
+/// Blocks for the disk.
 pub fn copied_objects(archive: &Archive, history: &HistoryDone) -> Result<BTreeMap<String, u32>, QueryError> {
     let view = archive.catalogue().view();
     let mut objects = BTreeMap::new();

@@ -33,7 +33,7 @@ impl QueriedPatient {
     }
 
     /// Formats the identifier as commands take it: `resident:..`, `insurance:REGION/..` or `hospital:ISSUER/..`.
-    fn command_form(&self) -> String {
+    pub fn command_form(&self) -> String {
         let kind = |text: &str| text.parse::<IdentifierKind>().ok();
         match self.issuer.split_once(':') {
             None if kind(&self.issuer).is_some_and(IdentifierKind::is_person_wide) => {
@@ -86,7 +86,11 @@ impl Merge<'_> {
         let locals = catalogue::studies_of(self.access.view(), &patient, CANDIDATES_MAX + 1)?;
         let mut warnings = self.query.warnings(Level::Study);
         warnings.extend((locals.len() > CANDIDATES_MAX).then_some(Warning::PatientTruncated));
-        let locals: BTreeSet<&str> = locals.iter().map(String::as_str).collect();
+        let is_hidden = |uid: &&String| {
+            let is_visible = |own: Option<StudyRecord>| own.is_some_and(|own| self.access.may_see(&own));
+            self.access.is_restricted() && !catalogue::study(self.access.view(), uid).is_ok_and(is_visible)
+        };
+        let locals: BTreeSet<&str> = locals.iter().filter(|uid| !is_hidden(uid)).map(String::as_str).collect();
         let uids: BTreeSet<&str> = by_uid.keys().chain(&locals).copied().collect();
         let (mut matches, mut unmatchable) = (Vec::new(), 0);
         let (mut linked, mut colliding) = (Vec::new(), Vec::new());

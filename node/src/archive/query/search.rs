@@ -54,7 +54,10 @@ impl<'a> Search<'a> {
     fn collect<T>(&self, expand: impl Fn(Hit) -> Result<Vec<T>, QueryError>) -> Result<Found<T>, QueryError> {
         let (mut page, mut matches) = (Page::of(self.query), Vec::new());
         // Below study level the page counts series or instances, so it does not bound the number of studies.
-        let wanted = if self.level == Level::Study { page.results_needed() } else { CANDIDATES_MAX };
+        // Nor does it if some candidates are another site's.
+        let is_bounded =
+            self.level == Level::Study && !matches!(self.scope, Scope::All(access) if access.is_restricted());
+        let wanted = if is_bounded { page.results_needed() } else { CANDIDATES_MAX };
         let truncated = self.each_study(wanted, |hit| {
             matches.extend(expand(hit)?.into_iter().filter(|_| page.admit()));
             Ok(if page.has_more() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
@@ -82,7 +85,11 @@ impl<'a> Search<'a> {
         for candidate in candidates {
             self.cancellation.check_waiting()?;
             let hit = match candidate.copy {
-                None => catalogue::study(self.view, &candidate.uid)?.map(|study| Hit { study, copy: None }),
+                None => {
+                    let may_show =
+                        |study: &StudyRecord| !matches!(self.scope, Scope::All(access) if !access.may_see(study));
+                    catalogue::study(self.view, &candidate.uid)?.filter(may_show).map(|study| Hit { study, copy: None })
+                }
                 Some(copy) => {
                     let may_show = match self.scope {
                         Scope::All(access) => !shown_copies.contains(&candidate.uid) && access.is_open(&copy),

@@ -1,4 +1,4 @@
-//! The console: one page that says how this node stands and opens a patient's examinations, wherever they are.
+//! The page of a node without accounts: one page that says how this node stands and opens a patient's examinations, wherever they are.
 //!
 //! The page is rendered here, escaped, with one script and one style sheet of its own and nothing from elsewhere. Numbers
 //! of patients come in bodies only, so that they stand in no address, history or log.
@@ -11,7 +11,7 @@ mod table;
 mod tests;
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::Extension;
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use tessera_policy::UserId;
 use tessera_site::catalogue::StudyRecord;
 
+use super::auth::{Gate, Permission};
 use super::error::HttpError;
 use super::{Shared, blocking};
 use crate::archive::access::RequestContext;
@@ -36,12 +37,12 @@ const FIELD_CHARS_MAX: usize = 200;
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-pub fn routes() -> axum::Router<Shared> {
+pub fn routes(gate: &Gate) -> axum::Router {
     axum::Router::new()
-        .route("/", get(first_page))
-        .route("/console/status", get(status))
-        .route("/console/history", post(patient_history))
-        .route("/console/fetch", post(fetch))
+        .route("/", gate.require(Permission::Images, get(first_page)))
+        .route("/console/status", gate.require(Permission::Images, get(status)))
+        .route("/console/history", gate.require(Permission::Patients, post(patient_history)))
+        .route("/console/fetch", gate.require(Permission::Images, post(fetch)))
         .route("/console/console.css", get(style))
         .route("/console/console.js", get(script))
 }
@@ -67,18 +68,17 @@ async fn status_of(service: &Shared) -> Result<StatusDone, String> {
 }
 
 async fn latest(service: &Shared) -> Result<Vec<StudyRecord>, HttpError> {
-    let archive = service.archive.clone();
-    blocking(move || Ok(overview::latest_studies(&archive, LATEST_MAX)?)).await
+    Ok(overview::latest_studies(&service.access, LATEST_MAX).await?)
 }
 
-async fn first_page(State(service): State<Shared>) -> Result<Response, HttpError> {
+async fn first_page(Extension(service): Extension<Shared>) -> Result<Response, HttpError> {
     let latest = latest(&service).await?;
     let site = service.archive.config().default_site();
     let status = status_of(&service).await;
     Ok(page(page::first(&site.legal_name, &site.issuer, &status, &latest)))
 }
 
-async fn status(State(service): State<Shared>) -> Result<Response, HttpError> {
+async fn status(Extension(service): Extension<Shared>) -> Result<Response, HttpError> {
     let latest = latest(&service).await?;
     Ok(page(page::live(&status_of(&service).await, &latest)))
 }
@@ -91,7 +91,10 @@ struct HistoryForm {
     user: String,
 }
 
-async fn patient_history(State(service): State<Shared>, Json(form): Json<HistoryForm>) -> Result<Response, HttpError> {
+async fn patient_history(
+    Extension(service): Extension<Shared>,
+    Json(form): Json<HistoryForm>,
+) -> Result<Response, HttpError> {
     let id = field(&form.id, "the identifier")?;
     match service.access.history(HistoryCall { id, user: form.user }).await {
         Ok(found) => {
@@ -123,12 +126,12 @@ struct FetchAnswer {
     text: String,
 }
 
-async fn fetch(State(service): State<Shared>, Json(form): Json<FetchForm>) -> Result<Response, HttpError> {
+async fn fetch(Extension(service): Extension<Shared>, Json(form): Json<FetchForm>) -> Result<Response, HttpError> {
     Uid::parse(&form.study).map_err(|error| HttpError::BadRequest(error.to_string()))?;
     let context = RequestContext {
         patient: field(&form.id, "the identifier")?,
         purpose: field(&form.purpose, "the purpose")?,
-        user: field(&form.user, "the user name")?,
+        user: field(&service.access.user(form.user), "the user name")?,
         holder: form.holder.map(|holder| field(&holder, "the hospital")).transpose()?,
     };
     UserId::parse(&context.user).map_err(|error| HttpError::BadRequest(error.to_string()))?;

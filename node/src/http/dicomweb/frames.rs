@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use axum::extract::{Path, State};
+use axum::extract::{Extension, Path};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use tessera_site::catalogue::ObjectRecord;
@@ -94,7 +94,7 @@ pub struct FramesPath {
 }
 
 pub async fn frames(
-    State(service): State<Shared>,
+    Extension(service): Extension<Shared>,
     Path(path): Path<FramesPath>,
     headers: HeaderMap,
     pairs: Pairs,
@@ -236,7 +236,7 @@ pub struct BulkDataPath {
 }
 
 pub async fn bulk_data(
-    State(service): State<Shared>,
+    Extension(service): Extension<Shared>,
     Path(path): Path<BulkDataPath>,
     headers: HeaderMap,
     pairs: Pairs,

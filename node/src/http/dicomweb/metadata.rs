@@ -2,7 +2,7 @@
 //!
 //! Of a damaged object comes what is sound, as it is read elsewhere too: a viewer shows the rest of the study.
 
-use axum::extract::{Path, State};
+use axum::extract::{Extension, Path};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
@@ -27,7 +27,7 @@ use crate::http::{Shared, blocking};
 const READ_WHOLE_BYTES_MAX: u64 = 4 << 20;
 
 pub async fn metadata(
-    State(service): State<Shared>,
+    Extension(service): Extension<Shared>,
     Path(target): Path<Target>,
     headers: HeaderMap,
     pairs: Pairs,

@@ -23,8 +23,9 @@ use axum::http::HeaderMap;
 use axum::routing::get;
 use tessera_site::catalogue::ObjectRecord;
 
+use super::auth::{Gate, Permission};
 use super::error::HttpError;
-use super::{Service, Shared, negotiation, origin};
+use super::{Service, negotiation, origin};
 use crate::archive::access::{RequestContext, StudyAccess};
 use crate::dicom::identifiers::Uid;
 
@@ -32,23 +33,24 @@ pub use frames::FrameTables;
 
 type Pairs = Parameters<Vec<(String, String)>>;
 
-pub fn routes() -> axum::Router<Shared> {
+pub fn routes(gate: &Gate) -> axum::Router {
     const INSTANCE: &str = "/studies/{study}/series/{series}/instances/{instance}";
+    let guarded = |route| gate.require(Permission::Images, route);
     axum::Router::new()
-        .route("/studies", get(qido::studies))
-        .route("/series", get(qido::series))
-        .route("/instances", get(qido::instances))
-        .route("/studies/{study}/series", get(qido::series))
-        .route("/studies/{study}/instances", get(qido::instances))
-        .route("/studies/{study}/series/{series}/instances", get(qido::instances))
-        .route("/studies/{study}", get(retrieve::objects))
-        .route("/studies/{study}/series/{series}", get(retrieve::objects))
-        .route(INSTANCE, get(retrieve::objects))
-        .route("/studies/{study}/metadata", get(metadata::metadata))
-        .route("/studies/{study}/series/{series}/metadata", get(metadata::metadata))
-        .route(&format!("{INSTANCE}/metadata"), get(metadata::metadata))
-        .route(&format!("{INSTANCE}/frames/{{frames}}"), get(frames::frames))
-        .route(&format!("{INSTANCE}/bulkdata/{{*value}}"), get(frames::bulk_data))
+        .route("/studies", guarded(get(qido::studies)))
+        .route("/series", guarded(get(qido::series)))
+        .route("/instances", guarded(get(qido::instances)))
+        .route("/studies/{study}/series", guarded(get(qido::series)))
+        .route("/studies/{study}/instances", guarded(get(qido::instances)))
+        .route("/studies/{study}/series/{series}/instances", guarded(get(qido::instances)))
+        .route("/studies/{study}", guarded(get(retrieve::objects)))
+        .route("/studies/{study}/series/{series}", guarded(get(retrieve::objects)))
+        .route(INSTANCE, guarded(get(retrieve::objects)))
+        .route("/studies/{study}/metadata", guarded(get(metadata::metadata)))
+        .route("/studies/{study}/series/{series}/metadata", guarded(get(metadata::metadata)))
+        .route(&format!("{INSTANCE}/metadata"), guarded(get(metadata::metadata)))
+        .route(&format!("{INSTANCE}/frames/{{frames}}"), guarded(get(frames::frames)))
+        .route(&format!("{INSTANCE}/bulkdata/{{*value}}"), guarded(get(frames::bulk_data)))
         .fallback(unknown)
 }
 
@@ -97,11 +99,11 @@ async fn open_study(
     pairs: &Pairs,
 ) -> Result<StudyAccess, HttpError> {
     target.check()?;
-    Ok(service.access.open(&target.study, &request_context(headers, &pairs.0)).await?)
+    Ok(service.access.open(&target.study, &request_context(service, headers, &pairs.0)).await?)
 }
 
 /// Reads the patient, purpose, user and holder from headers or parameters. Headers stay out of proxies' logs.
-fn request_context(headers: &HeaderMap, pairs: &[(String, String)]) -> RequestContext {
+fn request_context(service: &Service, headers: &HeaderMap, pairs: &[(String, String)]) -> RequestContext {
     let text = |header: &str, parameter: &str| {
         let header = headers.get(header).and_then(|value| std::str::from_utf8(value.as_bytes()).ok());
         let parameter = || pairs.iter().find(|(name, _)| name == parameter).map(|(_, value)| value.as_str());
@@ -112,7 +114,7 @@ fn request_context(headers: &HeaderMap, pairs: &[(String, String)]) -> RequestCo
         holder: Some(holder).filter(|holder| !holder.is_empty()),
         patient: text("tessera-patient", "patient"),
         purpose: text("tessera-purpose", "purpose"),
-        user: text("tessera-user", "user"),
+        user: service.access.user(text("tessera-user", "user")),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The QIDO-RS handlers (PS3.18 section 10.6).
 
-use axum::extract::{Path, State};
+use axum::extract::{Extension, Path};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
@@ -17,9 +17,13 @@ const WARNINGS_MAX: usize = 16;
 const WARNING_CHARS_MAX: usize = 400;
 const AS_OF: HeaderName = HeaderName::from_static("tessera-as-of");
 
-pub async fn studies(State(service): State<Shared>, headers: HeaderMap, pairs: Pairs) -> Result<Response, HttpError> {
+pub async fn studies(
+    Extension(service): Extension<Shared>,
+    headers: HeaderMap,
+    pairs: Pairs,
+) -> Result<Response, HttpError> {
     must_take_json(&headers)?;
-    let (query, context) = (parameters::parse(&pairs.0)?, request_context(&headers, &pairs.0));
+    let (query, context) = (parameters::parse(&pairs.0)?, request_context(&service, &headers, &pairs.0));
     let (found, coverage) = query::studies(&service.access, query, &context).await?;
     let mut response = respond(&service, &headers, found, items::study).await?;
     if let Coverage::Federation { as_of } = coverage {
@@ -30,7 +34,7 @@ pub async fn studies(State(service): State<Shared>, headers: HeaderMap, pairs: P
 }
 
 pub async fn series(
-    State(service): State<Shared>,
+    Extension(service): Extension<Shared>,
     Path(target): Path<Target>,
     headers: HeaderMap,
     pairs: Pairs,
@@ -40,7 +44,7 @@ pub async fn series(
 }
 
 pub async fn instances(
-    State(service): State<Shared>,
+    Extension(service): Extension<Shared>,
     Path(target): Path<Target>,
     headers: HeaderMap,
     pairs: Pairs,

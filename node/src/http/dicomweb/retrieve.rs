@@ -4,7 +4,7 @@
 
 use std::io::Read;
 
-use axum::extract::{Path, State};
+use axum::extract::{Extension, Path};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use tessera_site::catalogue::ObjectRecord;
@@ -24,12 +24,13 @@ pub const DICOM: &str = "application/dicom";
 const BEGINNING_BYTES: usize = 1 << 20;
 
 pub async fn objects(
-    State(service): State<Shared>,
+    Extension(service): Extension<Shared>,
     Path(target): Path<Target>,
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
     let proof = open_study(&service, &target, &headers, &pairs).await?;
+    service.access.record_export(&proof).await?;
     let turn = service.streams.turn().await?;
     let (shared, one, found) = (service.clone(), target.instance.is_some(), proof.clone());
     let records = blocking(move || target.objects(&shared, &found)).await?;

@@ -1,0 +1,100 @@
+//! What handlers extract from a request. Every rejection is a [`Problem`].
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use serde::de::DeserializeOwned;
+use tessera_site::features::accounts::SignedIn;
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::{Caller, Site};
+
+use super::{Backend, Result};
+use crate::archive::access::Access;
+use crate::http::auth::{AuthError, Visitor};
+use crate::http::problem::Problem;
+use crate::member::Member;
+use crate::operations::Operations;
+
+/// The node, as an admitted request may use it.
+pub struct Context {
+    pub member: Arc<Member>,
+    pub operations: Arc<Operations>,
+    pub access: Arc<Access>,
+    /// On a node without accounts, the user that the `Tessera-User` header names.
+    pub caller: Caller,
+    session: Option<SignedIn>,
+}
+
+impl FromRequestParts<Backend> for Context {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, backend: &Backend) -> Result<Self> {
+        let Visitor { identity, caller, access } = parts.extensions.remove().ok_or(AuthError::Forbidden)?;
+        let member = backend.member.clone();
+        let operations =
+            caller.as_ref().map_or_else(|| member.operations.clone(), |it| member.operations.for_caller(it));
+        let claimed = parts.headers.get("tessera-user").map(|name| String::from_utf8_lossy(name.as_bytes()));
+        let caller = operations.caller(claimed.unwrap_or_default().trim());
+        Ok(Self { member, operations, access, caller, session: identity.and_then(|identity| identity.session) })
+    }
+}
+
+impl Context {
+    pub fn site(&self) -> &Site {
+        &self.member.site
+    }
+
+    pub fn session(&self) -> Result<&SignedIn> {
+        Ok(self.session.as_ref().ok_or(AuthError::Required)?)
+    }
+
+    /// Refuses a function whose data is not separated by site, if the node has several.
+    pub fn require_single_site(&self) -> Result<()> {
+        let message = "this node serves several sites, so only its operator can do this, on the command line";
+        match self.site().base.config.sites.len() {
+            1 => Ok(()),
+            _ => Err(Problem::new(StatusCode::FORBIDDEN, "auth.shared_node", message)),
+        }
+    }
+
+    /// Records a read of patient data before it is answered.
+    pub async fn record(&self, action: Action, about: Concerning, detail: impl Into<String>) -> Result<()> {
+        Ok(self.site().users.audit.record_access(&self.caller, action, about, detail.into()).await?)
+    }
+}
+
+/// A JSON body.
+pub struct Body<T>(pub T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self> {
+        match Json::from_request(request, state).await {
+            Ok(Json(body)) => Ok(Self(body)),
+            Err(rejection) => Err(Problem::new(rejection.status(), "request.invalid_body", rejection.body_text())),
+        }
+    }
+}
+
+/// The one parameter in a route's path.
+pub struct PathText(pub String);
+
+impl<S: Send + Sync> FromRequestParts<S> for PathText {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self> {
+        match axum::extract::Path::from_request_parts(parts, state).await {
+            Ok(axum::extract::Path(text)) => Ok(Self(text)),
+            Err(rejection) => Err(Problem::new(rejection.status(), "request.invalid_path", rejection.body_text())),
+        }
+    }
+}
+
+/// Runs work that reads the disk.
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> anyhow::Result<T> + Send + 'static) -> Result<T> {
+    Ok(tokio::task::spawn_blocking(work).await.map_err(anyhow::Error::from)??)
+}

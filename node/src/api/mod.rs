@@ -1,0 +1,120 @@
+//! The HTTP API under `/api/v1`. Its OpenAPI description is generated from the handlers.
+//!
+//! Handlers translate and decide nothing. Patient identifiers travel in bodies, so they reach no proxy's log.
+
+mod administration;
+mod audit;
+mod consents;
+mod context;
+mod csv;
+mod description;
+mod identity;
+mod paging;
+mod patients;
+mod session;
+mod statistics;
+mod users;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::{StatusCode, header};
+use axum::routing::{any, get};
+use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
+use utoipa_axum::routes;
+
+use crate::http::auth::{Authenticator, Gate, Permission};
+use crate::http::problem::Problem;
+use crate::member::Member;
+
+const ROOT: &str = "/api/v1";
+
+type Result<T> = std::result::Result<T, Problem>;
+
+#[derive(Clone)]
+pub struct Backend {
+    pub member: Arc<Member>,
+    pub authenticator: Arc<Authenticator>,
+}
+
+/// Every route, with the permission that it requires.
+fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
+    use Permission::{Administration, Audit, Consents, Desk, Images, OwnAccount, Patients, Public, Statistics};
+    vec![
+        (Public, routes!(session::current, session::sign_in)),
+        (OwnAccount, routes!(session::sign_out)),
+        (OwnAccount, routes!(session::keep_alive)),
+        (OwnAccount, routes!(session::change_password)),
+        (OwnAccount, routes!(session::begin_totp, session::confirm_totp)),
+        (Patients, routes!(patients::sites)),
+        (Patients, routes!(patients::search_patients)),
+        (Patients, routes!(patients::history)),
+        (Images, routes!(patients::fetch)),
+        (Images, routes!(patients::fetch_progress)),
+        (Consents, routes!(consents::list_consents)),
+        (Consents, routes!(consents::redeem_code)),
+        (Desk, routes!(consents::issue_code)),
+        (Desk, routes!(consents::attest_consent)),
+        (Desk, routes!(consents::revoke_consent)),
+        (Desk, routes!(identity::identity_issues)),
+        (Desk, routes!(identity::identity_decisions, identity::decide_identity)),
+        (Administration, routes!(administration::status)),
+        (Administration, routes!(administration::members)),
+        (Administration, routes!(administration::approve)),
+        (Administration, routes!(administration::quarantine)),
+        (Administration, routes!(administration::decide_quarantine)),
+        (Administration, routes!(users::list_users, users::add_user)),
+        (Administration, routes!(users::change_user)),
+        (Administration, routes!(users::list_tokens, users::create_token)),
+        (Administration, routes!(users::revoke_token)),
+        (Audit, routes!(audit::search_audit)),
+        (Audit, routes!(audit::export_audit)),
+        (Audit, routes!(audit::verify_audit)),
+        (Audit, routes!(audit::search_disclosures)),
+        (Audit, routes!(audit::export_disclosures)),
+        (Statistics, routes!(statistics::statistics)),
+    ]
+}
+
+/// The handlers, each behind `guard`, and their description.
+fn build(
+    guard: impl Fn(Permission, axum::routing::MethodRouter<Backend>) -> axum::routing::MethodRouter<Backend>,
+) -> (Router<Backend>, utoipa::openapi::OpenApi) {
+    let mut api = OpenApiRouter::with_openapi(description::base());
+    for (permission, (schemas, mut paths, handler)) in table() {
+        description::annotate(&mut paths, permission);
+        api = api.routes((schemas, paths, guard(permission, handler)));
+    }
+    api.split_for_parts()
+}
+
+pub fn router(backend: Backend, gate: &Gate) -> anyhow::Result<Router> {
+    let (routes, description) = build(|permission, handler| gate.require(permission, handler));
+    let description = ([(header::CONTENT_TYPE, "application/json")], description.to_pretty_json()?);
+    let routes = routes.route("/openapi.json", get(description)).with_state(backend);
+    let wrong_method =
+        async || Problem::new(StatusCode::METHOD_NOT_ALLOWED, "request.wrong_method", "this route has no such method");
+    let unknown = async || {
+        Problem::new(StatusCode::NOT_FOUND, "request.unknown_route", format!("no such route; see {ROOT}/openapi.json"))
+    };
+    Ok(Router::new()
+        .nest(ROOT, routes.method_not_allowed_fallback(wrong_method))
+        .route("/api/{*unknown}", any(unknown)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    /// The console's types are generated from that file.
+    #[test]
+    fn the_api_reference_is_current() {
+        let generated = super::build(|_, handler| handler).1.to_pretty_json().expect("JSON") + "\n";
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/openapi.json");
+        if std::env::var("TESSERA_GOLDEN").as_deref() == Ok("write") {
+            std::fs::write(&path, &generated).expect("a writable checkout");
+        }
+        let is_current = std::fs::read_to_string(&path).is_ok_and(|stored| stored == generated);
+        assert!(is_current, "{} is out of date; run this test with TESSERA_GOLDEN=write", path.display());
+    }
+}

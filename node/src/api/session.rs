@@ -1,0 +1,151 @@
+//! Signing in and out, and a user's own account.
+
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::IntoResponse;
+use axum::{Extension, Json};
+use serde::{Deserialize, Serialize};
+use tessera_site::features::accounts::{Credentials, SignedIn};
+use utoipa::ToSchema;
+
+use super::context::{Body, Context};
+use super::{Backend, Result};
+use crate::control::users::User;
+use crate::http::ClientAddress;
+use crate::http::auth::Permission;
+
+#[derive(Serialize, ToSchema)]
+pub struct SessionState {
+    /// The signed-in user's site, or else the node's first.
+    site_name: String,
+    /// Until the first account exists, nobody can sign in.
+    has_accounts: bool,
+    /// A regulator's node, which holds no images and cannot look up patients.
+    is_observer: bool,
+    /// The node serves several sites.
+    is_shared: bool,
+    session: Option<Session>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct Session {
+    user: User,
+    permissions: Vec<Permission>,
+    /// Send it in the header `X-CSRF-Token` with every request but GET.
+    csrf_token: String,
+    /// Seconds until the session ends unless it is used. Requests with the header `Tessera-Background` do not count.
+    expires_in_s: u64,
+}
+
+fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
+    let base = &backend.member.site.base;
+    let site = session.as_ref().map_or("", |session| session.account.principal.site.as_str());
+    let site_name = base.config.site_or_default(site).legal_name.clone();
+    let session = session.map(|SignedIn { key, account, remaining_ms }| Session {
+        permissions: Permission::ALL.into_iter().filter(|it| it.role_of(&account.principal).is_some()).collect(),
+        user: account.into(),
+        csrf_token: key.csrf_token(),
+        expires_in_s: remaining_ms / 1_000,
+    });
+    let (has_accounts, is_observer) = (backend.authenticator.has_accounts(), base.ledger.is_observer());
+    Json(SessionState { site_name, has_accounts, is_observer, is_shared: base.config.sites.len() > 1, session })
+}
+
+/// Who is signed in. Asking does not keep the session open.
+#[utoipa::path(get, path = "/session", responses((status = OK, body = SessionState)))]
+pub async fn current(State(backend): State<Backend>, headers: HeaderMap) -> Json<SessionState> {
+    state(&backend, backend.authenticator.session(&headers))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignInRequest {
+    name: String,
+    password: String,
+    /// The authenticator's code. Without it, an account that has one answers `account.code_required`.
+    code: Option<String>,
+}
+
+/// Sign in, and receive the session cookie.
+#[utoipa::path(post, path = "/session", request_body = SignInRequest, responses((status = OK, body = SessionState)))]
+pub async fn sign_in(
+    State(backend): State<Backend>,
+    Extension(ClientAddress(address)): Extension<ClientAddress>,
+    headers: HeaderMap,
+    Body(SignInRequest { name, password, code }): Body<SignInRequest>,
+) -> Result<impl IntoResponse> {
+    let service = &backend.member.site.users.sign_in;
+    let session =
+        service.sign_in(Credentials { name, password: password.into(), code, address: address.to_string() }).await?;
+    if let Some(replaced) = backend.authenticator.session(&headers) {
+        service.sign_out(&replaced).await;
+    }
+    let cookie = backend.authenticator.cookie(Some(&session.key), &headers);
+    Ok(([(header::SET_COOKIE, cookie)], state(&backend, Some(session))))
+}
+
+/// Sign out.
+#[utoipa::path(delete, path = "/session", responses((status = NO_CONTENT)))]
+pub async fn sign_out(
+    State(backend): State<Backend>,
+    headers: HeaderMap,
+    context: Context,
+) -> Result<impl IntoResponse> {
+    context.site().users.sign_in.sign_out(context.session()?).await;
+    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, backend.authenticator.cookie(None, &headers))]))
+}
+
+/// Restart the idle timeout, because the user is at work.
+#[utoipa::path(post, path = "/session/activity", responses((status = OK, body = SessionState)))]
+pub async fn keep_alive(State(backend): State<Backend>, context: Context) -> Result<Json<SessionState>> {
+    Ok(state(&backend, Some(context.session()?.clone())))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PasswordChange {
+    current_password: String,
+    password: String,
+}
+
+/// Change your password, which ends your other sessions.
+#[utoipa::path(put, path = "/account/password", request_body = PasswordChange, responses((status = NO_CONTENT)))]
+pub async fn change_password(context: Context, Body(change): Body<PasswordChange>) -> Result<StatusCode> {
+    let (current, new) = (change.current_password.into(), change.password.into());
+    context.site().users.sign_in.change_password(context.session()?, current, new).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TotpRequest {
+    current_password: String,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct TotpSecret {
+    /// In Base32, for typing.
+    secret: String,
+    /// For a QR code.
+    uri: String,
+}
+
+/// Start setting up an authenticator app.
+#[utoipa::path(post, path = "/account/totp", request_body = TotpRequest, responses((status = OK, body = TotpSecret)))]
+pub async fn begin_totp(context: Context, Body(request): Body<TotpRequest>) -> Result<Json<TotpSecret>> {
+    let setup = context.site().users.sign_in.begin_totp(context.session()?, request.current_password.into()).await?;
+    Ok(Json(TotpSecret { secret: setup.secret, uri: setup.uri }))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TotpConfirmation {
+    code: String,
+}
+
+/// Finish the setup with the app's first code. From then on, signing in needs a code.
+#[utoipa::path(put, path = "/account/totp", request_body = TotpConfirmation, responses((status = NO_CONTENT)))]
+pub async fn confirm_totp(context: Context, Body(confirmation): Body<TotpConfirmation>) -> Result<StatusCode> {
+    context.site().users.sign_in.confirm_totp(context.session()?, &confirmation.code).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

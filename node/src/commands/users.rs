@@ -1,0 +1,132 @@
+//! `tessera user` and `tessera token`.
+
+use std::io::{BufRead, IsTerminal, Read};
+
+use anyhow::{Context, ensure};
+use rand::seq::IndexedRandom;
+
+use super::{ignore, json, socket};
+use crate::cli;
+use crate::control::client::call;
+use crate::control::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
+use crate::say::{self, say};
+
+const LINE_BYTES_MAX: u64 = 4096;
+
+/// 80 bits, in characters that are not mistaken for each other.
+pub fn random_password() -> String {
+    const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
+    let group = || (0..4).filter_map(|_| ALPHABET.choose(&mut rand::rng())).map(|byte| char::from(*byte)).collect();
+    std::array::from_fn::<String, 4, _>(|_| group()).join("-")
+}
+
+/// The first line, without its line end or a byte order mark. Blanks belong to the password.
+fn first_line(input: impl Read) -> anyhow::Result<String> {
+    let mut line = String::new();
+    let read = std::io::BufReader::new(input.take(LINE_BYTES_MAX)).read_line(&mut line);
+    read.context("cannot read the password from standard input; it must be UTF-8 text")?;
+    Ok(line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned())
+}
+
+fn read_password() -> anyhow::Result<String> {
+    ensure!(
+        !std::io::stdin().is_terminal(),
+        "a password typed here would be visible; pipe it in, for example `read -rs p; echo \"$p\" | tessera user ...`"
+    );
+    first_line(std::io::stdin())
+}
+
+fn show(user: &User) {
+    let states = [(user.disabled, "disabled"), (user.locked, "locked"), (user.has_totp, "authenticator")];
+    let states = states.into_iter().filter(|(is_so, _)| *is_so).map(|(_, state)| state);
+    let notes: Vec<&str> = user.title.as_deref().into_iter().chain(states).collect();
+    let line = format!(
+        "{:<20} {:<16} {:<24} {}  {}",
+        user.name,
+        user.site,
+        user.roles.join(","),
+        user.display_name,
+        notes.join(", ")
+    );
+    say!("{}", line.trim_end());
+}
+
+pub async fn user(command: cli::User) -> anyhow::Result<()> {
+    match command {
+        cli::User::Add { dir, name, roles, title, display_name, site, password_stdin } => {
+            let password = if password_stdin { read_password()? } else { random_password() };
+            let display_name = display_name.unwrap_or_default();
+            let new = NewUser { name, display_name, site, roles, title, password: password.clone() };
+            let before: Vec<User> = call(&socket(&dir), "/user/list", &(), ignore).await?;
+            show(&call(&socket(&dir), "/user/add", &new, ignore).await?);
+            if !password_stdin {
+                say!("password: {password}");
+            }
+            if before.is_empty() {
+                say!("This is the first account: the console and DICOMweb now require credentials.");
+                say!("Give each program that uses DICOMweb a token: tessera token add NAME");
+            }
+        }
+        cli::User::Set(options) => {
+            let change = UserChange {
+                password: options.password_stdin.then(read_password).transpose()?,
+                roles: Some(options.roles).filter(|roles| !roles.is_empty()),
+                disabled: (options.disable || options.enable).then_some(options.disable),
+                display_name: options.display_name,
+                title: options.title,
+                remove_totp: options.remove_totp,
+                unlock: options.unlock,
+            };
+            show(&call(&socket(&options.dir), "/user/change", &(options.name, change), ignore).await?);
+        }
+        cli::User::List { dir, json: as_json } => {
+            let users: Vec<User> = call(&socket(&dir), "/user/list", &(), ignore).await?;
+            if as_json {
+                return json(&users);
+            }
+            users.iter().for_each(show);
+            if users.is_empty() {
+                say!("no accounts: nobody is asked to sign in");
+            }
+        }
+    }
+    Ok(())
+}
+
+pub async fn token(command: cli::Token) -> anyhow::Result<()> {
+    match command {
+        cli::Token::Add { dir, name, roles, site, days } => {
+            let token: ApiToken =
+                call(&socket(&dir), "/token/add", &NewApiToken { name, site, roles, days }, ignore).await?;
+            say!("{}", token.secret.unwrap_or_default());
+            say::error(&format!("Send it as `Authorization: Bearer TOKEN`. It expires at {}.", token.expires));
+        }
+        cli::Token::List { dir, json: as_json } => {
+            let tokens: Vec<ApiToken> = call(&socket(&dir), "/token/list", &(), ignore).await?;
+            if as_json {
+                return json(&tokens);
+            }
+            for ApiToken { id, name, site, roles, expires, .. } in tokens {
+                say!("{id}  {name:<20} {site:<16} {:<24} until {expires}", roles.join(","));
+            }
+        }
+        cli::Token::Revoke { dir, token } => {
+            let token: ApiToken = call(&socket(&dir), "/token/revoke", &token, ignore).await?;
+            say!("revoked {} ({})", token.name, token.id);
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_file_reads_the_same_however_it_was_saved() {
+        for saved in [" 长城 pass ", " 长城 pass \n", " 长城 pass \r\nsecond\r\n", "\u{feff} 长城 pass \r\n"] {
+            assert_eq!(first_line(saved.as_bytes()).expect("text"), " 长城 pass ", "{saved:?}");
+        }
+        assert!(first_line(&b"\xff\xfep\0"[..]).expect_err("UTF-16").to_string().contains("UTF-8"));
+    }
+}

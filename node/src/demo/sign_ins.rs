@@ -1,0 +1,66 @@
+//! The accounts and the sample consent with which a newcomer tries the console after the story.
+
+use std::path::Path;
+
+use super::federation::Federation;
+use crate::commands::random_password;
+use crate::control::users::{NewUser, User};
+use crate::control::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
+
+const A: usize = 0;
+const B: usize = 1;
+const C: usize = 2;
+const REGULATOR: usize = 3;
+
+/// Node, user name and role.
+const ACCOUNTS: [(usize, &str, &str); 7] = [
+    (B, "doctor", "physician"),
+    (B, "admin", "administrator"),
+    (A, "desk", "registrar"),
+    (A, "privacy", "privacy-officer"),
+    (C, "doctor", "physician"),
+    (C, "admin", "administrator"),
+    (REGULATOR, "regulator", "regulator"),
+];
+
+pub async fn prepare(federation: &Federation, root: &Path) -> anyhow::Result<()> {
+    let patient = std::fs::read_to_string(root.join("phantom/shared_patient"))?.trim().to_owned();
+    consent_again(federation, &patient).await?;
+    println!("\nSign-ins:");
+    for (index, name, role) in ACCOUNTS {
+        let (member, password) = (&federation.members[index], random_password());
+        let user = NewUser {
+            name: name.into(),
+            display_name: format!("Sample {role}"),
+            site: None,
+            roles: vec![role.into()],
+            title: (role == "physician").then(|| "attending".into()),
+            password: password.clone(),
+        };
+        federation.call::<_, User>(index, "/user/add", &user).await?;
+        println!("  http://{}/  {:<11} {role:<16} {name:<10} {password}", member.http, member.name);
+    }
+    println!("\nA generated patient with studies at Hospitals A and B: {}", patient.trim_start_matches("resident:"));
+    println!("  1. As doctor at hospital-b, enter that ID and open Hospital A's CT. The patient has consented.");
+    println!("  2. As doctor at hospital-c, try the same. It is refused, and the page asks for the patient's code.");
+    println!("  3. As desk at hospital-a, issue a code for Hospital C, and enter it there.");
+    println!("  4. As privacy at hospital-a, see who received which images.");
+    Ok(())
+}
+
+/// The story ends with the patient's denial at Hospital A.
+async fn consent_again(federation: &Federation, patient: &str) -> anyhow::Result<()> {
+    let (id, user) = (|| patient.to_owned(), || "demo".to_owned());
+    let consents: Vec<ConsentShown> = federation.call(A, "/consent/list", &IdCall { id: id(), user: user() }).await?;
+    for denial in consents.into_iter().filter(|consent| consent.state_code == "denial") {
+        let call = ConsentRevokeCall { consent: denial.consent, id: Some(id()), user: user() };
+        federation.call::<_, ConsentDone>(A, "/consent/revoke", &call).await?;
+    }
+    let (to_site, purpose) = (federation.members[B].name.to_owned(), "treatment".to_owned());
+    let call = ConsentCodeCall { id: id(), to_site: to_site.clone(), purpose: purpose.clone(), study: None, days: 30 };
+    let code: ConsentCode = federation.call(A, "/consent/code", &call).await?;
+    let call = ConsentGrantCall { id: id(), to_site, purpose, study: None, patient_code: Some(code.code), days: 30 };
+    federation.call::<_, ConsentDone>(B, "/consent/grant", &call).await.map(drop)
+}

@@ -1,0 +1,94 @@
+//! Reads a request's session cookie or bearer token, and writes the cookie.
+
+use std::sync::Arc;
+
+use axum::http::{HeaderMap, Method, header};
+use tessera_site::Site;
+use tessera_site::features::accounts::{Activity, Principal, SessionKey, SignedIn};
+
+use super::AuthError;
+use crate::config::HttpConfig;
+
+const CSRF_HEADER: &str = "x-csrf-token";
+/// Marks a page's own polling, which must not keep an unattended session open.
+const BACKGROUND_HEADER: &str = "tessera-background";
+
+/// Who sent a request.
+#[derive(Clone)]
+pub struct Identity {
+    pub principal: Principal,
+    /// `None` for a token.
+    pub session: Option<SignedIn>,
+}
+
+pub struct Authenticator {
+    site: Arc<Site>,
+    /// Browsers share cookies between ports, so nodes on one host need different names.
+    cookie_name: String,
+    /// Other machines can reach the node and nothing else guards it.
+    is_exposed: bool,
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).and_then(|value| value.to_str().ok())
+}
+
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = text(headers, header::AUTHORIZATION.as_str())?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+impl Authenticator {
+    pub fn new(site: Arc<Site>, config: &HttpConfig) -> Self {
+        let cookie_name = format!("tessera_{}", hex::encode(&site.base.ledger.node().hash().as_bytes()[..4]));
+        Self { site, cookie_name, is_exposed: config.is_exposed() }
+    }
+
+    pub fn has_accounts(&self) -> bool {
+        self.site.users.accounts.exist()
+    }
+
+    pub fn requires_credentials(&self) -> bool {
+        self.has_accounts() || self.is_exposed
+    }
+
+    fn session_key(&self, headers: &HeaderMap) -> Option<SessionKey> {
+        // Another application's cookie on this host may not be ASCII.
+        let lines = headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
+        let line = lines.collect::<Vec<_>>().join(";");
+        let mut cookies = line.split(';').filter_map(|cookie| cookie.trim().split_once('='));
+        cookies.find(|(name, _)| *name == self.cookie_name).map(|(_, key)| SessionKey(key.to_owned()))
+    }
+
+    /// The request's session, if it has a valid one. Asking does not count as activity.
+    pub fn session(&self, headers: &HeaderMap) -> Option<SignedIn> {
+        self.site.users.sign_in.resume(self.session_key(headers)?, Activity::Background).ok()
+    }
+
+    /// A session comes before a token, because a proxy in front of the node may add a bearer token of its own.
+    pub(super) fn identify(&self, method: &Method, headers: &HeaderMap) -> Result<Identity, AuthError> {
+        let key = match (self.session_key(headers), bearer_token(headers)) {
+            (Some(key), _) => key,
+            (None, Some(token)) => {
+                return Ok(Identity { principal: self.site.users.tokens.authenticate(token)?, session: None });
+            }
+            (None, None) if self.has_accounts() => return Err(AuthError::Required),
+            (None, None) => return Err(AuthError::NoAccounts),
+        };
+        let is_forged = !method.is_safe() && !text(headers, CSRF_HEADER).is_some_and(|given| key.is_csrf_token(given));
+        let is_background = is_forged || headers.contains_key(BACKGROUND_HEADER);
+        let session =
+            self.site.users.sign_in.resume(key, if is_background { Activity::Background } else { Activity::User })?;
+        if is_forged {
+            return Err(AuthError::Csrf);
+        }
+        Ok(Identity { principal: session.account.principal.clone(), session: Some(session) })
+    }
+
+    /// The `Set-Cookie` value that stores a session key, or without one deletes it.
+    pub fn cookie(&self, key: Option<&SessionKey>, request: &HeaderMap) -> String {
+        let secure = if text(request, "x-forwarded-proto") == Some("https") { "; Secure" } else { "" };
+        let (value, expiry) = key.map_or(("", "; Max-Age=0"), |key| (key.0.as_str(), ""));
+        format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{expiry}", self.cookie_name)
+    }
+}

@@ -1,0 +1,94 @@
+//! Admits requests. Every route declares a [`Permission`], and its handler gets the node's data only through the
+//! [`Visitor`] that the check leaves in the request. A route without a check therefore has nothing to show.
+
+mod credentials;
+mod error;
+mod permission;
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodRouter;
+use tessera_site::Caller;
+
+pub use credentials::{Authenticator, Identity};
+pub use error::AuthError;
+pub use permission::Permission;
+
+use super::{Service, Shared};
+use crate::archive::access::Access;
+
+/// An admitted request.
+#[derive(Clone)]
+pub struct Visitor {
+    /// `None` on public routes, and on a node without accounts.
+    pub identity: Option<Identity>,
+    /// The identity in the role that has the route's permission.
+    pub caller: Option<Caller>,
+    pub access: Arc<Access>,
+}
+
+#[derive(Clone)]
+pub struct Gate {
+    service: Shared,
+    /// `None` in tests of the handlers alone.
+    authenticator: Option<Arc<Authenticator>>,
+}
+
+impl Gate {
+    pub fn new(access: Arc<Access>, authenticator: Option<Arc<Authenticator>>) -> Self {
+        Self { service: Arc::new(Service::new(access)), authenticator }
+    }
+
+    pub(super) fn service(&self) -> &Service {
+        &self.service
+    }
+
+    /// The authenticator, if this node asks for credentials.
+    pub(super) fn enforcing(&self) -> Option<&Authenticator> {
+        self.authenticator.as_deref().filter(|authenticator| authenticator.requires_credentials())
+    }
+
+    pub fn require<S: Clone + Send + Sync + 'static>(
+        &self,
+        permission: Permission,
+        route: MethodRouter<S>,
+    ) -> MethodRouter<S> {
+        route.route_layer(from_fn_with_state((self.clone(), permission), admit))
+    }
+
+    fn check(
+        &self,
+        permission: Permission,
+        method: &Method,
+        headers: &HeaderMap,
+    ) -> Result<Option<(Identity, Caller)>, AuthError> {
+        let Some(authenticator) = self.enforcing().filter(|_| permission != Permission::Public) else {
+            return if permission.is_open_without_accounts() { Ok(None) } else { Err(AuthError::NoAccounts) };
+        };
+        let identity = authenticator.identify(method, headers)?;
+        let caller = identity.principal.acting_as(permission.role_of(&identity.principal).ok_or(AuthError::Forbidden)?);
+        Ok(Some((identity, caller)))
+    }
+}
+
+async fn admit(
+    State((gate, permission)): State<(Gate, Permission)>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, AuthError> {
+    let (identity, caller) = gate.check(permission, request.method(), request.headers())?.unzip();
+    let service = caller.as_ref().map_or_else(|| gate.service.clone(), |caller| gate.service.for_caller(caller));
+    let is_change = caller.is_some() && !request.method().is_safe();
+    request.extensions_mut().insert(Visitor { identity, caller, access: service.access.clone() });
+    request.extensions_mut().insert(service);
+    if !is_change {
+        return Ok(next.run(request).await);
+    }
+    // A client that disconnects must not stop a change before its audit record.
+    let response = tokio::spawn(next.run(request)).await;
+    Ok(response.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response()))
+}

@@ -1,0 +1,67 @@
+//! What each role may do over HTTP. Whether another hospital discloses a study is for that hospital's rules to decide.
+
+use serde::Serialize;
+use tessera_policy::Role;
+use tessera_site::features::accounts::Principal;
+use utoipa::ToSchema;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Permission {
+    /// Needs no credentials.
+    Public,
+    /// Any person who has signed in.
+    OwnAccount,
+    /// Search for patients and list their studies.
+    Patients,
+    /// View, fetch and download images.
+    Images,
+    /// List a patient's consents, and enter a code that the patient brings.
+    Consents,
+    /// Issue codes, attest and revoke consents, and resolve identity conflicts.
+    Desk,
+    Administration,
+    Audit,
+    Statistics,
+}
+
+const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
+
+impl Permission {
+    pub const ALL: [Self; 9] = [
+        Self::Public,
+        Self::OwnAccount,
+        Self::Patients,
+        Self::Images,
+        Self::Consents,
+        Self::Desk,
+        Self::Administration,
+        Self::Audit,
+        Self::Statistics,
+    ];
+
+    fn is_held_by(self, role: Role) -> bool {
+        let is_clinician = CLINICIANS.contains(&role);
+        match self {
+            Self::Public | Self::OwnAccount => true,
+            Self::Patients => is_clinician || matches!(role, Role::Registrar | Role::Service),
+            Self::Images => is_clinician || role == Role::Service,
+            Self::Consents => is_clinician || role == Role::Registrar,
+            Self::Desk => role == Role::Registrar,
+            Self::Administration => role == Role::Administrator,
+            Self::Audit => matches!(role, Role::LegalOfficer | Role::Administrator),
+            Self::Statistics => matches!(role, Role::Regulator | Role::Administrator),
+        }
+    }
+
+    /// The first of a principal's roles that has this permission.
+    pub fn role_of(self, principal: &Principal) -> Option<Role> {
+        let is_excluded = self == Self::OwnAccount && principal.is_program;
+        principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
+    }
+
+    /// Whether a node without accounts grants it to everybody who can reach the node.
+    pub fn is_open_without_accounts(self) -> bool {
+        matches!(self, Self::Public | Self::Patients | Self::Images)
+    }
+}

@@ -1,0 +1,101 @@
+//! Every route, tried with every role and without credentials.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+use tessera_tests::{A, ALLIANCE, Client, Node, Scratch};
+
+const ROLES: &str = "physician radiologist technologist nurse registrar quality-reviewer researcher insurance-assessor \
+                     privacy-officer administrator regulator";
+
+const PUBLIC: &str = "anonymous token *";
+const ANY_PERSON: &str = "*";
+const PATIENTS: &str = "physician radiologist technologist nurse registrar token";
+const IMAGES: &str = "physician radiologist technologist nurse token";
+const CONSENTS: &str = "physician radiologist technologist nurse registrar";
+const AUDIT: &str = "privacy-officer administrator";
+
+/// Who may use which routes below `/api/v1`. Signing out comes last.
+const API: [(&str, &str); 9] = [
+    (PUBLIC, "GET /session, POST /session"),
+    (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
+    (IMAGES, "POST /fetches, GET /fetches/{study}"),
+    (CONSENTS, "POST /consents/search, POST /consents"),
+    (
+        "registrar",
+        "POST /consent-codes, POST /consents/attestations, POST /consents/{id}/revocation, GET /identity/issues, \
+         GET /identity/decisions, POST /identity/decisions",
+    ),
+    (
+        "administrator",
+        "GET /status, GET /members, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
+         GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}",
+    ),
+    (
+        AUDIT,
+        "POST /audit/search, POST /audit/export, POST /audit/verification, POST /disclosures/search, \
+         POST /disclosures/export",
+    ),
+    ("regulator administrator", "GET /statistics"),
+    (
+        ANY_PERSON,
+        "POST /session/activity, PUT /account/password, POST /account/totp, PUT /account/totp, DELETE /session",
+    ),
+];
+
+const DICOMWEB: &str = "/studies /series /instances /studies/1/series /studies/1/instances /studies/1/series/2/instances \
+    /studies/1 /studies/1/series/2 /studies/1/series/2/instances/3 /studies/1/metadata /studies/1/series/2/metadata \
+    /studies/1/series/2/instances/3/metadata /studies/1/series/2/instances/3/frames/1 \
+    /studies/1/series/2/instances/3/bulkdata/7FE00010";
+
+fn below(root: &str, table: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
+    let each = |(allowed, routes): &(&'static str, &str)| -> Vec<_> {
+        routes.split(", ").map(|route| (*allowed, route.replacen(' ', &format!(" {root}"), 1))).collect()
+    };
+    table.iter().flat_map(each).collect()
+}
+
+fn described_routes(client: &Client) -> BTreeSet<String> {
+    let (description, mut routes) = (client.get("/api/v1/openapi.json").json(), BTreeSet::new());
+    for (path, item) in description["paths"].as_object().expect("paths") {
+        for (method, operation) in item.as_object().expect("operations") {
+            assert!(operation["x-permission"].is_string(), "{method} {path} declares no permission");
+            routes.insert(format!("{} /api/v1{path}", method.to_uppercase()));
+        }
+    }
+    routes
+}
+
+#[test]
+fn every_route_admits_exactly_its_roles() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    let mut clients: Vec<_> =
+        ROLES.split(' ').map(|role| (role, Client::new_user(&node, role, &["--role", role]))).collect();
+    let token = node.run(&["token", "add", "pacs"]).success().stdout;
+    clients.push(("token", Client::anonymous(&node).with_header(&format!("Authorization: Bearer {}", token.trim()))));
+    clients.push(("anonymous", Client::anonymous(&node).with_header("Tessera-User: physician")));
+
+    let api = below("/api/v1", &API);
+    assert_eq!(described_routes(&clients[0].1), api.iter().map(|(_, route)| route.clone()).collect());
+    let dicomweb = DICOMWEB.split(' ').map(|path| (IMAGES, format!("GET /dicom-web{path}")));
+    let pages = below("/console", &[(IMAGES, "GET /status, POST /fetch"), (PATIENTS, "POST /history")]);
+    for (allowed, route) in dicomweb.chain(pages).chain(api) {
+        let (method, path) = route.split_once(' ').expect("a method and a path");
+        for (who, client) in &clients {
+            let is_person = !["token", "anonymous"].contains(who);
+            let expected = match allowed.split(' ').any(|name| name == *who || (name == ANY_PERSON && is_person)) {
+                true => None,
+                false if *who == "anonymous" => Some((401, "auth.required".to_owned())),
+                false => Some((403, "auth.forbidden".to_owned())),
+            };
+            let reply = client.send(method, &path.replace(['{', '}'], ""), (method != "GET").then_some(&json!({})));
+            let refusal = [401, 403].contains(&reply.status).then(|| (reply.status, reply.code()));
+            assert_eq!(refusal, expected, "{route} as {who}: {}", reply.text);
+            assert!(reply.status < 500 && reply.status != 405, "{route} as {who}: {} {}", reply.status, reply.text);
+            assert_ne!(reply.code(), "request.unknown_route", "{route}");
+        }
+    }
+    assert_eq!(clients[0].1.get("/dicom-web/studies").code(), "account.session_ended");
+}
