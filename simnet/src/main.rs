@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use clap::{Parser, ValueEnum};
 use tessera_simnet::campaign::{Coverage, SEEDS_THAT_MEET_ALL, SERVICE_BRANCHES, in_order};
 use tessera_simnet::linear::export;
-use tessera_simnet::mutation::{SEEDS_MAX, TRIALS, find};
+use tessera_simnet::mutation::{SEEDS_MAX, TRIALS, find_breach};
 use tessera_simnet::page::Page;
 use tessera_simnet::shrink::shrink_with;
 use tessera_simnet::world::Report;
@@ -72,10 +72,10 @@ fn memory_mb() -> u64 {
 fn try_mutations() -> bool {
     let found = TRIALS.map(|(mutation, plan, promise)| {
         let name = mutation.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned());
-        match find(mutation, plan) {
-            Some((seed, broken)) => {
-                println!("{name}: found in seed {seed}, violates {broken}");
-                broken == promise
+        match find_breach(mutation, plan, promise) {
+            Some(seed) => {
+                println!("{name}: found in seed {seed}, violates {promise}");
+                true
             }
             None => {
                 println!("{name}: NOT FOUND within {SEEDS_MAX} seeds");

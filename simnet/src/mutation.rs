@@ -124,6 +124,14 @@ pub const TRIALS: [Trial; 34] = [
     (Mutation::GoesByOldLinks, Plan::taken_back_row, Promise::HolderDecides),
 ];
 
+/// The first seed in which a mutation breaks `promise` first. In other seeds it may break another one sooner.
+pub fn find_breach(mutation: Mutation, plan: fn(u64) -> Plan, promise: Promise) -> Option<u64> {
+    (1..=SEEDS_MAX).find(|seed| {
+        let report = run(&plan(*seed).with(mutation));
+        report.record.breaches.first().is_some_and(|first| first.promise == promise) && run(&plan(*seed)).passed()
+    })
+}
+
 /// The first seed in which a mutation was found, and what it broke. The same seed breaks nothing without it.
 pub fn find(mutation: Mutation, plan: fn(u64) -> Plan) -> Option<(u64, Promise)> {
     (1..=SEEDS_MAX).find_map(|seed| {

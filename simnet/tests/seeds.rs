@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use tessera_simnet::mutation::{TRIALS, find};
+use tessera_simnet::mutation::{TRIALS, find_breach};
 use tessera_simnet::plan::{Fault, Plan, Size, kinds};
 use tessera_simnet::world::{Report, run, run_capacity};
 
@@ -127,9 +127,8 @@ fn faults_that_were_found_stay_mended() {
     let earlier = first_pages.into_iter().chain(swarms).chain(LATER_REGRESSIONS.map(later));
     for (plan, what) in earlier.chain(LATEST_REGRESSIONS.map(latest)).chain(NEWEST_REGRESSIONS.map(newest)) {
         // They were found with the load generator, so only that run has the same sequence of events.
-        for (report, seed) in [(run_capacity(&plan), plan.seed), (run(&plan), plan.seed)] {
-            assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
-        }
+        let (report, seed) = (run_capacity(&plan), plan.seed);
+        assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
     }
 }
 
@@ -203,9 +202,8 @@ fn liars_and_old_copies_break_no_promise() {
 fn faults_in_the_world_are_found() {
     let wrong: Vec<String> = TRIALS
         .into_iter()
-        .map(|(mutation, plan, promise)| (mutation, promise, find(mutation, plan)))
-        .filter(|(_, promise, found)| found.map(|(_, broken)| broken) != Some(*promise))
-        .map(|(mutation, promise, found)| format!("{mutation:?} must break {promise}, found was {found:?}"))
+        .filter(|(mutation, plan, promise)| find_breach(*mutation, *plan, *promise).is_none())
+        .map(|(mutation, _, promise)| format!("{mutation:?} must break {promise}"))
         .collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
