@@ -14,7 +14,7 @@
 //! - [`missed`]: what a crash kept from the catalogue
 //! - [`copying`]: what was fetched from other sites, kept apart from the own studies
 //! - [`aside`]: how much may be kept of senders that nobody listed
-//! - [`releasing`], [`review`]: what was put aside, and what a person decides about it
+//! - [`releasing`], [`review`]: the quarantine, and decisions on its objects
 //! - [`correction`]: rewriting a study's objects with corrected patient attributes
 //! - [`messages`]: texts for operators about catalogue states
 //! - [`space`]: what nobody needs goes back to the file system

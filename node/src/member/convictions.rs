@@ -1,7 +1,7 @@
 //! Who broke its word: evidence that this node came across, on its way into the ledger, and what the ledger has of it, for
 //! people ([`tessera_consensus::evidence`]).
 //!
-//! Not here: what was refused and proves nothing (`adapters::peer_faults`).
+//! Invalid data that is no such evidence is recorded in `adapters::peer_faults`.
 
 use tessera_consensus::NodeId;
 use tessera_consensus::evidence::{Breach, Evidence};
