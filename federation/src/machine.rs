@@ -25,11 +25,13 @@
 //! | contract | no | this node speaks for a party that has not agreed, not for all; the terms are those of the others; not ended |
 //! | end of a contract | no | this node speaks for a party; not ended |
 //! | erasure | no | it names a study record or an amendment of its own, not erased; that is withdrawn with it |
-//! | rule base, expert, consultation | may | well-formed; rejected as not active until governed |
+//! | rule base, expert, consultation | may | reserved: rejected as not active, also under protocol 2 |
 //!
 //! An erased record's tag stays taken, as a tombstone. Consents and links are never erased: a denial would open what it closed.
 
 pub mod contracts;
+pub mod documents;
+mod protocol2;
 mod registrations;
 pub mod rejections;
 
@@ -226,7 +228,7 @@ pub fn applied_at(
         v1::CONTRACT_END => named(public, |p: v1::ContractEndPublic| {
             Ok(contracts::contract(state, &p.contract)?.and_then(|record| record.ended))
         }),
-        _ => Ok(None),
+        _ => protocol2::applied_at(state, node, kind, public),
     }
 }
 
@@ -308,7 +310,7 @@ impl Step<'_, '_, '_> {
     fn apply(&mut self) -> Done {
         let kind = self.entry.body.kind;
         if v1::kind_name(kind).is_none() {
-            return Ok(Err(Rejection::UNKNOWN_KIND));
+            return self.apply_protocol_2(kind);
         }
         // Whether there is a body, never what is in it: it can be erased, and the machine must not notice.
         match (sealed_body(kind), self.entry.body.sealed.is_some()) {

@@ -114,6 +114,17 @@ impl Rules {
         self.levels.keys().copied()
     }
 
+    /// Whether a level has a `forbid` rule with this `@id`.
+    pub fn has_prohibition(&self, level: Level, id: &str) -> bool {
+        let meaning = RuleId::parse(id).ok().and_then(|id| self.levels.get(&level)?.meanings.get(&id));
+        matches!(meaning, Some(Meaning::Forbid(_)))
+    }
+
+    /// Whether a level has any `permit` rule. A level with rules and no permit refuses everything.
+    pub fn has_permit(&self, level: Level) -> bool {
+        self.levels.get(&level).is_some_and(|rules| rules.meanings.values().any(|it| matches!(it, Meaning::Permit(_))))
+    }
+
     /// Decides. Refusing is the default.
     pub fn decide(&self, request: &Request) -> Decision {
         match self.vocabulary.question(request) {

@@ -23,12 +23,14 @@ pub const RECEIPT_TAKEN: Rejection = Rejection(262);
 pub const WITHDRAWN: Rejection = Rejection(263);
 /// All parties are sites of the node that writes.
 pub const WITH_ITSELF: Rejection = Rejection(264);
+/// Another version of the document was enacted since this one was written.
+pub const DOCUMENT_CHANGED: Rejection = Rejection(265);
 
 /// Never the machine's: a writer's own note that a record lost its place and that no other is left.
 pub const NO_PLACE_LEFT: Rejection = Rejection(u16::MAX);
 
 /// All numbers that the machine gives, and the writer's own, with what they mean in plain words.
-const SENTENCES: [(Rejection, &str); 20] = [
+const SENTENCES: [(Rejection, &str); 21] = [
     (Rejection::UNKNOWN_KIND, "the command kind is unknown in the ledger's protocol version"),
     (Rejection::MALFORMED, "the public part is malformed, or a required sealed body is missing"),
     (Rejection::NOT_ACTIVE, "the command kind is not active in this federation yet"),
@@ -57,6 +59,7 @@ const SENTENCES: [(Rejection, &str); 20] = [
     (RECEIPT_TAKEN, "this side's receipt is already in the ledger"),
     (WITHDRAWN, "the study is permanently withdrawn; register it again to make it visible"),
     (WITH_ITSELF, "all parties are sites of the same node, so they need no contract"),
+    (DOCUMENT_CHANGED, "another version of the document was enacted in the meantime"),
     (NO_PLACE_LEFT, "its index slot was taken, and no slot that other hospitals would read is left this year"),
 ];
 

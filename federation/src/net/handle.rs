@@ -19,7 +19,8 @@ use super::relay::Relay;
 use super::reservations::{Reservation, Reservations};
 use super::streams::{self, PeerStream};
 use super::wire::{PeerReply, PeerRequest};
-use super::{COMMANDS_MAX, EVENTS_MAX, NetConfig, Peer, worker};
+use super::{COMMANDS_MAX, EVENTS_MAX, NetConfig, Peer, messages, worker};
+use crate::wire::v2::{SiteReply, SiteRequest};
 
 /// Why the network does not start.
 #[derive(Debug, thiserror::Error)]
@@ -263,6 +264,20 @@ impl NetHandle {
     pub async fn open_stream(&self, node: NodeId) -> Result<PeerStream, NetError> {
         let peer = self.reach(node).await?;
         streams::open(self.streams.clone(), node, peer).await
+    }
+
+    /// Sends a request to another site's node, and waits for its reply.
+    pub async fn ask_site(&self, node: NodeId, request: &SiteRequest) -> Result<SiteReply, NetError> {
+        messages::exchange(self.streams.clone(), self.reach(node).await?, request).await
+    }
+
+    /// Answers other sites' requests until the network ends. Call it once.
+    pub async fn answer_sites<A, F>(&self, answer: A) -> Result<(), NetError>
+    where
+        A: Fn(NodeId, SiteRequest) -> F + Clone + Send + 'static,
+        F: Future<Output = SiteReply> + Send,
+    {
+        messages::serve(self.streams.clone(), Arc::clone(&self.directory), answer).await
     }
 
     /// The active members, this node included or not. Connections to all others are closed before this returns.

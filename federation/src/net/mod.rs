@@ -23,6 +23,7 @@ mod floods;
 mod frames;
 mod handle;
 mod lane;
+mod messages;
 pub mod proxy;
 mod pump;
 mod relay;

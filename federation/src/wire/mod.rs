@@ -5,6 +5,7 @@
 //! checked when they are. Golden bytes in `federation/tests/golden` hold the formats still.
 
 pub mod v1;
+pub mod v2;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

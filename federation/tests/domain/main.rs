@@ -9,4 +9,5 @@ mod formats;
 mod history;
 mod machine;
 mod outbox;
+mod protocol2;
 mod world;

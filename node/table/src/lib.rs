@@ -60,6 +60,15 @@ pub struct Options {
     pub separator: Option<char>,
 }
 
+/// Decodes a small text file in whichever encoding a table could have. Invalid bytes become U+FFFD.
+pub fn decode_text(bytes: &[u8]) -> Result<String, TableError> {
+    if let Some(encoding) = encoding::from_start(bytes) {
+        return Ok(encoding.decode_with_bom_removal(bytes).0.into_owned());
+    }
+    let encoding = encoding::detect(bytes)?;
+    Ok(bytes.split_inclusive(|byte| *byte == b'\n').map(|line| encoding::decode(line, encoding)).collect())
+}
+
 /// An open text file or workbook.
 pub struct Table(Source);
 

@@ -1,0 +1,86 @@
+//! Dispatches the kinds of protocol 2. None has a sealed body.
+//!
+//! | kind | rule |
+//! | --- | --- |
+//! | document, document vote | see [`super::documents`] |
+//! | disclosure basis | the disclosure exists; this node speaks for its holder; once |
+//! | break-glass review | this node speaks for the reviewing party; once for each party |
+
+use tessera_consensus::kernel::{Rejection, StateRead};
+use tessera_consensus::wire::encode;
+use tessera_consensus::wire::v1::Kind;
+use tessera_consensus::{LedgerIndex, NodeId, SiteId};
+use tessera_storage::engine::EngineError;
+
+use super::{Done, Step, disclosure, documents, key, rejections, speaks_for};
+use crate::wire::Format;
+use crate::wire::v2::{self, BreakGlassReviewPublic, DisclosureBasisPublic, DocumentPart, DocumentVote};
+
+fn basis_key(public: &DisclosureBasisPublic) -> Vec<u8> {
+    key(b'B', public.disclosure.as_bytes())
+}
+
+fn review_key(public: &BreakGlassReviewPublic) -> Vec<u8> {
+    key(b'R', &[public.break_glass.as_bytes(), public.reviewer().as_str().as_bytes()].concat())
+}
+
+/// [`super::applied_at`] for these kinds.
+pub(super) fn applied_at(
+    state: &(impl StateRead + ?Sized),
+    node: &NodeId,
+    kind: Kind,
+    public: &[u8],
+) -> Result<Option<LedgerIndex>, EngineError> {
+    let found = match kind {
+        v2::DOCUMENT => DocumentPart::from_bytes(public).map(|part| documents::submitted_at(state, node, &part)),
+        v2::DOCUMENT_VOTE => DocumentVote::from_bytes(public).map(|vote| documents::voted_at(state, node, &vote)),
+        v2::DISCLOSURE_BASIS => DisclosureBasisPublic::from_bytes(public).map(|it| state.value(&basis_key(&it))),
+        v2::BREAK_GLASS_REVIEW => BreakGlassReviewPublic::from_bytes(public).map(|it| state.value(&review_key(&it))),
+        _ => return Ok(None),
+    };
+    found.unwrap_or(Ok(None))
+}
+
+impl Step<'_, '_, '_> {
+    /// Applies a kind that protocol 1 does not have. Before the activation it is unknown, exactly as to release 8905e2b.
+    pub(super) fn apply_protocol_2(&mut self, kind: Kind) -> Done {
+        if self.entry.protocol < v2::PROTOCOL || v2::kind_name(kind).is_none() {
+            return Ok(Err(Rejection::UNKNOWN_KIND));
+        }
+        if self.entry.body.sealed.is_some() {
+            return Ok(Err(Rejection::MALFORMED));
+        }
+        let done = match kind {
+            v2::DOCUMENT => self.parsed(Self::document_part)?,
+            v2::DOCUMENT_VOTE => self.parsed(Self::document_vote)?,
+            v2::DISCLOSURE_BASIS => self.parsed(Self::disclosure_basis)?,
+            v2::BREAK_GLASS_REVIEW => {
+                self.parsed(|step, public: BreakGlassReviewPublic| step.once(public.reviewer(), review_key(&public)))?
+            }
+            _ => Err(Rejection::UNKNOWN_KIND),
+        };
+        if done.is_ok() {
+            self.count()?;
+        }
+        Ok(done)
+    }
+
+    fn disclosure_basis(&mut self, public: DisclosureBasisPublic) -> Done {
+        match disclosure(self.state, &public.disclosure)? {
+            Some(record) => self.once(&record.holder, basis_key(&public)),
+            None => Ok(Err(rejections::NO_SUCH_RECORD)),
+        }
+    }
+
+    /// Takes a free key in the name of one of the author's sites.
+    fn once(&mut self, site: &SiteId, place: Vec<u8>) -> Done {
+        if !speaks_for(self.entry.origin, site) {
+            return Ok(Err(rejections::NOT_YOURS));
+        }
+        if self.state.contains(&place)? {
+            return Ok(Err(rejections::ID_TAKEN));
+        }
+        self.state.put(place, encode(&self.entry.index));
+        Ok(Ok(()))
+    }
+}

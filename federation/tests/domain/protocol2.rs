@@ -1,0 +1,157 @@
+//! The kinds of protocol 2: unknown before the activation, and their rules and bytes after it.
+
+use tessera_consensus::UnixMillis;
+use tessera_consensus::kernel::gates::Knows;
+use tessera_consensus::kernel::membership::{Change, Proposed};
+use tessera_consensus::kernel::{KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Rejection};
+use tessera_consensus::replica::Replica;
+use tessera_consensus::wire::v1::Kind;
+use tessera_federation::BreakGlassId;
+use tessera_federation::machine::rejections::*;
+use tessera_federation::machine::{applied_at, documents};
+use tessera_federation::wire::v2::*;
+use tessera_federation::wire::{Format, v1};
+
+use crate::machine::disclosure;
+use crate::world::{B, B2, C, CORE, World, engine, site};
+
+const APPLIED: Result<(), Rejection> = Ok(());
+
+struct Ledger(World, Replica);
+
+impl Ledger {
+    fn founded() -> Self {
+        let world = World::new();
+        let replica = world.replica(&engine());
+        Self(world, replica)
+    }
+
+    fn activated() -> Self {
+        let ledger = Self::founded();
+        for node in [CORE, B, B2, C] {
+            assert_eq!(ledger.apply(node, KIND_KNOWS, Knows::new(2).to_bytes()), APPLIED);
+        }
+        let activation = Proposed::new([1; 16], Change::Protocol(2)).to_bytes();
+        assert_eq!(ledger.apply(CORE, KIND_MEMBERSHIP, activation), APPLIED);
+        ledger
+    }
+
+    fn apply(&self, node: usize, kind: Kind, public: Vec<u8>) -> Result<(), Rejection> {
+        match self.0.apply(&self.1, node, kind, public, None).1 {
+            Outcome::Applied => Ok(()),
+            Outcome::Rejected(rejection) => Err(rejection),
+            Outcome::Refused(refusal) => panic!("{refusal:?}"),
+        }
+    }
+
+    fn propose(&self, node: usize, parts: &[DocumentPart]) -> Result<(), Rejection> {
+        parts.iter().try_for_each(|part| self.apply(node, DOCUMENT, part.to_bytes()))
+    }
+
+    fn vote(&self, node: usize, proposer: usize, parts: &[DocumentPart], approves: bool) -> Result<(), Rejection> {
+        let proposer = self.0.node(proposer);
+        let vote = DocumentVote { version: VERSION, proposer, proposal: parts[0].header.id(&proposer), approves };
+        self.apply(node, DOCUMENT_VOTE, vote.to_bytes())
+    }
+
+    fn text(&self, scope: Scope) -> Option<Vec<u8>> {
+        let (state, subject) = (self.1.view(), Subject { document_type: 1, scope });
+        let newest = documents::version(state, &subject, documents::newest(state, &subject).unwrap()).unwrap();
+        newest.and_then(|version| version.text(state).unwrap())
+    }
+}
+
+fn parts(scope: Scope, replaces: u32, text: &[u8]) -> Vec<DocumentPart> {
+    DocumentPart::split(Subject { document_type: 1, scope }, replaces, text, "why".into(), [7; 16]).unwrap()
+}
+
+fn review(is_by_holder: bool) -> BreakGlassReviewPublic {
+    BreakGlassReviewPublic {
+        version: VERSION,
+        break_glass: BreakGlassId::from_bytes([3; 16]),
+        requester: site("hospital-c"),
+        holder: site("hospital-b"),
+        opened: UnixMillis(1),
+        is_by_holder,
+        is_justified: true,
+    }
+}
+
+#[test]
+fn before_the_activation_every_new_kind_is_unknown() {
+    let ledger = Ledger::founded();
+    assert_eq!(ledger.propose(CORE, &parts(Scope::Federation, 0, b"text")), Err(Rejection::UNKNOWN_KIND));
+    assert_eq!(ledger.apply(B, BREAK_GLASS_REVIEW, review(true).to_bytes()), Err(Rejection::UNKNOWN_KIND));
+    for (kind, _) in KINDS {
+        assert_eq!(ledger.apply(B, *kind, b"garbage".to_vec()), Err(Rejection::UNKNOWN_KIND));
+    }
+    assert_eq!(Ledger::activated().apply(B, Kind(999), Vec::new()), Err(Rejection::UNKNOWN_KIND));
+}
+
+#[test]
+fn a_members_proposal_takes_effect_with_the_cores_approval_and_overtakes_the_others() {
+    let (ledger, long) = (Ledger::activated(), vec![b'x'; 2 * PART_BYTES_MAX + 1]);
+    let (first, rival) = (parts(Scope::Federation, 0, &long), parts(Scope::Federation, 0, b"rival"));
+    assert_eq!(ledger.propose(B, &first[1..]), Err(NO_SUCH_RECORD), "parts come in order");
+    assert_eq!(ledger.propose(B, &first[..2]), APPLIED);
+    assert_eq!(ledger.vote(CORE, B, &first, true), Err(NO_SUCH_RECORD), "it is incomplete");
+    assert_eq!([ledger.propose(B, &first[2..]), ledger.propose(C, &rival)], [APPLIED; 2]);
+    assert_eq!([ledger.vote(B, B, &first, true), ledger.vote(C, B, &first, false)], [Err(NOT_YOURS); 2]);
+    assert_eq!(ledger.text(Scope::Federation), None);
+
+    assert_eq!(ledger.vote(CORE, B, &first, true), APPLIED);
+    assert_eq!(ledger.text(Scope::Federation), Some(long));
+    assert_eq!(ledger.vote(CORE, C, &rival, true), Err(DOCUMENT_CHANGED));
+    assert_eq!(documents::proposals(ledger.1.view()).unwrap(), []);
+    assert_eq!(ledger.propose(B, &first), Err(ID_TAKEN));
+    assert!(applied_at(ledger.1.view(), &ledger.0.node(B), DOCUMENT, &first[0].to_bytes()).unwrap().is_some());
+}
+
+#[test]
+fn a_withdrawn_or_altered_proposal_cannot_take_effect() {
+    let (ledger, proposal) = (Ledger::activated(), parts(Scope::Federation, 0, b"text"));
+    let altered = [DocumentPart { bytes: b"other".to_vec(), ..proposal[0].clone() }];
+    assert_eq!(ledger.propose(CORE, &altered), Err(Rejection::MALFORMED));
+    assert_eq!([ledger.propose(B, &proposal), ledger.vote(B, B, &proposal, false)], [APPLIED; 2]);
+    assert_eq!(ledger.propose(B, &proposal), Err(ID_TAKEN));
+    assert_eq!(ledger.vote(CORE, B, &proposal, true), Err(NO_SUCH_RECORD));
+    assert_eq!(ledger.text(Scope::Federation), None);
+}
+
+#[test]
+fn a_site_publishes_only_its_own_documents_and_the_state_stays_bounded() {
+    let (ledger, own) = (Ledger::activated(), || Scope::Site(site("hospital-c")));
+    assert_eq!(ledger.propose(CORE, &parts(own(), 0, b"forged")), Err(NOT_YOURS));
+    for number in 0..40u8 {
+        assert_eq!(ledger.propose(C, &parts(own(), number.into(), &[number])), APPLIED);
+        assert_eq!(ledger.propose(C, &parts(Scope::SiteApproved(site("hospital-c")), 0, &[number])), APPLIED);
+    }
+    assert_eq!((ledger.text(own()), ledger.text(Scope::SiteApproved(site("hospital-c")))), (Some(vec![39]), None));
+    let (state, subject) = (ledger.1.view(), Subject { document_type: 1, scope: own() });
+    assert_eq!((1..=40).filter(|n| documents::version(state, &subject, *n).unwrap().is_some()).count(), 32);
+    assert_eq!(documents::proposals(state).unwrap().len(), 8);
+}
+
+#[test]
+fn a_basis_and_a_review_are_written_once_and_by_their_party() {
+    let (ledger, disclosed) = (Ledger::activated(), disclosure(1, "hospital-b", "hospital-c"));
+    let basis =
+        DisclosureBasisPublic { version: VERSION, disclosure: disclosed.disclosure, basis: 4, documents: vec![] };
+    let write = |node| ledger.apply(node, DISCLOSURE_BASIS, basis.to_bytes());
+    assert_eq!(write(B), Err(NO_SUCH_RECORD));
+    assert_eq!(ledger.apply(B, v1::DISCLOSURE, disclosed.to_bytes()), APPLIED);
+    assert_eq!([write(C), write(B), write(B)], [Err(NOT_YOURS), APPLIED, Err(ID_TAKEN)]);
+    let write = |node, is_by_holder| ledger.apply(node, BREAK_GLASS_REVIEW, review(is_by_holder).to_bytes());
+    assert_eq!(
+        [write(C, true), write(B, true), write(B, true), write(C, false)],
+        [Err(NOT_YOURS), APPLIED, Err(ID_TAKEN), APPLIED]
+    );
+}
+
+#[test]
+fn the_formats_have_these_bytes() {
+    let text = tessera_consensus::wire::encode(&tessera_consensus::Hash::blake3(&[b"ab"]));
+    let part = [&[2, 1, 0, 5, 1][..], &text, b"\x03why", &[7; 16], b"\x00\x02ab"].concat();
+    assert_eq!(parts(Scope::Federation, 5, b"ab")[0].to_bytes(), part);
+    assert_eq!(review(true).to_bytes(), [&[2][..], &[3; 16], b"\x0ahospital-c\x0ahospital-b\x01\x01\x01"].concat());
+}
