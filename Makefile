@@ -31,7 +31,7 @@ DATA ?=
 
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
-	bench-followers bench-crosswalk lint style clippy doc simnet-alone fmt deny bootstrap
+	bench-followers bench-crosswalk bench-access test-upgrade lint style clippy doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -94,6 +94,12 @@ test-release: release ## Check the release build: compatibility, the demo, and t
 		test_switches:: compatibility:: quick_start::
 	$(RELEASE) demo --once
 
+test-upgrade: ## Build release 8905e2b, upgrade a running federation of it node by node, and activate protocol 2
+	@tests/bootstrap.sh test
+	cargo build --locked --workspace --all-targets
+	released=$$(tests/build-released.sh 8905e2b); \
+	TESSERA_BIN=$$released $(CARGO_TARGET_DIR)/debug/examples/upgrade $(CARGO_TARGET_DIR)/debug/tessera
+
 compat-fixture: ## Build release 8905e2b and rewrite the stored federation of the compatibility test
 	@tests/bootstrap.sh test
 	released=$$(tests/build-released.sh 8905e2b); \
@@ -121,7 +127,14 @@ bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-f
 	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
-bench: bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk ## All benchmarks
+bench-access: ## Policy decision, a history of 200 studies at 20 sites, and time until a policy is in force
+	@tests/bootstrap.sh test
+	cargo build --locked --release --workspace --bin tessera
+	cargo build --locked --workspace --all-targets
+	$(RELEASE) bench decision
+	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_access
+
+bench: bench-access bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

@@ -3,6 +3,7 @@
 //! Commands that need the running node talk to its control socket; `init`, `ticket`, `found`, `join`, `config`,
 //! `phantom`, `demo` and `bench` do not.
 
+mod access;
 mod consent;
 mod federation;
 mod help;
@@ -19,6 +20,7 @@ use std::path::PathBuf;
 
 use clap::{Args, FromArgMatches, Parser, Subcommand};
 
+pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
 pub use consent::{Consent, Contract};
 pub use federation::{Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
 pub use help::command;
@@ -117,6 +119,18 @@ pub enum Command {
     /// Record, revoke and list a patient's consents
     #[command(subcommand)]
     Consent(Consent),
+    /// Show, propose and approve the access rules and settings, and explain a decision
+    #[command(subcommand)]
+    Policy(Policy),
+    /// Conceal or mark this hospital's sensitive studies, by rule or by hand
+    #[command(subcommand)]
+    Sensitive(Sensitive),
+    /// Record which clinician is treating which patient
+    #[command(subcommand)]
+    Encounter(Encounter),
+    /// List and review emergency accesses
+    #[command(subcommand)]
+    BreakGlass(BreakGlass),
     /// Manage contracts that keep sharing available while the core is unreachable
     #[command(subcommand)]
     Contract(Contract),

@@ -2,12 +2,14 @@
 //! Words and columns are for people; `--json` is for programs, and its field names are kept.
 //! Not here: the work itself, which the running node does.
 
+mod access;
 mod consent;
 mod crosswalk;
 mod identity;
 mod ledger;
 mod membership;
 mod phantom;
+mod policy;
 mod quarantine;
 mod users;
 
@@ -76,6 +78,10 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Fetch(options) => fetch(options).await,
         Command::Erase(options) => erase(options).await,
         Command::Consent(options) => consent::run(options).await,
+        Command::Policy(options) => policy::run(options).await,
+        Command::Sensitive(options) => access::sensitive(options).await,
+        Command::Encounter(options) => access::encounter(options).await,
+        Command::BreakGlass(options) => access::break_glass(options).await,
         Command::Contract(options) => contract(options).await,
         Command::Quarantine(options) => quarantine::run(options).await,
     }
@@ -83,6 +89,15 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
 
 fn socket(dir: &cli::Dir) -> PathBuf {
     Home::new(&dir.dir).socket()
+}
+
+/// Calls the node in the name of the operating system's user, for the audit trail.
+async fn call_as_operator<A: serde::Serialize, R: serde::de::DeserializeOwned>(
+    dir: &cli::Dir,
+    path: &str,
+    argument: A,
+) -> anyhow::Result<R> {
+    call(&socket(dir), path, &(own_name().unwrap_or_else(|_| "operator".into()), argument), ignore).await
 }
 
 fn ignore(_: Progress) {}
@@ -200,6 +215,10 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         say!("attention: {}", crate::control::wire::NAMES_DISAGREE);
     }
     for study in &done.studies {
+        if study.study_uid.is_empty() {
+            say!("a restricted study at {}; with the patient's consent, the console can ask for it", study.site_name);
+            continue;
+        }
         let place = if study.here {
             " (here)"
         } else if study.copy_here {
@@ -216,6 +235,9 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             study.site_name
         );
         say!("           {}", study.study_uid);
+        if study.here && (study.visibility != "open" || !study.marks.is_empty()) {
+            say!("           {}", [std::slice::from_ref(&study.visibility), &study.marks].concat().join(", "));
+        }
         if let Some(link) = study.by_link(&study.under) {
             say!("           {link}");
         }

@@ -6,6 +6,8 @@
 //!
 //! The doc comments of the fields are user documentation: `docs/reference/configuration.md` is generated from them.
 
+mod oidc;
+
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -17,6 +19,7 @@ use tessera_consensus::wire::v1::Role;
 use tessera_federation::net::proxy::{self, Proxy};
 use tessera_federation::net::{RELAYS_MAX, RelayBudget};
 
+pub use self::oidc::{MappingConfig, OidcConfig};
 use crate::dicom::charset::{CharacterSet, CharacterSets};
 
 /// Why a configuration was not accepted.
@@ -67,6 +70,8 @@ pub struct Config {
     /// Users. Accounts are managed with `tessera user`.
     #[serde(default)]
     pub people: PeopleConfig,
+    /// Sign-in at an OpenID Connect provider. The section is optional; with it, the node always requires credentials.
+    pub oidc: Option<OidcConfig>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -430,7 +435,7 @@ impl Config {
         if self.dicom.associations_per_address_max == 0 {
             return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
-        Ok(())
+        self.oidc.as_ref().map_or(Ok(()), |oidc| oidc.validate(self))
     }
 
     pub fn default_site(&self) -> &SiteConfig {

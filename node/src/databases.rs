@@ -17,12 +17,12 @@ use crate::home::{Home, remove_if_there, replace, sync_entry_of};
 use crate::member::seat::{GUARD, forfeit_seat};
 use crate::member::{audit, open_ledger};
 use crate::say::say;
-use crate::{archive, cli, recovery};
+use crate::{accounts_marker, archive, cli, recovery, sensitivity_copy};
 
 /// What the image packs cannot restore.
 const LOST_IN_REBUILD: &str = "the crosswalk, the lookup log, issued consent codes, disclosure evidence, working \
-                               copies, operators' decisions (quarantine, corrections, erasures), and revocations and \
-                               other commands that had not reached the ledger";
+                               copies, encounters, break-glass cases, operators' decisions (quarantine, corrections, \
+                               erasures), and revocations and other commands that had not reached the ledger";
 
 /// Opens the archive database. It is created only on the node's first start.
 pub fn open_archive(home: &Home) -> anyhow::Result<RocksEngine> {
@@ -125,13 +125,17 @@ pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
     replace(&home.rebuilding(), b"", 0o600)?;
     let engine = open_or_create_archive(&home)?;
     forfeit_seats(&engine, &vault, &seats)?;
+    let has_sensitivity = sensitivity_copy::restore(&engine, &home.sensitivity_copy())?;
     remove_if_there(&home.rebuilding())?;
     say!("Created an empty archive database. The next start catalogues the stored images again.");
+    if has_sensitivity {
+        say!("Recovered the sensitivity rules and overrides.");
+    }
     say!("Not recovered: {LOST_IN_REBUILD}.");
     say!("Load the crosswalk again, and repeat those decisions and revocations.");
-    say!(
-        "Accounts and tokens are lost too: without one, HTTP asks for no credentials. Add them with `tessera user add`."
-    );
+    if accounts_marker::exists(&home) {
+        say!("Accounts and tokens are lost too. HTTP refuses all requests for data until you run `tessera user add`.");
+    }
     if !seats.is_empty() {
         say!("This node is no longer a voter in the core; request a new seat with `tessera promote`.");
     }

@@ -86,6 +86,7 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         ledger: LedgerConfig::default(),
         policy: PolicyConfig::default(),
         people: PeopleConfig { role: options.users_role.clone(), ..Default::default() },
+        oidc: None,
     })
 }
 
@@ -292,6 +293,7 @@ pub fn invite(options: cli::Invite) -> anyhow::Result<()> {
 
 fn install(home: &Home, own: &SignedJoin, genesis: &Genesis) -> anyhow::Result<()> {
     replace(&home.joining(), &[], 0o600)?;
+    crate::member::activation::mark_if_founding(home, own, genesis)?;
     replace(&home.join_command(), &own.to_bytes(), 0o600)?;
     replace(&home.genesis(), &genesis.to_bytes(), 0o600)?;
     std::fs::remove_file(home.joining()).with_context(|| home.joining().display().to_string())

@@ -4,6 +4,7 @@
 //! tessera.toml            configuration
 //! secrets.json            keys, mode 0600; the checkpoint key lies apart
 //! node.sock               control socket of the running node, mode 0600
+//! sign-in-required        empty; exists from the first account on
 //! archive/db, archive/pixels   catalogue and outbox; packs (encrypted)
 //! federation/             genesis, and for each federation: ledger/ (replica)
 //! core/                   checkpoint.key, Raft log, signing guard: from a backup they are worth nothing any more
@@ -90,6 +91,13 @@ impl Home {
     /// Exists while `tessera rebuild-archive` creates the database.
     pub fn rebuilding(&self) -> PathBuf {
         self.root.join("archive/rebuilding")
+    }
+    /// Exists from the first account on.
+    pub fn accounts_marker(&self) -> PathBuf {
+        self.root.join("sign-in-required")
+    }
+    pub fn sensitivity_copy(&self) -> PathBuf {
+        self.root.join("sensitivity")
     }
     pub fn join_command(&self) -> PathBuf {
         self.root.join("federation/join")

@@ -2,6 +2,7 @@
 //! Here lies only the entry; what a command does lies in its own module.
 //! Not for decisions: those belong to policy, consensus and federation, where the simulator can run them.
 
+mod accounts_marker;
 mod adapters;
 mod api;
 mod archive;
@@ -11,6 +12,7 @@ mod commands;
 mod config;
 mod connections;
 mod control;
+mod crosswalk;
 mod databases;
 mod demo;
 mod dicom;
@@ -21,10 +23,12 @@ mod home;
 mod http;
 mod member;
 mod node;
+mod oidc;
 mod operations;
 mod recovery;
 mod runtimes;
 mod say;
+mod sensitivity_copy;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;

@@ -19,6 +19,7 @@ use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use crate::accounts_marker;
 use crate::archive::sink::ArchiveSink;
 use crate::archive::{Archive, scrubbing, space};
 use crate::cli;
@@ -140,6 +141,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
     let gateway = start_dicom(&config, &archive, stop.clone()).await?;
+    accounts_marker::update(&member);
     serve(&home.socket(), routes::router(member.clone())).with_context(|| home.socket().display().to_string())?;
     member::web::start(&member).await?;
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
@@ -153,6 +155,7 @@ fn start_workers(member: &Arc<Member>, stop: CancellationToken) {
     member.site.start();
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
+    supervisor.spawn("protocol activation", member, member::activation::run);
     supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));
     supervisor.spawn("damage report", archive, |archive| scrubbing::name_damages(archive).map(anyhow::Ok));
     supervisor

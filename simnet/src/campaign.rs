@@ -46,7 +46,18 @@ const BRANCHES: [&str; 25] = [
 ];
 
 /// The same for the site services, which a capacity run does not have.
-pub const SERVICE_BRANCHES: [&str; 3] = ["study corrected", "working copy closed", "fetch refused by the requester"];
+pub const SERVICE_BRANCHES: [&str; 10] = [
+    "study corrected",
+    "working copy closed",
+    "fetch refused by the requester",
+    "policy approved",
+    "opened by an encounter",
+    "refused in an encounter",
+    "opened by break-glass",
+    "break-glass at a holder that is cut off",
+    "break-glass over budget",
+    "break-glass reviewed",
+];
 
 /// Counters of faults begin with this.
 const FAULT: &str = "fault: ";

@@ -1,7 +1,5 @@
-//! The next version of the protocol, as one could be: from the entry on with which it begins, the machine keeps the time of each
-//! command that takes effect. So whoever went on by the present version would hold another state than the others.
-//!
-//! Programs that know it run only where a plan has a new protocol. Until it begins, the machine is the shipped one.
+//! The protocol version that a run activates. Besides what the shipped machine does, this one stores the time of each
+//! command from the activation on, so a node that went on with the previous version would hold another state.
 
 use tessera_consensus::kernel::erasure::Term;
 use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
@@ -12,7 +10,9 @@ use tessera_federation::machine::Machine;
 use tessera_storage::engine::EngineError;
 
 /// Its number.
-pub const NEXT: u32 = PROTOCOL_VERSION + 1;
+pub const NEXT: u32 = PROTOCOL_VERSION;
+/// What an old program knows.
+pub(crate) const PREVIOUS: u32 = NEXT - 1;
 
 /// The machine of a program that knows it.
 pub struct NextMachine;

@@ -176,7 +176,9 @@ impl Node {
         if plan.mutation == Some(Mutation::ForgetfulMachine) && host == Host(2) {
             health.errs_from.store(FORGOTTEN, Ordering::Relaxed);
         }
-        let (tongues, knows) = (Tongues::new(plan.mutation), plan.knows(host));
+        // The site services activate the protocol at the start, as a new federation does, unless the plan does it later.
+        let knows = if witness.is_some() && !plan.has_upgrade() { NEXT } else { plan.knows(host) };
+        let tongues = Tongues::new(plan.mutation);
         Self {
             host,
             clock: MachineClock::ordinary(plan.clocks_apart_ms, &mut rng("clock")),

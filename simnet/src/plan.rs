@@ -8,13 +8,12 @@ use std::collections::BTreeMap;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
 use tessera_consensus::raft::cluster::Timing;
 
 use crate::daytime;
 use crate::mutation::Mutation;
 use crate::network::{Host, Line, Lines};
-use crate::next::NEXT;
+use crate::next::{NEXT, PREVIOUS};
 use crate::people::{Attempt, Journey, Purpose};
 use crate::truth::Door;
 
@@ -544,9 +543,13 @@ impl Plan {
 
     /// The version of the protocol that a host's program knows, before any is replaced.
     pub fn knows(&self, host: Host) -> u32 {
-        let has_new = self.faults.iter().any(|timed| timed.fault == Fault::NewProtocol);
         let is_old = self.faults.iter().any(|timed| timed.fault == Fault::OldProgram { who: Who::Host(host) });
-        if has_new && !is_old { NEXT } else { PROTOCOL_VERSION }
+        if self.has_upgrade() && !is_old { NEXT } else { PREVIOUS }
+    }
+
+    /// Whether the protocol is activated by a fault of this plan, while some programs may be old.
+    pub(crate) fn has_upgrade(&self) -> bool {
+        self.faults.iter().any(|timed| timed.fault == Fault::NewProtocol)
     }
 
     /// When hospitals have registered all, and patients have set out for the last time, at the latest.

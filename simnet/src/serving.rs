@@ -33,6 +33,7 @@ use crate::driver::{Driver, Event, Task};
 use crate::founding::Founding;
 use crate::hospital::{Hospital, HospitalError};
 use crate::images::Examination;
+use crate::journal::Promise;
 use crate::matter::{About, CATALOGUE, StudyMatter, state_of, study};
 use crate::mutation::Mutation;
 use crate::network::{Host, Part};
@@ -56,6 +57,8 @@ pub struct Served {
     wire: Wire,
     /// What was decided on.
     shown: Option<(Examination, StudyMatter)>,
+    /// A request in an encounter or an emergency, which consents alone do not decide.
+    is_staff: bool,
     /// Where its disclosure is stored, and whether the disk was seen to have it.
     disclosure: Option<(Table, Vec<u8>, bool)>,
     /// Ends when the site has answered this session's newest question. Answers keep their order.
@@ -179,6 +182,7 @@ impl Driver {
             session,
             wire: Wire::default(),
             shown: None,
+            is_staff: false,
             disclosure: None,
             last_question: None,
             closed_here: None,
@@ -333,6 +337,12 @@ impl Driver {
         };
         if let Some((table, key, seen @ false)) = &mut served.disclosure {
             *seen = self.ledger_probe.durable(table, key).is_some();
+        }
+        if served.is_staff {
+            if !served.disclosure.as_ref().is_some_and(|(.., durable)| *durable) {
+                self.breach(Promise::HolderDecides, &"images leave before the disclosure is durable");
+            }
+            return;
         }
         let door = Door { patient: study.patient, holder: self.host, requester: served.peer };
         let here = (self.replica.size(), self.replica.certified_size());

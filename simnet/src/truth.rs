@@ -309,6 +309,18 @@ impl Truth {
         denied || !known.words.iter().any(|(id, word)| !word.denies && word.door == door && holds(id))
     }
 
+    /// Whether a ledger of this size has a denial for the requester, or a revoked grant and no later one.
+    pub(crate) fn is_withdrawn_in(&self, door: Door, size: LedgerSize) -> bool {
+        let known = lock(&self.known);
+        let placed = |denies: bool| {
+            let words = known.words.iter().filter(move |(_, word)| word.denies == denies && word.door.concerns(door));
+            words.filter_map(|(id, _)| known.placed.get(id))
+        };
+        let last_revoked = placed(false).filter_map(|grant| grant.revoked).filter(|at| size.contains(*at)).max();
+        placed(true).any(|denial| denial.holds_in(size))
+            || last_revoked.is_some_and(|at| !placed(false).any(|grant| grant.at > at && grant.holds_in(size)))
+    }
+
     /// Whether a holder that knows everything would open the door.
     pub fn is_open(&self, door: Door) -> bool {
         self.closed(door, 0).is_none()

@@ -11,7 +11,6 @@ use std::time::Duration;
 use openraft::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use tessera_consensus::Epoch;
-use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
 use tessera_consensus::keys::remembered::Remembering;
 use tessera_consensus::recovery::Decision;
 use tessera_policy::Rules;
@@ -345,7 +344,7 @@ impl World {
         }
         let knows = node.knows();
         self.timeline.starts(now_ms(), host);
-        if knows > PROTOCOL_VERSION && self.said.insert(host) {
+        if knows > crate::next::PREVIOUS && self.said.insert(host) {
             self.people.say(host, knows);
         }
     }

@@ -1,100 +1,28 @@
 // Walks each role through the console of a fresh `tessera demo`: `node console_roles.mjs DEMO_OUTPUT_FILE SCREENSHOT_DIR`.
-//
-// Fails on any page error, content security policy violation or outside request. Every wait is for a page event.
 
 import assert from 'node:assert/strict';
-import { mkdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { homedir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { button, choose, downloaded, enterCredentials, field, search, see, startDriver } from './console_driver.mjs';
 
-const WAIT_MS = 30_000;
-const DESKTOP = { width: 1280, height: 800 };
-const PHONE = { width: 390, height: 800 };
+const WITH_CONSENT = "Use the patient's consent instead";
 
 const [outputFile, shots] = process.argv.slice(2);
 assert(shots, 'usage: node console_roles.mjs DEMO_OUTPUT_FILE SCREENSHOT_DIR');
-const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const { chromium } = createRequire(join(cache, 'playwright/package.json'))('playwright-core');
 
 const output = readFileSync(outputFile, 'utf8');
 const signIns = [...output.split('Sign-ins:').pop().matchAll(/^ +(http:\S+) +(\S+) +\S+ +(\S+) +(\S+)$/gm)];
 const patient = output.match(/^A generated patient .*: (\S+)$/m)?.[1];
 assert(signIns.length && patient, 'the demo has not printed its sign-ins');
 
-const faults = [];
-const browser = await chromium.launch({
-  executablePath: '/usr/bin/chromium',
-  args: [
-    '--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
-    '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
-  ],
-});
+const driver = await startDriver(shots, [patient]);
+const { capture, openViewer } = driver;
 
-const button = (page, name) => page.getByRole('button', { name, exact: true });
-const field = (page, name) => page.getByLabel(name, { exact: true }).filter({ visible: true });
-const see = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
 const study = (page, site) => page.getByRole('listitem').filter({ hasText: site }).filter({ hasText: /CT/ }).first();
-
-function watch(context, origin) {
-  context.on('weberror', error => faults.push(`page error: ${error.error()}`));
-  context.on('console', message => {
-    if (message.text().includes('Content Security Policy')) faults.push(message.text());
-  });
-  context.on('request', request => {
-    const url = new URL(request.url());
-    if (url.protocol !== 'data:' && url.origin !== origin) faults.push(`outside request: ${url}`);
-    if (url.href.includes(patient)) faults.push(`patient ID in an address: ${url.pathname}`);
-  });
-}
-
-async function enterCredentials(page, name, password) {
-  await field(page, /^(User name|用户名)$/).fill(name);
-  await field(page, /^(Password|密码)$/).fill(password);
-  await button(page, /^(Sign in|登录)$/).click();
-  await page.getByRole('navigation').waitFor();
-}
 
 async function signIn(node, name, locale) {
   const [, url, , , password] = signIns.find(line => line[2].includes(node) && line[3] === name);
-  const context = await browser.newContext({ viewport: DESKTOP, locale, timezoneId: 'Asia/Shanghai' });
-  context.setDefaultTimeout(WAIT_MS);
-  watch(context, new URL(url).origin);
-  const page = await context.newPage();
-  await page.goto(url);
-  await enterCredentials(page, name, password);
-  return { page, password };
-}
-
-/** Takes screenshots at both widths. */
-async function capture(page, name) {
-  await page.screenshot({ path: join(shots, `${name}.png`) });
-  await page.setViewportSize(PHONE);
-  await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
-  await page.screenshot({ path: join(shots, `${name}-phone.png`) });
-  await page.setViewportSize(DESKTOP);
-}
-
-async function search(page, text) {
-  await page.getByRole('searchbox').fill(text);
-  await page.getByRole('searchbox').press('Enter');
-}
-
-async function choose(page, label, option) {
-  await field(page, label).click();
-  await page.locator('.ant-select-item-option').filter({ hasText: option }).click();
-}
-
-/** Clicks, and waits until the viewer shows that many viewports under a watermark. */
-async function openViewer(page, control, name, viewports = 1) {
-  const context = page.context();
-  const frame = context.waitForEvent('response', answer => answer.url().includes('/frames/') && answer.ok());
-  await Promise.all([control.click(), frame]);
-  const viewer = context.pages().find(it => it.url().includes('/viewer?'));
-  await viewer.locator('#tessera-watermark').getByText('doctor').first().waitFor();
-  await viewer.locator('canvas.cornerstone-canvas').nth(viewports - 1).waitFor();
-  await viewer.screenshot({ path: join(shots, `${name}.png`) });
-  await context.close();
+  return { page: await driver.signIn({ url, name, password }, locale), password };
 }
 
 async function doctorWithConsent() {
@@ -105,7 +33,8 @@ async function doctorWithConsent() {
   await button(page, 'English').click();
   await capture(page, 'timeline-en');
   await button(page.getByRole('listitem').filter({ hasText: 'This hospital' }).first(), 'Compare').click();
-  await openViewer(page, button(study(page, /Hospital A/), 'Compare with this'), 'viewer-compare', 2);
+  await button(study(page, /Hospital A/), 'Compare with this').click();
+  await openViewer(page, button(page, WITH_CONSENT), 'viewer-compare', 2);
 }
 
 async function deskIssuesCode() {
@@ -132,6 +61,7 @@ async function doctorWithoutConsent() {
   const { page } = await signIn('hospital-c', 'doctor', 'en-GB');
   await search(page, patient);
   await button(study(page, /Hospital A/), 'Open').click();
+  await button(page, WITH_CONSENT).click();
   await see(page, 'No consent covers this access');
   await capture(page, 'refusal-en');
   await field(page, "Patient's consent code").fill(await deskIssuesCode());
@@ -148,10 +78,8 @@ async function privacyOfficer() {
   await capture(page, 'audit-zh');
   await page.getByRole('tab', { name: '对外提供记录' }).click();
   await see(page, /Hospital C/);
-  const [file] = await Promise.all([page.waitForEvent('download'), button(page, '导出 CSV').click()]);
-  assert.match(readFileSync(await file.path(), 'utf8'), /hospital-c/);
+  assert.match(await downloaded(page, button(page, '导出 CSV')), /hospital-c/);
   await capture(page, 'disclosures-zh');
-  await page.context().close();
 }
 
 async function administrator() {
@@ -182,7 +110,6 @@ async function administrator() {
   await enterCredentials(page, 'admin', password);
   await button(page, 'Save').click();
   await page.getByRole('cell', { name: 'nurse.li' }).waitFor();
-  await page.context().close();
 }
 
 async function regulator() {
@@ -190,24 +117,7 @@ async function regulator() {
   await page.getByRole('img', { name: '各医院检查量' }).locator('path[fill="#0b6a86"]').first().waitFor();
   await page.getByRole('img', { name: '各月检查量' }).hover();
   await capture(page, 'statistics-zh');
-  const [file] = await Promise.all([page.waitForEvent('download'), button(page, '导出 CSV').click()]);
-  assert.match(readFileSync(await file.path(), 'utf8'), /^\ufeff"月份".*hospital-a/s);
-  await page.context().close();
+  assert.match(await downloaded(page, button(page, '导出 CSV')), /^\ufeff"月份".*hospital-a/s);
 }
 
-mkdirSync(shots, { recursive: true });
-for (const walk of [doctorWithConsent, doctorWithoutConsent, privacyOfficer, administrator, regulator]) {
-  try {
-    await walk();
-    console.log(`ok ${walk.name}`);
-  } catch (error) {
-    faults.push(`${walk.name}: ${error.stack}`);
-    for (const [index, context] of browser.contexts().entries()) {
-      await context.pages().at(-1)?.screenshot({ path: join(shots, `failed-${walk.name}-${index}.png`) });
-      await context.close();
-    }
-  }
-}
-await browser.close();
-for (const fault of new Set(faults)) console.error(fault);
-process.exitCode = faults.length ? 1 : 0;
+await driver.run([doctorWithConsent, doctorWithoutConsent, privacyOfficer, administrator, regulator]);

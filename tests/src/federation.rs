@@ -50,6 +50,10 @@ impl Federation {
         for node in &mut federation.nodes {
             node.start();
         }
+        crate::wait_until("the new federation to activate its protocol", WORK_DEADLINE, || {
+            let members = federation.nodes[A].ask(&["members"]);
+            (members["protocol"] == members["known_protocol"]).then_some(())
+        });
         federation.settle();
         federation
     }

@@ -97,6 +97,8 @@ pub struct Node {
     /// Where it runs and hospital devices reach it, if not on loopback.
     place: Option<Place>,
     environment: Vec<(&'static str, OsString)>,
+    /// Replaces the program that the tests run by default.
+    program: Option<PathBuf>,
     small_disks_mib: Option<u32>,
     process: Option<Process>,
 }
@@ -132,6 +134,7 @@ impl Node {
             logs: scratch.path().to_path_buf(),
             place: None,
             environment: Vec::new(),
+            program: None,
             small_disks_mib: None,
             process: None,
         }
@@ -180,6 +183,18 @@ impl Node {
     /// What the node logs from its next start on (`TESSERA_LOG`).
     pub fn log_filter(&mut self, filter: &str) {
         self.environment.push(("TESSERA_LOG", filter.into()));
+    }
+
+    /// Restarts the node with another program, which also runs its commands from then on.
+    #[track_caller]
+    pub fn replace_program(&mut self, program: &Path) {
+        self.kill();
+        self.program = Some(program.to_owned());
+        self.start();
+    }
+
+    fn command(&self) -> Command {
+        Command::new(self.program.clone().unwrap_or_else(tessera_program))
     }
 
     /// Its program is replaced by one that knows the next version of the protocol.
@@ -280,7 +295,7 @@ impl Node {
 
     fn process_of_its_own(&self) -> Process {
         let command = || {
-            let mut command = Command::new(tessera_program());
+            let mut command = self.command();
             command.arg("node").arg("--dir").arg(&self.directory);
             command
         };
@@ -333,8 +348,9 @@ impl Node {
     /// Runs a command of the program on this node's directory.
     #[track_caller]
     pub fn run(&self, arguments: &[&str]) -> Outcome {
-        let directory = self.directory.display().to_string();
-        tessera(&[arguments, &["--dir", &directory]].concat())
+        let mut command = self.command();
+        command.args(arguments).arg("--dir").arg(&self.directory);
+        crate::run(command)
     }
 
     /// A command whose answer is JSON.

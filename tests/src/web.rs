@@ -1,5 +1,7 @@
 //! A client of a node's API and DICOMweb, with curl.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 
 use crate::{Node, curl};
@@ -68,6 +70,13 @@ impl Client {
 
     pub fn post(&self, path: &str, body: &Value) -> Reply {
         self.send("POST", path, Some(body))
+    }
+
+    /// Posts a file as the body.
+    pub fn upload(&self, path: &str, file: &Path) -> Reply {
+        let mut client = self.clone().with_header("Content-Type: application/octet-stream");
+        client.options.extend(["--data-binary".to_owned(), format!("@{}", file.display())]);
+        client.send("POST", path, None)
     }
 
     pub fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {

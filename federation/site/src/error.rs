@@ -16,12 +16,17 @@ use tessera_storage::engine::EngineError;
 use crate::catalogue::CatalogueError;
 use crate::catalogue::quarantine::JustificationError;
 use crate::features::accounts::AccountError;
+use crate::features::break_glass::BreakGlassError;
 use crate::features::consent::ConsentError;
 use crate::features::contracts::ContractError;
 use crate::features::disclosure::DisclosureError;
+use crate::features::encounters::EncounterError;
+use crate::features::governance::DocumentError;
 use crate::features::history::LookupError;
 use crate::features::identity::IdentityError;
+use crate::features::policy::PolicyError;
 use crate::features::registration::RegistrationError;
+use crate::features::sensitivity::SensitivityError;
 use crate::patient_keys::KeyError;
 use crate::ports::ImageError;
 use crate::store::VaultError;
@@ -50,6 +55,16 @@ pub enum SiteError {
     Contract(#[from] ContractError),
     #[error(transparent)]
     Account(#[from] AccountError),
+    #[error(transparent)]
+    Document(#[from] DocumentError),
+    #[error(transparent)]
+    Policy(#[from] PolicyError),
+    #[error(transparent)]
+    Sensitivity(#[from] SensitivityError),
+    #[error(transparent)]
+    Encounter(#[from] EncounterError),
+    #[error(transparent)]
+    BreakGlass(#[from] BreakGlassError),
 }
 
 /// A value in a request is invalid.
@@ -122,6 +137,11 @@ impl SiteError {
             Self::Disclosure(error) => error.into(),
             Self::Contract(error) => error.into(),
             Self::Account(error) => error.into(),
+            Self::Document(error) => error.into(),
+            Self::Policy(error) => error.into(),
+            Self::Sensitivity(error) => error.into(),
+            Self::Encounter(error) => error.into(),
+            Self::BreakGlass(error) => error.into(),
         }
     }
 
@@ -138,6 +158,11 @@ impl SiteError {
             DisclosureError::VARIANTS,
             ContractError::VARIANTS,
             AccountError::VARIANTS,
+            DocumentError::VARIANTS,
+            PolicyError::VARIANTS,
+            SensitivityError::VARIANTS,
+            EncounterError::VARIANTS,
+            BreakGlassError::VARIANTS,
         ]
         .concat()
     }

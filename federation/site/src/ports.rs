@@ -19,6 +19,7 @@ use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::retrieve::{Failure, Intent, Summary};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
@@ -88,6 +89,8 @@ pub trait Peers: Send + Sync + 'static {
     fn blinding_keys(&self, node: NodeId) -> PeerReply<'_, Option<HpkeSealed>>;
     /// Asks for ledger entries.
     fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply>;
+    /// Sends a request to the site services of another node.
+    fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply>;
     /// Reports that a peer sent something that no honest node sends.
     fn report_fault(&self, node: NodeId, what: &dyn Display);
 }

@@ -11,6 +11,11 @@ export function formatTime(time: string | number | null | undefined): string {
   return `${day} ${[at.getHours(), at.getMinutes(), at.getSeconds()].map(twoDigits).join(':')}`;
 }
 
+export const formatMinute = (time: string | null | undefined) => formatTime(time).replace(/(:\d\d):\d\d$/, '$1');
+
+/** An identifier as staff type it. */
+export const formatId = (identifier: string) => identifier.replace(/^resident:/, '');
+
 export const formatDate = (date: string) => date.replace(/^(\d{4})(\d\d)(\d\d)$/, '$1-$2-$3') || '—';
 
 /** A DICOM person name, with its Chinese form first. */

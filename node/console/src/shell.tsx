@@ -14,9 +14,14 @@ import { Quarantine } from './pages/admin/quarantine';
 import { Tokens } from './pages/admin/tokens';
 import { Users } from './pages/admin/users';
 import { Audit } from './pages/audit';
+import { Reviews, UnreviewedCount } from './pages/break_glass/reviews';
 import { Consents } from './pages/desk/consents';
+import { Encounters } from './pages/desk/encounters';
+import { Crosswalk } from './pages/desk/crosswalk';
 import { Identity } from './pages/desk/identity';
 import { Patients } from './pages/patients/search';
+import { Policies } from './pages/policies/page';
+import { Sensitivity } from './pages/sensitivity/page';
 import { Statistics } from './pages/statistics/overview';
 import { useRoute } from './route';
 import { useSession } from './session/state';
@@ -26,6 +31,8 @@ interface Page {
   id: TextKey;
   permission: Schema['Permission'];
   View: ComponentType;
+  /** Shown beside the title in the navigation. */
+  Count?: ComponentType;
   showsPatients?: boolean;
   needsSingleSite?: boolean;
 }
@@ -34,15 +41,22 @@ const ACCOUNT: Page = { id: 'account', permission: 'own-account', View: Account 
 const PAGES: Page[] = [
   { id: 'patients', permission: 'patients', View: Patients, showsPatients: true },
   { id: 'consents', permission: 'consents', View: Consents, showsPatients: true },
+  { id: 'encounters', permission: 'encounters', View: Encounters, showsPatients: true },
   { id: 'identity', permission: 'desk', View: Identity, showsPatients: true, needsSingleSite: true },
+  { id: 'crosswalk', permission: 'desk', View: Crosswalk, showsPatients: true, needsSingleSite: true },
   { id: 'health', permission: 'administration', View: Health },
+  { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
+  { id: 'reviews', permission: 'audit', View: Reviews, Count: UnreviewedCount, showsPatients: true },
   { id: 'members', permission: 'administration', View: Members },
   { id: 'users', permission: 'administration', View: Users },
   { id: 'tokens', permission: 'administration', View: Tokens },
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true, needsSingleSite: true },
-  { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
+  { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
+  { id: 'policies', permission: 'policies', View: Policies },
 ];
+/** More pages than this get a row of their own. */
+const INLINE_PAGES_MAX = 5;
 
 export function Shell() {
   const { t } = useText();
@@ -50,7 +64,7 @@ export function Shell() {
   const route = useRoute();
   const pages = PAGES.filter(page => session.permissions.includes(page.permission) && !(is_shared && page.needsSingleSite));
   const page = [...pages, ACCOUNT].find(({ id }) => id === route) ?? pages[0] ?? ACCOUNT;
-  const link = ({ id }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}</a> });
+  const link = ({ id, Count }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}{Count && <Count />}</a> });
   // Loading the page again discards everything that it holds.
   const signOut = useMutation({
     mutationFn: () => call(api.DELETE('/session')),
@@ -59,7 +73,7 @@ export function Shell() {
   const userMenu = [link(ACCOUNT), { key: 'out', label: t('signOut'), onClick: () => signOut.mutate() }];
   return (
     <>
-      <header>
+      <header className={pages.length > INLINE_PAGES_MAX ? 'two-rows' : undefined}>
         <span className="brand">Tessera</span>
         <span className="site muted">{site_name}</span>
         <nav><Menu mode="horizontal" selectedKeys={[page.id]} items={pages.map(link)} /></nav>

@@ -11,6 +11,7 @@ use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{NodeId, kernel};
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::ports::{self, PeerError, PeerReply};
 
 use super::peer_faults::PeerFaults;
@@ -131,6 +132,10 @@ impl ports::Peers for Network {
 
     fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply> {
         self.request(node, move |peers| peers.follow(node, request))
+    }
+
+    fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply> {
+        self.request(node, move |peers| async move { Ok(peers.net().ask_site(node, &request).await?) })
     }
 
     fn report_fault(&self, node: NodeId, what: &dyn Display) {

@@ -11,9 +11,10 @@ use utoipa::ToSchema;
 use super::context::{Body, Context};
 use super::paging::{Page, PageParameters, Paging};
 use super::{Result, csv};
+use crate::control::policy::PolicyUsed;
 use crate::http::problem::Problem;
 use crate::member::rfc3339;
-use crate::operations::role_name;
+use crate::operations::{policies_used, role_name};
 
 const EXPORTED_MAX: usize = 200_000;
 
@@ -56,6 +57,11 @@ pub struct Disclosure {
     role: &'static str,
     title: Option<&'static str>,
     purpose: &'static str,
+    /// For example `patient-consent`, `encounter` or `break-glass`. Null for a disclosure by an earlier release.
+    basis: Option<&'static str>,
+    /// The rules that allowed it, as `LEVEL/ID`.
+    rules: Vec<String>,
+    policies: Vec<PolicyUsed>,
 }
 
 /// The result of recomputing the hash chain. An altered or missing record is an error instead.
@@ -177,6 +183,9 @@ async fn disclosures(context: &Context, query: AuditQuery, action: Action) -> Re
         title: it.user.title().map(|title| title.as_str()),
         purpose: it.purpose.as_str(),
         study: it.study,
+        basis: it.grounds.as_ref().map(|grounds| grounds.kind().as_str()),
+        rules: it.grounds.iter().flat_map(|it| &it.basis).map(|it| format!("{}/{}", it.level, it.rule)).collect(),
+        policies: it.grounds.map(|grounds| policies_used(&grounds.versions)).unwrap_or_default(),
     });
     Ok((shown.collect(), is_truncated))
 }
@@ -203,8 +212,35 @@ pub async fn export_disclosures(context: Context, Body(query): Body<AuditQuery>)
     }
     let rows = found.into_iter().map(|it| {
         let (patient, title) = (it.patient.join("; "), it.title.unwrap_or_default().into());
-        [it.time, patient, it.study, it.requester, it.requester_name, it.user, it.role.into(), title, it.purpose.into()]
+        let policies: Vec<String> = it.policies.iter().map(|used| format!("{} {}", used.name, used.version)).collect();
+        [
+            it.time,
+            patient,
+            it.study,
+            it.requester,
+            it.requester_name,
+            it.user,
+            it.role.into(),
+            title,
+            it.purpose.into(),
+            it.basis.unwrap_or_default().into(),
+            it.rules.join("; "),
+            policies.join("; "),
+        ]
     });
-    let head = ["time", "patient", "study", "requester", "requester_name", "user", "role", "title", "purpose"];
+    let head = [
+        "time",
+        "patient",
+        "study",
+        "requester",
+        "requester_name",
+        "user",
+        "role",
+        "title",
+        "purpose",
+        "basis",
+        "rules",
+        "policies",
+    ];
     csv::download("disclosures", head, rows)
 }

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 use super::Result;
 use super::context::{Body, Context, PathText};
 use super::patients::PatientRequest;
+use crate::control::access::OptOut;
 use crate::control::wire::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
@@ -43,7 +44,7 @@ impl ConsentTerms {
         if let Some(study) = &study {
             tessera_policy::Uid::parse(study).map_err(|error| Problem::invalid("study", error))?;
         }
-        Ok(ConsentGrantCall { id: patient, to_site, purpose, study, patient_code, days })
+        Ok(ConsentGrantCall { id: patient, to_site, purpose, study, patient_code, days, form: None })
     }
 }
 
@@ -63,6 +64,27 @@ pub async fn redeem_code(context: Context, Body(request): Body<CodeRedemption>) 
 #[utoipa::path(post, path = "/consents/attestations", request_body = ConsentTerms, responses((status = OK, body = ConsentDone)))]
 pub async fn attest_consent(context: Context, Body(terms): Body<ConsentTerms>) -> Result<Json<ConsentDone>> {
     Ok(Json(context.operations.grant(terms.grant(None)?).await?))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignedForm {
+    terms: ConsentTerms,
+    /// The number under which this hospital files the form.
+    form: String,
+}
+
+/// Record a consent form that the patient signed here. It covers this site's own images, sensitive ones included.
+#[utoipa::path(post, path = "/consents/forms", request_body = SignedForm, responses((status = OK, body = ConsentDone)))]
+pub async fn record_form(context: Context, Body(signed): Body<SignedForm>) -> Result<Json<ConsentDone>> {
+    let call = ConsentGrantCall { form: Some(signed.form), ..signed.terms.grant(None)? };
+    Ok(Json(context.operations.grant(call).await?))
+}
+
+/// Record that the patient opts out. The denial overrides consents and encounters at every holder until it is revoked.
+#[utoipa::path(post, path = "/consents/opt-outs", request_body = OptOut, responses((status = OK, body = ConsentDone)))]
+pub async fn opt_out(context: Context, Body(request): Body<OptOut>) -> Result<Json<ConsentDone>> {
+    Ok(Json(context.operations.opt_out("", request).await?))
 }
 
 /// Issue a code that the patient takes to another site.

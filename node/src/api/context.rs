@@ -51,6 +51,15 @@ impl Context {
         Ok(self.session.as_ref().ok_or(AuthError::Required)?)
     }
 
+    /// The context of the clinician of a patient's encounter, if a program names one.
+    pub async fn acting_in(self, encounter: Option<&str>, patient: &str) -> Result<Self> {
+        let Some(encounter) = encounter else { return Ok(self) };
+        let patient = self.operations.patient(patient);
+        let caller = self.site().access.encounters.act_for(&self.caller, encounter, &patient).await?;
+        let (operations, access) = (self.operations.for_caller(&caller), self.access.for_caller(&caller));
+        Ok(Self { operations, access, caller, ..self })
+    }
+
     /// Refuses a function whose data is not separated by site, if the node has several.
     pub fn require_single_site(&self) -> Result<()> {
         let message = "this node serves several sites, so only its operator can do this, on the command line";

@@ -4,13 +4,19 @@
 
 mod administration;
 mod audit;
+mod break_glass;
 mod consents;
 mod context;
+mod crosswalk;
 mod csv;
 mod description;
+mod encounters;
 mod identity;
+mod oidc;
 mod paging;
 mod patients;
+mod policies;
+mod sensitivity;
 mod session;
 mod statistics;
 mod users;
@@ -26,6 +32,7 @@ use utoipa_axum::routes;
 use crate::http::auth::{Authenticator, Gate, Permission};
 use crate::http::problem::Problem;
 use crate::member::Member;
+use crate::oidc::Oidc;
 
 const ROOT: &str = "/api/v1";
 
@@ -35,13 +42,19 @@ type Result<T> = std::result::Result<T, Problem>;
 pub struct Backend {
     pub member: Arc<Member>,
     pub authenticator: Arc<Authenticator>,
+    pub oidc: Option<Arc<Oidc>>,
 }
 
 /// Every route, with the permission that it requires.
 fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
-    use Permission::{Administration, Audit, Consents, Desk, Images, OwnAccount, Patients, Public, Statistics};
+    use Permission::{
+        Administration, Audit, BreakGlass, Consents, Desk, Encounters, Images, OwnAccount, Patients, Public,
+        Sensitivity, Statistics,
+    };
     vec![
         (Public, routes!(session::current, session::sign_in)),
+        (Public, routes!(oidc::begin_oidc)),
+        (Public, routes!(oidc::finish_oidc)),
         (OwnAccount, routes!(session::sign_out)),
         (OwnAccount, routes!(session::keep_alive)),
         (OwnAccount, routes!(session::change_password)),
@@ -51,13 +64,30 @@ fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
         (Patients, routes!(patients::history)),
         (Images, routes!(patients::fetch)),
         (Images, routes!(patients::fetch_progress)),
+        (Images, routes!(patients::restricted_studies)),
+        (Encounters, routes!(encounters::open_encounter)),
+        (Encounters, routes!(encounters::search_encounters)),
+        (Encounters, routes!(encounters::close_encounter)),
+        (BreakGlass, routes!(break_glass::break_glass, break_glass::own_cases)),
+        (BreakGlass, routes!(break_glass::repeat_lookup)),
+        (BreakGlass, routes!(break_glass::fetch_in_emergency)),
         (Consents, routes!(consents::list_consents)),
         (Consents, routes!(consents::redeem_code)),
         (Desk, routes!(consents::issue_code)),
         (Desk, routes!(consents::attest_consent)),
+        (Desk, routes!(consents::record_form)),
+        (Desk, routes!(consents::opt_out)),
         (Desk, routes!(consents::revoke_consent)),
+        (Desk, routes!(crosswalk::preview_crosswalk)),
+        (Desk, routes!(crosswalk::load_crosswalk)),
         (Desk, routes!(identity::identity_issues)),
         (Desk, routes!(identity::identity_decisions, identity::decide_identity)),
+        (Sensitivity, routes!(sensitivity::search_studies)),
+        (Sensitivity, routes!(sensitivity::classify)),
+        (Sensitivity, routes!(sensitivity::explain)),
+        (Administration, routes!(policies::propose_policy)),
+        (Administration, routes!(policies::approve_policy)),
+        (Administration, routes!(policies::withdraw_policy)),
         (Administration, routes!(administration::status)),
         (Administration, routes!(administration::members)),
         (Administration, routes!(administration::approve)),
@@ -72,6 +102,12 @@ fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
         (Audit, routes!(audit::verify_audit)),
         (Audit, routes!(audit::search_disclosures)),
         (Audit, routes!(audit::export_disclosures)),
+        (Audit, routes!(sensitivity::list_rules, sensitivity::put_rule)),
+        (Audit, routes!(sensitivity::remove_rule)),
+        (Audit, routes!(break_glass::review_queue)),
+        (Audit, routes!(break_glass::review_case)),
+        (Permission::Policies, routes!(policies::list_policies)),
+        (Permission::Policies, routes!(policies::policy_text)),
         (Statistics, routes!(statistics::statistics)),
     ]
 }

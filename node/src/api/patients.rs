@@ -14,6 +14,7 @@ use super::context::{Body, Context, PathText, blocking};
 use super::paging::{Page, PageParameters, Paging};
 use crate::archive::access::{AccessError, RequestContext};
 use crate::archive::query::{self, LocalStudy, Query, StudyMatch};
+use crate::control::access::{OfferedStudy, RestrictedQuery};
 use crate::control::wire::{HistoryCall, HistoryDone, Progress};
 use crate::http::problem::Problem;
 
@@ -125,9 +126,29 @@ pub struct PatientRequest {
     pub patient: String,
 }
 
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HistoryRequest {
+    /// A resident ID number or a patient ID of this site as it is, or `KIND:NUMBER` as on the command line.
+    patient: String,
+    /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
+    encounter: Option<String>,
+}
+
+/// Ask one holder for the studies that the ledger does not describe, and that the patient's consent covers.
+#[utoipa::path(post, path = "/patients/restricted-studies", request_body = RestrictedQuery,
+    responses((status = OK, body = Vec<OfferedStudy>)))]
+pub async fn restricted_studies(
+    context: Context,
+    Body(query): Body<RestrictedQuery>,
+) -> Result<Json<Vec<OfferedStudy>>> {
+    Ok(Json(context.operations.restricted_studies(&context.caller.user, query).await?))
+}
+
 /// List a patient's studies at all sites.
-#[utoipa::path(post, path = "/patients/history", request_body = PatientRequest, responses((status = OK, body = HistoryDone)))]
-pub async fn history(context: Context, Body(request): Body<PatientRequest>) -> Result<Json<HistoryDone>> {
+#[utoipa::path(post, path = "/patients/history", request_body = HistoryRequest, responses((status = OK, body = HistoryDone)))]
+pub async fn history(context: Context, Body(request): Body<HistoryRequest>) -> Result<Json<HistoryDone>> {
+    let context = context.acting_in(request.encounter.as_deref(), &request.patient).await?;
     Ok(Json(context.operations.history(HistoryCall { id: request.patient, user: context.caller.user }).await?))
 }
 
@@ -144,17 +165,20 @@ pub struct FetchRequest {
     /// Ask the holder even if a copy is here, to get what it has added since.
     #[serde(default)]
     refresh: bool,
+    /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
+    encounter: Option<String>,
 }
 
 /// Fetch another site's study. When this returns, DICOMweb and the viewer can open it by its UID.
 #[utoipa::path(post, path = "/fetches", request_body = FetchRequest, responses((status = NO_CONTENT)))]
 pub async fn fetch(context: Context, Body(request): Body<FetchRequest>) -> Result<StatusCode> {
-    let FetchRequest { study, patient, purpose, holder, refresh } = request;
+    let FetchRequest { study, patient, purpose, holder, refresh, encounter } = request;
     Uid::parse(&study).map_err(|error| Problem::invalid("study", error))?;
     purpose.parse::<Purpose>().map_err(|error| Problem::invalid("purpose", error))?;
     if patient.trim().is_empty() {
         return Err(Problem::invalid("patient", "the patient's identifier is required"));
     }
+    let context = context.acting_in(encounter.as_deref(), &patient).await?;
     let stated = RequestContext { patient, purpose, user: context.caller.user, holder };
     context.access.fetch(&study, &stated, refresh).await?;
     match context.access.collides(&study, &stated).await? {

@@ -18,13 +18,24 @@ use crate::http::auth::Permission;
 pub struct SessionState {
     /// The signed-in user's site, or else the node's first.
     site_name: String,
-    /// Until the first account exists, nobody can sign in.
+    /// Until the first account exists, nobody can sign in with a password.
     has_accounts: bool,
+    /// The accounts were lost with the archive database. Nobody can sign in until the operator creates one.
+    has_lost_accounts: bool,
+    /// Set if users can sign in at an OpenID Connect provider.
+    oidc: Option<OidcButton>,
     /// A regulator's node, which holds no images and cannot look up patients.
     is_observer: bool,
     /// The node serves several sites.
     is_shared: bool,
     session: Option<Session>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct OidcButton {
+    label: Option<String>,
+    /// Where a browser begins the sign-in.
+    url: String,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -47,8 +58,15 @@ fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
         csrf_token: key.csrf_token(),
         expires_in_s: remaining_ms / 1_000,
     });
-    let (has_accounts, is_observer) = (backend.authenticator.has_accounts(), base.ledger.is_observer());
-    Json(SessionState { site_name, has_accounts, is_observer, is_shared: base.config.sites.len() > 1, session })
+    Json(SessionState {
+        site_name,
+        has_accounts: backend.authenticator.has_accounts(),
+        has_lost_accounts: backend.authenticator.has_lost_accounts(),
+        oidc: backend.oidc.as_ref().map(|it| OidcButton { label: it.label().map(str::to_owned), url: it.start_url() }),
+        is_observer: base.ledger.is_observer(),
+        is_shared: base.config.sites.len() > 1,
+        session,
+    })
 }
 
 /// Who is signed in. Asking does not keep the session open.
@@ -119,6 +137,8 @@ pub async fn change_password(context: Context, Body(change): Body<PasswordChange
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TotpRequest {
+    /// An external user leaves it out, and must have signed in within the last five minutes.
+    #[serde(default)]
     current_password: String,
 }
 
@@ -143,7 +163,7 @@ pub struct TotpConfirmation {
     code: String,
 }
 
-/// Finish the setup with the app's first code. From then on, signing in needs a code.
+/// Finish the setup with the app's first code. From then on, signing in with a password needs a code.
 #[utoipa::path(put, path = "/account/totp", request_body = TotpConfirmation, responses((status = NO_CONTENT)))]
 pub async fn confirm_totp(context: Context, Body(confirmation): Body<TotpConfirmation>) -> Result<StatusCode> {
     context.site().users.sign_in.confirm_totp(context.session()?, &confirmation.code).await?;

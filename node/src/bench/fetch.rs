@@ -110,6 +110,7 @@ async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<(
     };
     let code: ConsentCode = federation.call(HOLDER, "/consent/code", &agreed).await?;
     let grant = ConsentGrantCall {
+        form: None,
         study: None,
         id: patient.to_owned(),
         to_site: federation.members[REQUESTER].name.to_owned(),

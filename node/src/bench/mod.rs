@@ -7,6 +7,7 @@
 
 mod alone;
 mod crosswalk;
+mod decision;
 mod etcd;
 mod failover;
 mod fetch;
@@ -43,6 +44,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Ingest { objects, rounds } => ingest::run(objects, rounds).await,
         Bench::Fetch { megabytes, rounds } => fetch::run(megabytes, rounds).await,
         Bench::Crosswalk { rows } => crosswalk::run(rows).await,
+        Bench::Decision => decision::run(),
         Bench::Query { records } => query::run(records).await,
         Bench::Join { records } => join::run(records).await,
         Bench::Parts { records } => parts::run(records).await,

@@ -95,9 +95,25 @@ pub enum Consent {
         /// The code that the holder issued to the patient
         #[arg(long, value_name = "CODE")]
         patient_code: Option<String>,
+        /// The number of a consent form that the patient signed here; it also opens studies with sensitive marks
+        #[arg(long, value_name = "NUMBER", conflicts_with = "patient_code")]
+        form: Option<String>,
         /// Days until it expires (1 to 3660)
         #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=3660))]
         days: u32,
+    },
+    /// Record that the patient opts out of sharing
+    ///
+    /// The denial overrides consents and encounters at every holder, but not break-glass access. To lift it, revoke it
+    /// at this hospital.
+    OptOut {
+        #[command(flatten)]
+        dir: Dir,
+        #[arg(long, value_name = "KIND:NUMBER", help = PATIENT)]
+        id: String,
+        /// Only this site must not see the images [default: every site]
+        #[arg(long, value_name = "SITE")]
+        site: Option<String>,
     },
     /// Revoke a consent
     ///

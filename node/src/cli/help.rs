@@ -10,7 +10,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
     ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
     ("Users", &["user", "token"]),
     ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
-    ("Consent and contracts", &["consent", "contract"]),
+    ("Consent and access", &["consent", "encounter", "sensitive", "break-glass", "policy", "contract"]),
     (
         "Federation",
         &["ticket", "found", "join", "invite", "members", "approve", "suspend", "resume", "remove", "quota"],

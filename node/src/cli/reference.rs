@@ -9,7 +9,7 @@ use super::help::GROUPS;
 use crate::config::Config;
 
 /// The doc comments of the configuration's fields are the only description of its keys.
-const CONFIG_SOURCE: &str = include_str!("../config.rs");
+const CONFIG_SOURCE: &str = concat!(include_str!("../config.rs"), include_str!("../config/oidc.rs"));
 /// Sets only the required keys, with one element in each array of tables, so that all other values are defaults.
 const CONFIG_EXAMPLE: &str = r#"name = "county-a"
 
@@ -22,6 +22,8 @@ issuer = "COUNTY-A"
 ae_title = "CT1"
 address = "10.0.0.5"
 "#;
+/// The required keys of the optional sections.
+const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]
@@ -148,7 +150,8 @@ struct Field {
 impl Field {
     /// The struct of the section that this field opens, if it is not a plain key.
     fn section(&self) -> Option<&'static str> {
-        Some(self.rust_type.trim_start_matches("Vec<").trim_end_matches('>')).filter(|name| name.ends_with("Config"))
+        let inner = self.rust_type.trim_start_matches("Vec<").trim_start_matches("Option<").trim_end_matches('>');
+        Some(inner).filter(|name| name.ends_with("Config"))
     }
 }
 
@@ -170,6 +173,7 @@ fn fields(name: &str) -> Vec<Field> {
 fn configuration_page() -> String {
     let config: Config = toml::from_str(CONFIG_EXAMPLE).expect("the example parses");
     config.validate().expect("the example is valid");
+    let config: Config = toml::from_str(&format!("{CONFIG_EXAMPLE}{OPTIONAL_SECTIONS}")).expect("the sections parse");
     // Unlike TOML, JSON keeps the optional keys that are unset.
     let config = serde_json::to_value(config).expect("plain values");
     format!(

@@ -61,6 +61,8 @@ pub enum Bench {
         #[arg(long, default_value_t = 1_000_000)]
         records: u64,
     },
+    /// Measure how long the access rules take to decide a request
+    Decision,
     /// Measure how long a new, empty node takes to catch up
     Join {
         /// Study records in the ledger

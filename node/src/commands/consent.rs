@@ -2,8 +2,9 @@
 
 use anyhow::ensure;
 
-use super::{ignore, json, own_name, socket};
+use super::{call_as_operator, ignore, json, own_name, socket};
 use crate::cli::Consent;
+use crate::control::access::OptOut;
 use crate::control::client::call;
 use crate::control::wire::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
@@ -16,9 +17,20 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
             let request = ConsentCodeCall { id, to_site, purpose, study, days };
             print_code(&call(&socket(&dir), "/consent/code", &request, ignore).await?);
         }
-        Consent::Grant { dir, id, to_site, purpose, study, patient_code, days } => {
-            let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days };
+        Consent::Grant { dir, id, to_site, purpose, study, patient_code, form, days } => {
+            let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days, form };
             print_state("consent", &call(&socket(&dir), "/consent/grant", &request, ignore).await?);
+        }
+        Consent::OptOut { dir, id, site } => {
+            let done: ConsentDone = call_as_operator(&dir, "/consent/opt-out", OptOut { patient: id, site }).await?;
+            print_state("opt-out", &done);
+            if let Some(effective) = &done.effective_at_latest {
+                say!("effective at the latest {effective}, even at hospitals that cannot be reached");
+            }
+            done.undone.iter().for_each(|warning| say!("warning: {warning}"));
+            for denial in [&done.consent].into_iter().chain(&done.other_denials) {
+                say!("to lift it, run `tessera consent revoke {denial}` here");
+            }
         }
         Consent::Revoke { dir, consent, id } => {
             let request = ConsentRevokeCall { consent, id, user: own_name().unwrap_or_default() };

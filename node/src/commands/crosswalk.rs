@@ -1,33 +1,32 @@
 //! `tessera crosswalk`: reads an export, sends its rows to the node in parts, and reports every row that has a fault.
-//!
-//! This side understands files: headers, spellings and spreadsheet damage. The node judges the identifiers.
-
-mod decoration;
-mod evidence;
-mod headers;
-mod layout;
-mod reader;
-mod report;
-mod store;
-mod survey;
-#[cfg(test)]
-mod tests;
-mod values;
 
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use tessera_table::Table;
 
 use super::{ignore, socket};
 use crate::cli;
 use crate::control::client::call;
 use crate::control::wire::{CrosswalkCall, CrosswalkDone};
+use crate::crosswalk::{self, Export, Options, Report};
 use crate::say::{self, say};
-use layout::Choices;
-use reader::Export;
-use report::Report;
+
+impl From<&cli::Crosswalk> for Options {
+    fn from(options: &cli::Crosswalk) -> Self {
+        Self {
+            columns: options.column.clone(),
+            issuer: options.issuer.clone(),
+            kind: options.kind.clone(),
+            country: options.country.clone(),
+            region: options.region.clone(),
+            sheet: options.sheet.clone(),
+            date_order: options.date_order.clone(),
+            format: tessera_table::Options { encoding: options.encoding.clone(), separator: options.separator },
+            remove: options.remove,
+        }
+    }
+}
 
 pub async fn run(options: cli::Crosswalk) -> anyhow::Result<()> {
     let export = read(&options).with_context(|| format!("cannot read {}", options.file.display()))?;
@@ -40,7 +39,7 @@ pub async fn run(options: cli::Crosswalk) -> anyhow::Result<()> {
         is_dry_run = false;
         report = send(&options, &export, is_dry_run).await?;
     }
-    report.print_findings();
+    print_findings(&mut report);
     match options.json {
         true => say::json(&report.to_wire())?,
         false => say!("{}", report.summary(options.remove, is_dry_run)),
@@ -49,11 +48,13 @@ pub async fn run(options: cli::Crosswalk) -> anyhow::Result<()> {
 }
 
 fn read(options: &cli::Crosswalk) -> anyhow::Result<Export> {
-    let choices = Choices::new(options)?;
-    let format = tessera_table::Options { encoding: options.encoding.clone(), separator: options.separator };
     let bar = progress_bar(0, "{spinner} reading line {human_pos}");
     bar.enable_steady_tick(Duration::from_millis(200));
-    reader::read(Table::open(&options.file, &format)?, &choices, |line| bar.set_position(line))
+    crosswalk::read_file(&options.file, &options.into(), |line| bar.set_position(line))
+}
+
+fn print_findings(report: &mut Report) {
+    report.write_findings(|text| say::error(&text));
 }
 
 /// Sends all rows once.
@@ -71,7 +72,7 @@ async fn send(options: &cli::Crosswalk, export: &Export, dry_run: bool) -> anyho
             Err(error) if sent == 0 || dry_run => return Err(error),
             Err(error) => {
                 bar.finish_and_clear();
-                report.print_findings();
+                print_findings(&mut report);
                 return Err(error.context(format!("stopped after {sent} of {total} rows; run the command again")));
             }
         });

@@ -37,7 +37,12 @@ fn read_password() -> anyhow::Result<String> {
 }
 
 fn show(user: &User) {
-    let states = [(user.disabled, "disabled"), (user.locked, "locked"), (user.has_totp, "authenticator")];
+    let states = [
+        (user.external, "external"),
+        (user.disabled, "disabled"),
+        (user.locked, "locked"),
+        (user.has_totp, "authenticator"),
+    ];
     let states = states.into_iter().filter(|(is_so, _)| *is_so).map(|(_, state)| state);
     let notes: Vec<&str> = user.title.as_deref().into_iter().chain(states).collect();
     let line = format!(
@@ -86,7 +91,7 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
             }
             users.iter().for_each(show);
             if users.is_empty() {
-                say!("no accounts: nobody is asked to sign in");
+                say!("no accounts; create one with `tessera user add`");
             }
         }
     }

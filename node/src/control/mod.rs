@@ -4,9 +4,12 @@
 //! Each call is a POST with JSON and answers JSON lines: any number of `{"progress": ...}`, then one
 //! `{"done": ...}` or `{"error": "what to do"}`. Values that the program itself shows are in [`wire`].
 
+pub mod access;
 pub mod client;
 pub mod identity;
+pub mod policy;
 pub mod routes;
+pub mod sensitivity;
 pub mod server;
 pub mod users;
 pub mod wire;

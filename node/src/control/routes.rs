@@ -6,14 +6,19 @@ use axum::Router;
 use data_encoding::BASE64;
 use tessera_consensus::replica::tiles::Tile;
 use tessera_site::features::audit::{Action, Concerning};
+use tokio::task::spawn_blocking;
 
 use super::server::route;
+use crate::accounts_marker;
 use crate::archive::Archive;
 use crate::member::Member;
 use crate::operations::Operations;
 
 pub fn router(member: Arc<Member>) -> Router {
-    site_routes(member.operations.clone()).merge(archive_routes(member.archive.clone())).merge(member_routes(member))
+    site_routes(member.operations.clone())
+        .merge(access_routes(member.operations.clone()))
+        .merge(archive_routes(member.archive.clone()))
+        .merge(member_routes(member))
 }
 
 fn site_routes(operations: Arc<Operations>) -> Router {
@@ -38,7 +43,6 @@ fn site_routes(operations: Arc<Operations>) -> Router {
         .route("/import", route(|o: O, call, r| async move { o.import(call, r).await }))
         .route("/quarantine/show", route(|o: O, call, _| async move { o.show_quarantined(call).await }))
         .route("/quarantine/decide", route(|o: O, call, r| async move { o.decide_quarantined(call, r).await }))
-        .route("/user/add", route(|o: O, call, _| async move { o.add_user(call).await }))
         .route(
             "/user/change",
             route(|o: O, (name, change): (String, _), _| async move { o.change_user(&name, change).await }),
@@ -47,6 +51,63 @@ fn site_routes(operations: Arc<Operations>) -> Router {
         .route("/token/add", route(|o: O, call, _| async move { o.create_token(call).await }))
         .route("/token/list", route(|o: O, (): (), _| async move { o.tokens() }))
         .route("/token/revoke", route(|o: O, id: String, _| async move { o.revoke_token(&id).await }))
+        .with_state(operations)
+}
+
+/// A call that changes something or reads patient data is a pair: the operator's name, and the argument.
+fn access_routes(operations: Arc<Operations>) -> Router {
+    type O = Arc<Operations>;
+    type By<T> = (String, T);
+    type AtSite<T> = By<(Option<String>, T)>;
+    Router::new()
+        .route("/policy/list", route(|o: O, (): (), _| async { spawn_blocking(move || o.policies()).await? }))
+        .route("/policy/text", route(|o: O, query, _| async move { o.policy_text(&query) }))
+        .route("/policy/propose", route(|o: O, (by, it): By<_>, _| async move { o.propose_policy(&by, it).await }))
+        .route(
+            "/policy/approve",
+            route(|o: O, (by, id): By<String>, _| async move { o.approve_policy(&by, &id).await }),
+        )
+        .route(
+            "/policy/withdraw",
+            route(|o: O, (by, id): By<String>, _| async move { o.withdraw_policy(&by, &id).await }),
+        )
+        .route("/policy/explain", route(|o: O, (by, it): By<_>, _| async move { o.explain(&by, it).await }))
+        .route(
+            "/sensitive/list",
+            route(|o: O, (by, id): By<String>, _| async move { o.classified_studies(&by, &id).await }),
+        )
+        .route("/sensitive/set", route(|o: O, (by, it): By<_>, _| async move { o.classify(&by, it).await }))
+        .route(
+            "/sensitive/rules",
+            route(|o: O, site: Option<String>, _| async move { o.sensitivity_rules(site.as_deref()) }),
+        )
+        .route(
+            "/sensitive/add-rule",
+            route(|o: O, (by, (site, rule)): AtSite<_>, _| async move {
+                o.put_sensitivity_rule(&by, site.as_deref(), rule).await
+            }),
+        )
+        .route(
+            "/sensitive/remove-rule",
+            route(|o: O, (by, (site, name)): AtSite<String>, _| async move {
+                o.remove_sensitivity_rule(&by, site.as_deref(), &name).await
+            }),
+        )
+        .route("/encounter/open", route(|o: O, (by, it): By<_>, _| async move { o.open_encounter(&by, it).await }))
+        .route("/encounter/list", route(|o: O, (by, it): By<_>, _| async move { o.encounters(&by, it).await }))
+        .route(
+            "/encounter/close",
+            route(|o: O, (by, id): By<String>, _| async move { o.close_encounter(&by, &id).await }),
+        )
+        .route("/consent/opt-out", route(|o: O, (by, it): By<_>, _| async move { o.opt_out(&by, it).await }))
+        .route(
+            "/break-glass/list",
+            route(|o: O, (by, all): By<bool>, _| async move { o.break_glass_cases(&by, all).await }),
+        )
+        .route(
+            "/break-glass/review",
+            route(|o: O, (by, (id, it)): By<(String, _)>, _| async move { o.review_break_glass(&by, &id, it).await }),
+        )
         .with_state(operations)
 }
 
@@ -64,6 +125,12 @@ fn member_routes(member: Arc<Member>) -> Router {
         .route(
             "/status",
             route(|m: M, (): (), _| async move { tokio::task::spawn_blocking(move || m.status()).await? }),
+        )
+        .route(
+            "/user/add",
+            route(|m: M, call, _| async move {
+                m.operations.add_user(call).await.inspect(|_| accounts_marker::update(&m))
+            }),
         )
         .route("/certified", route(|m: M, beyond, _| async move { m.await_certified(beyond).await }))
         .route("/checkpoint", route(|m: M, (): (), _| async move { m.certified_note() }))

@@ -44,6 +44,8 @@ pub struct User {
     /// After too many failed sign-ins.
     pub locked: bool,
     pub has_totp: bool,
+    /// Signs in at the OpenID Connect provider, which sets the roles and the title at each sign-in.
+    pub external: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

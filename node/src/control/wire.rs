@@ -168,6 +168,12 @@ pub struct HistoryDone {
     /// Where no study was found: similar identifiers that may have been meant.
     #[serde(default)]
     pub hints: Vec<String>,
+    /// The federation lets an encounter with a patient notice open ordinary studies without a consent code.
+    #[serde(default)]
+    pub encounter_access: bool,
+    /// The signed-in caller's open encounter with the patient.
+    #[serde(default)]
+    pub encounter: Option<super::access::Encounter>,
 }
 
 /// What people are told when names disagree.
@@ -205,6 +211,12 @@ pub struct HistoryStudy {
     pub under: String,
     #[serde(default)]
     pub linked_by: Vec<String>,
+    /// `open`; `existence-only`, of which other sites see no details; or `hidden`, which other sites do not list.
+    #[serde(default)]
+    pub visibility: String,
+    /// The sensitive marks of this site's own study.
+    #[serde(default)]
+    pub marks: Vec<String>,
 }
 
 impl HistoryStudy {
@@ -249,6 +261,9 @@ pub struct ConsentGrantCall {
     pub study: Option<String>,
     pub patient_code: Option<String>,
     pub days: u32,
+    /// The number of a form that the patient signed here.
+    #[serde(default)]
+    pub form: Option<String>,
 }
 
 /// How far a consent or its revocation has come.
@@ -273,6 +288,9 @@ pub struct ConsentDone {
     pub denial: Option<String>,
     /// What was not done, and who can do it.
     pub undone: Vec<String>,
+    /// After an opt-out: the same denial under the patient's other identity numbers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_denials: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
+use tessera_site::features::policy::AccessSettings;
+
 use super::federation::Federation;
 use crate::commands::random_password;
+use crate::control::policy::{PolicyDraft, PolicyOutcome};
 use crate::control::users::{NewUser, User};
 use crate::control::wire::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
@@ -15,12 +18,15 @@ const C: usize = 2;
 const REGULATOR: usize = 3;
 
 /// Node, user name and role.
-const ACCOUNTS: [(usize, &str, &str); 7] = [
+const ACCOUNTS: [(usize, &str, &str); 10] = [
     (B, "doctor", "physician"),
+    (B, "nurse", "nurse"),
     (B, "admin", "administrator"),
     (A, "desk", "registrar"),
     (A, "privacy", "privacy-officer"),
+    (A, "admin", "administrator"),
     (C, "doctor", "physician"),
+    (C, "nurse", "nurse"),
     (C, "admin", "administrator"),
     (REGULATOR, "regulator", "regulator"),
 ];
@@ -28,6 +34,7 @@ const ACCOUNTS: [(usize, &str, &str); 7] = [
 pub async fn prepare(federation: &Federation, root: &Path) -> anyhow::Result<()> {
     let patient = std::fs::read_to_string(root.join("phantom/shared_patient"))?.trim().to_owned();
     consent_again(federation, &patient).await?;
+    approve_encounter_access(federation).await?;
     println!("\nSign-ins:");
     for (index, name, role) in ACCOUNTS {
         let (member, password) = (&federation.members[index], random_password());
@@ -44,9 +51,29 @@ pub async fn prepare(federation: &Federation, root: &Path) -> anyhow::Result<()>
     }
     println!("\nA generated patient with studies at Hospitals A and B: {}", patient.trim_start_matches("resident:"));
     println!("  1. As doctor at hospital-b, enter that ID and open Hospital A's CT. The patient has consented.");
-    println!("  2. As doctor at hospital-c, try the same. It is refused, and the page asks for the patient's code.");
-    println!("  3. As desk at hospital-a, issue a code for Hospital C, and enter it there.");
-    println!("  4. As privacy at hospital-a, see who received which images.");
+    println!("  2. As doctor at hospital-c, open the same CT. There is no consent, so confirm the encounter.");
+    println!("  3. As desk at hospital-a, record an opt-out or hide the study, and see what the doctors get.");
+    println!("  4. As a doctor, use break-glass access, with the nurse as the second person.");
+    println!("  5. As privacy at hospital-a, review that case and see who received which images.");
+    println!("  6. As admin, propose a change to a policy, and approve it at another hospital.");
+    Ok(())
+}
+
+async fn approve_encounter_access(federation: &Federation) -> anyhow::Result<()> {
+    let draft = PolicyDraft {
+        name: "access-settings".into(),
+        site: None,
+        text: AccessSettings { encounter_access: true, ..AccessSettings::default() }.to_text(),
+        note: "Sample alliance agreement".into(),
+        replaces: None,
+        dry_run: false,
+    };
+    let proposed: PolicyOutcome = federation.call(B, "/policy/propose", &("demo", draft)).await?;
+    // The proposal is certified, but may not have reached this node.
+    let size = federation.status(B).await?.certified_size;
+    while federation.call::<_, u64>(A, "/certified", &(size - 1)).await? < size {}
+    let approved: PolicyOutcome = federation.call(A, "/policy/approve", &("demo", proposed.id)).await?;
+    anyhow::ensure!(approved.state == "in-force", "encounter access was not approved");
     Ok(())
 }
 
@@ -61,6 +88,14 @@ async fn consent_again(federation: &Federation, patient: &str) -> anyhow::Result
     let (to_site, purpose) = (federation.members[B].name.to_owned(), "treatment".to_owned());
     let call = ConsentCodeCall { id: id(), to_site: to_site.clone(), purpose: purpose.clone(), study: None, days: 30 };
     let code: ConsentCode = federation.call(A, "/consent/code", &call).await?;
-    let call = ConsentGrantCall { id: id(), to_site, purpose, study: None, patient_code: Some(code.code), days: 30 };
+    let call = ConsentGrantCall {
+        form: None,
+        id: id(),
+        to_site,
+        purpose,
+        study: None,
+        patient_code: Some(code.code),
+        days: 30,
+    };
     federation.call::<_, ConsentDone>(B, "/consent/grant", &call).await.map(drop)
 }

@@ -262,6 +262,7 @@ async fn refused(federation: &Federation, patient: &str, study: &HistoryStudy) -
 
 fn grant_call(patient: &str, patient_code: Option<String>) -> ConsentGrantCall {
     ConsentGrantCall {
+        form: None,
         study: None,
         id: patient.to_owned(),
         to_site: "hospital-b".into(),

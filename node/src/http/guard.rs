@@ -16,6 +16,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use crate::config::HttpConfig;
+use crate::oidc::{CALLBACK_PATH, START_PATH};
 
 const COMMON: [(HeaderName, &str); 4] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -92,6 +93,8 @@ fn is_foreign(request: &Request) -> bool {
     match text(request, "sec-fetch-site") {
         Some("cross-site" | "same-site") => !(is_page && text(request, "sec-fetch-mode") == Some("navigate")),
         Some(_) => false,
+        // The identity provider sends the browser here, and the sign-in's state protects the request.
+        None if is_page && [START_PATH, CALLBACK_PATH].contains(&request.uri().path()) => false,
         // A patient's page costs a lookup, so the bare browser opens only pages without a question.
         None => is_browser(request) && !is_from_our_page(request) && !(is_page && request.uri().query().is_none()),
     }
@@ -153,6 +156,7 @@ mod tests {
             ("/?id=resident:1", vec![browser], true),
             ("/?id=resident:1", vec![browser, theirs], true),
             ("/?id=resident:1", vec![browser, ours], false),
+            ("/api/v1/session/oidc/callback?state=1", vec![browser, theirs], false),
             ("/dicom-web/studies", vec![browser], true),
             ("/dicom-web/studies", vec![browser, ours], false),
             ("/dicom-web/studies", vec![browser, ("origin", "null"), ours], true),

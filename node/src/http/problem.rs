@@ -50,12 +50,21 @@ fn status_of(code: &str) -> StatusCode {
             StatusCode::UNAUTHORIZED
         }
         ("account", "locked") | ("keys", "budget_exhausted") => StatusCode::TOO_MANY_REQUESTS,
-        ("account", "name_taken") => StatusCode::CONFLICT,
+        ("account", "name_taken") | ("document", "outdated" | "not_active") | ("break_glass", "already_reviewed") => {
+            StatusCode::CONFLICT
+        }
+        ("policy", "lookup_denied")
+        | ("document", "observer" | "not_core" | "not_proposer" | "shared_node")
+        | ("encounter", "other_clinician" | "not_a_program")
+        | ("break_glass", "not_a_clinician" | "own_case" | "ended") => StatusCode::FORBIDDEN,
+        ("policy", "unloadable") | ("document", "pending") => StatusCode::SERVICE_UNAVAILABLE,
         (_, name) if name.ends_with("not_found") => StatusCode::NOT_FOUND,
         ("keys", "observer") => StatusCode::FORBIDDEN,
         ("storage", "disk_full" | "outbox_full") | ("keys", _) => StatusCode::SERVICE_UNAVAILABLE,
         ("storage" | "lookup", _) => StatusCode::INTERNAL_SERVER_ERROR,
-        ("disclosure", "transfer_failed" | "incomplete" | "holder_inactive") => StatusCode::BAD_GATEWAY,
+        ("disclosure", "transfer_failed" | "incomplete" | "holder_inactive" | "holder_unreachable") => {
+            StatusCode::BAD_GATEWAY
+        }
         _ => StatusCode::UNPROCESSABLE_ENTITY,
     }
 }
@@ -73,12 +82,26 @@ fn field_of(code: &str) -> Option<&'static str> {
         "input.invalid_user" | "account.name_taken" | "account.name_reserved" => "name",
         "consent.invalid_code" | "consent.code_revoked" | "account.code_required" | "account.wrong_code" => "code",
         "consent.invalid_days" | "account.invalid_days" => "days",
-        "account.password_length" | "account.password_guessable" => "password",
+        "account.password_length" | "account.password_guessable" | "account.external" => "password",
         "account.wrong_password" => "current_password",
         "account.role_required" | "account.own_access" => "roles",
         "account.invalid_display_name" => "display_name",
         "identity.invalid_birth_date" => "birth_date",
         "identity.invalid_sex" => "sex",
+        "consent.invalid_form" => "form",
+        "document.invalid_text" | "document.unchanged" => "text",
+        "document.invalid_note" | "break_glass.invalid_note" => "note",
+        "sensitivity.invalid_name" => "name",
+        "sensitivity.invalid_condition" => "description",
+        "sensitivity.no_effect" => "visibility",
+        "sensitivity.invalid_reason" | "break_glass.invalid_reason" => "reason",
+        "encounter.clinician_required" | "encounter.invalid_clinician" | "encounter.other_clinician" => "clinician",
+        "encounter.invalid_hours" => "hours",
+        "encounter.invalid_reference" => "reference",
+        "break_glass.no_authenticator" => "code",
+        "break_glass.wrong_second_person" | "break_glass.second_person_code" | "break_glass.invalid_second_person" => {
+            "second_person"
+        }
         _ => return None,
     })
 }
@@ -93,6 +116,10 @@ impl Problem {
             field: Some(field),
             ..Self::new(StatusCode::UNPROCESSABLE_ENTITY, "request.invalid_field", message.to_string())
         }
+    }
+
+    pub fn with_field(self, field: &'static str) -> Self {
+        Self { field: Some(field), ..self }
     }
 
     fn of_code(code: &'static str, message: String) -> Self {

@@ -28,6 +28,8 @@ use crate::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;
+/// Routes that take a file. They receive it themselves, after authentication and within their own bounds.
+const UPLOAD_PATHS: [&str; 3] = ["/api/v1/policy-proposals", "/api/v1/crosswalk", "/api/v1/crosswalk/preview"];
 /// Bytes of a request's head; hyper's own bound is some 400 KiB.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
@@ -132,12 +134,15 @@ fn cut_off_after(stream: &TcpStream, patience: Duration) -> std::io::Result<()> 
     socket.set_tcp_notsent_lowat(UNSENT_BYTES)
 }
 
-/// Takes the whole body before anything is done for the request.
+/// Takes the whole body before anything is done for the request, unless it is an upload.
 async fn whole_request(
     axum::extract::State(limits): axum::extract::State<Limits>,
     request: Request,
     next: Next,
 ) -> Response {
+    if UPLOAD_PATHS.contains(&request.uri().path()) {
+        return next.run(request).await;
+    }
     let (head, body) = request.into_parts();
     match tokio::time::timeout(limits.request_patience, to_bytes(body, BODY_BYTES_MAX)).await {
         Ok(Ok(body)) => next.run(Request::from_parts(head, Body::from(body))).await,

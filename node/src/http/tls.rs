@@ -18,7 +18,7 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(&bytes).to_vec())
 }
 
-fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+pub fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let pem = read(path)?;
     let chain = CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>()?;
     ensure!(!chain.is_empty(), "no certificate in PEM format found; convert a DER or PFX file with openssl");

@@ -7,6 +7,7 @@
 //! - [`membership`], [`rotation`], [`convictions`]: commands about the federation's nodes
 //! - [`status`], [`web`]: what the node shows of all this
 
+pub mod activation;
 pub mod audit;
 mod batch_ends;
 pub mod convictions;
@@ -128,8 +129,8 @@ pub fn open_ledger(home: &Home, genesis: Genesis) -> anyhow::Result<Replica> {
         .map_err(|error| audit::with_way_back(home, federation, error.is_damage(), error))
 }
 
-/// The newest protocol version that this program supports. There is no second one yet, so tests let a development build
-/// claim the next; a release build never does.
+/// The newest protocol version that this program supports. Tests let a development build claim the next one; a release
+/// build never does.
 fn known_protocol() -> u32 {
     let stands_in = cfg!(debug_assertions) && std::env::var_os("TESSERA_TEST_NEXT_PROTOCOL").is_some();
     kernel::gates::PROTOCOL_VERSION + u32::from(stands_in)
@@ -162,7 +163,7 @@ impl Member {
         });
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
         Ok(Arc::new(Self {
-            operations: Operations::new(site.clone(), archive.clone())?,
+            operations: Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?,
             ledger_waits: Mutex::default(),
             certificates_fail: AtomicBool::new(false),
             arriving: Mutex::default(),

@@ -18,8 +18,9 @@ use tessera_federation::net::{
 };
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::retrieve::Outcome;
-use tessera_federation::retrieve::wire::v1::StopCode;
+use tessera_federation::retrieve::wire::v1::{RefusalCode, StopCode};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+use tessera_federation::wire::v2::SiteReply;
 use tokio::sync::mpsc;
 
 use super::membership;
@@ -172,11 +173,23 @@ pub async fn start(
         relay: member.config.peer.carried(),
     };
     let (net, events) = Net::start(config).await?;
-    member.network.set_peers(Peers { net })?;
+    member.network.set_peers(Peers { net: net.clone() })?;
     membership::admit(member).await?;
     let (host, transfers) = (Arc::new(Host::new(member.clone())), &member.transfers);
     let server = Server::new(transfers.identity.clone(), host, transfers.changes.subscribe());
-    Ok(answer(member.clone(), events, inputs, server))
+    let (site, member) = (member.site.clone(), member.clone());
+    let answer_site = move |from, request| {
+        let (site, runtime) = (site.clone(), tokio::runtime::Handle::current());
+        // It reads the catalogue and evaluates rules for each of a patient's studies.
+        let answering = tokio::task::spawn_blocking(move || runtime.block_on(site.access.offers.answer(from, request)));
+        async { answering.await.unwrap_or(SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }) }
+    };
+    Ok(async move {
+        tokio::select! {
+            () = answer(member, events, inputs, server) => {}
+            ended = net.answer_sites(answer_site) => tracing::error!(?ended, "stopped answering other sites"),
+        }
+    })
 }
 
 async fn answer(

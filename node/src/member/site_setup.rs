@@ -9,7 +9,7 @@ use tessera_federation::blind::SealingKey;
 use tessera_federation::outbox::Outbox;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::DomainGenesis;
-use tessera_policy::{Level, Rules};
+use tessera_policy::{Level, NEUTRAL_LEVEL, Rules};
 use tessera_site::store::Store;
 use tessera_site::{LocalSite, Ports, Site, SiteConfig, SiteSetup, clock};
 
@@ -37,7 +37,8 @@ pub fn open(
         role,
         sealing: Arc::new(SealingKey::from_seed(&secrets.sealing)),
         domain: DomainGenesis::from_bytes(&replica.genesis().domain)?,
-        rules: Arc::new(rules(archive.config())?),
+        rules: Arc::new(Rules::federation_default()?),
+        local_rules: local_rules(archive.config())?.map(Arc::new),
         replica: replica.clone(),
         catalogue: archive.catalogue().clone(),
         clock: clock::load(&store, replica, boot_id(), clocks().wall)?,
@@ -69,8 +70,9 @@ fn site_config(config: &Config) -> SiteConfig {
     }
 }
 
-fn rules(config: &Config) -> anyhow::Result<Rules> {
-    let Some(path) = &config.policy.site_rules else { return Ok(Rules::federation_default()?) };
+/// `None` also for a file that says that it has no rules.
+fn local_rules(config: &Config) -> anyhow::Result<Option<Rules>> {
+    let Some(path) = &config.policy.site_rules else { return Ok(None) };
     let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
-    Ok(Rules::parse(&[(Level::Federation, tessera_policy::FEDERATION_DEFAULT), (Level::Site, &text)])?)
+    Ok((text.trim() != NEUTRAL_LEVEL).then(|| Rules::parse(&[(Level::Site, &text)])).transpose()?)
 }

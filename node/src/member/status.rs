@@ -6,7 +6,7 @@
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::machine;
-use tessera_federation::wire::v1;
+use tessera_federation::wire::v2;
 use tessera_site::catalogue::{self, Totals, copies};
 
 use super::core::CoreHandle;
@@ -70,6 +70,7 @@ impl Member {
     ) -> anyhow::Result<Vec<String>> {
         let mut warnings = self.operations.clock_warnings();
         warnings.extend(self.standing_sentence()?);
+        warnings.extend(crate::accounts_marker::warning(self));
         let aside = totals.variants + totals.quarantined;
         if aside > 0 {
             warnings.push(format!(
@@ -97,6 +98,7 @@ impl Member {
         warnings.extend(aside::warnings(&**self.archive.engine(), &self.config.dicom)?);
         warnings.extend(self.operations.rejection_warning()?);
         warnings.extend(self.operations.identity_warning()?);
+        warnings.extend(self.operations.access_warnings()?);
         warnings.extend(missed::warnings(&**self.archive.engine())?);
         warnings.extend(flags::warnings(&**self.archive.engine(), &self.config.dicom, now_ms())?);
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);
@@ -157,7 +159,7 @@ impl Member {
         let counts = machine::counts(self.replica.view())?;
         Ok(counts
             .into_iter()
-            .map(|(kind, count)| (v1::kind_name(kind).unwrap_or("kernel").to_owned(), count))
+            .map(|(kind, count)| (v2::kind_name(kind).unwrap_or("kernel").to_owned(), count))
             .collect())
     }
 }

@@ -220,5 +220,5 @@ pub fn patient(number: u32) -> String {
 /// A 30-day grant to hospital B for treatment, without a code.
 pub fn grant_call(number: u32) -> ConsentGrantCall {
     let (to_site, purpose) = (NAMES[B].into(), "treatment".into());
-    ConsentGrantCall { id: patient(number), to_site, purpose, study: None, patient_code: None, days: 30 }
+    ConsentGrantCall { form: None, id: patient(number), to_site, purpose, study: None, patient_code: None, days: 30 }
 }

@@ -12,13 +12,14 @@ use tessera_site::catalogue::{StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::Member;
-use crate::api;
 use crate::archive::access::{Access, Federated};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 use crate::http::auth::{Authenticator, Gate};
 use crate::http::{Limits, router, serve, tls};
+use crate::oidc::Oidc;
 use crate::operations::Operations;
+use crate::{accounts_marker, api};
 
 struct Web {
     member: Arc<Member>,
@@ -70,9 +71,12 @@ pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
     let config = &member.config.http;
     let Some(listen) = config.listen else { return Ok(()) };
     let tls = tls::acceptor(config, member.home.root())?;
+    let oidc = member.config.oidc.as_ref().map(|oidc| Oidc::open(oidc, &member.config.site, member.home.root()));
+    let oidc = oidc.transpose()?.map(Arc::new);
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[http] listen {listen}"))?;
-    let authenticator = Arc::new(Authenticator::new(member.site.clone(), config));
-    match (authenticator.has_accounts(), config.is_exposed()) {
+    let authenticator = Arc::new(Authenticator::new(member.site.clone(), &member.config, &member.home));
+    match (authenticator.has_accounts() || oidc.is_some(), config.is_exposed()) {
+        _ if authenticator.has_lost_accounts() => tracing::warn!("{}", accounts_marker::ACCOUNTS_LOST),
         (true, _) => {}
         (false, true) => {
             tracing::warn!("HTTP refuses all requests for data until `tessera user add` creates an account")
@@ -81,7 +85,7 @@ pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
     }
     let web = Web { member: member.clone(), operations: member.operations.clone() };
     let gate = Gate::new(Access::new(member.archive.clone(), Arc::new(web)), Some(authenticator.clone()));
-    let api = api::router(api::Backend { member: member.clone(), authenticator }, &gate)?;
+    let api = api::router(api::Backend { member: member.clone(), authenticator, oidc }, &gate)?;
     tokio::spawn(serve(listener, router(&gate, api, config.viewer.clone()), Limits::default(), tls));
     Ok(())
 }

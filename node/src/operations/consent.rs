@@ -7,10 +7,12 @@ use tessera_policy::{ConsentId, Grantee, PurposeScope, StudyScope, Uid};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consent::{
     AccessAfterLifting, BlockingDenial, ConsentEntry, ConsentState, Effect, GrantConsent, GrantScope, IssueCode,
-    NoDenial, RevokeConsent, Revoked, Submitted,
+    NoDenial, OptedOut, RevokeConsent, Revoked, Submitted,
 };
 
+use super::policy::site_named;
 use super::{Operations, joined, parse_purpose, time_text};
+use crate::control::access::OptOut;
 use crate::control::wire::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
@@ -98,12 +100,32 @@ impl Operations {
     pub async fn grant(&self, call: ConsentGrantCall) -> anyhow::Result<ConsentDone> {
         let scope = scope(&call.to_site, &call.purpose, call.study.as_deref(), call.days)?;
         let patient = self.patient(&call.id);
-        let request = GrantConsent { patient: patient.clone(), scope, code: call.patient_code };
-        let granted = self.site.consent.consents.grant(&self.caller(""), request).await;
-        let granted = granted.map_err(|error| self.failed(error))?;
-        let detail = format!("{} to {} for {}", granted.consent, call.to_site, call.purpose);
+        let (consents, caller) = (&self.site.consent.consents, self.caller(""));
+        let granted = self.answer(match &call.form {
+            Some(form) => consents.record_form(&caller, &patient, scope, form).await,
+            None => {
+                consents.grant(&caller, GrantConsent { patient: patient.clone(), scope, code: call.patient_code }).await
+            }
+        })?;
+        let form = call.form.map(|form| format!(", signed form {}", form.trim())).unwrap_or_default();
+        let detail = format!("{} to {} for {}{form}", granted.consent, call.to_site, call.purpose);
         self.record("", Action::ConsentGranted, Concerning::Patient(patient), detail).await;
         Ok(done(granted.consent, &granted))
+    }
+
+    pub async fn opt_out(&self, user: &str, call: OptOut) -> anyhow::Result<ConsentDone> {
+        let (patient, against) = (self.patient(&call.patient), site_named(call.site.as_deref())?);
+        let OptedOut { denial, others, is_local } =
+            self.answer(self.site.consent.consents.opt_out(&self.caller(user), &patient, against).await)?;
+        let detail = format!("{} against {}", denial.consent, call.site.as_deref().unwrap_or("all sites"));
+        self.record(user, Action::OptedOut, Concerning::Patient(patient), detail).await;
+        let undone = is_local.then(|| {
+            "other hospitals do not know this patient ID, so the opt-out may not cover their studies. Record it again \
+             with the patient's resident ID or passport number"
+                .to_owned()
+        });
+        let other_denials = others.iter().map(ToString::to_string).collect();
+        Ok(ConsentDone { undone: Vec::from_iter(undone), other_denials, ..done(denial.consent, &denial) })
     }
 
     pub async fn revoke(&self, call: ConsentRevokeCall) -> anyhow::Result<ConsentDone> {

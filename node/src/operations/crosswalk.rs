@@ -1,10 +1,14 @@
-//! `tessera crosswalk`.
+//! Loads crosswalk rows for `tessera crosswalk` and for uploads.
 
+use tessera_policy::{CrosswalkRowError, Defect};
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::identity::{Contradiction, CrosswalkReport, LoadCrosswalk, RowWarning};
+use tessera_site::features::identity::{Contradiction, CrosswalkReport, IdentityError, LoadCrosswalk, RowWarning};
+use tessera_site::{InputError, SiteError};
 
 use super::{Operations, joined};
 use crate::control::wire::{CrosswalkCall, CrosswalkDone};
+use crate::crosswalk::upload::Rows;
+use crate::crosswalk::{Cause, Class, Report};
 
 /// Texts or rows, each with its line number.
 type Lines<T> = Vec<(u64, T)>;
@@ -28,17 +32,39 @@ fn csv_records(text: &str) -> (Lines<Vec<String>>, Lines<String>) {
     (records, unreadable)
 }
 
-fn contradiction_text(contradiction: &Contradiction) -> String {
+fn contradiction_cause(contradiction: &Contradiction) -> Cause {
     match contradiction {
         Contradiction::OwnNumber(fields) => {
-            format!("the row contradicts its own ID number in {}", joined(fields, " and "))
+            let text = format!("the row contradicts its own ID number in {}", joined(fields, " and "));
+            Cause::new("crosswalk.contradicts_number", text).in_columns(fields)
         }
         Contradiction::Images { fields, study, more } => {
             let more = if *more > 0 { format!(" and {more} more") } else { String::new() };
-            let fields = joined(fields, " and ");
-            format!("the row contradicts the images in {fields} (study {study}{more}), which are not linked")
+            let names = joined(fields, " and ");
+            let text = format!("the row contradicts the images in {names} (study {study}{more}), which are not linked");
+            Cause::new("crosswalk.contradicts_images", text).in_columns(fields).with_value(study)
         }
     }
+}
+
+/// The site's code, or a finer one where the remedies differ.
+fn refusal_code(error: &SiteError) -> &'static str {
+    match error {
+        SiteError::Identity(IdentityError::RowDefective(defect)) => match defect {
+            Defect::Placeholder => "crosswalk.placeholder",
+            Defect::Rounded => "crosswalk.rounded",
+            Defect::ScientificNotation => "crosswalk.scientific_notation",
+            Defect::Malformed(..) => "crosswalk.malformed_number",
+            _ => error.code(),
+        },
+        SiteError::Input(InputError::InvalidRow(CrosswalkRowError::Placeholder)) => "crosswalk.placeholder_patient_id",
+        _ => error.code(),
+    }
+}
+
+fn counts(report: &CrosswalkReport) -> CrosswalkDone {
+    let CrosswalkReport { new, usable, without_studies, linked_patients, removed, .. } = *report;
+    CrosswalkDone { new, usable, without_studies, linked_patients, removed, ..CrosswalkDone::default() }
 }
 
 fn worded<T>(lines: &Lines<T>, text: impl Fn(&T) -> String) -> Lines<String> {
@@ -65,36 +91,75 @@ impl Operations {
         Ok(done)
     }
 
-    /// Everything but the number of rows.
-    pub(super) fn crosswalk_done(&self, report: &CrosswalkReport) -> CrosswalkDone {
-        CrosswalkDone {
-            rows: 0,
-            new: report.new,
-            usable: report.usable,
-            without_studies: report.without_studies,
-            refused: worded(&report.refused, |error| self.describe(error)),
-            contradicted: worded(&report.contradicted, contradiction_text),
-            doubtful: worded(&report.warnings, |warning| self.row_warning_text(warning)),
-            linked_patients: report.linked_patients,
-            removed: report.removed,
+    /// Applies an uploaded file part by part. Unless it is a dry run, it is audited once, even if it stops halfway.
+    pub async fn upload_crosswalk(&self, rows: Rows, remove: bool, dry_run: bool) -> anyhow::Result<Report> {
+        let (Rows { parts, refused: mut report }, mut failure) = (rows, None);
+        for part in parts {
+            let count = part.len() as u64;
+            let rows = part.into_iter().map(|line| (line.line, line.fields.into())).collect();
+            match self.site.identity.crosswalk.load(&self.caller(""), LoadCrosswalk { rows, remove, dry_run }).await {
+                Ok(loaded) => self.add_part(&mut report, count, &loaded),
+                Err(error) => {
+                    failure = Some(self.failed(error));
+                    break;
+                }
+            }
+        }
+        if !dry_run {
+            let CrosswalkDone { new, removed, .. } = report.totals;
+            let source = if failure.is_some() { "upload, stopped by an error" } else { "upload" };
+            let detail = format!("{new} rows added, {removed} removed ({source})");
+            self.record("", Action::CrosswalkChanged, Concerning::Nobody, detail).await;
+        }
+        failure.map_or(Ok(report), Err)
+    }
+
+    fn add_part(&self, report: &mut Report, rows: u64, part: &CrosswalkReport) {
+        report.totals.add(&CrosswalkDone { rows, ..counts(part) });
+        for (line, error) in &part.refused {
+            report.record(*line, Class::Refused, Cause::new(refusal_code(error), self.describe(error)));
+        }
+        for (line, contradiction) in &part.contradicted {
+            report.record(*line, Class::Contradicted, contradiction_cause(contradiction));
+        }
+        for (line, warning) in &part.warnings {
+            report.record(*line, Class::Warning, self.warning_cause(warning));
         }
     }
 
-    fn row_warning_text(&self, warning: &RowWarning) -> String {
+    /// Everything but the number of rows.
+    pub(super) fn crosswalk_done(&self, report: &CrosswalkReport) -> CrosswalkDone {
+        CrosswalkDone {
+            refused: worded(&report.refused, |error| self.describe(error)),
+            contradicted: worded(&report.contradicted, |contradiction| contradiction_cause(contradiction).text),
+            doubtful: worded(&report.warnings, |warning| self.warning_cause(warning).text),
+            ..counts(report)
+        }
+    }
+
+    fn warning_cause(&self, warning: &RowWarning) -> Cause {
         match warning {
-            RowWarning::LostZeros { written, known } => format!(
-                "patient ID {written} is unknown here, but {known} is known. If a spreadsheet removed leading zeros, \
-                 export the column as text"
-            ),
-            RowWarning::UnknownIssuer { written, own } => {
-                format!("the issuer {written} is not this site's ({own}), and no study here has it")
+            RowWarning::LostZeros { written, known } => {
+                let text = format!(
+                    "patient ID {written} is unknown here, but {known} is known. If a spreadsheet removed leading \
+                     zeros, export the column as text"
+                );
+                Cause::new("crosswalk.lost_zeros", text).with_value(known)
             }
-            RowWarning::OtherIssuer { written, known } => format!(
-                "this patient ID is unknown under the issuer {written}, but known under {known}. If the file's patient \
-                 IDs are that issuer's, use --issuer {known}"
-            ),
+            RowWarning::UnknownIssuer { written, own } => {
+                let text = format!("the issuer {written} is not this site's ({own}), and no study here has it");
+                Cause::new("crosswalk.unknown_issuer", text).with_value(written)
+            }
+            RowWarning::OtherIssuer { written, known } => {
+                let text = format!(
+                    "this patient ID is unknown under the issuer {written}, but known under {known}. If the file's \
+                     patient IDs are that issuer's, use --issuer {known}"
+                );
+                Cause::new("crosswalk.other_issuer", text).with_value(known)
+            }
             RowWarning::LinksDeferred(error) => {
-                format!("the rows are stored; their links will be updated later: {}", self.describe(error))
+                let text = format!("the rows are stored; their links will be updated later: {}", self.describe(error));
+                Cause::new("crosswalk.links_deferred", text)
             }
         }
     }

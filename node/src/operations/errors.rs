@@ -6,6 +6,8 @@ use tessera_policy::Defect;
 use tessera_site::features::consent::{BlockingDenial, ConsentError};
 use tessera_site::features::contracts::ContractError;
 use tessera_site::features::disclosure::DisclosureError;
+use tessera_site::features::encounters::EncounterError;
+use tessera_site::features::governance::DocumentError;
 use tessera_site::features::identity::IdentityError;
 use tessera_site::features::registration::RegistrationError;
 use tessera_site::patient_keys::KeyError;
@@ -55,6 +57,11 @@ fn remedy(error: &SiteError) -> &'static str {
         SiteError::Contract(ContractError::UnknownParty(_)) => ": `tessera status` lists site IDs in brackets",
         SiteError::Contract(ContractError::OfflineTooLong) => " (--hours 336)",
         SiteError::Contract(ContractError::Pending) => "; `tessera contract list` shows its progress",
+        SiteError::Document(DocumentError::NotActive) => {
+            ": upgrade its nodes, and run `tessera protocol 2` at the core"
+        }
+        SiteError::Document(DocumentError::Pending | DocumentError::ProposalNotFound(_)) => " (`tessera policy list`)",
+        SiteError::Encounter(EncounterError::InvalidClinician(_)) => "; `tessera user list` shows the accounts",
         _ => "",
     }
 }
@@ -103,6 +110,10 @@ impl Operations {
         self.refusal(&error).map_or_else(|| Failure { text: self.describe(&error), error }.into(), anyhow::Error::new)
     }
 
+    pub(super) fn answer<T>(&self, result: tessera_site::Result<T>) -> anyhow::Result<T> {
+        result.map_err(|error| self.failed(error))
+    }
+
     pub(super) fn describe(&self, error: &SiteError) -> String {
         match error {
             SiteError::Keys(KeyError::BudgetExhausted { resets_at, retry_in_ms, .. }) => format!(
@@ -118,6 +129,9 @@ impl Operations {
             SiteError::Disclosure(DisclosureError::TransferFailed { holder, failure }) => {
                 let kept = ". The study is not shown; the data verified so far is kept";
                 format!("{}: {failure}{}", self.site_name(holder), if failure.is_holders_fault() { kept } else { "" })
+            }
+            SiteError::Disclosure(DisclosureError::HolderUnreachable { holder, why }) => {
+                format!("{} cannot be reached, or runs an older release: {why}", self.site_name(holder))
             }
             SiteError::Disclosure(DisclosureError::Incomplete { holder, missing, received }) => {
                 incomplete(&self.site_name(holder), missing, *received)
@@ -148,6 +162,9 @@ impl Operations {
                      hospital"
                 );
                 here("the holder was not contacted", with_advice(vec![reason], denials))
+            }
+            DisclosureError::OptedOut { denials } => {
+                here("the holder was not contacted", with_advice(vec![error.to_string()], denials))
             }
             DisclosureError::AccessEnded(why) => {
                 here("the study was fetched, but access has since ended", vec![why.to_string()])

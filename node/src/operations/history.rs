@@ -4,6 +4,7 @@ use tessera_consensus::UnixMillis;
 use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
 use tessera_site::features::identity::Hint;
 
+use super::sensitivity::mark_names;
 use super::{Operations, joined, time_text};
 use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy, LookupShown, LookupsCall, LookupsDone};
 use crate::member::rfc3339;
@@ -77,6 +78,8 @@ impl Operations {
             missing: history.gaps.iter().map(|gap| self.gap_text(gap)).collect(),
             names_disagree: history.names_disagree,
             hints: history.hints.iter().map(hint_text).collect(),
+            encounter_access: history.has_encounter_access,
+            encounter: history.encounter.map(Into::into),
         })
     }
 
@@ -106,6 +109,8 @@ impl Operations {
             record: entry.record.to_string(),
             patient_name: images.patient_name,
             description: images.study_description,
+            visibility: entry.class.visibility.to_string(),
+            marks: mark_names(&entry.class),
             ..HistoryStudy::default()
         };
         if let Some(path) = entry.reached_by {

@@ -4,20 +4,26 @@
 //! people. Nothing here decides anything.
 
 mod archive;
+mod break_glass;
 mod consent;
 mod contracts;
 mod crosswalk;
+mod encounters;
 mod errors;
 mod history;
 mod identity;
+mod policy;
 mod registration;
 mod retrieval;
+mod sensitivity;
 #[cfg(test)]
 mod tests;
 mod users;
 mod warnings;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::str::FromStr;
 use std::sync::{Arc, Mutex};
 
 use anyhow::anyhow;
@@ -33,12 +39,14 @@ use crate::control::wire::Progress;
 use crate::member::rfc3339;
 
 pub use errors::{Failure, InvalidField};
-pub use users::role_name;
+pub use policy::policies_used;
+pub use users::{parse_roles, parse_title, role_name};
 
 #[derive(Clone)]
 pub struct Operations {
     site: Arc<Site>,
     archive: Arc<Archive>,
+    sensitivity_copy: PathBuf,
     /// The role of users who have not signed in. If none is configured, they count as unattended programs.
     role: Role,
     /// If set, every call is this caller's, whatever user it names.
@@ -55,6 +63,10 @@ fn parse_purpose(text: &str) -> anyhow::Result<Purpose> {
     text.parse().map_err(|_| anyhow!("unknown purpose {text}"))
 }
 
+fn parse_field<T: FromStr<Err: ToString>>(field: &'static str, text: &str) -> Result<T, InvalidField> {
+    text.trim().parse().map_err(|error| InvalidField::new(field, error))
+}
+
 fn time_text(time: Option<UnixMillis>) -> Option<String> {
     time.map(|time| rfc3339(time.0))
 }
@@ -64,11 +76,12 @@ fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> S
 }
 
 impl Operations {
-    pub fn new(site: Arc<Site>, archive: Arc<Archive>) -> anyhow::Result<Arc<Self>> {
+    pub fn new(site: Arc<Site>, archive: Arc<Archive>, sensitivity_copy: PathBuf) -> anyhow::Result<Arc<Self>> {
         Ok(Arc::new(Self {
             role: users_role(archive.config())?,
             site,
             archive,
+            sensitivity_copy,
             signed_in: None,
             fetching: Arc::default(),
         }))

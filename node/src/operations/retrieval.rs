@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use tessera_policy::{Identifier, Purpose, Uid};
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::disclosure::FetchStudy;
+use tessera_site::features::disclosure::{FetchStudy, Fetched};
 
-use super::{Operations, parse_purpose};
+use super::{Operations, parse_field, parse_purpose};
 use crate::archive::export::export;
+use crate::control::access::{OfferedStudy, RestrictedQuery};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, Progress};
 
@@ -67,17 +69,8 @@ impl Operations {
         let running = Running { table: self.fetching.clone(), study: request.study.clone() };
         let progress = self.report_to(running.observer(reporter));
         let fetched = self.site.disclosure.retrieval.fetch(&caller, &request, progress, guard).await;
-        let fetched = match fetched {
-            Ok(fetched) => fetched,
-            Err(error) => {
-                let detail = format!("{} for {}: {}", request.study, request.purpose, error.code());
-                self.record(&caller.user, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
-                return Err(self.failed(error));
-            }
-        };
+        let fetched = self.audited(&caller.user, &request, fetched).await?;
         let about = Concerning::Copy(fetched.copy.clone(), request.study.clone());
-        let detail = format!("from {} for {}", fetched.copy.holder, request.purpose);
-        self.record(&caller.user, Action::Fetch, about.clone(), detail).await;
         let mut done = FetchDone {
             study: request.study,
             holder: self.site_name(&fetched.copy.holder),
@@ -94,5 +87,45 @@ impl Operations {
             done.files = tokio::task::spawn_blocking(move || export(&archive, &fetched.copy, &directory)).await??;
         }
         Ok(done)
+    }
+
+    async fn audited(
+        &self,
+        user: &str,
+        request: &FetchStudy,
+        fetched: tessera_site::Result<Fetched>,
+    ) -> anyhow::Result<Fetched> {
+        let (action, about, detail) = match &fetched {
+            Ok(Fetched { copy, .. }) => {
+                let about = Concerning::Copy(copy.clone(), request.study.clone());
+                (Action::Fetch, about, format!("from {} for {}", copy.holder, request.purpose))
+            }
+            Err(error) => {
+                let detail = format!("{} for {}: {}", request.study, request.purpose, error.code());
+                (Action::FetchFailed, Concerning::Patient(request.patient.clone()), detail)
+            }
+        };
+        self.record(user, action, about, detail).await;
+        self.answer(fetched)
+    }
+
+    /// Fetches a study that the holder offered in one of the caller's break-glass cases.
+    pub async fn fetch_in_emergency(&self, case: &str, study: &str) -> anyhow::Result<()> {
+        let (caller, study) = (self.caller(""), parse_field::<Uid>("study", study)?.to_string());
+        let found = self.answer(self.site.access.break_glass.active_case(&caller, case))?;
+        let patient = found.patient.first().map(Identifier::reveal_command_form).unwrap_or_default();
+        let guard = self.archive.catalogue().lock_study(&study).await;
+        let running = Running { table: self.fetching.clone(), study: study.clone() };
+        let progress = self.report_to(running.observer(Reporter::silent()));
+        let fetched = self.site.access.break_glass.fetch(&caller, case, progress, &guard).await;
+        let request = FetchStudy { patient, study, purpose: Purpose::Emergency, holder: None };
+        self.audited(&caller.user, &request, fetched).await.map(drop)
+    }
+
+    pub async fn restricted_studies(&self, user: &str, query: RestrictedQuery) -> anyhow::Result<Vec<OfferedStudy>> {
+        let (holder, purpose) = (parse_field("holder", &query.holder)?, parse_field("purpose", &query.purpose)?);
+        let (caller, patient) = (self.caller(user), self.patient(&query.patient));
+        let offered = self.site.disclosure.retrieval.restricted_studies(&caller, &patient, holder, purpose).await;
+        Ok(self.answer(offered)?.into_iter().map(Into::into).collect())
     }
 }

@@ -22,7 +22,7 @@ pub fn role_name(role: Role) -> &'static str {
     if role == Role::LegalOfficer { PRIVACY_OFFICER } else { role.as_str() }
 }
 
-fn parse_roles(names: &[String]) -> Result<BTreeSet<Role>, InvalidField> {
+pub fn parse_roles(names: &[String]) -> Result<BTreeSet<Role>, InvalidField> {
     let parse = |text: &String| {
         let name = text.trim().to_lowercase();
         assignable_roles().find(|role| [role.as_str(), role_name(*role)].contains(&name.as_str())).ok_or_else(|| {
@@ -35,7 +35,7 @@ fn parse_roles(names: &[String]) -> Result<BTreeSet<Role>, InvalidField> {
     names.iter().map(parse).collect()
 }
 
-fn parse_title(text: &str) -> Result<Option<Title>, InvalidField> {
+pub fn parse_title(text: &str) -> Result<Option<Title>, InvalidField> {
     match text.trim().to_lowercase().as_str() {
         "" | "none" => Ok(None),
         name => name.parse().map(Some).map_err(|_| {
@@ -53,7 +53,7 @@ fn role_names(roles: &BTreeSet<Role>) -> Vec<String> {
 }
 
 impl From<Account> for User {
-    fn from(Account { principal, display_name, is_disabled, is_locked, has_totp }: Account) -> Self {
+    fn from(Account { principal, display_name, is_disabled, is_locked, has_totp, is_external }: Account) -> Self {
         Self {
             roles: role_names(&principal.roles),
             site: principal.site.to_string(),
@@ -63,6 +63,7 @@ impl From<Account> for User {
             disabled: is_disabled,
             locked: is_locked,
             has_totp,
+            external: is_external,
         }
     }
 }

@@ -24,6 +24,10 @@ impl Driver {
                 services.evaluate(from, number, request);
                 None
             }
+            (Some(services), Message::Call { call, method: crate::services::SITE_METHOD, body }) => {
+                services.answer_site(from, call, &body);
+                None
+            }
             (Some(services), message) => services.peers.take_reply(message),
         }
     }

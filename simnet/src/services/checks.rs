@@ -1,12 +1,16 @@
 //! What must hold of a site. Its ledger records are read with the patients' true keys, and compared with what its
 //! workload did and what it reported as done.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 
+use tessera_consensus::UnixMillis;
 use tessera_consensus::kernel::erasure;
 use tessera_federation::history::{self, FoundStudy, History};
 use tessera_federation::machine::{self, rejections};
 use tessera_federation::outbox::Settled;
+use tessera_federation::wire::v1::{BREAK_GLASS, BreakGlassPublic, VERSION};
+use tessera_federation::wire::{Format, v2};
 use tessera_site::catalogue;
 use tessera_site::catalogue::copies::{self, CopyState};
 use tessera_site::submission::{CommandContext, OutcomeHandler};
@@ -65,6 +69,9 @@ impl OutcomeHandler for OutcomeCheck {
             (Err(rejection), _) if REPEATED.contains(&rejection) => {
                 self.world.journal.event("command rejected as a conflict or repeat", &[&self.host.bytes()]);
             }
+            // The proposal was enacted or overtaken first.
+            (Err(rejections::DOCUMENT_CHANGED | rejections::NO_SUCH_RECORD), _)
+                if matches!(settled.kind, v2::DOCUMENT | v2::DOCUMENT_VOTE) => {}
             (Err(rejection), _) => {
                 let (kind, why) = (settled.kind.0, rejections::sentence(rejection));
                 self.world
@@ -77,7 +84,7 @@ impl OutcomeHandler for OutcomeCheck {
 }
 
 impl Services {
-    fn breach(&self, promise: Promise, what: String) {
+    pub(super) fn breach(&self, promise: Promise, what: String) {
         self.world.journal.breach(promise, format!("{}: {what}", self.host));
     }
 
@@ -98,6 +105,7 @@ impl Services {
         let receipts = site.disclosure.receipts.waiting()?.into_iter().map(|receipt| receipt.disclosure);
         let left = [
             ("workload steps", self.world.plan.commands.saturating_sub(self.steps_done()?) as usize),
+            ("errands of staff", usize::from(self.is_staff_at_work.load(Ordering::SeqCst))),
             ("operator tasks", self.open_tasks()?.len()),
             ("unregistered studies", catalogue::receiving(site.base.catalogue.view(), usize::MAX)?.len()),
             ("pending commands", site.pending_commands()? as usize),
@@ -156,6 +164,7 @@ impl Services {
             self.breach(Promise::NothingLost, "reports studies lost in a restore, and was never restored".into());
         }
         self.check_promises()?;
+        self.check_policy()?;
         self.check_copies()
     }
 
@@ -238,6 +247,16 @@ impl Services {
                     machine::consent(state, id)?.is_none_or(|record| record.revoked.is_some()),
                     Promise::RevocationBites,
                 ),
+                Promised::BreakGlass(id) => {
+                    let (site, at) = (self.caller().site, UnixMillis(0));
+                    let notice =
+                        BreakGlassPublic { version: VERSION, break_glass: *id, holder: site.clone(), site, at };
+                    let node = self.site.base.ledger.node();
+                    (
+                        machine::applied_at(state, &node, BREAK_GLASS, &notice.to_bytes())?.is_some(),
+                        Promise::NothingLost,
+                    )
+                }
                 Promised::Disclosure(id) => (machine::disclosure(state, id)?.is_some(), Promise::NothingLost),
             };
             if !is_kept {
@@ -256,7 +275,7 @@ impl Services {
             let door =
                 Door { patient: patient_of(self.world.plan.size, study), holder: study.host, requester: self.host };
             let is_closed = self.world.truth.is_closed_in(door, base.ledger.replica().certified_size());
-            match self.site.disclosure.copies.why_closed(copy, None)? {
+            match self.site.disclosure.copies.why_closed_to(&self.caller(), copy, None)? {
                 Some(_) => self.world.journal.event("working copy closed", &[&self.host.bytes()]),
                 None if is_closed => {
                     self.breach(Promise::RevocationBites, format!("still shows its copy of {study:?}"))

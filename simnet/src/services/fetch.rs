@@ -18,7 +18,7 @@ impl Services {
                 Ok(fetched) => fetched,
                 Err(SiteError::Disclosure(DisclosureError::Refused { code, .. })) => Fetched::Refused(code),
                 // The holder must refuse too, without relying on the requester's own check.
-                Err(SiteError::Disclosure(DisclosureError::RevokedHere { .. })) => {
+                Err(SiteError::Disclosure(DisclosureError::RevokedHere { .. } | DisclosureError::OptedOut { .. })) => {
                     this.world.journal.event("fetch refused by the requester", &[&this.host.bytes()]);
                     return this.mailbox.post(Request::DishonestFetch { order, answer });
                 }

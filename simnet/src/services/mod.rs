@@ -3,12 +3,15 @@
 //! - `runtime`, `peers`, `archive`: the site's ports on simulated time, links and disks
 //! - `workload`: what modalities and operators do at the hospital
 //! - `desk`, `fetch`: what patients and physicians ask for
+//! - `access`, `access_checks`: policy changes, encounters and break-glass, and what must hold of them
 //! - `witness`: what the run has seen from outside the nodes
 //! - `checks`: what must hold of a site while it runs and at the end
 //!
 //! The services run as async tasks. The node's [`Driver`](crate::driver::Driver) carries the retrieval sessions, and the
 //! tasks reach it through [`Request`]s.
 
+mod access;
+mod access_checks;
 mod archive;
 mod checks;
 mod desk;
@@ -20,6 +23,7 @@ mod witness;
 mod workload;
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures::channel::{mpsc, oneshot};
@@ -39,6 +43,7 @@ use tessera_site::{Caller, LocalSite, Ports, Site, SiteConfig, SiteError, SiteSe
 use tessera_storage::engine::{Batch, Table, Ticket};
 
 pub(crate) use archive::store_copy;
+pub(crate) use peers::SITE_METHOD;
 pub(crate) use witness::{Promised, Witness, patient_of};
 pub(crate) use workload::steps_done;
 
@@ -145,6 +150,7 @@ pub(crate) struct Services {
     runtime: Arc<runtime::SimulatedRuntime>,
     world: Arc<Surroundings>,
     health: Arc<DiskHealth>,
+    is_staff_at_work: AtomicBool,
 }
 
 fn site_config(identity: &Identity) -> SiteConfig {
@@ -189,6 +195,7 @@ impl Services {
             sealing: witness.sealing_key(host),
             domain: peers.believed_domain(),
             rules: world.rules.clone(),
+            local_rules: None,
             replica: replica.clone(),
             catalogue,
             store,
@@ -213,12 +220,13 @@ impl Services {
             runtime,
             world,
             health: health.clone(),
+            is_staff_at_work: AtomicBool::new(true),
         });
-        services.start_tasks(rng);
+        services.start_tasks(rng, stream(services.world.plan.seed, &format!("staff of {host}, run {run}")));
         Ok(services)
     }
 
-    fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng) {
+    fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng, staff_rng: ChaCha8Rng) {
         self.site.ledger_advanced();
         self.site.start();
         self.spawn(|this| async move {
@@ -226,6 +234,12 @@ impl Services {
             this.mailbox.post(Request::Failed(Promise::NothingLost, failure.to_string()));
         });
         self.spawn(|this| this.run_workload(rng));
+        self.spawn(|this| async move {
+            if !this.site.base.ledger.is_observer() {
+                this.clone().run_staff(staff_rng).await;
+            }
+            this.is_staff_at_work.store(false, Ordering::SeqCst);
+        });
     }
 
     /// Starts a task that ends with the process.

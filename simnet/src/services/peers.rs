@@ -18,6 +18,7 @@ use tessera_federation::blind::{OprfKeys, YearSeeds, found_oprf};
 use tessera_federation::outbox::{Settled, SubmitOutcome};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, HpkeSealed};
+use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::Site;
 use tessera_site::ports::{PeerError, PeerReply, Peers};
 use tessera_site::submission::CommandContext;
@@ -34,8 +35,10 @@ use crate::runtime::{NodeRuntime, lock};
 
 /// Shorter than libp2p's, because a simulated link loses whole messages that TCP would retransmit.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// Marks the call number of a [`Message::Answer`] that carries a [`BlindAnswer`] instead of a Raft reply.
+/// Marks the call number of a [`Message::Answer`] that carries a reply to the site instead of one to Raft.
 const BLIND_ANSWER: u64 = 1 << 63;
+/// The method of a [`Message::Call`] that carries a [`SiteRequest`].
+pub(crate) const SITE_METHOD: u8 = u8::MAX;
 /// A freshness limit that no run reaches.
 const TEN_YEARS_MS: u64 = 3_650 * super::DAY_MS;
 
@@ -202,6 +205,19 @@ impl Peers for SimulatedPeers {
         unsupported()
     }
 
+    fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply> {
+        Box::pin(async move {
+            let call =
+                |number| Message::Call { call: number | BLIND_ANSWER, method: SITE_METHOD, body: request.to_bytes() };
+            match self.request(self.host_of(&node), call).await? {
+                Message::Answer { result: Ok(bytes), .. } => {
+                    SiteReply::from_bytes(&bytes).map_err(|error| PeerError(error.to_string()))
+                }
+                _ => Err(PeerError("the connection broke".into())),
+            }
+        })
+    }
+
     fn report_fault(&self, node: NodeId, what: &dyn Display) {
         let (peer, truth, journal) = (self.host_of(&node), &self.world.truth, &self.world.journal);
         if truth.forgers().contains(&peer) {
@@ -213,6 +229,15 @@ impl Peers for SimulatedPeers {
 }
 
 impl Services {
+    /// Has the site answer another site's request.
+    pub fn answer_site(self: &Arc<Self>, from: Host, call: u64, body: &[u8]) {
+        let request = SiteRequest::from_bytes(body).expect("the site's own request");
+        self.spawn(|this| async move {
+            let reply = this.site.access.offers.answer(this.world.founding.identity(from).node, request).await;
+            this.world.network.send(this.host, from, &Message::Answer { call, result: Ok(reply.to_bytes()) });
+        });
+    }
+
     /// Has the site answer another node's blinded lookup.
     pub fn evaluate(self: &Arc<Self>, from: Host, number: u64, request: BlindRequest) {
         self.spawn(|this| async move {

@@ -47,6 +47,7 @@ pub(crate) enum Promised {
     Consent(ConsentId),
     Revocation(ConsentId),
     Disclosure(DisclosureId),
+    BreakGlass(tessera_federation::BreakGlassId),
 }
 
 /// What one site has reported as done. A restore from backup voids it.

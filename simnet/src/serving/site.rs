@@ -11,6 +11,7 @@ use tessera_federation::retrieve::wire::v1::{RetrievalRequest, Seen, SignedRecei
 use tessera_federation::retrieve::{Allowed, Facts, HolderInput, HolderView, NewDisclosure, RequesterRecord, Ruling};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::Manifest;
+use tessera_policy::Role;
 use tessera_site::features::disclosure::Holder;
 use tessera_site::store::{Prefix, VAULT};
 
@@ -114,11 +115,18 @@ impl Driver {
             is_member: self.is_member(served.peer).unwrap_or(true),
             is_unlinked: self.is_unlinked(patient_of(self.founding.size, study)),
         };
+        // The patient's consent does not decide a radiologist's request alone, so it has its own checks.
+        let is_staff = request.user.role() == Role::Radiologist;
+        served.is_staff = is_staff;
+        let door = Door { patient: patient_of(self.founding.size, study), holder: self.host, requester: served.peer };
         self.ask_site(session, served, Some(before), move |services| async move {
             let ruling = services.site.disclosure.holder.rule(&request).await.unwrap_or_else(|error| {
                 services.judge(&error);
                 Holder::undecided()
             });
+            if is_staff && matches!(ruling, Ruling::Allow(_)) {
+                services.check_allowed(&request, door, before.certified).unwrap_or_else(|error| services.judge(&error));
+            }
             let mutated =
                 mutation.filter(|it| *it == Mutation::ShowWithdrawn).and_then(|_| allow_withdrawn(&services, &request));
             HolderInput::Decided(mutated.unwrap_or(ruling))
@@ -178,6 +186,9 @@ impl Driver {
         let shown =
             StudyMatter { patient, record: *record, salt: allowed.salt, first: study.number, revision: *revision };
         served.shown = Some((study, shown));
+        if served.is_staff {
+            return;
+        }
         let present = self.present();
         if present.age_ms.is_some_and(|age_ms| age_ms > present.limit_ms) {
             self.journal.event("opened by a contract's limit alone", &[&self.host.bytes()]);

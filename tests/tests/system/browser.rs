@@ -4,6 +4,10 @@
 //! code. The browser's requests are all recorded; one that leaves the node's origin fails the test, whichever it is.
 //! `TESSERA_SHOTS=FOLDER` keeps the pictures: somebody should look at them when a page changes.
 
+mod access;
+mod desk;
+mod oidc;
+
 use std::collections::BTreeMap;
 use std::process::Command;
 

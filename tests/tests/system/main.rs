@@ -1,5 +1,6 @@
 //! Black-box tests of the built program, in one binary so that they share one link.
 
+mod access;
 mod alliance;
 mod browser;
 mod charset;
@@ -11,6 +12,7 @@ mod core_log;
 mod corrections;
 mod crashes;
 mod crosswalk_files;
+mod crosswalk_upload;
 mod crowds;
 mod damage;
 mod dicom_input;
@@ -24,6 +26,7 @@ mod identity;
 mod joining;
 mod keeping;
 mod linters;
+mod lost_accounts;
 mod membership;
 mod network;
 mod partition;

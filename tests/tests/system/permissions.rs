@@ -16,25 +16,38 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 9] = [
-    (PUBLIC, "GET /session, POST /session"),
+const API: [(&str, &str); 13] = [
+    (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
-    (IMAGES, "POST /fetches, GET /fetches/{study}"),
+    (IMAGES, "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies"),
+    ("physician radiologist registrar token", "POST /encounters, POST /encounters/search, DELETE /encounters/{id}"),
+    (
+        "physician radiologist",
+        "GET /break-glass, POST /break-glass, POST /break-glass/{id}/lookup, POST /break-glass/{id}/fetches",
+    ),
+    (
+        "registrar privacy-officer administrator",
+        "POST /studies/search, POST /studies/classification, POST /studies/explanation",
+    ),
+    ("privacy-officer administrator regulator", "GET /policies, POST /policies/text"),
     (CONSENTS, "POST /consents/search, POST /consents"),
     (
         "registrar",
         "POST /consent-codes, POST /consents/attestations, POST /consents/{id}/revocation, GET /identity/issues, \
-         GET /identity/decisions, POST /identity/decisions",
+         GET /identity/decisions, POST /identity/decisions, POST /crosswalk/preview, POST /crosswalk, \
+         POST /consents/forms, POST /consents/opt-outs",
     ),
     (
         "administrator",
         "GET /status, GET /members, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
-         GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}",
+         GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
+         POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}",
     ),
     (
         AUDIT,
         "POST /audit/search, POST /audit/export, POST /audit/verification, POST /disclosures/search, \
-         POST /disclosures/export",
+         POST /disclosures/export, GET /sensitivity-rules, POST /sensitivity-rules, \
+         DELETE /sensitivity-rules/{name}, GET /break-glass-reviews, POST /break-glass-reviews/{id}",
     ),
     ("regulator administrator", "GET /statistics"),
     (

@@ -1,11 +1,17 @@
 //! The workflows, one module for each feature.
 
 pub mod accounts;
+pub mod activity;
 pub mod audit;
+pub mod break_glass;
 pub mod consent;
 pub mod contracts;
 pub mod disclosure;
+pub mod encounters;
+pub mod governance;
 pub mod history;
 pub mod identity;
+pub mod policy;
 pub mod registration;
+pub mod sensitivity;
 pub mod statistics;

@@ -13,7 +13,7 @@ use crate::ports::Transfers;
 pub struct Changes {
     /// Grows with every announcement.
     pub announcements: u64,
-    /// Changes with every consent, revocation, amendment, erasure and local decision.
+    /// Changes with every consent, revocation, amendment, erasure, governed document and local decision.
     pub access: u64,
 }
 
@@ -51,7 +51,10 @@ impl AccessChanges {
         // Counting and publishing under one lock keeps an older count from overwriting a newer one.
         let mut counts = lock(&self.counts);
         let count = |kind| machine::count(self.ledger.state(), kind).unwrap_or_default();
-        let in_ledger: u64 = [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum();
+        // A document takes effect only when it is certified, so that counts as a second change.
+        let enacted = machine::documents::enactments(self.ledger.state()).unwrap_or_default();
+        let documents = enacted.map_or(0, |(count, last)| 2 * count - u64::from(!self.ledger.is_certified(last)));
+        let in_ledger = documents + [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum::<u64>();
         counts.local += local;
         counts.published =
             Changes { announcements: counts.published.announcements + 1, access: in_ledger + counts.local };

@@ -28,6 +28,10 @@ impl Ledger {
         Ok(seats.into_iter().map(|seat| seat.node).filter(|node| *node != self.node).collect())
     }
 
+    pub fn is_core(&self) -> Result<bool> {
+        Ok(kernel::core(self.state())?.seats.iter().any(|seat| seat.node == self.node))
+    }
+
     /// The active node that represents a site.
     pub fn node_of(&self, site: &SiteId) -> Result<Option<NodeRecord>> {
         let represents = |node: &NodeRecord| node.join.join.sites.iter().any(|declared| declared.id == *site);

@@ -4,14 +4,17 @@ mod changes;
 mod directory;
 mod pruned;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use event_listener::{Event, EventListener};
+use tessera_consensus::kernel::{gates, membership};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::{Leaf, Role};
 use tessera_consensus::{LedgerIndex, LedgerSize, NodeId, UnixMillis};
 use tessera_federation::retrieve::wire::v1::Seen;
 use tessera_federation::wire::v1::DomainGenesis;
+use tessera_federation::wire::v2;
 use tessera_storage::engine::View;
 
 pub use changes::{AccessChanges, Changes};
@@ -35,6 +38,7 @@ pub struct Ledger {
     role: Role,
     domain: DomainGenesis,
     progress: Mutex<Progress>,
+    has_protocol_2: AtomicBool,
     advanced: Event,
     grew: Event,
 }
@@ -42,7 +46,16 @@ pub struct Ledger {
 impl Ledger {
     pub(crate) fn new(replica: Arc<Replica>, node: NodeId, role: Role, domain: DomainGenesis) -> Self {
         let progress = Mutex::new(Progress { size: replica.size().0, ..Progress::default() });
-        Self { replica, node, role, domain, progress, advanced: Event::new(), grew: Event::new() }
+        Self {
+            replica,
+            node,
+            role,
+            domain,
+            progress,
+            has_protocol_2: AtomicBool::new(false),
+            advanced: Event::new(),
+            grew: Event::new(),
+        }
     }
 
     pub fn replica(&self) -> &Arc<Replica> {
@@ -117,6 +130,15 @@ impl Ledger {
 
     pub fn is_certified(&self, index: LedgerIndex) -> bool {
         self.replica.certified_size().contains(index)
+    }
+
+    /// Whether protocol 2's commands may be written: its activation is certified, so no recovery can undo it.
+    pub fn has_protocol_2(&self) -> Result<bool> {
+        // The state does not say which membership change activated it, so the newest one must be certified once.
+        let is_active = self.has_protocol_2.load(Ordering::Relaxed)
+            || (gates::protocol(self.state())? >= v2::PROTOCOL
+                && membership::changed_at(self.state())?.is_some_and(|index| self.is_certified(index)));
+        Ok(self.has_protocol_2.fetch_or(is_active, Ordering::Relaxed) || is_active)
     }
 
     /// The time of the newest certificate.

@@ -1,5 +1,6 @@
 //! The site as a whole: its services, and the workers that run in the background.
 
+mod access_wiring;
 mod wiring;
 
 use std::sync::Arc;
@@ -12,17 +13,18 @@ use tessera_federation::outbox::Outbox;
 use tessera_federation::wire::v1::DomainGenesis;
 use tessera_policy::Rules;
 
-pub use wiring::{
-    Base, ConsentServices, DisclosureServices, IdentityServices, LookupServices, RegistrationServices, UserServices,
-};
+pub use access_wiring::{AccessServices, DisclosureServices};
+pub use wiring::{Base, ConsentServices, IdentityServices, LookupServices, RegistrationServices, UserServices};
 
 use crate::catalogue::Catalogue;
 use crate::clock::{Clock, SharedClock};
+use crate::features::activity::Activity;
 use crate::features::contracts::Contracts;
 use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
+use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
 use crate::ports::{Images, Peers, Runtime, Transfers};
 use crate::store::Store;
@@ -45,7 +47,10 @@ pub struct SiteSetup {
     pub role: Role,
     pub sealing: Arc<SealingKey>,
     pub domain: DomainGenesis,
+    /// The built-in federation rule base, parsed.
     pub rules: Arc<Rules>,
+    /// The operator's own rules, which must allow a request as well.
+    pub local_rules: Option<Arc<Rules>>,
     pub replica: Arc<Replica>,
     pub catalogue: Arc<Catalogue>,
     pub store: Arc<Store>,
@@ -65,6 +70,8 @@ pub struct Site {
     pub consent: ConsentServices,
     pub disclosure: DisclosureServices,
     pub users: UserServices,
+    pub access: AccessServices,
+    pub activity: Arc<Activity>,
     pub history: Arc<History>,
     pub contracts: Arc<Contracts>,
     pub statistics: Arc<Statistics>,
@@ -84,9 +91,14 @@ impl Site {
         let registration = RegistrationServices::new(&base, &identity, &registrations);
         let lookups = LookupServices::new(&base, &identity, &registrations);
         let consent = ConsentServices::new(&base, &identity, &lookups);
-        let disclosure = DisclosureServices::new(&base, setup.rules, &identity, &registrations, &lookups, &consent);
+        let disclosure = DisclosureServices::new(&base, &identity, &registrations, &lookups, &consent);
         let users = UserServices::open(&base, &identity, &lookups, &disclosure)?;
+        let access = AccessServices::new(&base, &identity, &disclosure, &users);
+        let activity = Arc::new(Activity::open(store.clone(), ledger.clone(), ports.runtime.clone())?);
         let history = Arc::new(History {
+            classifier: base.classifier.clone(),
+            encounters: base.encounters.clone(),
+            policy: base.policy.clone(),
             config: config.clone(),
             persons: lookups.persons.clone(),
             input: identity.input.clone(),
@@ -126,6 +138,8 @@ impl Site {
             consent,
             disclosure,
             users,
+            access,
+            activity,
             history,
             contracts,
             statistics,
@@ -141,9 +155,12 @@ impl Site {
         supervisor.spawn_critical("outbox", self.submitter.clone().run());
         supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
-        match self.base.ledger.is_observer() {
-            true => supervisor.spawn("statistics", &self.statistics, Statistics::run),
-            false => supervisor.spawn("registrar", &self.registration.registrar, Registrar::run),
+        if self.base.ledger.is_observer() {
+            supervisor.spawn("statistics", &self.statistics, Statistics::run);
+            supervisor.spawn("activity", &self.activity, Activity::run);
+        } else {
+            supervisor.spawn("registrar", &self.registration.registrar, Registrar::run);
+            supervisor.spawn("sensitivity scan", &self.access.sensitivity, Sensitivity::run_scan);
         }
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
         supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);

@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
-use tessera_policy::Rules;
-
-use super::{Ports, SiteSetup};
+use super::{DisclosureServices, Ports, SiteSetup};
 use crate::catalogue::Catalogue;
 use crate::clock::Clock;
 use crate::features::accounts::{Accounts, SignIn, Tokens};
 use crate::features::audit::Audit;
+use crate::features::break_glass::Cases;
 use crate::features::consent::{Codes, ConsentRecords, Consents, Deadlines, Recorder};
-use crate::features::disclosure::{Authoriser, CopyOrigins, Holder, Receipts, Retrieval, WorkingCopies};
+use crate::features::encounters::EncounterBook;
+use crate::features::governance::Documents;
 use crate::features::history::{LookupLog, Persons, UnreadableRecords};
 use crate::features::identity::{CrosswalkLoader, Identities, IdentityReview, Links, PatientInput, Reconciler};
+use crate::features::policy::{LookupGate, Policy};
 use crate::features::registration::{Erasure, Registrar, Registrations, RestoreCheck};
+use crate::features::sensitivity::Classifier;
 use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
 use crate::patient_keys::{KeyEvaluator, PatientKeys};
 use crate::store::Store;
@@ -32,6 +34,11 @@ pub struct Base {
     pub commands: Arc<Commands>,
     pub evaluator: Arc<KeyEvaluator>,
     pub keys: Arc<PatientKeys>,
+    pub documents: Arc<Documents>,
+    pub policy: Arc<Policy>,
+    pub classifier: Arc<Classifier>,
+    pub encounters: Arc<EncounterBook>,
+    pub cases: Arc<Cases>,
     pub ports: Ports,
 }
 
@@ -67,7 +74,37 @@ impl Base {
             runtime: ports.runtime.clone(),
             cooldowns: Default::default(),
         });
-        Ok(Self { config, catalogue, store, clock, ledger, changes, pruned, commands, evaluator, keys, ports })
+        let documents =
+            Arc::new(Documents { commands: commands.clone(), ledger: ledger.clone(), runtime: ports.runtime.clone() });
+        let policy = Arc::new(Policy {
+            documents: documents.clone(),
+            default_rules: setup.rules.clone(),
+            local_rules: setup.local_rules.clone(),
+            loaded: Default::default(),
+        });
+        let classifier = Arc::new(Classifier {
+            catalogue: catalogue.clone(),
+            store: store.clone(),
+            cached_rules: Default::default(),
+        });
+        Ok(Self {
+            encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
+            cases: Arc::new(Cases { store: store.clone(), clock: clock.clone(), updating: Default::default() }),
+            config,
+            catalogue,
+            store,
+            clock,
+            ledger,
+            changes,
+            pruned,
+            commands,
+            evaluator,
+            keys,
+            documents,
+            policy,
+            classifier,
+            ports,
+        })
     }
 }
 
@@ -158,6 +195,7 @@ impl RegistrationServices {
             config: base.config.clone(),
             registrations: registrations.clone(),
             restore: restore.clone(),
+            classifier: base.classifier.clone(),
             identities: identity.identities.clone(),
             links: identity.links.clone(),
             keys: base.keys.clone(),
@@ -202,7 +240,16 @@ impl LookupServices {
             appended: Default::default(),
         });
         let unreadable = Arc::new(UnreadableRecords::default());
+        let gate = LookupGate {
+            policy: base.policy.clone(),
+            encounters: base.encounters.clone(),
+            input: identity.input.clone(),
+            log: log.clone(),
+            ledger: base.ledger.clone(),
+            clock: base.clock.clone(),
+        };
         let persons = Arc::new(Persons {
+            gate,
             config: base.config.clone(),
             input: identity.input.clone(),
             identities: identity.identities.clone(),
@@ -269,89 +316,6 @@ impl ConsentServices {
             granting: Default::default(),
         });
         Self { records, deadlines, recorder, codes, consents }
-    }
-}
-
-pub struct DisclosureServices {
-    pub authoriser: Arc<Authoriser>,
-    pub holder: Arc<Holder>,
-    pub receipts: Arc<Receipts>,
-    pub origins: Arc<CopyOrigins>,
-    pub copies: Arc<WorkingCopies>,
-    pub retrieval: Arc<Retrieval>,
-}
-
-impl DisclosureServices {
-    pub(super) fn new(
-        base: &Base,
-        rules: Arc<Rules>,
-        identity: &IdentityServices,
-        registrations: &Arc<Registrations>,
-        lookups: &LookupServices,
-        consent: &ConsentServices,
-    ) -> Self {
-        let authoriser = Arc::new(Authoriser {
-            config: base.config.clone(),
-            rules,
-            identities: identity.identities.clone(),
-            links: identity.links.clone(),
-            registrations: registrations.clone(),
-            consents: consent.records.clone(),
-            codes: consent.codes.clone(),
-            keys: base.keys.clone(),
-            unreadable: lookups.unreadable.clone(),
-            catalogue: base.catalogue.clone(),
-            ledger: base.ledger.clone(),
-            clock: base.clock.clone(),
-        });
-        let holder = Arc::new(Holder {
-            authoriser: authoriser.clone(),
-            registrations: registrations.clone(),
-            commands: base.commands.clone(),
-            catalogue: base.catalogue.clone(),
-            store: base.store.clone(),
-            ledger: base.ledger.clone(),
-            clock: base.clock.clone(),
-            runtime: base.ports.runtime.clone(),
-        });
-        let receipts = Arc::new(Receipts {
-            commands: base.commands.clone(),
-            store: base.store.clone(),
-            ledger: base.ledger.clone(),
-            runtime: base.ports.runtime.clone(),
-            added: Default::default(),
-        });
-        let origins = Arc::new(CopyOrigins { config: base.config.clone(), store: base.store.clone() });
-        let copies = Arc::new(WorkingCopies {
-            origins: origins.clone(),
-            config: base.config.clone(),
-            consents: consent.records.clone(),
-            identities: identity.identities.clone(),
-            keys: base.keys.clone(),
-            catalogue: base.catalogue.clone(),
-            store: base.store.clone(),
-            ledger: base.ledger.clone(),
-            pruned: base.pruned.clone(),
-            changes: base.changes.clone(),
-            clock: base.clock.clone(),
-            images: base.ports.images.clone(),
-            runtime: base.ports.runtime.clone(),
-            cache: Default::default(),
-            fetched: Default::default(),
-        });
-        let retrieval = Arc::new(Retrieval {
-            config: base.config.clone(),
-            input: identity.input.clone(),
-            persons: lookups.persons.clone(),
-            copies: copies.clone(),
-            receipts: receipts.clone(),
-            ledger: base.ledger.clone(),
-            clock: base.clock.clone(),
-            peers: base.ports.peers.clone(),
-            transfers: base.ports.transfers.clone(),
-            runtime: base.ports.runtime.clone(),
-        });
-        Self { authoriser, holder, receipts, origins, copies, retrieval }
     }
 }
 

@@ -53,6 +53,10 @@ pub enum Prefix {
     CopyKeys = 30,
     /// Working copy: the patient and the sites that it was fetched for.
     CopyOrigins = 31,
+    /// Working copy: the users that it is limited to.
+    CopyViewers = 32,
+    /// Identifier: the patient's working copies that no ledger record names.
+    UnregisteredCopies = 33,
     /// Study UID: why the ledger rejected its registration.
     RejectedRegistrations = 40,
     /// Two identifiers: a link to resubmit after a tag conflict.
@@ -77,6 +81,26 @@ pub enum Prefix {
     Accounts = 60,
     /// A token's hash: the token.
     Tokens = 61,
+    /// Issuer and subject at an identity provider: the account's user name in lower case.
+    ExternalAccounts = 62,
+    /// Site: its rules for sensitive studies.
+    SensitivityRules = 70,
+    /// Study UID: its class as it was set by hand.
+    SensitivityOverrides = 71,
+    /// How far the stored studies were checked against changed rules.
+    SensitivityScan = 72,
+    /// Study UID: its visibility in the ledger, unless that is open.
+    PublishedVisibility = 73,
+    /// Study UID: the tags of its records, while they are being erased to conceal it.
+    Concealments = 74,
+    /// Encounter: itself, until it is closed or has expired.
+    Encounters = 75,
+    /// Break-glass case: itself, until it is reviewed.
+    UnreviewedCases = 76,
+    /// Break-glass case: itself, with its review.
+    ReviewedCases = 77,
+    /// A retrieval session's challenge: the rules and document versions that allowed its disclosure.
+    DisclosureGrounds = 78,
 }
 
 impl Prefix {
@@ -98,6 +122,10 @@ impl Prefix {
             | Self::Statistics
             | Self::CopyKeys
             | Self::CopyOrigins
+            | Self::CopyViewers
+            | Self::UnregisteredCopies
+            | Self::PublishedVisibility
+            | Self::Concealments
             | Self::RejectedRegistrations
             | Self::LinkRetries
             | Self::PendingUnlinks
@@ -118,7 +146,15 @@ impl Prefix {
             | Self::FormerIdentifiers
             | Self::SamePerson
             | Self::IdentityReview
+            | Self::SensitivityRules
+            | Self::SensitivityOverrides
+            | Self::SensitivityScan
+            | Self::Encounters
+            | Self::UnreviewedCases
+            | Self::ReviewedCases
+            | Self::DisclosureGrounds
             | Self::Accounts
+            | Self::ExternalAccounts
             | Self::Tokens => false,
         }
     }

@@ -56,7 +56,11 @@ impl Commands {
 
     /// Queues one command and waits until it is durable.
     pub async fn enqueue_durably(&self, draft: Draft, change: Batch) -> Result<()> {
-        self.store.durable(self.enqueue(vec![draft], change)?).await
+        self.enqueue_all_durably(vec![draft], change).await
+    }
+
+    pub async fn enqueue_all_durably(&self, drafts: Vec<Draft>, change: Batch) -> Result<()> {
+        self.store.durable(self.enqueue(drafts, change)?).await
     }
 
     /// Completes after the next outcomes have been reported to the services.

@@ -118,11 +118,11 @@ fn try_population(seed: u64) -> (usize, usize) {
         let resident = format!("{}:{}", KINDS.choose(rng).expect("some"), people[*owner].resident);
         let local = node.identity.identities.resolve(&study_of(image.clone())).expect("resolved").local;
         for typed in [resident, local.reveal_command_form()] {
-            world.grant(A, &ok(input.for_consent(&typed)));
+            world.grant(A, &ok(input.for_consent(&node.caller(), &typed)));
         }
     }
     for junk in JUNK.map(|junk| format!("resident:{junk}")) {
-        assert!(ready(input.for_consent(&junk)).is_err(), "{junk}");
+        assert!(ready(input.for_consent(&node.caller(), &junk)).is_err(), "{junk}");
         world.grant(A, &identifier(&junk));
     }
 

@@ -3,8 +3,8 @@ import { InputNumber, Select } from 'antd';
 import { useText } from '../i18n';
 import { Field } from './form';
 
-/** The purposes for which a clinician opens images. */
-export const CARE_PURPOSES = ['treatment', 'recognition', 'consultation', 'emergency'];
+/** The purposes for which a clinician opens images. Emergencies go through break-glass. */
+export const CARE_PURPOSES = ['treatment', 'recognition', 'consultation'];
 export const DEFAULT_TERMS = { purpose: 'treatment', days: 30 };
 
 export const DaysField = () => <Field name="days" label="days" required><InputNumber min={1} precision={0} /></Field>;

@@ -10,7 +10,9 @@ export function Explanation({ error }: { error: unknown }) {
   const { t, explain } = useText();
   const problem = problemOf(error);
   const text = explain(problem);
-  const hasDetails = text !== problem.message && !/^(account|auth)\./.test(problem.code);
+  // The compiler's message is what the author needs.
+  if (problem.code === 'document.invalid_text') return <div>{text}<pre className="source">{problem.message}</pre></div>;
+  const hasDetails = text !== problem.message && !/^(account|auth|break_glass)\./.test(problem.code);
   return (
     <div>
       {text}

@@ -1,8 +1,8 @@
 // Forms that call the API. An error appears at its field, and what was typed stays.
 import { useMutation } from '@tanstack/react-query';
 import { Button, Form, type FormItemProps, Modal } from 'antd';
-import { createContext, type ReactNode, useContext, useId } from 'react';
-import { problemOf } from '../api/client';
+import { createContext, type ReactNode, useContext, useEffect, useId } from 'react';
+import { problemOf, type Schema } from '../api/client';
 import { type TextKey, useText } from '../i18n';
 import { Explanation, Failure } from './feedback';
 
@@ -12,31 +12,43 @@ interface FormProps<Values> {
   action: (values: Values) => Promise<unknown>;
   submit: TextKey;
   initial?: Partial<Values>;
+  /** The field that an error belongs to, where the form's names differ from the API's. */
+  fieldOf?: (problem: Schema['Problem']) => string | null | undefined;
+  danger?: boolean;
+  onChange?: (changed: Partial<Values>) => unknown;
   onCancel?: () => void;
   children: ReactNode;
 }
 
-export function ActionForm<Values extends object>({ action, submit, initial, onCancel, children }: FormProps<Values>) {
+export function ActionForm<Values extends object>(props: FormProps<Values>) {
+  const { action, submit, initial, fieldOf = problem => problem.field, danger, onChange, onCancel, children } = props;
   const { t } = useText();
   const [form] = Form.useForm<Values>();
   const { mutate, reset, error, isPending } = useMutation({ mutationFn: action });
-  const field = error && problemOf(error).field;
+  const field = error && fieldOf(problemOf(error));
   const atField = field && field in form.getFieldsValue() ? { field, error } : null;
+  useEffect(() => {
+    if (atField) form.scrollToField(atField.field);
+  }, [error]);
   return (
     <Form
       form={form}
       name={useId()}
       layout="vertical"
       autoComplete="off"
+      scrollToFirstError
       initialValues={initial}
       onFinish={values => isPending || mutate(values)}
-      onValuesChange={() => error && reset()}
+      onValuesChange={changed => {
+        if (error) reset();
+        onChange?.(changed);
+      }}
     >
       <FieldError value={atField}>{children}</FieldError>
       <div className="stack">
         {!atField && <Failure error={error} />}
         <div className="row">
-          <Button type="primary" htmlType="submit" loading={isPending}>{t(submit)}</Button>
+          <Button type="primary" danger={danger} htmlType="submit" loading={isPending}>{t(submit)}</Button>
           {onCancel && <Button onClick={onCancel}>{t('cancel')}</Button>}
         </div>
       </div>
@@ -44,25 +56,40 @@ export function ActionForm<Values extends object>({ action, submit, initial, onC
   );
 }
 
-/** `name` is the API's name for the field. */
-export function Field({ label, required, ...item }: Omit<FormItemProps, 'label'> & { name: string; label?: TextKey }) {
+interface FieldProps extends Omit<FormItemProps, 'label'> {
+  /** The API's name for the field. */
+  name: string;
+  label?: TextKey;
+  /** A label that is already translated. */
+  caption?: string;
+}
+
+export function Field({ label, caption, required, ...item }: FieldProps) {
   const { t } = useText();
   const failed = useContext(FieldError);
   const status: FormItemProps =
     failed && failed.field === item.name ? { validateStatus: 'error', help: <Explanation error={failed.error} /> } : {};
   const rules = [...(required ? [{ required }] : []), ...(item.rules ?? [])];
-  return <Form.Item {...item} {...status} label={label && t(label)} rules={rules} />;
+  return <Form.Item {...item} {...status} label={label ? t(label) : caption} rules={rules} />;
+}
+
+interface DialogProps {
+  title: string;
+  width?: number;
+  rootClassName?: string;
+  onClose: () => void;
+  children: ReactNode;
 }
 
 /** Only its close button and Cancel dismiss it, so a stray click or key loses nothing. */
-export function Dialog({ title, onClose, children }: { title: string; onClose: () => void; children: ReactNode }) {
+export function Dialog({ onClose, children, ...modal }: DialogProps) {
   return (
-    <Modal open title={title} footer={null} mask={{ closable: false }} keyboard={false} onCancel={onClose}>
+    <Modal open {...modal} footer={null} mask={{ closable: false }} keyboard={false} onCancel={onClose}>
       {children}
     </Modal>
   );
 }
 
-export function FormDialog<Values extends object>(props: FormProps<Values> & { title: string; onCancel: () => void }) {
-  return <Dialog title={props.title} onClose={props.onCancel}><ActionForm {...props} /></Dialog>;
+export function FormDialog<Values extends object>(props: FormProps<Values> & { title: string; width?: number; onCancel: () => void }) {
+  return <Dialog title={props.title} width={props.width} onClose={props.onCancel}><ActionForm {...props} /></Dialog>;
 }

@@ -13,7 +13,13 @@ let searches = 0;
 
 export const newSearch = (text: string): Search => ({ text, id: ++searches });
 
-export function SearchBox({ label, onSearch }: { label: TextKey; onSearch: (search?: Search) => void }) {
+interface Props {
+  label: TextKey;
+  onSearch: (search?: Search) => void;
+  onType?: (text: string) => void;
+}
+
+export function SearchBox({ label, onSearch, onType }: Props) {
   const { t } = useText();
   return (
     <Input.Search
@@ -24,6 +30,7 @@ export function SearchBox({ label, onSearch }: { label: TextKey; onSearch: (sear
       aria-label={t(label)}
       placeholder={t(label)}
       enterButton={t('search')}
+      onChange={event => onType?.(halfWidth(event.target.value))}
       onSearch={text => onSearch(text.trim() ? newSearch(halfWidth(text)) : undefined)}
     />
   );

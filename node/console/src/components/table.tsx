@@ -7,7 +7,7 @@ import { Failure, Notice } from './feedback';
 
 export type Column<Row> = [title: TextKey, cell: (row: Row) => ReactNode];
 
-type Props<Row> = { columns: Column<Row>[] } & Pick<TableProps<Row>, 'rowSelection' | 'loading' | 'pagination'>;
+type Props<Row> = { columns: Column<Row>[] } & Pick<TableProps<Row>, 'rowSelection' | 'rowClassName' | 'loading' | 'pagination'>;
 
 export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[]; keyOf?: (row: Row) => string }) {
   const { t } = useText();

@@ -1,13 +1,40 @@
 // Sentences for the API's error codes. `area.*` covers the rest of an area; other codes show the server's message.
 import type { Entry } from '.';
+import { ACCESS_ERRORS } from './access_errors';
+import { CROSSWALK_ERRORS } from './crosswalk';
 
 export const ERRORS = {
+  ...CROSSWALK_ERRORS,
   'console.unreachable': ['Cannot reach the server. Check the network and retry.', '无法连接服务器，请检查网络后重试。'],
   'auth.required': ['Sign in, then retry.', '请登录后重试。'],
   'auth.forbidden': ['Your roles do not allow this. Ask an administrator.', '您没有此操作的权限，请联系管理员。'],
   'auth.csrf': ['Your session has changed. Retry.', '登录状态已变化，请重试。'],
+  'oidc.denied': ['The sign-in was cancelled or refused at the sign-in service.', '登录已取消，或被统一身份认证系统拒绝。'],
+  'oidc.invalid_response': [
+    "The sign-in service's answer could not be verified. Retry, or ask an administrator to check the node's log.",
+    '无法验证统一身份认证系统的响应。请重试，或请管理员查看节点日志。',
+  ],
+  'oidc.invalid_state': [
+    'This sign-in has expired, was already used, or began in another browser. Start again.',
+    '本次登录已过期、已使用，或是在其他浏览器中发起的，请重新登录。',
+  ],
+  'oidc.unavailable': [
+    'The sign-in service cannot be reached. Retry later, or use a local account.',
+    '无法连接统一身份认证系统。请稍后重试，或使用本地账号登录。',
+  ],
   'request.invalid_field': ['This value is not valid.', '填写的内容无效。'],
   'account.code_required': ['Enter the code from your authenticator app.', '请输入验证器应用显示的动态验证码。'],
+  'account.disabled': ['This account is disabled. Ask an administrator.', '该账号已停用，请联系管理员。'],
+  'account.external': ['This account uses single sign-on and has no password here.', '该账号使用统一身份认证，不能在此设置密码。'],
+  'account.no_mapped_role': [
+    'Your identity is confirmed, but you have no role in this system. Ask an administrator.',
+    '身份已验证，但您尚未分配本系统的角色，请联系管理员。',
+  ],
+  'account.recent_sign_in_required': ['Sign in again first, then continue within 5 minutes.', '请先重新登录，并在 5 分钟内继续操作。'],
+  'account.unusable_name': [
+    'The sign-in service supplied no usable user name. Ask an administrator.',
+    '统一身份认证系统未提供可用的用户名，请联系管理员。',
+  ],
   'account.invalid_days': ['Enter 1 to 3660 days.', '请输入 1 至 3660 天。'],
   'account.invalid_display_name': ['Use at most 100 characters on one line.', '姓名不能超过 100 个字符，且不能换行。'],
   'account.locked': [
@@ -77,6 +104,7 @@ export const ERRORS = {
   'access.closed_after_fetch': ['Access ended while the study was being fetched.', '调取过程中调阅权限已终止。'],
   'access.*': ['The study cannot be opened now.', '暂时无法调阅该检查。'],
   'disclosure.access_ended': ['Access has ended. A new consent is required.', '调阅权限已终止，需患者重新授权。'],
+  'disclosure.opted_out': ['The patient has refused this hospital access.', '患者已拒绝本院调阅。'],
   'disclosure.revoked_here': ['The consent was revoked. A new consent is required.', '授权已撤销，需患者重新授权。'],
   'disclosure.hidden_identifier': [
     "Search by the patient's resident ID, then open the study.",
@@ -101,7 +129,10 @@ export const ERRORS = {
   'identity.invalid_text': ['The text is too long or has invalid characters.', '内容过长或含有无效字符。'],
   'identity.local_id_required': ["Enter this hospital's patient ID.", '请输入本院患者号。'],
   'identity.mistyped': ['This number looks mistyped. Check it against the document.', '号码可能有误，请与证件核对。'],
-  'identity.move_contradicts': ['The details contradict those of the target patient.', '患者信息与目标患者不符。'],
+  'identity.move_contradicts': [
+    'The details contradict those of the target patient. If that is the right patient, enter the name, sex and birth date.',
+    '患者信息与目标患者不符。如确为该患者，请同时填写姓名、性别和出生日期。',
+  ],
   'identity.no_conflict': ['These studies have no conflict.', '这些检查不存在身份冲突。'],
   'identity.no_resend': ['The study was not resent under another ID.', '该检查未以其他患者号重新发送。'],
   'identity.not_confirmable': ['This number cannot be confirmed.', '该号码无法人工确认。'],
@@ -130,4 +161,5 @@ export const ERRORS = {
   ],
   'storage.disk_full': ["The server's disk is full. Tell an administrator.", '服务器磁盘已满，请联系管理员。'],
   'storage.*': ["The server's storage failed. Tell an administrator.", '服务器存储出现故障，请联系管理员。'],
+  ...ACCESS_ERRORS,
 } satisfies Record<string, Entry>;

@@ -1,7 +1,10 @@
 // Names for the server's codes, by group.
 import type { Entry } from '.';
+import { POLICY_TERMS } from './policy_terms';
+import { CROSSWALK_TERMS } from './crosswalk';
 
 export const TERMS = {
+  ...CROSSWALK_TERMS,
   role: {
     physician: ['Physician', '临床医师'],
     radiologist: ['Radiologist', '影像科医师'],
@@ -64,12 +67,27 @@ export const TERMS = {
     'in-force': ['In force', '生效中'],
     unverified: ['Verified at first use', '待首次调阅时核验'],
     ineffective: ['Ineffective', '无效'],
-    overridden: ['Overridden by a denial', '已被禁止调阅'],
-    denial: ['Denial', '禁止调阅'],
+    overridden: ['Overridden by an opt-out', '已被禁止调阅'],
+    denial: ['Opted out', '禁止调阅'],
     pending: ['Pending', '待确认'],
     rejected: ['Rejected', '未被接受'],
     expired: ['Expired', '已过期'],
     revoked: ['Revoked', '已撤销'],
+  },
+  issueHelp: {
+    resend: ['Keep the study with its patient, or move it. It is not shared until then.', '请保留原归属或转至其他患者；处理前该检查暂停对外提供。'],
+    conflict: [
+      'The name, sex or birth date differ. Correct or move the wrong study, or confirm that all are of one person.',
+      '姓名、性别或出生日期不一致。请更正或转移有误的检查，或确认均为同一人。',
+    ],
+    'crosswalk-mismatch': [
+      'The study is not linked to the ID number. Correct or move it, or load the right crosswalk row.',
+      '该检查未关联到证件号。请更正或转移该检查，或导入正确的对照记录。',
+    ],
+    'invalid-identifier': [
+      'The number links nothing. Load the right one, or confirm it if the document has it.',
+      '该号码不会关联任何检查。请导入正确号码；如与证件一致，可人工确认。',
+    ],
   },
   issue: {
     resend: ['Resent under another patient ID', '检查以其他患者号重发'],
@@ -117,6 +135,20 @@ export const TERMS = {
     token_revoked: ['Token revoked', '撤销令牌'],
     audit_search: ['Audit search', '查询审计记录'],
     audit_export: ['Audit export', '导出审计记录'],
+    lookup_denied: ['Lookup refused', '查询被拒绝'],
+    policy_changed: ['Policy change', '变更访问策略'],
+    sensitivity_changed: ['Sensitivity changed', '修改敏感检查设置'],
+    access_explained: ['Access explained', '查看调阅权限'],
+    encounter_opened: ['Encounter opened', '登记就诊'],
+    encounter_closed: ['Encounter closed', '结束就诊'],
+    acted_for_clinician: ['Program acted for a clinician', '对接系统代医师操作'],
+    opted_out: ['Opt-out recorded', '登记禁止调阅'],
+    direct_lookup: ['Asked a hospital directly', '直接向外院申请'],
+    direct_lookup_received: ['Asked by another hospital', '收到外院直接申请'],
+    break_glass: ['Break-glass', '发起紧急调阅'],
+    break_glass_received: ['Break-glass by another hospital', '收到外院紧急调阅'],
+    break_glass_queue: ['Review queue read', '查看待复核记录'],
+    break_glass_reviewed: ['Break-glass reviewed', '复核紧急调阅'],
   },
   reason: {
     'no-basis': [
@@ -166,6 +198,12 @@ export const TERMS = {
     ],
     rejected: ['The study was rejected as unusable. Ask the holding hospital for another.', '该检查已作废，请联系原医院。'],
     'not-released': ['The study is not released yet. Retry when it is complete.', '该检查尚未发布，请待完成后重试。'],
+    'break-glass-unconfirmed': ['Confirm with your authenticator or a second person.', '紧急调阅须经动态验证码或双人确认。'],
+    'break-glass-budget': [
+      "The holding hospital accepts no further emergencies from yours until it has reviewed the earlier ones, or break-glass is turned off. Ask its privacy officer.",
+      '本院在该院的未复核紧急调阅已达上限，或紧急调阅已停用。请联系该院隐私保护专员尽快复核。',
+    ],
+    'break-glass-purpose': ['Break-glass access is for emergencies only.', '紧急调阅仅限急救用途。'],
     'role-not-allowed': [
       'Your role may not request this. Ask the treating physician.',
       '您的角色无权跨院调阅，请由接诊医师操作。',
@@ -181,4 +219,5 @@ export const TERMS = {
       '访问规则执行出错，需由影像所在医院的管理员检查。',
     ],
   },
+  ...POLICY_TERMS,
 } satisfies Record<string, Record<string, Entry>>;

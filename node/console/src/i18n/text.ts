@@ -1,7 +1,11 @@
 // The pages' labels and sentences.
 import type { Entry } from '.';
+import { ACCESS_TEXT } from './access_text';
+import { POLICY_TEXT } from './policy_text';
+import { CROSSWALK_TEXT } from './crosswalk';
 
 export const TEXT = {
+  ...CROSSWALK_TEXT,
   // All pages
   required: ['This field is required.', '此项为必填项。'],
   retry: ['Retry', '重试'],
@@ -41,6 +45,28 @@ export const TEXT = {
   noAccounts: [
     'This node has no accounts yet. Its operator creates the first one with:',
     '本节点尚未创建账号。请运维人员运行以下命令创建首个账号：',
+  ],
+  accountsLost: [
+    "This node's accounts were lost when its database was rebuilt or restored. Its operator creates a new one with:",
+    '本节点的数据库经重建或恢复后，原有账号已丢失。请运维人员运行以下命令重新创建账号：',
+  ],
+  oidcSignIn: ['Single sign-on', '统一身份认证'],
+  orLocalAccount: ['or use a local account', '或使用本地账号'],
+  oidcFailed: ['Single sign-on failed. Retry, or ask an administrator.', '统一身份认证失败，请重试或联系管理员。'],
+  oidcSignedIn: ['You are signed in. Close this tab to continue in the previous one.', '登录成功。请关闭此标签页，回到原页面继续操作。'],
+  signInAgain: ['Sign in again', '重新登录'],
+  externalAccount: [
+    "Your hospital's sign-in service manages your password, roles and title.",
+    '您的密码、角色和职称由医院的统一身份认证系统管理。',
+  ],
+  externalUser: [
+    'Single sign-on replaces the name, roles and title at each sign-in.',
+    '该用户每次通过统一身份认证登录时，姓名、角色和职称都会被覆盖。',
+  ],
+  totpOnExternal: ['Your authenticator is set up. Its code confirms emergency access.', '已绑定验证器，可用动态验证码确认紧急调阅。'],
+  totpOffExternal: [
+    'Not set up. With an authenticator app, you can confirm emergency access yourself.',
+    '尚未启用。绑定验证器后，您可自行确认紧急调阅。',
   ],
   firstPage: ["Open the node's status page", '打开节点状态页'],
   account: ['My account', '我的账号'],
@@ -130,9 +156,9 @@ export const TEXT = {
   recordedBy: ['Recorded by', '登记医院'],
   until: ['Valid until', '有效期至'],
   revoke: ['Revoke', '撤销'],
-  lift: ['Lift denial', '解除禁止'],
+  lift: ['Lift opt-out', '解除禁止'],
   askRevoke: ['Revoke this consent?', '确认撤销该授权？'],
-  askLift: ['Lift this denial? Access may open again.', '确认解除禁止？解除后外院可能恢复调阅。'],
+  askLift: ['Lift this opt-out? Access may open again.', '确认解除禁止？解除后外院可能恢复调阅。'],
   recorded: ['Recorded.', '已登记。'],
   partlyDone: ['Only partly done', '操作仅部分完成'],
   queued: [
@@ -256,4 +282,7 @@ export const TEXT = {
   byMonth: ['Studies by month', '各月检查量'],
   bySite: ['Studies by hospital', '各医院检查量'],
   noVolumes: ["No volumes to show. Only a regulator's node can read them.", '暂无业务量数据。业务量仅可在监管节点查看。'],
+
+  ...ACCESS_TEXT,
+  ...POLICY_TEXT,
 } satisfies Record<string, Entry>;

@@ -1,10 +1,12 @@
 // The user's own password and authenticator.
-import { Card, type FormRule, Input, QRCode } from 'antd';
+import { useMutation } from '@tanstack/react-query';
+import { Button, Card, type FormRule, Input, QRCode } from 'antd';
 import { useState } from 'react';
-import { api, call, type Schema } from '../api/client';
-import { Notice } from '../components/feedback';
+import { api, call, problemOf, type Schema } from '../api/client';
+import { Failure, Notice } from '../components/feedback';
 import { ActionForm, Field } from '../components/form';
 import { useText } from '../i18n';
+import { OidcLink } from '../session/oidc';
 import { refreshSession, useSession } from '../session/state';
 
 export function Account() {
@@ -15,8 +17,8 @@ export function Account() {
     <>
       <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
       <div className="columns">
-        <Card title={t('changePassword')}><Password /></Card>
-        <Card title={t('totp')}><Authenticator isSetUp={user.has_totp} /></Card>
+        {user.external ? <Card title={t('oidcSignIn')}>{t('externalAccount')}</Card> : <Card title={t('changePassword')}><Password /></Card>}
+        <Card title={t('totp')}><Authenticator user={user} /></Card>
       </div>
     </>
   );
@@ -52,7 +54,7 @@ function Password() {
   );
 }
 
-function Authenticator({ isSetUp }: { isSetUp: boolean }) {
+function Authenticator({ user }: { user: Schema['User'] }) {
   const { t } = useText();
   const [setup, setSetup] = useState<Schema['TotpSecret']>();
   const begin = async (body: Schema['TotpRequest']) => setSetup(await call(api.POST('/account/totp', { body })));
@@ -61,6 +63,7 @@ function Authenticator({ isSetUp }: { isSetUp: boolean }) {
     setSetup(undefined);
     refreshSession();
   }
+  const [on, off] = user.external ? (['totpOnExternal', 'totpOffExternal'] as const) : (['totpOn', 'totpOff'] as const);
   return setup ? (
     <div className="stack">
       <p>{t('totpScan')}</p>
@@ -72,8 +75,28 @@ function Authenticator({ isSetUp }: { isSetUp: boolean }) {
     </div>
   ) : (
     <div className="stack">
-      <Notice type={isSetUp ? 'success' : 'info'} title={t(isSetUp ? 'totpOn' : 'totpOff')} />
-      <ActionForm key="begin" submit="totpBegin" action={begin}><CurrentPassword /></ActionForm>
+      <Notice type={user.has_totp ? 'success' : 'info'} title={t(user.has_totp ? on : off)} />
+      {user.external ? <BeginWithoutPassword begin={begin} /> : (
+        <ActionForm key="begin" submit="totpBegin" action={begin}><CurrentPassword /></ActionForm>
+      )}
     </div>
+  );
+}
+
+/** A recent sign-in stands in for the password. */
+function BeginWithoutPassword({ begin }: { begin: (body: Schema['TotpRequest']) => Promise<void> }) {
+  const { t } = useText();
+  const { oidc } = useSession();
+  const { mutate, error, isPending } = useMutation({ mutationFn: () => begin({}) });
+  const needsSignIn = error && problemOf(error).code === 'account.recent_sign_in_required';
+  return (
+    <>
+      <Failure error={error} />
+      <div>
+        {needsSignIn && oidc ? <OidcLink oidc={oidc} reauthenticate>{t('signInAgain')}</OidcLink> : (
+          <Button type="primary" loading={isPending} onClick={() => mutate()}>{t('totpBegin')}</Button>
+        )}
+      </div>
+    </>
   );
 }

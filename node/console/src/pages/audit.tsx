@@ -1,9 +1,10 @@
 // Searches, exports and verifies the audit trail and the site's disclosures.
 import { useMutation } from '@tanstack/react-query';
-import { Button, Input, Tabs } from 'antd';
+import { Button, Input, Tabs, Tag } from 'antd';
 import { type FormEvent, useState } from 'react';
 import { api, call, type Schema } from '../api/client';
 import { Failure, Notice } from '../components/feedback';
+import { PolicyVersions } from '../components/policy_versions';
 import { PagedTable, usePages } from '../components/table';
 import { download } from '../download';
 import { formatTime, halfWidth } from '../format';
@@ -109,9 +110,24 @@ function Disclosures({ search }: { search: Search }) {
         ['requester', row => row.requester_name],
         ['user', row => <>{row.user}<p className="muted">{term('role', row.role)} {term('title', row.title ?? '')}</p></>],
         ['purpose', row => term('purpose', row.purpose)],
+        ['basis', row => <Grounds of={row} />],
         ['patient', row => <Identifiers of={row.patient} />],
-        ['studyUid', row => <p className="prose">{row.study}</p>],
+        ['studyUid', row => <p className="prose narrow">{row.study}</p>],
       ]}
     />
+  );
+}
+
+function Grounds({ of: { basis, rules, policies } }: { of: Schema['Disclosure'] }) {
+  const { t, term } = useText();
+  const ruleName = (rule: string) => rule.replace(/^(\w+)\//, (_, level: string) => `${term('level', level)} · `);
+  return (
+    <div>
+      <Tag color={basis === 'break-glass' ? 'red' : undefined}>{term('basis', basis ?? 'unrecorded')}</Tag>
+      {rules.map(rule => <p key={rule} className="small">{ruleName(rule)}</p>)}
+      {!!policies.length && (
+        <details className="muted small"><summary>{t('policyVersions')}</summary><PolicyVersions used={policies} /></details>
+      )}
+    </div>
   );
 }

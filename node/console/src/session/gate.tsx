@@ -6,6 +6,7 @@ import { newQueryClient } from '../api/client';
 import { Loaded } from '../components/feedback';
 import { useRoute } from '../route';
 import { Shell } from '../shell';
+import { OidcFailure, SIGNED_IN_ROUTE, SignedInNotice } from './oidc';
 import { SignIn } from './sign_in';
 import { SessionContext, type SignedIn, useActivityReports, useNode } from './state';
 
@@ -23,8 +24,10 @@ export function SessionGate() {
 
   if (!node) return <main><Loaded query={query}>{() => null}</Loaded></main>;
   if (viewer) return null;
+  if (signedIn && route === SIGNED_IN_ROUTE) return <SignedInNotice />;
   return (
     <>
+      {signedIn && <OidcFailure />}
       {last && <Workspace key={`${last.session.user.site}/${last.session.user.name}`} state={last} isLocked={!signedIn} />}
       {!signedIn && <SignIn node={node} hasExpired={!!last} />}
     </>

@@ -1,15 +1,17 @@
 // The sign-in page.
 import { useQueryClient } from '@tanstack/react-query';
-import { Alert, Card, Input } from 'antd';
+import { Alert, Card, Divider, Input } from 'antd';
 import { useState } from 'react';
 import { api, call, problemOf } from '../api/client';
 import { ActionForm, Field } from '../components/form';
 import { LanguageSwitch } from '../components/language_switch';
 import { useText } from '../i18n';
+import { forgetOidcFailure, OidcFailure, OidcLink } from './oidc';
 import type { Node } from './state';
 
 export function SignIn({ node, hasExpired }: { node: Node; hasExpired: boolean }) {
   const { t } = useText();
+  const oidc = !node.has_lost_accounts && node.oidc;
   return (
     <main className="sign-in stack">
       <div className="row spread">
@@ -20,11 +22,18 @@ export function SignIn({ node, hasExpired }: { node: Node; hasExpired: boolean }
         <div className="stack">
           <h1>{node.site_name}</h1>
           {hasExpired && <Alert type="info" showIcon title={t('expired')} />}
-          {node.has_accounts ? <Credentials /> : (
+          <OidcFailure />
+          {oidc && (
             <>
-              <p>{t('noAccounts')}</p>
+              <OidcLink oidc={oidc} inNewTab={hasExpired}>{oidc.label ?? t('oidcSignIn')}</OidcLink>
+              <Divider plain>{t('orLocalAccount')}</Divider>
+            </>
+          )}
+          {node.has_accounts || oidc ? <Credentials /> : (
+            <>
+              <p>{t(node.has_lost_accounts ? 'accountsLost' : 'noAccounts')}</p>
               <code>tessera user add NAME --role administrator --password-stdin</code>
-              <a href="/">{t('firstPage')}</a>
+              {!node.has_lost_accounts && <a href="/">{t('firstPage')}</a>}
             </>
           )}
         </div>
@@ -43,6 +52,7 @@ function Credentials() {
       if (problemOf(error).code !== 'account.code_required' || needsCode) throw error;
       return setNeedsCode(true);
     }
+    forgetOidcFailure();
     await client.invalidateQueries();
   }
   return (

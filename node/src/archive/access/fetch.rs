@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use tessera_site::catalogue::copies;
 use tessera_site::features::audit::Action;
 
 use super::presence::Presence;
@@ -66,8 +67,13 @@ impl Access {
         refresh: bool,
     ) -> Result<Option<FetchDone>, AccessError> {
         let guard = self.archive.catalogue().lock_study(study).await;
-        if !refresh && matches!(self.presence(study, context).await?, Presence::Open(_)) {
-            return Ok(None);
+        if !refresh {
+            match self.presence(study, context).await {
+                Ok(Presence::Open(_)) => return Ok(None),
+                // No record lists the old copy of a study that its holder has since concealed, so the holder decides.
+                Ok(_) | Err(AccessError::OtherPatient) => {}
+                Err(error) => return Err(error),
+            }
         }
         let _slot = self.fetch_slots.acquire().await.map_err(|closed| AccessError::Internal(closed.to_string()))?;
         let call = FetchCall {
@@ -78,7 +84,13 @@ impl Access {
             holder: context.holder.clone(),
             to: None,
         };
-        self.federated.fetch(call, &guard).await.map(Some).map_err(fetch_error)
+        let had_copy = !copies::of_study(self.view(), study)?.is_empty();
+        let done = self.federated.fetch(call, &guard).await.map_err(fetch_error)?;
+        if had_copy {
+            // The new copy may be of a record that cached lookups do not have.
+            self.lookups.forget(study);
+        }
+        Ok(Some(done))
     }
 }
 

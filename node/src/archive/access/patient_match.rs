@@ -69,6 +69,10 @@ impl LookupCache {
         let new = || Arc::new(Lookup { started: now, result: OnceCell::new() });
         Arc::clone(lookups.entry(key).or_insert_with(new))
     }
+
+    pub(super) fn forget(&self, study: &str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|key, _| key.study.as_deref() != Some(study));
+    }
 }
 
 /// Whether a patient's records include the one that a copy was fetched from.

@@ -1,4 +1,4 @@
-//! Reads a request's session cookie or bearer token, and writes the cookie.
+//! Reads a request's session cookie or bearer token, and writes the cookies.
 
 use std::sync::Arc;
 
@@ -7,7 +7,9 @@ use tessera_site::Site;
 use tessera_site::features::accounts::{Activity, Principal, SessionKey, SignedIn};
 
 use super::AuthError;
-use crate::config::HttpConfig;
+use crate::config::Config;
+use crate::home::Home;
+use crate::{accounts_marker, oidc};
 
 const CSRF_HEADER: &str = "x-csrf-token";
 /// Marks a page's own polling, which must not keep an unattended session open.
@@ -27,6 +29,9 @@ pub struct Authenticator {
     cookie_name: String,
     /// Other machines can reach the node and nothing else guards it.
     is_exposed: bool,
+    has_provider: bool,
+    /// The node had accounts before this start, whatever its database holds now.
+    had_accounts: bool,
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
@@ -38,26 +43,40 @@ fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
+fn cookie_value(headers: &HeaderMap, wanted: &str) -> Option<String> {
+    // Another application's cookie on this host may not be ASCII.
+    let lines = headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
+    let line = lines.collect::<Vec<_>>().join(";");
+    let mut cookies = line.split(';').filter_map(|cookie| cookie.trim().split_once('='));
+    cookies.find(|(name, _)| *name == wanted).map(|(_, value)| value.to_owned())
+}
+
+fn cookie_attributes(request: &HeaderMap) -> String {
+    let secure = if text(request, "x-forwarded-proto") == Some("https") { "; Secure" } else { "" };
+    format!("HttpOnly; SameSite=Lax{secure}")
+}
+
 impl Authenticator {
-    pub fn new(site: Arc<Site>, config: &HttpConfig) -> Self {
+    pub fn new(site: Arc<Site>, config: &Config, home: &Home) -> Self {
         let cookie_name = format!("tessera_{}", hex::encode(&site.base.ledger.node().hash().as_bytes()[..4]));
-        Self { site, cookie_name, is_exposed: config.is_exposed() }
+        let (is_exposed, has_provider) = (config.http.is_exposed(), config.oidc.is_some());
+        Self { site, cookie_name, is_exposed, has_provider, had_accounts: accounts_marker::exists(home) }
     }
 
     pub fn has_accounts(&self) -> bool {
         self.site.users.accounts.exist()
     }
 
+    pub fn has_lost_accounts(&self) -> bool {
+        self.had_accounts && !self.has_accounts()
+    }
+
     pub fn requires_credentials(&self) -> bool {
-        self.has_accounts() || self.is_exposed
+        self.has_accounts() || self.had_accounts || self.has_provider || self.is_exposed
     }
 
     fn session_key(&self, headers: &HeaderMap) -> Option<SessionKey> {
-        // Another application's cookie on this host may not be ASCII.
-        let lines = headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
-        let line = lines.collect::<Vec<_>>().join(";");
-        let mut cookies = line.split(';').filter_map(|cookie| cookie.trim().split_once('='));
-        cookies.find(|(name, _)| *name == self.cookie_name).map(|(_, key)| SessionKey(key.to_owned()))
+        cookie_value(headers, &self.cookie_name).map(SessionKey)
     }
 
     /// The request's session, if it has a valid one. Asking does not count as activity.
@@ -68,11 +87,12 @@ impl Authenticator {
     /// A session comes before a token, because a proxy in front of the node may add a bearer token of its own.
     pub(super) fn identify(&self, method: &Method, headers: &HeaderMap) -> Result<Identity, AuthError> {
         let key = match (self.session_key(headers), bearer_token(headers)) {
+            _ if self.has_lost_accounts() => return Err(AuthError::AccountsLost),
             (Some(key), _) => key,
             (None, Some(token)) => {
                 return Ok(Identity { principal: self.site.users.tokens.authenticate(token)?, session: None });
             }
-            (None, None) if self.has_accounts() => return Err(AuthError::Required),
+            (None, None) if self.has_accounts() || self.has_provider => return Err(AuthError::Required),
             (None, None) => return Err(AuthError::NoAccounts),
         };
         let is_forged = !method.is_safe() && !text(headers, CSRF_HEADER).is_some_and(|given| key.is_csrf_token(given));
@@ -87,8 +107,19 @@ impl Authenticator {
 
     /// The `Set-Cookie` value that stores a session key, or without one deletes it.
     pub fn cookie(&self, key: Option<&SessionKey>, request: &HeaderMap) -> String {
-        let secure = if text(request, "x-forwarded-proto") == Some("https") { "; Secure" } else { "" };
         let (value, expiry) = key.map_or(("", "; Max-Age=0"), |key| (key.0.as_str(), ""));
-        format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{expiry}", self.cookie_name)
+        format!("{}={value}; Path=/; {}{expiry}", self.cookie_name, cookie_attributes(request))
+    }
+
+    /// The secret that binds OpenID Connect sign-ins to this browser: 32 bytes in hexadecimal.
+    pub fn login_secret(&self, headers: &HeaderMap) -> Option<String> {
+        let is_well_formed = |secret: &String| hex::decode_to_slice(secret, &mut [0; 32]).is_ok();
+        cookie_value(headers, &format!("{}_login", self.cookie_name)).filter(is_well_formed)
+    }
+
+    /// The `Set-Cookie` value that stores that secret.
+    pub fn login_cookie(&self, secret: &str, request: &HeaderMap) -> String {
+        let (name, attributes) = (&self.cookie_name, cookie_attributes(request));
+        format!("{name}_login={secret}; Path={}; {attributes}; Max-Age={}", oidc::START_PATH, oidc::LIFETIME_S)
     }
 }

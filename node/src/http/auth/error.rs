@@ -12,6 +12,8 @@ pub enum AuthError {
     Required,
     #[error("this node has no accounts yet; its operator creates one with `tessera user add`")]
     NoAccounts,
+    #[error("{}", crate::accounts_marker::ACCOUNTS_LOST)]
+    AccountsLost,
     #[error("your roles do not allow this; ask an administrator")]
     Forbidden,
     #[error("the request lacks the session's X-CSRF-Token header; reload the page")]
@@ -25,6 +27,7 @@ impl From<AuthError> for Problem {
         let (status, code) = match &error {
             AuthError::Required => (StatusCode::UNAUTHORIZED, "auth.required"),
             AuthError::NoAccounts => (StatusCode::UNAUTHORIZED, "auth.no_accounts"),
+            AuthError::AccountsLost => (StatusCode::UNAUTHORIZED, "auth.accounts_lost"),
             AuthError::Forbidden => (StatusCode::FORBIDDEN, "auth.forbidden"),
             AuthError::Csrf => (StatusCode::FORBIDDEN, "auth.csrf"),
             AuthError::Site(error) => return error.clone().into(),

@@ -23,12 +23,20 @@ pub enum Permission {
     Administration,
     Audit,
     Statistics,
+    /// Open, list and close encounters.
+    Encounters,
+    /// Emergency access without consent.
+    BreakGlass,
+    /// Classify this site's studies by hand, and ask who may see one.
+    Sensitivity,
+    /// Read the access rules and settings.
+    Policies,
 }
 
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 13] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
@@ -38,6 +46,10 @@ impl Permission {
         Self::Administration,
         Self::Audit,
         Self::Statistics,
+        Self::Encounters,
+        Self::BreakGlass,
+        Self::Sensitivity,
+        Self::Policies,
     ];
 
     fn is_held_by(self, role: Role) -> bool {
@@ -51,12 +63,16 @@ impl Permission {
             Self::Administration => role == Role::Administrator,
             Self::Audit => matches!(role, Role::LegalOfficer | Role::Administrator),
             Self::Statistics => matches!(role, Role::Regulator | Role::Administrator),
+            Self::Encounters => matches!(role, Role::Physician | Role::Radiologist | Role::Registrar | Role::Service),
+            Self::BreakGlass => matches!(role, Role::Physician | Role::Radiologist),
+            Self::Sensitivity => matches!(role, Role::Registrar | Role::LegalOfficer | Role::Administrator),
+            Self::Policies => matches!(role, Role::Administrator | Role::LegalOfficer | Role::Regulator),
         }
     }
 
     /// The first of a principal's roles that has this permission.
     pub fn role_of(self, principal: &Principal) -> Option<Role> {
-        let is_excluded = self == Self::OwnAccount && principal.is_program;
+        let is_excluded = matches!(self, Self::OwnAccount | Self::BreakGlass) && principal.is_program;
         principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
     }
 

@@ -16,6 +16,7 @@ const TYPE_ONLY: &[&str] = &[
     "elapsed_ms",
     "entries",
     "freshness_ms",
+    "known_protocol",
     "leader",
     "ledger_index",
     "ledger_size",

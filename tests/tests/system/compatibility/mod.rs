@@ -11,6 +11,7 @@ mod observation;
 mod wrong_links;
 
 use serde_json::Value;
+use tessera_tests::{A, B, Federation};
 
 use self::fixture::Fixture;
 
@@ -24,8 +25,24 @@ fn a_federation_of_release_8905e2b_opens_and_answers_compatibly() {
     let mut federation = fixture.unpack_in_place();
     assert_compatible(&fixture.answers["stored"], &observation::resume(&mut federation, &fixture.inputs));
     wrong_links::are_repaired(&federation);
+    activates_protocol_2(&federation);
     drop(federation);
     assert_compatible(&fixture.answers["restored"], &observation::restore(&mut fixture.unpack()));
+}
+
+/// `make test-upgrade` also does this with the released program running beside the current one.
+fn activates_protocol_2(federation: &Federation) {
+    let (a, b) = (&federation.nodes[A], &federation.nodes[B]);
+    federation.settle();
+    assert_eq!(a.ask(&["policy", "list"])["is_active"], false, "only the operators activate it");
+    a.run(&["protocol", "2"]).success();
+    federation.settle();
+    b.run(&["protocol", "2"]).success().says("done");
+    federation.settle();
+    a.run(&["policy", "show", "access-settings"]).success().says("encounter_access = false");
+    a.run(&["policy", "set", "--encounter-access", "true"]).success().says("needs 1 more");
+    let states = federation.settle();
+    assert!(states.iter().all(|status| status["state_digest"] == states[A]["state_digest"]));
 }
 
 #[test]

@@ -24,13 +24,20 @@ const ACCOUNTS_MAX: usize = 20_000;
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Stored {
     pub name: UserId,
-    display_name: String,
+    pub display_name: String,
     pub site: SiteId,
-    roles: BTreeSet<Role>,
-    title: Option<Title>,
-    is_disabled: bool,
+    pub roles: BTreeSet<Role>,
+    pub title: Option<Title>,
+    pub is_disabled: bool,
+    /// Empty for an external account, and only for one.
     pub password_hash: String,
     pub second_factor: Option<SecondFactor>,
+}
+
+impl Stored {
+    pub fn is_external(&self) -> bool {
+        self.password_hash.is_empty()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +47,8 @@ pub struct Account {
     pub is_disabled: bool,
     pub is_locked: bool,
     pub has_totp: bool,
+    /// It signs in at an identity provider, and has no password.
+    pub is_external: bool,
 }
 
 #[derive(Debug)]
@@ -68,13 +77,13 @@ pub struct AccountChange {
 
 pub struct Accounts {
     pub(super) config: Arc<SiteConfig>,
-    store: Arc<Store>,
+    pub(super) store: Arc<Store>,
     pub(super) audit: Arc<Audit>,
     pub(super) runtime: Arc<dyn Runtime>,
     pub(super) hasher: Hasher,
     pub(super) sessions: Mutex<Sessions>,
     pub(super) lockout: Mutex<Lockout>,
-    writing: Mutex<()>,
+    pub(super) writing: Mutex<()>,
     exist: AtomicBool,
 }
 
@@ -144,6 +153,15 @@ impl Accounts {
         self.exist.load(Ordering::SeqCst)
     }
 
+    pub(super) fn note_existence(&self) {
+        self.exist.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn check_room(&self) -> Result<()> {
+        let count = self.store.all::<Stored>(Prefix::Accounts, ACCOUNTS_MAX)?.len();
+        if count < ACCOUNTS_MAX { Ok(()) } else { Err(AccountError::TooMany.into()) }
+    }
+
     pub async fn add(&self, caller: &Caller, request: NewAccount) -> Result<Account> {
         let name = UserId::parse(request.name.trim())?;
         let key = key_of(name.as_str());
@@ -165,12 +183,10 @@ impl Accounts {
             if self.get(&key)?.is_some() {
                 return Err(AccountError::NameTaken(stored.name.into()).into());
             }
-            if self.store.all::<Stored>(Prefix::Accounts, ACCOUNTS_MAX)?.len() == ACCOUNTS_MAX {
-                return Err(AccountError::TooMany.into());
-            }
+            self.check_room()?;
             self.store.write(Prefix::Accounts, key.as_bytes(), &stored)?
         };
-        self.exist.store(true, Ordering::SeqCst);
+        self.note_existence();
         let detail = format!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
         self.audit.record_change(caller, Action::AccountAdded, Concerning::Nobody, detail).await;
         self.store.durable(ticket).await?;
@@ -184,6 +200,9 @@ impl Accounts {
         let found = found.ok_or_else(|| AccountError::NotFound(name.trim().to_owned()))?;
         if caller.is_confined && key_of(&caller.user) == key && change.removes_administration() {
             return Err(AccountError::OwnAccess.into());
+        }
+        if found.is_external() && change.password.is_some() {
+            return Err(AccountError::External.into());
         }
         let detail = format!("{}: {}", found.name.as_str(), change.summary());
         let display_name = change.display_name.as_deref().map(checked_display_name).transpose()?;
@@ -244,9 +263,10 @@ impl Accounts {
     }
 
     pub(super) fn account(&self, stored: Stored) -> Account {
+        let is_external = stored.is_external();
         let Stored { name, display_name, site, roles, title, is_disabled, second_factor, .. } = stored;
         let is_locked = lock(&self.lockout).locked_for_s(&key_of(name.as_str()), self.runtime.monotonic()).is_some();
         let principal = Principal { name: name.into(), site, roles, title, is_program: false };
-        Account { principal, display_name, is_disabled, is_locked, has_totp: second_factor.is_some() }
+        Account { principal, display_name, is_disabled, is_locked, has_totp: second_factor.is_some(), is_external }
     }
 }

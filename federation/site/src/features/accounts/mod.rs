@@ -1,8 +1,10 @@
-//! Who may use this node: local accounts, their sessions, and tokens for programs.
+//! Who may use this node: local and external accounts, their sessions, and tokens for programs.
 //!
 //! Accounts are disabled and never deleted, so a node that has required sign-in once always does.
 
+mod confirmation;
 mod directory;
+mod external;
 mod lockout;
 mod password;
 mod sessions;
@@ -16,7 +18,9 @@ use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;
 use tessera_policy::{Role, Title};
 
+pub use confirmation::EmergencyProof;
 pub use directory::{Account, AccountChange, Accounts, NewAccount};
+pub use external::{ExternalUser, Grant};
 pub use password::Password;
 pub use sessions::{Activity, SessionKey};
 pub use sign_in::{Credentials, SignIn, SignedIn};
@@ -66,8 +70,18 @@ pub enum AccountError {
     TokenNotFound(String),
     #[error("a token must be valid for 1 to {} days", tokens::DAYS_MAX)]
     InvalidDays,
-    #[error("create an account first: until then this node asks for no credentials")]
+    #[error("create an account before the first token")]
     NoAccounts,
+    #[error("this account signs in at the identity provider, and has no password here")]
+    External,
+    #[error("the identity provider's claims map to no role at this node; ask an administrator")]
+    NoMappedRole,
+    #[error("the identity provider supplied no usable user name; ask an administrator")]
+    UnusableName,
+    #[error("the account is disabled; ask an administrator")]
+    Disabled,
+    #[error("this needs a sign-in within the last {} minutes; sign in again", external::RECENT_MS / 60_000)]
+    RecentSignInRequired,
 }
 
 /// A person or program whose credentials are valid.

@@ -70,9 +70,9 @@ impl Hasher {
         self.in_turn(move || password.hash(salt)).await
     }
 
-    /// Without a hash it takes just as long, so the time does not tell which accounts exist.
+    /// Without a hash it takes just as long, so the time does not tell which accounts exist or are external.
     pub async fn verify(&self, password: Password, hash: Option<String>) -> bool {
-        self.in_turn(move || match hash {
+        self.in_turn(move || match hash.filter(|hash| !hash.is_empty()) {
             Some(hash) => Argon2::default().verify_password(password.0.as_bytes(), hash.as_str()).is_ok(),
             None => {
                 drop(std::hint::black_box(password.hash([0; 16])));

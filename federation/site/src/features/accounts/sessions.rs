@@ -46,6 +46,8 @@ pub(super) struct Session {
     last_used: UnixMillis,
     /// An authenticator that the user has yet to confirm with a code.
     pub totp_setup: Option<SecondFactor>,
+    /// Until then, an external user's authentication at the provider counts as recent.
+    pub recent_until: UnixMillis,
 }
 
 pub(super) struct Sessions {
@@ -64,15 +66,16 @@ impl Sessions {
         Self { open: BTreeMap::new(), idle_ms }
     }
 
-    pub fn start(&mut self, key: &SessionKey, account: &str, now: UnixMillis) {
+    pub fn start(&mut self, key: &SessionKey, account: &str, now: UnixMillis) -> &mut Session {
         self.open.retain(|_, session| session.remaining_ms(self.idle_ms, now) > 0);
         let of_user = || self.open.iter().filter(|(_, session)| session.account == account);
         let oldest = of_user().min_by_key(|(_, session)| session.last_used).map(|(id, _)| *id);
         if let Some(oldest) = oldest.filter(|_| of_user().count() >= PER_USER_MAX) {
             self.open.remove(&oldest);
         }
-        let session = Session { account: account.to_owned(), started: now, last_used: now, totp_setup: None };
-        self.open.insert(key.id(), session);
+        let account = account.to_owned();
+        let session = Session { account, started: now, last_used: now, totp_setup: None, recent_until: now };
+        self.open.entry(key.id()).or_insert(session)
     }
 
     /// The session, and how long it lasts without further use.

@@ -77,7 +77,7 @@ impl SignIn {
         self.resume(session, Activity::User)
     }
 
-    async fn check_code(&self, key: &str, stored: &Stored, code: Option<String>) -> Result<()> {
+    pub(super) async fn check_code(&self, key: &str, stored: &Stored, code: Option<String>) -> Result<()> {
         if stored.second_factor.is_none() {
             return Ok(());
         }
@@ -108,6 +108,9 @@ impl SignIn {
     /// Also ends the user's other sessions.
     pub async fn change_password(&self, session: &SignedIn, current: Password, new: Password) -> Result<()> {
         let (accounts, key) = (&self.accounts, session.account_key());
+        if session.account.is_external {
+            return Err(AccountError::External.into());
+        }
         self.confirm_password(session, current).await?;
         let hash = accounts.hasher.hash_new(&session.account.principal.name, new).await?;
         let replace = |mut stored: Stored| {
@@ -120,9 +123,13 @@ impl SignIn {
         Ok(())
     }
 
-    /// Makes a new secret, which replaces any earlier one once [`Self::confirm_totp`] has succeeded.
+    /// Makes a new secret, which replaces any earlier one once [`Self::confirm_totp`] has succeeded. An external user
+    /// needs a recent sign-in instead of the password.
     pub async fn begin_totp(&self, session: &SignedIn, password: Password) -> Result<TotpSetup> {
-        self.confirm_password(session, password).await?;
+        match session.account.is_external {
+            true => self.require_recent_sign_in(session)?,
+            false => self.confirm_password(session, password).await?,
+        }
         let (factor, principal) = (SecondFactor::new(self.accounts.runtime.random()), &session.account.principal);
         let setup = factor.setup(principal.site.as_str(), &principal.name);
         self.with_setup(session, |pending| *pending = Some(factor))?;

@@ -39,6 +39,20 @@ pub enum Action {
     TokenRevoked,
     AuditSearch,
     AuditExport,
+    LookupDenied,
+    PolicyChanged,
+    SensitivityChanged,
+    AccessExplained,
+    EncounterOpened,
+    EncounterClosed,
+    ActedForClinician,
+    OptedOut,
+    DirectLookup,
+    DirectLookupReceived,
+    BreakGlass,
+    BreakGlassReceived,
+    BreakGlassQueue,
+    BreakGlassReviewed,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

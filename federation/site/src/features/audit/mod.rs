@@ -22,7 +22,8 @@ use crate::ports::Runtime;
 use crate::store::Store;
 use crate::{Caller, Result, SiteConfig, lock};
 
-/// A viewer sends hundreds of requests for a study. Within this time, one record stands for all of a user's.
+/// A viewer sends hundreds of requests for a study, and the console polls the review queue. Within this time, one
+/// record stands for all of a user's.
 const REPEAT_MS: u64 = 5 * 60_000;
 const REMEMBERED_MAX: usize = 10_000;
 const DETAIL_CHARS_MAX: usize = 1_000;
@@ -33,6 +34,8 @@ pub enum Concerning {
     Nobody,
     /// An identifier as it was typed.
     Patient(String),
+    /// As another site named the patient.
+    Identifiers(Vec<Identifier>),
     /// One of this archive's studies, by its UID.
     Study(String),
     Copy(CopyId, String),
@@ -61,8 +64,9 @@ impl Audit {
         detail: String,
     ) -> Result<()> {
         let (key, now) = ((caller.user.clone(), action, about), self.runtime.monotonic());
-        let is_of_study = matches!(key.2, Concerning::Study(_) | Concerning::Copy(..));
-        if is_of_study && lock(&self.recent).get(&key).is_some_and(|at| now.since(*at) < REPEAT_MS) {
+        let is_repetitive =
+            matches!(key.2, Concerning::Study(_) | Concerning::Copy(..)) || action == Action::BreakGlassQueue;
+        if is_repetitive && lock(&self.recent).get(&key).is_some_and(|at| now.since(*at) < REPEAT_MS) {
             return Ok(());
         }
         match self.append(caller, action, &key.2, detail).await {
@@ -76,7 +80,7 @@ impl Audit {
         if recent.len() >= REMEMBERED_MAX {
             recent.clear();
         }
-        recent.extend(is_of_study.then_some((key, now)));
+        recent.extend(is_repetitive.then_some((key, now)));
         Ok(())
     }
 
@@ -90,7 +94,7 @@ impl Audit {
     async fn append(&self, caller: &Caller, action: Action, about: &Concerning, detail: String) -> Result<()> {
         let study = match about {
             Concerning::Study(uid) | Concerning::Copy(_, uid) => Some(uid.clone()),
-            Concerning::Nobody | Concerning::Patient(_) => None,
+            Concerning::Nobody | Concerning::Patient(_) | Concerning::Identifiers(_) => None,
         };
         let event =
             Event { study, detail: detail.chars().take(DETAIL_CHARS_MAX).collect(), ..Event::by(caller, action) };
@@ -107,7 +111,10 @@ impl Audit {
     fn identifiers(&self, about: &Concerning) -> Result<Vec<Identifier>> {
         match about {
             Concerning::Nobody => Ok(Vec::new()),
-            Concerning::Patient(text) => self.input.parse(text).map_or(Ok(Vec::new()), |typed| self.aliases(typed)),
+            Concerning::Patient(text) => {
+                self.input.parse(text).map_or(Ok(Vec::new()), |typed| self.input.aliases(&typed))
+            }
+            Concerning::Identifiers(identifiers) => Ok(identifiers.clone()),
             Concerning::Copy(copy, _) => self.origins.identifiers(copy),
             Concerning::Study(uid) => {
                 let study = catalogue::study(self.catalogue.view(), uid)?;
@@ -116,17 +123,5 @@ impl Audit {
                 Ok(patient.into_iter().flat_map(|it| std::iter::once(it.local).chain(it.linked)).collect())
             }
         }
-    }
-
-    /// The identifiers that this site knows to be the same person's, without a lookup in the ledger.
-    fn aliases(&self, typed: Identifier) -> Result<Vec<Identifier>> {
-        let mut all = self.input.meanings(&typed)?;
-        all.push(typed);
-        for identifier in all.clone() {
-            all.extend(self.identities.supported_pairs(&identifier)?);
-        }
-        all.sort();
-        all.dedup();
-        Ok(all)
     }
 }

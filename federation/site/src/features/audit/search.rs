@@ -8,6 +8,7 @@ use tessera_federation::retrieve::wire::v1::SignedRequest;
 use tessera_policy::{Identifier, Purpose, UserAssertion};
 
 use super::{Audit, Concerning, Event};
+use crate::features::disclosure::Grounds;
 use crate::store::Prefix;
 use crate::{Caller, Result};
 
@@ -56,6 +57,8 @@ pub struct Disclosed {
     pub requester: SiteId,
     pub user: UserAssertion,
     pub purpose: Purpose,
+    /// `None` for a disclosure by release 8905e2b.
+    pub grounds: Option<Grounds>,
 }
 
 impl Audit {
@@ -65,7 +68,7 @@ impl Audit {
     }
 
     fn wanted(&self, patient: Option<&str>) -> Result<Option<Vec<Identifier>>> {
-        patient.map(|text| self.aliases(self.input.parse(text)?)).transpose()
+        patient.map(|text| self.input.aliases(&self.input.parse(text)?)).transpose()
     }
 
     fn scan(&self, caller: &Caller, filter: &AuditFilter) -> Result<AuditPage> {
@@ -109,7 +112,8 @@ impl Audit {
             if wanted.as_ref().is_none_or(|wanted| wanted.iter().any(|it| patient.contains(it))) {
                 let (holder, requester) = (request.study.site, request.requester_site);
                 let (requested, user, purpose) = (request.created, request.user, request.purpose);
-                found.push(Disclosed { requested, study, patient, holder, requester, user, purpose });
+                let grounds = self.store.get(Prefix::DisclosureGrounds, request.challenge.as_bytes())?;
+                found.push(Disclosed { requested, study, patient, holder, requester, user, purpose, grounds });
             }
         }
         found.sort_by_key(|disclosed| Reverse(disclosed.requested));

@@ -66,7 +66,7 @@ impl Codes {
     /// Issues a code for a patient of the caller's site.
     pub async fn issue(&self, caller: &Caller, request: IssueCode) -> Result<IssuedCode> {
         let IssueCode { patient, scope } = request;
-        let identifier = self.input.for_consent(&patient).await?;
+        let identifier = self.input.for_consent(caller, &patient).await?;
         let valid_days = self.config.consent_code_days;
         let redeem_by = validity_start(&self.clock)?.plus_ms(u64::from(valid_days) * DAY_MS);
         // A code that is redeemed on its last day still gives all the days that the patient agreed to.
@@ -116,7 +116,7 @@ impl Codes {
     }
 
     /// What [`Self::redeem`] would return, without redeeming anything.
-    pub(super) fn would_confirm(
+    pub(crate) fn would_confirm(
         &self,
         identifiers: &[Identifier],
         found: &[FoundConsent],

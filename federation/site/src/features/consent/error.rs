@@ -41,6 +41,8 @@ pub enum ConsentError {
          lift it: the patient must ask there"
     )]
     ForeignDenial { denial: ConsentId, author: String },
+    #[error("the form's number must have 1 to {} characters, on one line", super::desk::FORM_CHARS_MAX)]
+    InvalidForm,
     #[error("the revocation is not certified yet")]
     NotCertified,
     #[error("no patient was specified")]

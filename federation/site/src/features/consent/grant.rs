@@ -51,7 +51,7 @@ impl Consents {
     /// consent, so a caller who lost the answer learns the ID to revoke it by.
     pub async fn grant(&self, caller: &Caller, request: GrantConsent) -> Result<Submitted> {
         let GrantConsent { patient, scope, code } = request;
-        let (site, identifier) = (self.config.site_of(caller)?, self.input.for_consent(&patient).await?);
+        let (site, identifier) = (self.config.site_of(caller)?, self.input.for_consent(caller, &patient).await?);
         let end = scope.end(validity_start(&self.clock)?)?;
         self.ledger.require_site(&scope.to_site)?;
         // Only the holder verifies a code, and it trusts its own grants without one. A made-up code would therefore let

@@ -4,12 +4,13 @@
 //! - [`Recorder`] brings a consent into the ledger
 //! - [`Codes`] issues the one-time codes that prove a patient's consent to the holder
 //! - [`Deadlines`] says by when every holder enforces a revocation
-//! - [`Consents`] has the operations: grant, revoke and list
+//! - [`Consents`] has the operations: grant, opt out, revoke and list
 
 mod code_text;
 mod codes;
 mod deadlines;
 mod denials;
+mod desk;
 mod error;
 mod grant;
 mod list;
@@ -17,6 +18,7 @@ mod recorder;
 mod records;
 mod revoke;
 mod terms;
+mod withdrawn;
 
 use std::sync::Arc;
 
@@ -25,6 +27,7 @@ pub use codes::{Codes, IssueCode, IssuedCode};
 pub use deadlines::{Deadlines, RevocationTimes};
 pub(crate) use denials::blocking_denials;
 pub use denials::{AccessAfterLifting, BlockingDenial};
+pub use desk::OptedOut;
 pub use error::ConsentError;
 pub use grant::{GrantConsent, Submitted};
 pub use list::{ConsentEntry, ConsentState, Effect};
@@ -32,6 +35,7 @@ pub use recorder::Recorder;
 pub use records::ConsentRecords;
 pub use revoke::{NoDenial, RevokeConsent, Revoked};
 pub use terms::GrantScope;
+pub(crate) use terms::validity_start;
 #[cfg(test)]
 pub(crate) use {grant::Awaited, recorder::revocation_draft, records::PendingState};
 

@@ -9,6 +9,7 @@ use tessera_federation::wire::v1::ConsentDetails;
 use tessera_policy::{ConsentId, Identifier};
 use tessera_storage::engine::Batch;
 
+use super::terms::is_denial;
 use crate::ledger::Ledger;
 use crate::store::{Prefix, Store, VaultError};
 use crate::{Result, SiteError, StorageError, lock};
@@ -67,6 +68,12 @@ impl ConsentRecords {
 
     pub(super) fn all_pending(&self) -> Result<Vec<PendingConsent>> {
         self.store.all(Prefix::PendingConsents, PENDING_MAX)
+    }
+
+    /// The denials that the ledger does not have yet, under the identifiers that `is_wanted` accepts.
+    pub(crate) fn pending_denials(&self, is_wanted: impl Fn(&Identifier) -> bool) -> Result<Vec<ConsentDetails>> {
+        let counts = |it: &PendingConsent| is_denial(&it.details.terms) && !it.is_revoked && is_wanted(&it.identifier);
+        Ok(self.all_pending()?.into_iter().filter(counts).map(|pending| pending.details).collect())
     }
 
     /// How many consents wait to be resubmitted.

@@ -43,7 +43,7 @@ impl GrantScope {
 }
 
 /// The time that a validity period starts from. It fails while the clock is known to be ahead.
-pub(super) fn validity_start(clock: &Clock) -> Result<UnixMillis> {
+pub(crate) fn validity_start(clock: &Clock) -> Result<UnixMillis> {
     clock.ahead_ms().map_or_else(|| Ok(clock.now()), |ahead_ms| Err(ConsentError::ClockAhead { ahead_ms }.into()))
 }
 

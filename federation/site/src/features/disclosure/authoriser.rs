@@ -1,15 +1,19 @@
-//! Decides a request for one of this site's studies. The rules are in [`tessera_federation::deciding`] and the policy
-//! crate; this collects the patient's identifiers, consents and codes, and the study's facts.
+//! Decides a request for one of this site's studies. The rules are the policy in force; this collects the patient's
+//! identifiers, consents and codes, and the study's facts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::deciding::{Agreed, Inquiry, Present, Wanted, Witness, question};
-use tessera_federation::{history, policy_site};
+use tessera_federation::history::{self, FoundConsent};
+use tessera_federation::policy_site;
+use tessera_federation::wire::v1::ConsentDetails;
+use tessera_federation::wire::v2::DocumentVersion;
 use tessera_policy::{
-    ConsentDecision, Decision, Defect, Identifier, KnownConsent, Modality, Purpose, ReleaseState, Rules, StudyFacts,
-    Uid, UserAssertion, VisibilityClass,
+    Action, BreakGlass, ConsentDecision, Decision, Defect, Duty, Ground, GroundStanding, Identifier, KnownConsent,
+    Modality, Purpose, ReleaseState, Standing, StudyFacts, Uid, UserAssertion,
 };
 
 use super::DisclosureError;
@@ -18,25 +22,58 @@ use crate::clock::Clock;
 use crate::features::consent::{Codes, ConsentRecords};
 use crate::features::history::UnreadableRecords;
 use crate::features::identity::{Identities, Links};
+use crate::features::policy::Policy;
 use crate::features::registration::{Registration, Registrations};
+use crate::features::sensitivity::Classifier;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
+use crate::ports::Runtime;
 use crate::{Result, SiteConfig};
 
-/// Who asks for which study, and why.
+/// How long an emergency waits for the patient's keys before it is decided without the consents.
+const EMERGENCY_KEY_WAIT: Duration = Duration::from_secs(2);
+
+/// One of this node's studies.
+#[derive(Clone, Debug)]
+pub struct HeldStudy {
+    pub uid: String,
+    pub site: SiteId,
+    /// The identifier that it is registered under, or else its local patient ID.
+    pub under: Identifier,
+}
+
+impl From<Registration> for HeldStudy {
+    fn from(registration: Registration) -> Self {
+        Self { uid: registration.study, site: registration.site, under: registration.identifier }
+    }
+}
+
+/// What a requester states besides its purpose.
+#[derive(Clone, Debug)]
+pub enum Claim {
+    None,
+    /// An open encounter with a patient notice.
+    Encounter,
+    BreakGlass(BreakGlass),
+}
+
+/// Who asks, and why.
+#[derive(Clone, Debug)]
 pub struct AccessRequest {
     pub user: UserAssertion,
     pub requester: SiteId,
     pub purpose: Purpose,
-    pub registration: Registration,
+    pub action: Action,
+    pub claim: Claim,
 }
 
 pub struct Verdict {
     pub decision: Decision,
     /// When the first of the patient's consents ends, and the request must be decided again.
     pub until: Option<UnixMillis>,
-    /// Set if a consent would allow the request, were it not for a doubt about whose the study is.
+    /// Set if the request would be allowed, were it not for a doubt about whose the study is.
     pub review: Option<Review>,
+    pub versions: Vec<DocumentVersion>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,9 +84,38 @@ pub enum Review {
     InDoubt,
 }
 
+/// Why the consents are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    /// A code that confirms a consent is used up.
+    Decision,
+    /// The same, but consents that cannot be read promptly are left out.
+    Emergency,
+    /// Nothing is changed.
+    Explanation,
+}
+
+#[derive(Default)]
+pub(super) struct PatientConsents {
+    found: Vec<FoundConsent>,
+    judged: Vec<KnownConsent>,
+}
+
+/// The consents already read for one request, by a study's identifiers.
+pub(super) type ConsentCache = BTreeMap<(Vec<Identifier>, Identifier), Arc<PatientConsents>>;
+
+/// What is known of a study, whoever asks for it.
+pub(super) struct Evidence {
+    site: SiteId,
+    pub facts: StudyFacts,
+    consents: Arc<PatientConsents>,
+    pub review: Option<Review>,
+}
+
 pub struct Authoriser {
     pub(crate) config: Arc<SiteConfig>,
-    pub(crate) rules: Arc<Rules>,
+    pub(crate) policy: Arc<Policy>,
+    pub(crate) classifier: Arc<Classifier>,
     pub(crate) identities: Arc<Identities>,
     pub(crate) links: Arc<Links>,
     pub(crate) registrations: Arc<Registrations>,
@@ -60,39 +126,25 @@ pub struct Authoriser {
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+impl AccessRequest {
+    pub(super) const fn need(&self) -> Need {
+        if matches!(self.claim, Claim::BreakGlass(_)) { Need::Emergency } else { Need::Decision }
+    }
+}
+
+/// A denial that is stored here and not in the ledger yet.
+fn pending_denial(details: ConsentDetails) -> KnownConsent {
+    let (id, author, terms) = (details.consent, policy_site(&details.author), details.terms);
+    KnownConsent { id, author, evidence: None, terms, standing: Standing::Recorded, revocation: None }
 }
 
 impl Authoriser {
     /// The rules' answer. The caller must treat an error as a refusal.
-    pub async fn decide(&self, request: &AccessRequest) -> Result<Verdict> {
-        if self.ledger.replica().is_diverged() {
-            return Err(DisclosureError::Diverged.into());
-        }
-        let Registration { study: uid, identifier, .. } = &request.registration;
-        let study = catalogue::study(self.catalogue.view(), uid)?;
-        let (identifiers, is_in_doubt) = match &study {
-            Some(study) => self.identifiers_of(study)?,
-            None => (vec![identifier.clone()], false),
-        };
-        let consents = self.consents_of(identifiers, identifier).await?;
-        let (now, age_ms) = self.clock.trusted().unwrap_or_else(|_| (self.clock.wall(), None));
-        let present = Present { now, age_ms, limit_ms: self.ledger.domain().freshness_limit_ms };
-        let wanted = self.wanted(request, study.as_ref(), now)?;
-        let decide = |consents: Vec<KnownConsent>, review| {
-            let (request, until) = question(wanted.clone(), consents, present);
-            Verdict { decision: self.rules.decide(&request), until, review }
-        };
-        let is_paused = holds::is_paused(self.catalogue.view(), uid)?;
-        let verdict = decide(consents.clone(), None);
-        if matches!(verdict.decision, Decision::Deny { .. }) || !(is_paused || is_in_doubt) {
-            return Ok(verdict);
-        }
-        let counts = |known: &KnownConsent| {
-            known.terms.decision() == ConsentDecision::Deny
-                || (!is_paused && known.terms.studies().names(&wanted.study.study))
-        };
-        let review = if is_paused { Review::Paused } else { Review::InDoubt };
-        Ok(decide(consents.into_iter().filter(counts).collect(), Some(review)))
+    pub async fn decide(&self, request: &AccessRequest, study: &HeldStudy) -> Result<Verdict> {
+        self.evaluate(request, &self.evidence(study, request.need(), &mut ConsentCache::new()).await?)
     }
 
     /// What standing contracts allow between two sites; nothing if they cannot be read.
@@ -100,25 +152,100 @@ impl Authoriser {
         Agreed::between(self.ledger.replica(), holder, requester, purpose, now).unwrap_or_default()
     }
 
-    fn wanted(&self, request: &AccessRequest, study: Option<&StudyRecord>, now: UnixMillis) -> Result<Wanted> {
-        let AccessRequest { user, requester, purpose, registration } = request;
-        let modalities = study.into_iter().flat_map(|study| &study.modalities);
-        let is_withdrawn = self.registrations.is_withdrawn(&registration.study)?;
-        Ok(Wanted {
+    /// A study of the catalogue, registered or not.
+    pub(super) fn held(&self, study: &StudyRecord) -> Result<HeldStudy> {
+        let uid = study.description.study.clone();
+        match self.registrations.get(&uid)? {
+            Some(registration) => Ok(registration.into()),
+            None => Ok(HeldStudy { uid, site: study.site.parse()?, under: self.identities.resolve(study)?.local }),
+        }
+    }
+
+    pub(super) async fn evidence(&self, held: &HeldStudy, need: Need, cache: &mut ConsentCache) -> Result<Evidence> {
+        if self.ledger.replica().is_diverged() {
+            return Err(DisclosureError::Diverged.into());
+        }
+        let study = catalogue::study(self.catalogue.view(), &held.uid)?;
+        let (identifiers, is_in_doubt) = match &study {
+            Some(study) => self.identifiers_of(study)?,
+            None => (vec![held.under.clone()], false),
+        };
+        let key = (identifiers.clone(), held.under.clone());
+        if !cache.contains_key(&key) {
+            let read = self.consents_of(identifiers, &held.under, need);
+            let consents = match need {
+                Need::Emergency => self.runtime.timeout(EMERGENCY_KEY_WAIT, read).await.and_then(Result::ok),
+                Need::Decision | Need::Explanation => Some(read.await?),
+            };
+            cache.insert(key.clone(), Arc::new(consents.unwrap_or_default()));
+        }
+        // Read after the wait for the keys, so that a change made meanwhile counts.
+        let class = study.as_ref().map(|study| self.classifier.classify(study)).transpose()?.unwrap_or_default().class;
+        let (is_withdrawn, modalities) =
+            (self.registrations.is_withdrawn(&held.uid)?, study.iter().flat_map(|it| &it.modalities));
+        let facts = StudyFacts {
+            study: Uid::parse(&held.uid)?,
+            holder: policy_site(&held.site),
+            modalities: modalities.filter_map(|text| Modality::parse(text).ok()).collect(),
+            visibility: class.visibility,
+            state: if is_withdrawn { ReleaseState::Withdrawn } else { ReleaseState::Released },
+            marks: class.marks,
+            rejected: None,
+        };
+        let is_paused = holds::is_paused(self.catalogue.view(), &held.uid)?;
+        let review = if is_paused { Some(Review::Paused) } else { is_in_doubt.then_some(Review::InDoubt) };
+        Ok(Evidence { site: held.site.clone(), facts, consents: cache[&key].clone(), review })
+    }
+
+    pub(super) fn evaluate(&self, request: &AccessRequest, evidence: &Evidence) -> Result<Verdict> {
+        let AccessRequest { user, requester, purpose, action, claim } = request;
+        let policy = self.policy.in_force(&evidence.site)?;
+        let (now, age_ms) = self.clock.trusted().unwrap_or_else(|_| (self.clock.wall(), None));
+        let present = Present { now, age_ms, limit_ms: self.ledger.domain().freshness_limit_ms };
+        let wanted = Wanted {
             user: user.clone(),
             requester: requester.clone(),
             purpose: *purpose,
-            agreed: self.agreed(&registration.site, requester, *purpose, now),
-            study: StudyFacts {
-                study: Uid::parse(&registration.study)?,
-                holder: policy_site(&registration.site),
-                modalities: modalities.filter_map(|text| Modality::parse(text).ok()).collect(),
-                visibility: VisibilityClass::Open,
-                state: if is_withdrawn { ReleaseState::Withdrawn } else { ReleaseState::Released },
-                marks: BTreeSet::new(),
-                rejected: None,
-            },
-        })
+            agreed: self.agreed(&evidence.site, requester, *purpose, now),
+            study: evidence.facts.clone(),
+        };
+        let decide = |consents, ground, break_glass, review| {
+            let (mut question, until) = question(wanted.clone(), consents, present);
+            question.action = *action;
+            (question.circumstances.ground, question.circumstances.break_glass) = (ground, break_glass);
+            Verdict { decision: policy.decide(&question), until, review, versions: policy.versions.clone() }
+        };
+        let (ground, break_glass) = match claim {
+            Claim::None => (None, None),
+            Claim::Encounter => (self.encounter_ground(request, evidence, policy.settings.encounter_access)?, None),
+            Claim::BreakGlass(break_glass) => (None, Some(break_glass.clone())),
+        };
+        let verdict = decide(evidence.consents.judged.clone(), ground, break_glass, None);
+        let Some(review) = evidence.review.filter(|_| verdict.decision.is_allowed()) else { return Ok(verdict) };
+        // The study may be another person's, so only a consent that names it counts, and no encounter or emergency.
+        let counts = |known: &&KnownConsent| {
+            known.terms.decision() == ConsentDecision::Deny
+                || (review == Review::InDoubt && known.terms.studies().names(&evidence.facts.study))
+        };
+        Ok(decide(evidence.consents.judged.iter().filter(counts).cloned().collect(), None, None, Some(review)))
+    }
+
+    /// An encounter is no ground at all once the patient has withdrawn consent from the requester.
+    fn encounter_ground(
+        &self,
+        request: &AccessRequest,
+        evidence: &Evidence,
+        is_approved: bool,
+    ) -> Result<Option<Ground>> {
+        let PatientConsents { found, judged } = &*evidence.consents;
+        let is_proven =
+            |grant: &FoundConsent| judged.iter().any(|it| it.id == grant.details.consent && it.evidence.is_some());
+        let scope = (&request.requester, &evidence.facts.study, request.purpose);
+        // A direct lookup spends no key budget, so an encounter alone must not answer one.
+        let is_accepted = is_approved && request.action != Action::Describe;
+        let standing = if is_accepted { GroundStanding::Accepted } else { GroundStanding::Claimed };
+        let is_withdrawn = self.consents.is_withdrawn_from(found, scope, is_proven)?;
+        Ok((!is_withdrawn).then_some(Ground { duty: Duty::Encounter, standing }))
     }
 
     /// The study's present identifiers, and whether it may be another person's.
@@ -134,12 +261,14 @@ impl Authoriser {
 
     /// Every consent that concerns the patient with these identifiers, judged by this site's evidence. The study is
     /// registered `under` one.
-    async fn consents_of(&self, own: Vec<Identifier>, under: &Identifier) -> Result<Vec<KnownConsent>> {
+    async fn consents_of(&self, own: Vec<Identifier>, under: &Identifier, need: Need) -> Result<PatientConsents> {
         let sites = self.config.site_ids();
         let mut visited: BTreeSet<Identifier> = own.iter().cloned().collect();
-        let mut inquiry = Inquiry::new(&sites, own, under);
+        let (mut inquiry, mut pending) = (Inquiry::new(&sites, own, under), Vec::new());
         while let Some(identifier) = inquiry.next() {
             let keys = self.keys.for_reading(&identifier, Caching::Store).await?;
+            // Before the ledger is read, because a denial stops being pending once the ledger has it.
+            pending.extend(self.consents.pending_denials(|under| *under == identifier)?);
             let mut history = history::look_up(self.ledger.replica(), &keys)?;
             // Release 8905e2b linked placeholders. Their denials count, but their other patients' do not.
             if identifier.defect() == Some(Defect::Placeholder) {
@@ -151,11 +280,16 @@ impl Authoriser {
         }
         let (identifiers, found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
         let certified = self.ledger.replica().certified_size();
-        let (confirmed, mut revoked_here) = (self.codes.redeem(&identifiers, &found).await?, BTreeSet::new());
+        let confirmed = match need {
+            Need::Explanation => self.codes.would_confirm(&identifiers, &found)?,
+            Need::Decision | Need::Emergency => self.codes.redeem(&identifiers, &found).await?,
+        };
+        let mut revoked_here = BTreeSet::new();
         for consent in found.iter().map(|found| found.details.consent) {
             revoked_here.extend(self.consents.is_revoked_here(&consent)?.then_some(consent));
         }
         let witness = Witness { sites: &sites, certified, confirmed, revoked_here };
-        Ok(found.iter().map(|consent| witness.judge(consent)).collect())
+        let judged = found.iter().map(|consent| witness.judge(consent)).chain(pending.into_iter().map(pending_denial));
+        Ok(PatientConsents { judged: judged.collect(), found })
     }
 }

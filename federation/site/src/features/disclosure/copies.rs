@@ -13,14 +13,15 @@ use tessera_consensus::LedgerIndex;
 use tessera_federation::DisclosureId;
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::history::{self, Cause, FoundStudy, Problem};
+use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_policy::{ConsentDecision, ConsentId, Purpose, Uid};
-use tessera_storage::engine::Batch;
 
 use super::grants::FetchScope;
 use super::{CopyOrigins, DisclosureError};
 use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::clock::Clock;
+use crate::features::break_glass::Case;
 use crate::features::consent::ConsentRecords;
 use crate::features::history::Person;
 use crate::features::identity::Identities;
@@ -36,6 +37,10 @@ const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
 /// The lifetime of a copy whose patient has an identifier that could not be searched. A revocation under that identifier
 /// cannot close the copy, so the holder must soon decide again.
 const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
+/// The lifetime of a copy that no ledger record names. The holder's withdrawal cannot close it.
+const UNREGISTERED_LIFETIME_MS: u64 = 24 * 3_600_000;
+/// In place of a ledger size: the copy was fetched in an emergency, so no consent entry closes it.
+const BY_BREAK_GLASS: u64 = u64::MAX;
 /// Copies whose consents are cached; beyond this the cache is cleared.
 const CACHED_MAX: usize = 10_000;
 
@@ -92,7 +97,10 @@ impl WorkingCopies {
     /// Why a copy may not be shown now, for a purpose or for any; `None` if it may. It may block.
     pub fn why_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
         let now = self.clock.wall().max(self.clock.lower_bound());
-        copy.closed(purpose, now.0, |authorisation| Ok(self.closed_since(&*self.facts(copy)?, authorisation.seen)))
+        copy.closed(purpose, now.0, |authorisation| match authorisation.seen {
+            BY_BREAK_GLASS => Ok(self.facts(copy).is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
+            seen => Ok(self.closed_since(&*self.facts(copy)?, seen)),
+        })
     }
 
     /// The same for one caller, who may use only what was fetched for its site.
@@ -105,9 +113,18 @@ impl WorkingCopies {
         self.why_closed(&self.origins.as_seen_by(caller, copy)?, purpose)
     }
 
+    /// Whether all users of the caller's site may see a copy for this purpose.
+    pub(super) fn is_open_to_site(&self, id: &CopyId, caller: &Caller, purpose: Purpose) -> Result<bool> {
+        let Some(copy) = copies::copy(self.catalogue.view(), id)? else { return Ok(false) };
+        let colleague = Caller { user: String::new(), ..caller.clone() };
+        Ok(self.why_closed_to(&colleague, &copy, Some(purpose)).is_ok_and(|closed| closed.is_none()))
+    }
+
     /// Whether two copies were fetched for one patient.
     pub fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> Result<bool> {
-        Ok(share_a_key(&self.keys_of(one)?, &self.keys_of(other)?))
+        // A copy from an emergency may have no keys.
+        let (ours, theirs) = (self.origins.identifiers(&one.id)?, self.origins.identifiers(&other.id)?);
+        Ok(ours.iter().any(|it| theirs.contains(it)) || share_a_key(&self.keys_of(one)?, &self.keys_of(other)?))
     }
 
     /// Whether a copy may be of the patient of one of this archive's studies. It may if that patient's keys are unknown.
@@ -145,14 +162,44 @@ impl WorkingCopies {
         let limits = [
             self.granted_until(&person.found, scope)?,
             person.is_partial().then_some(fetched_ms + PARTIAL_LOOKUP_LIFETIME_MS),
+            (copy.revision == UNREGISTERED).then_some(fetched_ms + UNREGISTERED_LIFETIME_MS),
         ];
         let expires_ms =
             limits.into_iter().flatten().fold(fetched_ms.saturating_add(self.config.working_copy_ms), u64::min);
+        self.store_keys(copy, &person.keys)?;
+        self.complete(copy, Authorisation { purpose, disclosure, seen, fetched_ms, expires_ms }).await
+    }
+
+    /// The same for a break-glass case, which requests no keys. With cached ones, a withdrawal still closes the copy.
+    pub(super) async fn authorise_in_emergency(
+        &self,
+        copy: &CopyId,
+        case: &Case,
+        disclosure: DisclosureId,
+    ) -> Result<()> {
+        if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
+            let mut keys = Vec::new();
+            for (identifier, year) in case.patient.iter().flat_map(|it| self.keys.years().map(move |year| (it, year))) {
+                keys.extend(self.keys.cached(identifier, year)?);
+            }
+            self.store_keys(copy, &keys)?;
+        }
+        let (purpose, fetched_ms) = (Purpose::Emergency, self.clock.now().0);
+        // The limit of each user ends with their own case, so another user's fetch must not shorten it.
+        let expires_ms = fetched_ms + UNREGISTERED_LIFETIME_MS;
+        let authorisation = Authorisation { purpose, disclosure, seen: BY_BREAK_GLASS, fetched_ms, expires_ms };
+        self.complete(copy, authorisation).await.map(drop)
+    }
+
+    fn store_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {
         let stored = |key: &IdentifierKey| CopyKey { year: key.year(), secret: key.secret_bytes().to_vec() };
-        self.store.write(Prefix::CopyKeys, &copy.bytes(), &person.keys.iter().map(stored).collect::<Vec<_>>())?;
+        self.store.write(Prefix::CopyKeys, &copy.bytes(), &keys.iter().map(stored).collect::<Vec<_>>())?;
         lock(&self.cache).remove(copy);
+        Ok(())
+    }
+
+    async fn complete(&self, copy: &CopyId, authorisation: Authorisation) -> Result<CopyRecord> {
         let (catalogue, id) = (self.catalogue.clone(), copy.clone());
-        let authorisation = Authorisation { purpose, disclosure, seen, fetched_ms, expires_ms };
         Ok(self.runtime.offload(move || catalogue.complete_copy(&id, authorisation)).await?)
     }
 
@@ -190,6 +237,9 @@ impl WorkingCopies {
 
     fn read_facts(&self, copy: &CopyRecord, as_of: u64) -> Result<CopyFacts> {
         let (keys, id) = (self.keys_of(copy)?, &copy.id);
+        // In this order, because a denial stops being pending once the ledger has it.
+        let identifiers = self.origins.identifiers(id)?;
+        let pending = self.consents.pending_denials(|identifier| identifiers.contains(identifier))?;
         let found = history::look_up(self.ledger.replica(), &keys)?;
         if let Some(problem) = found.problems.iter().find(|problem| problem.may_hide_something()) {
             return Err(DisclosureError::CopyConsentsUnreadable(problem.clone()).into());
@@ -202,16 +252,20 @@ impl WorkingCopies {
             recorded: consent.place.index,
             revoked: consent.revoked,
         });
+        let pending = pending.iter().filter(|denial| self.concerns(&denial.terms, &study)).map(|denial| {
+            RelevantConsent { id: denial.consent, is_denial: true, recorded: LedgerIndex(u64::MAX), revoked: None }
+        });
         let is_of_copy = |study: &&FoundStudy| study.details.record == id.record && study.details.site == id.holder;
         let mut revisions = found.studies.iter().filter(is_of_copy).peekable();
         // An erased record is no longer found.
         let is_erasure =
             |problem: &Problem| problem.cause == Cause::Erased && problem.site.as_ref() == Some(&id.holder);
-        let is_erased = revisions.peek().is_none() && found.problems.iter().any(is_erasure);
+        let is_erased =
+            id.revision != UNREGISTERED && revisions.peek().is_none() && found.problems.iter().any(is_erasure);
         Ok(CopyFacts {
             as_of,
             newest_key_year: keys.iter().map(IdentifierKey::year).max().unwrap_or(0),
-            consents: consents.collect(),
+            consents: consents.chain(pending).collect(),
             is_withdrawn: is_erased || revisions.any(|study| study.withdrawn.is_some()),
         })
     }
@@ -242,13 +296,10 @@ impl WorkingCopies {
         // Not by the wall clock, which may have jumped. An expired copy is closed meanwhile.
         let evicted = self.images.evict_expired_copies(self.clock.lower_bound())?;
         if !evicted.is_empty() {
-            let mut batch = Batch::new();
             for copy in &evicted {
-                self.store.delete(&mut batch, Prefix::CopyKeys, &copy.bytes());
-                self.origins.delete(&mut batch, copy);
+                self.origins.forget(copy)?;
                 lock(&self.cache).remove(copy);
             }
-            self.store.submit(batch)?;
             tracing::info!(copies = evicted.len(), "evicted expired working copies");
         }
         Ok(!self.catalogue.view().scan(COPIES, &[], None, 1)?.is_empty())

@@ -3,29 +3,36 @@
 //! A disclosure is durable in the outbox before the first byte leaves, and reaches the ledger when the network allows.
 //! The reasons in a ruling are part of the protocol: the requester shows them as they are.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
 
 use tessera_consensus::kernel::{self, NodeRecord};
 use tessera_consensus::{Lane, NodeId, UnixMillis};
 use tessera_federation::DisclosureId;
-use tessera_federation::retrieve::wire::v1::{READINGS_MAX, Reading, RefusalCode, RetrievalRequest, Seen};
-use tessera_federation::retrieve::{Allowed, HolderView, NewDisclosure, RequesterRecord, Ruling};
+use tessera_federation::retrieve::wire::v1::{
+    Challenge, READINGS_MAX, Reading, RefusalCode, RetrievalRequest, Seen, StudyRef,
+};
+use tessera_federation::retrieve::{Allowed, HolderView, NewDisclosure, RequesterRecord, Ruling, SESSIONS_MAX};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, Manifest};
-use tessera_policy::{Decision, Reason, ReasonCode};
+use tessera_federation::wire::v2::{self, DisclosureBasisPublic, UNREGISTERED};
+use tessera_policy::{Action, Decision, Reason, ReasonCode};
 use tessera_storage::engine::Batch;
 
-use super::{AccessRequest, Authoriser, Review, Verdict};
-use crate::Result;
+use super::grounds::{named_case, names_encounter};
+use super::offers::break_glass_of;
+use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, Review, Verdict};
 use crate::catalogue::{self, Catalogue};
 use crate::clock::Clock;
+use crate::features::break_glass::Cases;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
 use crate::submission::{CommandContext, Commands};
+use crate::{Result, SiteError, lock};
 
+const GROUNDS_REMEMBERED: usize = 4 * SESSIONS_MAX;
 const PAUSED: &str =
     "the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
 const IN_DOUBT: &str = "the patient data in this study conflict with the holder's other records, so a patient-wide \
@@ -37,12 +44,15 @@ const UNDECIDED: &str = "the holder could not decide now; try again later";
 pub struct Holder {
     pub(crate) authoriser: Arc<Authoriser>,
     pub(crate) registrations: Arc<Registrations>,
+    pub(crate) cases: Arc<Cases>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) runtime: Arc<dyn Runtime>,
+    /// By session, the newest last.
+    pub(crate) recent_grounds: Mutex<VecDeque<(Challenge, Grounds)>>,
 }
 
 fn refusal(code: RefusalCode, why: &str) -> Ruling {
@@ -67,35 +77,79 @@ impl Holder {
     /// Decides a request whose signature the retrieval session has verified.
     pub async fn rule(&self, request: &RetrievalRequest) -> Result<Ruling> {
         let wanted = &request.study;
-        let registration = self.registrations.get(wanted.study_uid.as_str())?;
         // Only a permitted requester learns whether a study is here.
-        let Some(registration) =
-            registration.filter(|known| known.record == wanted.record && known.site == wanted.site)
-        else {
-            return Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));
+        let no_basis = || Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));
+        let Some((claim, case_ends)) = self.claim(request)? else {
+            return Ok(denial(&[Reason::of(ReasonCode::BreakGlassUnconfirmed)]));
         };
+        let Some(held) = self.held(wanted)? else { return no_basis() };
         let (user, requester) = (request.user.clone(), request.requester_site.clone());
-        let access = AccessRequest { user, requester, purpose: request.purpose, registration };
-        let Verdict { decision, until, review } = self.authoriser.decide(&access).await?;
-        if let Decision::Deny { .. } = &decision {
+        let access = AccessRequest { user, requester, purpose: request.purpose, action: Action::Fetch, claim };
+        let Verdict { decision, until, review, versions } = self.authoriser.decide(&access, &held).await?;
+        let Decision::Allow { basis } = decision else {
             tracing::info!(?decision, requester = %request.requester_site, "retrieval refused");
-            return Ok(match (decision.for_requester(), review) {
-                (_, Some(Review::Paused)) => refusal(RefusalCode::DENIED, PAUSED),
-                (_, Some(Review::InDoubt)) => refusal(RefusalCode::DENIED, IN_DOUBT),
-                (Decision::Deny { reasons }, None) => denial(&reasons),
-                (Decision::Allow { .. }, None) => denial(&[]),
-            });
-        }
+            return match (decision.for_requester(), review) {
+                // A refusal must not tell a hidden study from one that is not here.
+                _ if wanted.revision == UNREGISTERED && case_ends.is_none() => no_basis(),
+                (_, Some(Review::Paused)) => Ok(refusal(RefusalCode::DENIED, PAUSED)),
+                (_, Some(Review::InDoubt)) => Ok(refusal(RefusalCode::DENIED, IN_DOUBT)),
+                (Decision::Deny { reasons }, None) => Ok(denial(&reasons)),
+                (Decision::Allow { .. }, None) => Ok(denial(&[])),
+            };
+        };
         // While the decision waited, a correction may have replaced the record and ended the study's hold.
-        if self.registrations.get(wanted.study_uid.as_str())?.is_none_or(|known| known.record != wanted.record) {
-            return Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));
+        if self.held(wanted)?.is_none() {
+            return no_basis();
         }
-        let Some(stored) = self.registrations.manifest(wanted.record, wanted.revision)? else {
+        let Some((manifest, salt)) = self.registrations.manifest_for(wanted)? else {
             return Ok(refusal(RefusalCode::NOT_HERE, REVISION_GONE));
         };
-        let manifest = Manifest::from_bytes(&stored.manifest)?;
-        let readings = self.character_sets(&manifest)?;
-        Ok(Ruling::Allow(Box::new(Allowed { manifest, salt: stored.salt, readings, until })))
+        self.remember(request, Grounds { basis, versions });
+        let (readings, until) = (self.character_sets(&manifest)?, until.into_iter().chain(case_ends).min());
+        Ok(Ruling::Allow(Box::new(Allowed { manifest, salt, readings, until })))
+    }
+
+    fn held(&self, wanted: &StudyRef) -> Result<Option<HeldStudy>> {
+        let uid = wanted.study_uid.as_str();
+        let held = match wanted.revision {
+            UNREGISTERED => catalogue::study(self.catalogue.view(), uid)?
+                .filter(|study| study.fetched_from.is_none())
+                .map(|study| self.authoriser.held(&study))
+                .transpose()?,
+            _ => self.registrations.get(uid)?.filter(|known| known.record == wanted.record).map(HeldStudy::from),
+        };
+        Ok(held.filter(|held| held.site == wanted.site))
+    }
+
+    /// The request's claim, and when its break-glass case ends. `None` unless an emergency names an active case of
+    /// this user in which this holder offered the study.
+    fn claim(&self, request: &RetrievalRequest) -> Result<Option<(Claim, Option<UnixMillis>)>> {
+        if request.break_glass.is_none() {
+            return Ok(Some((if names_encounter(&request.basis) { Claim::Encounter } else { Claim::None }, None)));
+        }
+        let Some(case) = named_case(&request.basis).map(|id| self.cases.get(&id)).transpose()?.flatten() else {
+            return Ok(None);
+        };
+        let is_offered = case.offered().iter().any(|offered| offered.study.study_uid == request.study.study_uid);
+        if !(case.is_incoming
+            && (&case.user, &case.holder) == (&request.user, &request.study.site)
+            && is_offered
+            && self.cases.is_active(&case))
+        {
+            return Ok(None);
+        }
+        let budget = self.authoriser.policy.in_force(&case.holder)?.settings.break_glass_budget;
+        Ok(Some((break_glass_of(&case, budget), Some(case.expires()))))
+    }
+
+    /// Keeps a session's grounds for its disclosure, which the session asks for next.
+    fn remember(&self, request: &RetrievalRequest, grounds: Grounds) {
+        let mut recent = lock(&self.recent_grounds);
+        recent.retain(|(challenge, _)| *challenge != request.challenge);
+        if recent.len() == GROUNDS_REMEMBERED {
+            recent.pop_front();
+        }
+        recent.push_back((request.challenge, grounds));
     }
 
     /// The character sets that the operator configured for the objects' senders, as runs in the manifest's order.
@@ -118,14 +172,25 @@ impl Holder {
         Ok(runs)
     }
 
-    /// Records a disclosure durably, with the signed request as evidence of who asked and why.
+    /// Records a disclosure durably, with the signed request as evidence of who asked and why, and with the rules and
+    /// document versions that allowed it.
     pub async fn record_disclosure(&self, disclosure: &NewDisclosure) -> Result<DisclosureId> {
         let public = disclosure.public(&self.ledger.node(), self.runtime.random());
         public.validate()?;
+        let challenge = disclosure.signed.request.challenge;
+        let grounds = lock(&self.recent_grounds).iter().find(|(of, _)| *of == challenge).map(|(_, it)| it.clone());
+        let grounds = grounds.ok_or_else(|| SiteError::inconsistent("a disclosure has no decision"))?;
         let mut batch = Batch::new();
         self.store.put(&mut batch, Prefix::Disclosures, public.disclosure.as_bytes(), &disclosure.signed);
-        let draft = CommandContext::None.draft(Lane::Bulk, v1::DISCLOSURE, public.to_bytes(), None);
-        self.commands.enqueue_durably(draft, batch).await?;
+        self.store.put(&mut batch, Prefix::DisclosureGrounds, challenge.as_bytes(), &grounds);
+        let draft = |kind, public| CommandContext::None.draft(Lane::Bulk, kind, public, None);
+        let mut drafts = vec![draft(v1::DISCLOSURE, public.to_bytes())];
+        if self.ledger.has_protocol_2()? {
+            let (disclosure, basis) = (public.disclosure, grounds.kind().number());
+            let basis = DisclosureBasisPublic { version: v2::VERSION, disclosure, basis, documents: grounds.versions };
+            drafts.push(draft(v2::DISCLOSURE_BASIS, basis.to_bytes()));
+        }
+        self.commands.enqueue_all_durably(drafts, batch).await?;
         Ok(public.disclosure)
     }
 }

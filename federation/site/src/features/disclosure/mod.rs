@@ -2,14 +2,19 @@
 //!
 //! - [`Authoriser`] decides a request for one of this site's studies
 //! - [`Holder`] answers the retrieval protocol's questions: it decides, and records disclosures
+//! - [`DirectLookups`] asks a holder for studies that the ledger does not describe, and [`Offers`] answers
 //! - [`Retrieval`] fetches another site's study into a working copy
 //! - [`WorkingCopies`] decides whether a copy may be shown
 //! - [`Receipts`] brings both sides' receipts into the ledger
 
 mod authoriser;
 mod copies;
+mod direct;
+mod explanation;
 mod grants;
+mod grounds;
 mod holder;
+mod offers;
 mod origins;
 mod receipts;
 mod retrieval;
@@ -22,17 +27,23 @@ use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::retrieve::{Absent, Failure};
 use tessera_policy::ConsentId;
 
-pub use authoriser::{AccessRequest, Authoriser, Review, Verdict};
+pub use authoriser::{AccessRequest, Authoriser, Claim, HeldStudy, Review, Verdict};
 pub use copies::WorkingCopies;
+pub use direct::DirectLookups;
+pub(crate) use direct::Question;
+pub use explanation::{Explanation, SiteAccess, SupposedUser};
 #[cfg(test)]
 pub(crate) use grants::FetchScope;
+pub use grounds::Grounds;
 pub use holder::Holder;
+pub use offers::Offers;
 pub use origins::CopyOrigins;
 pub use receipts::Receipts;
 pub use retrieval::{FetchStudy, Fetched, Retrieval};
 
 use crate::catalogue::copies::Closed;
 use crate::features::consent::BlockingDenial;
+use crate::ports::PeerError;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "disclosure.", serialize_all = "snake_case")]
@@ -65,12 +76,17 @@ pub enum DisclosureError {
     HiddenIdentifier(SiteId),
     #[error("no active node represents {0}")]
     HolderInactive(SiteId),
+    #[error("{holder} cannot be reached: {why}")]
+    HolderUnreachable { holder: SiteId, why: PeerError },
     /// `reasons` are in the holder's words.
     #[error("refused by {holder}: {}", .code.advice())]
     Refused { holder: SiteId, code: RefusalCode, reasons: Vec<String>, denials: Vec<BlockingDenial> },
     /// The holder may not know of the revocation, so it was not contacted.
     #[error("the patient revoked consent {consent} at this hospital, and no other consent allows access")]
     RevokedHere { consent: ConsentId, denials: Vec<BlockingDenial> },
+    /// The holder may not find the denial, so it was not contacted.
+    #[error("the patient has refused this hospital access to the study")]
+    OptedOut { denials: Vec<BlockingDenial> },
     #[error("the study was fetched, but access has since ended: {0}")]
     AccessEnded(Closed),
     #[error("{holder}: {failure}")]

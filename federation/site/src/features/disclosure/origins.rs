@@ -1,16 +1,27 @@
 //! For whom each working copy was fetched: the patient, for the audit log, and the site, whose users alone may see it.
+//!
+//! A copy that was fetched in an encounter or an emergency is shown only to the users that the holder decided for, and
+//! only while their encounter or case lasts.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
+use tessera_federation::BreakGlassId;
+use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_policy::{Identifier, Purpose, Role};
 use tessera_storage::engine::Batch;
 
 use crate::catalogue::copies::{CopyId, CopyRecord};
+use crate::features::break_glass::Cases;
+use crate::features::encounters::{EncounterBook, EncounterId};
+use crate::features::policy::Policy;
 use crate::store::{Prefix, Store};
-use crate::{Caller, Result, SiteConfig};
+use crate::{Caller, Result, SiteConfig, lock};
+
+/// The unregistered copies that are remembered for one identifier; evicted ones are forgotten first.
+const UNREGISTERED_MAX: usize = 256;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Origin {
@@ -19,9 +30,28 @@ struct Origin {
     sites: BTreeMap<Purpose, SiteId>,
 }
 
+/// The order of variants is part of the disk format.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Limit {
+    /// `is_approved`: the federation allowed encounter access at the time, so the copy may rest on it.
+    Encounter {
+        id: EncounterId,
+        is_approved: bool,
+    },
+    Case(BreakGlassId),
+}
+
+/// For each limited purpose, its users.
+type Viewers = BTreeMap<Purpose, BTreeMap<String, Limit>>;
+
 pub struct CopyOrigins {
     pub(crate) config: Arc<SiteConfig>,
+    pub(crate) encounters: Arc<EncounterBook>,
+    pub(crate) cases: Arc<Cases>,
+    pub(crate) policy: Arc<Policy>,
     pub(crate) store: Arc<Store>,
+    /// Held while a patient's list of unregistered copies is replaced.
+    pub(crate) listing: Mutex<()>,
 }
 
 impl CopyOrigins {
@@ -29,31 +59,100 @@ impl CopyOrigins {
         Ok(self.store.get(Prefix::CopyOrigins, &copy.bytes())?.unwrap_or_default())
     }
 
-    /// The caller holds the study's lock.
-    pub(super) fn put(&self, copy: &CopyId, identifiers: &[Identifier], purpose: Purpose, site: &SiteId) -> Result<()> {
-        let mut sites = self.get(copy)?.sites;
-        sites.insert(purpose, site.clone());
-        let origin = Origin { identifiers: identifiers.to_vec(), sites };
-        self.store.write(Prefix::CopyOrigins, &copy.bytes(), &origin).map(drop)
+    fn viewers(&self, copy: &CopyId) -> Result<Viewers> {
+        Ok(self.store.get(Prefix::CopyViewers, &copy.bytes())?.unwrap_or_default())
     }
 
-    pub(super) fn delete(&self, batch: &mut Batch, copy: &CopyId) {
-        self.store.delete(batch, Prefix::CopyOrigins, &copy.bytes());
+    /// Call it before the copy is authorised, with the study's lock.
+    pub(super) fn put(
+        &self,
+        copy: &CopyId,
+        identifiers: &[Identifier],
+        purpose: Purpose,
+        caller: &Caller,
+        limit: Option<Limit>,
+    ) -> Result<()> {
+        let (_listing, mut batch, mut origin) = (lock(&self.listing), Batch::new(), self.get(copy)?);
+        origin.sites.insert(purpose, caller.site.clone());
+        // An emergency knows only some of the patient's identifiers.
+        if origin.identifiers.is_empty() || !matches!(limit, Some(Limit::Case(_))) {
+            origin.identifiers = identifiers.to_vec();
+        }
+        self.store.put(&mut batch, Prefix::CopyOrigins, &copy.bytes(), &origin);
+        if let Some(limit) = limit {
+            let mut viewers = self.viewers(copy)?;
+            viewers.entry(purpose).or_default().insert(caller.user.clone(), limit);
+            self.store.put(&mut batch, Prefix::CopyViewers, &copy.bytes(), &viewers);
+        }
+        for identifier in identifiers.iter().filter(|_| copy.revision == UNREGISTERED) {
+            let mut listed = self.unregistered_of(identifier)?;
+            listed.retain(|other| other != copy);
+            listed.insert(0, copy.clone());
+            listed.truncate(UNREGISTERED_MAX);
+            self.store.put(&mut batch, Prefix::UnregisteredCopies, &identifier.canonical_bytes(), &listed);
+        }
+        self.store.submit(batch).map(drop)
+    }
+
+    /// Opens the copy to all of the site's users, once it is authorised without an encounter or emergency.
+    pub(super) fn remove_limits(&self, copy: &CopyId, purpose: Purpose) -> Result<()> {
+        let mut viewers = self.viewers(copy)?;
+        if viewers.remove(&purpose).is_some() {
+            self.store.write(Prefix::CopyViewers, &copy.bytes(), &viewers)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn forget(&self, copy: &CopyId) -> Result<()> {
+        let (_listing, mut batch) = (lock(&self.listing), Batch::new());
+        for identifier in self.identifiers(copy)?.iter().filter(|_| copy.revision == UNREGISTERED) {
+            let (name, mut listed) = (identifier.canonical_bytes(), self.unregistered_of(identifier)?);
+            listed.retain(|other| other != copy);
+            match listed.is_empty() {
+                true => self.store.delete(&mut batch, Prefix::UnregisteredCopies, &name),
+                false => self.store.put(&mut batch, Prefix::UnregisteredCopies, &name, &listed),
+            }
+        }
+        for prefix in [Prefix::CopyOrigins, Prefix::CopyViewers, Prefix::CopyKeys] {
+            self.store.delete(&mut batch, prefix, &copy.bytes());
+        }
+        self.store.submit(batch).map(drop)
     }
 
     pub(crate) fn identifiers(&self, copy: &CopyId) -> Result<Vec<Identifier>> {
         Ok(self.get(copy)?.identifiers)
     }
 
+    /// A patient's copies that no ledger record names, newest first.
+    pub(crate) fn unregistered_of(&self, patient: &Identifier) -> Result<Vec<CopyId>> {
+        Ok(self.store.get(Prefix::UnregisteredCopies, &patient.canonical_bytes())?.unwrap_or_default())
+    }
+
     /// The copy with only those authorisations that the caller may use. An unattended program may use none, because
     /// no holder would have disclosed the study to it.
     pub fn as_seen_by(&self, caller: &Caller, copy: &CopyRecord) -> Result<CopyRecord> {
-        let mut copy = copy.clone();
+        let (mut copy, viewers) = (copy.clone(), self.viewers(&copy.id)?);
         if caller.is_confined {
             let (sites, default) = (self.get(&copy.id)?.sites, &self.config.default_site().id);
             copy.authorisations
                 .retain(|it| *sites.get(&it.purpose).unwrap_or(default) == caller.site && caller.role != Role::Service);
         }
+        for (purpose, users) in viewers {
+            let limit = users.get(&caller.user).filter(|_| caller.is_confined);
+            if !limit.map_or(Ok(false), |limit| self.lasts(limit, &caller.site))? {
+                copy.authorisations.retain(|it| it.purpose != purpose);
+            }
+        }
         Ok(copy)
+    }
+
+    fn lasts(&self, limit: &Limit, site: &SiteId) -> Result<bool> {
+        Ok(match limit {
+            Limit::Encounter { id, is_approved } => {
+                self.encounters.get(id).is_some()
+                    && (!is_approved || self.policy.in_force(site)?.settings.encounter_access)
+            }
+            Limit::Case(id) => self.cases.get(id)?.is_some_and(|case| self.cases.is_active(&case)),
+        })
     }
 }

@@ -3,24 +3,34 @@
 //! The copy is never registered as this site's own study, and is shown only once it is complete. An interrupted fetch
 //! resumes from the objects that have arrived.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tessera_consensus::SiteId;
-use tessera_consensus::kernel::NodeRecord;
-use tessera_federation::DisclosureId;
-use tessera_federation::history::FoundStudy;
-use tessera_federation::retrieve::wire::v1::{Basis, RefusalCode, RetrievalId, StudyRef};
+use tessera_federation::history::{FoundConsent, FoundStudy};
+use tessera_federation::retrieve::wire::v1::{
+    Basis, BreakGlass, Confirmation, REASON_BYTES_MAX, RefusalCode, RetrievalId, StudyRef,
+};
 use tessera_federation::retrieve::{Failure, Intent, Selection, Summary};
-use tessera_policy::{Purpose, Uid};
+use tessera_federation::wire::v1::EvidenceProof;
+use tessera_federation::wire::v2::OfferedStudy;
+use tessera_federation::{DisclosureId, policy_site};
+use tessera_policy::{Identifier, Purpose, Uid, UserAssertion};
 
 use super::grants::FetchScope;
-use super::{DisclosureError, Receipts, WorkingCopies};
+use super::grounds::{in_case, in_encounter};
+use super::origins::Limit;
+use super::{DirectLookups, DisclosureError, Question, Receipts, WorkingCopies};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::CopyId;
 use crate::clock::Clock;
-use crate::features::consent::blocking_denials;
+use crate::features::audit::{Action, Event};
+use crate::features::break_glass::{BreakGlassError, Case};
+use crate::features::consent::{BlockingDenial, blocking_denials};
+use crate::features::encounters::{EncounterBook, EncounterId};
 use crate::features::history::{Occasion, Person, Persons};
 use crate::features::identity::PatientInput;
+use crate::features::policy::Policy;
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Peers, Progress, Runtime, Stage, Transfer, Transfers};
 use crate::retry::Trigger;
@@ -51,6 +61,9 @@ pub struct Retrieval {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) input: Arc<PatientInput>,
     pub(crate) persons: Arc<Persons>,
+    pub(crate) direct: Arc<DirectLookups>,
+    pub(crate) encounters: Arc<EncounterBook>,
+    pub(crate) policy: Arc<Policy>,
     pub(crate) copies: Arc<WorkingCopies>,
     pub(crate) receipts: Arc<Receipts>,
     pub(crate) ledger: Arc<Ledger>,
@@ -82,47 +95,209 @@ impl Retrieval {
         if lock.uid() != request.study {
             return Err(SiteError::inconsistent("a fetch holds the lock of another study"));
         }
-        let person = self.persons.look_up(caller, &self.input.parse(&request.patient)?, Occasion::Fetch).await?;
-        let study = self.find(&person, request)?;
+        let (typed, purpose) = (self.input.parse(&request.patient)?, request.purpose);
+        let person = self.persons.look_up(caller, &typed, Occasion::Fetch).await?;
+        let study = match self.find(&person, request) {
+            Err(error @ SiteError::Disclosure(DisclosureError::StudyNotFound(_))) => {
+                self.find_restricted(caller, &person, request).await?.ok_or(error)?
+            }
+            found => found?,
+        };
         if self.config.is_own(&study.site) && !caller.may_see(study.site.as_str()) {
             return Err(DisclosureError::SameNode.into());
         }
-        let holder =
-            self.ledger.node_of(&study.site)?.ok_or_else(|| DisclosureError::HolderInactive(study.site.clone()))?;
-        progress(Progress::at(Stage::Contacting(study.site.clone())));
         // Whatever is revoked from here on closes the copy, whether or not the holder knew of it.
         let seen = self.ledger.seen().ok_or(DisclosureError::NotCaughtUp)?.size.0;
-        let purpose = request.purpose;
         let scope = || FetchScope { holder: &study.site, study: &study.study_uid, purpose, at: self.clock.now() };
         let denials =
-            || blocking_denials(&self.ledger, &person, self.clock.now(), &caller.site, &study.study_uid, purpose);
+            blocking_denials(&self.ledger, &person, self.clock.now(), &caller.site, &study.study_uid, purpose);
         if let Some(consent) = self.copies.all_revoked_here(&person.found, &scope())? {
-            return Err(DisclosureError::RevokedHere { consent, denials: denials() }.into());
+            return Err(DisclosureError::RevokedHere { consent, denials }.into());
         }
-        let copy = CopyId { holder: study.site.clone(), record: study.record, revision: study.revision };
-        let intent = self.intent(caller, &study, purpose, &holder)?;
+        self.refuse_if_holder_may_miss(&denials, caller, &person, &study, purpose)?;
+        let encounter = match denials.is_empty() {
+            true => self.usable_encounter(caller, &typed, &person, &study, purpose)?,
+            false => None,
+        };
+        let basis = encounter.map(in_encounter).unwrap_or_default();
+        let intent = Intent { basis, ..self.intent(caller, &study, purpose)? };
+        let fetched = self.download(intent, denials, progress).await?;
+        let is_approved = encounter.is_some() && self.policy.in_force(&caller.site)?.settings.encounter_access;
+        // An encounter does not take a copy away from colleagues who read it under a consent.
+        let (copy, is_shared) = (&fetched.copy, self.copies.is_open_to_site(&fetched.copy, caller, purpose)?);
+        let limit = encounter.filter(|_| !is_shared).map(|id| Limit::Encounter { id, is_approved });
+        self.copies.origins.put(copy, &person.identifiers, purpose, caller, limit)?;
+        let record = self.copies.authorise(copy, &person, &scope(), fetched.disclosure, seen).await?;
+        if limit.is_none() {
+            self.copies.origins.remove_limits(copy, purpose)?;
+        }
+        match self.copies.why_closed(&record, Some(purpose))? {
+            Some(why) => Err(DisclosureError::AccessEnded(why).into()),
+            None => Ok(fetched),
+        }
+    }
+
+    /// The holder does not see a denial that is queued here, or that lies under an identifier which it does not know.
+    fn refuse_if_holder_may_miss(
+        &self,
+        denials: &[BlockingDenial],
+        caller: &Caller,
+        person: &Person,
+        study: &StudyRef,
+        purpose: Purpose,
+    ) -> Result<()> {
+        let is_seen = |it: &BlockingDenial| {
+            it.author == study.site || person.is_under_one_identifier(&it.denial, &study.site, study.record)
+        };
+        if denials.iter().any(is_seen) {
+            return Ok(());
+        }
+        let (mut denials, site) = (denials.to_vec(), policy_site(&caller.site));
+        for queued in self.copies.consents.pending_denials(|identifier| person.identifiers.contains(identifier))? {
+            let is_known = denials.iter().any(|it| it.denial == queued.consent);
+            if !is_known
+                && queued.terms.covers_requester(&site, purpose)
+                && queued.terms.studies().covers(&study.study_uid)
+            {
+                denials.push(BlockingDenial { denial: queued.consent, author: queued.author, is_being_lifted: false });
+            }
+        }
+        if denials.is_empty() { Ok(()) } else { Err(DisclosureError::OptedOut { denials }.into()) }
+    }
+
+    /// Fetches the locked study, which the holder has offered in an active case of the caller's.
+    pub(crate) async fn fetch_in_emergency(
+        &self,
+        caller: &Caller,
+        case: &Case,
+        progress: OnProgress,
+        lock: &StudyGuard,
+    ) -> Result<Fetched> {
+        let offered = case.offered().iter().find(|offered| offered.study.study_uid.as_str() == lock.uid());
+        let study = &offered.ok_or(BreakGlassError::StudyNotOffered)?.study;
+        let confirmation = match &case.emergency.confirmation {
+            tessera_policy::Confirmation::SecondFactor => Confirmation::SecondFactor,
+            tessera_policy::Confirmation::SecondPerson(user) => {
+                // The holder decides by its record of the case, which has only the second person's name.
+                Confirmation::SecondPerson(UserAssertion::new(
+                    case.user.site().clone(),
+                    user.clone(),
+                    case.user.role(),
+                    None,
+                ))
+            }
+        };
+        let break_glass = Some(BreakGlass { reason: wire_reason(case.emergency.reason.reveal()), confirmation });
+        let (user, basis) = (case.user.clone(), in_case(case.id()));
+        let intent = Intent { user, basis, break_glass, ..self.intent(caller, study, Purpose::Emergency)? };
+        let fetched = self.download(intent, Vec::new(), progress).await?;
+        let limit = Some(Limit::Case(case.id()));
+        self.copies.origins.put(&fetched.copy, &case.patient, Purpose::Emergency, caller, limit)?;
+        self.copies.authorise_in_emergency(&fetched.copy, case, fetched.disclosure).await.map(|()| fetched)
+    }
+
+    /// Asks one holder for the patient's studies that the ledger does not describe, and that the caller may see.
+    pub async fn restricted_studies(
+        &self,
+        caller: &Caller,
+        patient: &str,
+        holder: SiteId,
+        purpose: Purpose,
+    ) -> Result<Vec<OfferedStudy>> {
+        self.persons.gate.admit(caller, &self.input.parse(patient)?).await?;
+        self.ask_directly(caller, patient, holder, purpose).await
+    }
+
+    async fn ask_directly(
+        &self,
+        caller: &Caller,
+        patient: &str,
+        holder: SiteId,
+        purpose: Purpose,
+    ) -> Result<Vec<OfferedStudy>> {
+        let encounter = self.encounters.find(caller, &self.input.aliases(&self.input.parse(patient)?)?);
+        let (user, patient) = (caller.assertion()?, self.direct.identifiers(patient).await?);
+        self.direct.node_of(&holder)?;
+        let event = Event { detail: format!("at {holder} for {purpose}"), ..Event::by(caller, Action::DirectLookup) };
+        self.persons.log.append_event(caller, event, patient.clone()).await?;
+        let has_encounter = encounter.is_some_and(|encounter| encounter.notice.is_some());
+        Ok(self.direct.ask(Question { holder, user, purpose, patient, has_encounter, emergency: None }).await?.0)
+    }
+
+    /// A study that no record describes: at the named holder, or else at those with existence-only records.
+    async fn find_restricted(
+        &self,
+        caller: &Caller,
+        person: &Person,
+        request: &FetchStudy,
+    ) -> Result<Option<StudyRef>> {
+        let restricted = person.found.current().into_iter().filter(|found| found.details.shown.is_none());
+        let holders: BTreeSet<SiteId> = match &request.holder {
+            Some(holder) => holder.parse().into_iter().filter(|it| self.direct.node_of(it).is_ok()).collect(),
+            None => restricted.map(|found| found.details.site.clone()).filter(|it| !self.config.is_own(it)).collect(),
+        };
+        let mut outcome = Ok(None);
+        for holder in holders {
+            match self.ask_directly(caller, &request.patient, holder, request.purpose).await {
+                Ok(offered) => {
+                    if let Some(found) = offered.into_iter().find(|it| it.study.study_uid.as_str() == request.study) {
+                        return Ok(Some(found.study));
+                    }
+                }
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome
+    }
+
+    /// The caller's encounter, if this fetch may rest on it. The holder reads consents only under the identifiers that
+    /// it knows, and cannot check whose encounter it is, so this node checks what only it can see.
+    fn usable_encounter(
+        &self,
+        caller: &Caller,
+        typed: &Identifier,
+        person: &Person,
+        study: &StudyRef,
+        purpose: Purpose,
+    ) -> Result<Option<EncounterId>> {
+        let encounter = self.encounters.find(caller, &self.input.aliases(typed)?);
+        let Some(encounter) = encounter.filter(|encounter| encounter.notice.is_some()) else { return Ok(None) };
+        let consents = &self.copies.consents;
+        let has_code = |grant: &FoundConsent| matches!(grant.details.proof, EvidenceProof::Code { .. });
+        // Any member can write a link, also by mistake.
+        let is_party = |site: &SiteId| *site == study.site || self.config.is_own(site);
+        let is_usable = !person.may_lack_consents()
+            && person.sites_linking(&study.site, study.record).iter().all(is_party)
+            && !consents.is_withdrawn_from(
+                &person.found.consents,
+                (&caller.site, &study.study_uid, purpose),
+                has_code,
+            )?;
+        Ok(is_usable.then_some(encounter.id))
+    }
+
+    /// Transfers a study, and records the receipt. `denials` explain a refusal.
+    async fn download(&self, intent: Intent, denials: Vec<BlockingDenial>, progress: OnProgress) -> Result<Fetched> {
+        let (node, StudyRef { site: holder, record, revision, .. }) = (intent.holder, intent.study.clone());
+        progress(Progress::at(Stage::Contacting(holder.clone())));
+        let copy = CopyId { holder: holder.clone(), record, revision };
         let summary = self.transfer(copy.clone(), intent, progress).await.map_err(|failure| match failure {
             Failure::Refused(signed) => {
                 let (code, reasons) = (signed.refusal.code, signed.refusal.reasons);
-                let denials = if code == RefusalCode::DENIED { denials() } else { Vec::new() };
-                DisclosureError::Refused { holder: study.site.clone(), code, reasons, denials }
+                let denials = if code == RefusalCode::DENIED { denials } else { Vec::new() };
+                DisclosureError::Refused { holder, code, reasons, denials }
             }
             failure => {
                 if failure.is_holders_fault() {
-                    self.peers.report_fault(holder.join.node_id(), &format_args!("study {}: {failure}", study.record));
+                    self.peers.report_fault(node, &format_args!("study {record}: {failure}"));
                 }
-                DisclosureError::TransferFailed { holder: study.site.clone(), failure }
+                DisclosureError::TransferFailed { holder, failure }
             }
         })?;
         self.receipts.record_as_requester(&summary.receipt).await?;
         let Summary { disclosure, missing, held, received_bytes, reused_bytes, .. } = summary;
         if !missing.is_empty() {
             return Err(DisclosureError::Incomplete { holder: copy.holder, missing, received: held }.into());
-        }
-        self.copies.origins.put(&copy, &person.identifiers, purpose, &caller.site)?;
-        let record = self.copies.authorise(&copy, &person, &scope(), disclosure, seen).await?;
-        if let Some(why) = self.copies.why_closed(&record, Some(purpose))? {
-            return Err(DisclosureError::AccessEnded(why).into());
         }
         Ok(Fetched {
             copy,
@@ -161,7 +336,9 @@ impl Retrieval {
         Ok(StudyRef { site, record, revision, study_uid, commitment: details.manifest })
     }
 
-    fn intent(&self, caller: &Caller, study: &StudyRef, purpose: Purpose, holder: &NodeRecord) -> Result<Intent> {
+    fn intent(&self, caller: &Caller, study: &StudyRef, purpose: Purpose) -> Result<Intent> {
+        let holder =
+            self.ledger.node_of(&study.site)?.ok_or_else(|| DisclosureError::HolderInactive(study.site.clone()))?;
         Ok(Intent {
             id: RetrievalId::from_bytes(self.runtime.random()),
             holder: holder.join.node_id(),
@@ -186,6 +363,11 @@ impl Retrieval {
         let now = Arc::new(move || started.plus_ms(runtime.monotonic().since(started_monotonic)));
         self.transfers.fetch(Transfer { copy, next_intent, now, progress }).await
     }
+}
+
+/// As much of a break-glass reason as a retrieval request holds. The holder has all of it in the case.
+fn wire_reason(reason: &str) -> String {
+    reason.char_indices().take_while(|(at, c)| at + c.len_utf8() <= REASON_BYTES_MAX).map(|(_, c)| c).collect()
 }
 
 /// The request for a new attempt: with a new ID, the newest certificate, and the holder's present node and key.

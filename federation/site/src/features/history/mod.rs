@@ -5,6 +5,7 @@
 //! - [`LookupLog`] records every lookup before it is answered
 //! - [`UnreadableRecords`] remembers records that their author wrote wrongly
 
+mod concealed;
 mod lookup_log;
 mod person;
 mod studies;

@@ -7,10 +7,11 @@ use tessera_consensus::{LedgerIndex, SiteId};
 use tessera_federation::RecordId;
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::history::{self, FoundLink, History, Problem};
-use tessera_policy::{ConsentId, Identifier};
+use tessera_policy::{ConsentId, Identifier, Role};
 
 use super::{LookupLog, Occasion, UnreadableRecords};
 use crate::features::identity::{CONFIRMED, Identities, Links, PatientInput};
+use crate::features::policy::LookupGate;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
@@ -59,6 +60,22 @@ impl Person {
     /// Whether some identifier was not searched, so that a denial or revocation under it would be missed.
     pub fn is_partial(&self) -> bool {
         self.gaps.iter().any(|gap| matches!(gap, Gap::Identifier { .. } | Gap::TooManyIdentifiers))
+    }
+
+    /// The same, or some of the records that were found cannot be read.
+    pub(crate) fn may_lack_consents(&self) -> bool {
+        self.is_partial() || self.gaps.iter().any(|gap| matches!(gap, Gap::Record(it) if it.may_hide_something()))
+    }
+
+    /// The sites whose links lead from the given identifier to a study's record.
+    pub(crate) fn sites_linking(&self, holder: &SiteId, record: RecordId) -> &[SiteId] {
+        let under = self.studies_under.get(&(holder.clone(), record));
+        under.and_then(|under| self.linked_by.get(under)).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a consent and a study's record lie under the same identifier.
+    pub(crate) fn is_under_one_identifier(&self, consent: &ConsentId, holder: &SiteId, record: RecordId) -> bool {
+        self.consents_under.get(consent) == self.studies_under.get(&(holder.clone(), record))
     }
 
     /// Whether `site` knows the patient under an identifier that this lookup did not reach.
@@ -123,6 +140,7 @@ pub struct Persons {
     pub(crate) links: Arc<Links>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) keys: Arc<PatientKeys>,
+    pub(crate) gate: LookupGate,
     pub(crate) log: Arc<LookupLog>,
     pub(crate) unreadable: Arc<UnreadableRecords>,
     pub(crate) ledger: Arc<Ledger>,
@@ -132,6 +150,10 @@ pub struct Persons {
 impl Persons {
     /// Looks up an identifier as it was typed. The lookup is durably logged before this returns.
     pub(crate) async fn look_up(&self, caller: &Caller, typed: &Identifier, occasion: Occasion) -> Result<Person> {
+        // No rule may keep a patient from withdrawing consent at the desk.
+        if occasion != Occasion::Revocation && (occasion, caller.role) != (Occasion::Consents, Role::Registrar) {
+            self.gate.admit(caller, typed).await?;
+        }
         let (mut search, mut person) = (self.start(typed, occasion).await?, Person::default());
         while let Some(identifier) = search.queue.pop_front() {
             let keys = match self.keys.for_reading(&identifier, Caching::Forget).await {

@@ -6,17 +6,20 @@ use std::sync::Arc;
 
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::RecordId;
-use tessera_federation::history::FoundStudy;
+use tessera_federation::history::{Cause, FoundStudy};
 use tessera_federation::wire::v1::StudyShown;
-use tessera_policy::{Identifier, PersonName};
+use tessera_policy::{Identifier, PersonName, VisibilityClass};
 
 use super::{Gap, Occasion, Person, Persons};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{Catalogue, Description, StudyRecord};
 use crate::clock::Clock;
 use crate::features::disclosure::WorkingCopies;
+use crate::features::encounters::{Encounter, EncounterBook};
 use crate::features::identity::{Hint, Identities, PatientInput};
+use crate::features::policy::Policy;
 use crate::features::registration::Registrations;
+use crate::features::sensitivity::{Class, Classifier};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, Result, SiteConfig};
@@ -38,6 +41,10 @@ pub struct PatientHistory {
     pub names_disagree: bool,
     /// What may have been meant, if no study was found.
     pub hints: Vec<Hint>,
+    /// The federation lets an encounter open ordinary studies.
+    pub has_encounter_access: bool,
+    /// The caller's own.
+    pub encounter: Option<Encounter>,
 }
 
 /// One site's record of a study, in its newest revision.
@@ -51,6 +58,8 @@ pub struct HistoryEntry {
     pub is_own: bool,
     /// `None` if the holder does not show what the study is.
     pub study: Option<StudyShown>,
+    /// The marks are known only for this node's own studies.
+    pub class: Class,
     /// Set if the record is not under the identifier that was given.
     pub reached_by: Option<LinkPath>,
     /// A working copy is here and may be shown.
@@ -75,6 +84,9 @@ pub struct History {
     pub(crate) input: Arc<PatientInput>,
     pub(crate) identities: Arc<Identities>,
     pub(crate) registrations: Arc<Registrations>,
+    pub(crate) classifier: Arc<Classifier>,
+    pub(crate) encounters: Arc<EncounterBook>,
+    pub(crate) policy: Arc<Policy>,
     pub(crate) copies: Arc<WorkingCopies>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) ledger: Arc<Ledger>,
@@ -92,14 +104,27 @@ impl History {
     }
 
     fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person) -> Result<PatientHistory> {
-        let entries = person.found.current().into_iter().map(|study| self.entry(caller, person, study));
-        let studies = entries.collect::<Result<Vec<_>>>()?;
+        let unregistered = self.unregistered_copies(person)?;
+        let listed = person.found.current().into_iter().filter(|it| it.details.visibility != VisibilityClass::Hidden);
+        let mut studies: Vec<_> = listed.map(|study| self.entry(caller, person, study)).collect();
+        self.add_concealed(caller, person, &unregistered, &mut studies)?;
+        for entry in &mut studies {
+            self.add_local_images(caller, entry, person, &unregistered)?;
+        }
+        // An erasure may have hidden a study, so a clinician is not told of it.
+        let is_told = |gap: &&Gap| !caller.is_confined || !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased);
         let names = studies.iter().filter_map(|entry| Some(entry.description.as_ref()?.patient_name.as_str()));
         Ok(PatientHistory {
             ledger_size: self.ledger.replica().size().0,
             as_of: self.ledger.certified_at(),
             freshness_ms: self.clock.freshness_ms(),
-            gaps: person.gaps.iter().cloned().chain(self.unregistered(person, &studies)?).collect(),
+            gaps: person
+                .gaps
+                .iter()
+                .filter(is_told)
+                .cloned()
+                .chain(self.unregistered(caller, person, &studies)?)
+                .collect(),
             names_disagree: names_disagree(names),
             // Hints name the patient IDs of any of the node's sites.
             hints: if studies.is_empty() && !self.config.hides_sites_from(caller) {
@@ -107,42 +132,49 @@ impl History {
             } else {
                 Vec::new()
             },
+            has_encounter_access: self.policy.in_force(&caller.site).is_ok_and(|it| it.settings.encounter_access),
+            encounter: self.encounters.find(caller, &self.input.aliases(&patient)?),
             patient,
             studies,
         })
     }
 
-    fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
+    fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> HistoryEntry {
         let (site, record) = (found.details.site.clone(), found.details.record);
         let reached_by = person
             .studies_under
             .get(&(site.clone(), record))
             .and_then(|under| Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.clone() }));
-        let mut entry = HistoryEntry {
+        HistoryEntry {
             is_own: self.config.is_own(&site) && caller.may_see(site.as_str()),
             site,
             record,
             revision: found.details.revision,
             is_certified: found.place.certified,
             study: found.details.shown.clone(),
+            class: Class { visibility: found.details.visibility, ..Class::default() },
             reached_by,
             has_copy: false,
             collides: false,
             description: None,
-        };
-        if let Some(shown) = &found.details.shown {
-            self.add_local_images(caller, &mut entry, person, shown.study_uid.as_str())?;
         }
-        Ok(entry)
     }
 
     /// Adds what this archive has under the study's UID.
-    fn add_local_images(&self, caller: &Caller, entry: &mut HistoryEntry, person: &Person, uid: &str) -> Result<()> {
-        let (view, studies) = (self.catalogue.view(), &person.found.studies);
+    fn add_local_images(
+        &self,
+        caller: &Caller,
+        entry: &mut HistoryEntry,
+        person: &Person,
+        unregistered: &[CopyId],
+    ) -> Result<()> {
+        let Some(uid) = entry.study.as_ref().map(|shown| shown.study_uid.clone()) else { return Ok(()) };
+        let (uid, view, studies) = (uid.as_str(), self.catalogue.view(), &person.found.studies);
         // A copy that cannot be checked is not shown; fetching it says why.
         let is_open = |copy: &CopyRecord| matches!(self.copies.why_closed_to(caller, copy, None), Ok(None));
         let is_patients = |copy: &CopyId| {
-            studies.iter().any(|study| study.details.record == copy.record && study.details.site == copy.holder)
+            unregistered.contains(copy)
+                || studies.iter().any(|study| study.details.record == copy.record && study.details.site == copy.holder)
         };
         let has_uid = |study: &FoundStudy| study.details.shown.as_ref().is_some_and(|it| it.study_uid.as_str() == uid);
         let is_registered = studies.iter().any(|study| self.config.is_own(&study.details.site) && has_uid(study));
@@ -152,6 +184,9 @@ impl History {
         let has_copy = copies::of_study(view, uid)?.iter().any(|copy| is_of_entry(copy) && is_open(copy));
         entry.has_copy = !entry.is_own && has_copy;
         entry.collides = found.collides;
+        if let Some(Shown::Own(own)) = found.shown.as_ref().filter(|_| entry.is_own) {
+            entry.class = self.classifier.classify(own)?.class;
+        }
         entry.description = found.shown.and_then(|shown| match shown {
             Shown::Own(own) => caller.may_see(&own.site).then_some(own.description),
             Shown::Copy(copy) => Some(copy.study.description),
@@ -160,7 +195,7 @@ impl History {
     }
 
     /// Counts the person's studies in this archive that are not in the ledger yet.
-    fn unregistered(&self, person: &Person, listed: &[HistoryEntry]) -> Result<Option<Gap>> {
+    fn unregistered(&self, caller: &Caller, person: &Person, listed: &[HistoryEntry]) -> Result<Option<Gap>> {
         let mut locals: BTreeSet<Identifier> = person.identifiers.iter().cloned().collect();
         for identifier in &person.identifiers {
             locals.extend(self.identities.supported_pairs(identifier)?);
@@ -169,7 +204,8 @@ impl History {
             listed.iter().filter(|entry| self.config.is_own(&entry.site)).filter_map(|entry| entry.study.as_ref());
         let (own, mut count): (BTreeSet<&str>, _) = (own.map(|study| study.study_uid.as_str()).collect(), 0);
         for local in &locals {
-            for uid in self.identities.studies_of(local)?.into_iter().map(|study| study.description.study) {
+            let visible = self.identities.studies_of(local)?.into_iter().filter(|study| caller.may_see(&study.site));
+            for uid in visible.map(|study| study.description.study) {
                 count += usize::from(!own.contains(uid.as_str()) && self.registrations.is_awaited(&uid)?);
             }
         }

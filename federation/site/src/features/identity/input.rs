@@ -11,10 +11,12 @@ use super::{CONFIRMED, Identities, IdentityError};
 use crate::catalogue::{self, StudyRecord};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
-use crate::{Caller, Result, SiteConfig};
+use crate::{Caller, LocalSite, Result, SiteConfig};
 
 /// Patient IDs are padded with zeros to at most this length when looking for a similar one.
 const PADDED_CHARS_MAX: usize = 20;
+/// `site:SITE/TEXT` is text without a kind, as a user of that site typed it.
+const TYPED_AT: &str = "site:";
 
 /// What may have been meant by an identifier that finds no study.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,9 +50,7 @@ fn has_kind(text: &str) -> bool {
 impl PatientInput {
     /// Parses `kind:number`, or a bare resident ID number or patient ID of this hospital.
     pub fn parse(&self, text: &str) -> Result<Identifier> {
-        if has_kind(text) {
-            return Ok(Identifier::parse(text)?);
-        }
+        let Some((site, text)) = self.bare(text) else { return Ok(Identifier::parse(text)?) };
         let resident =
             Identifier::new(IdentifierKind::Resident, Issuer::state(), text).ok().filter(looks_like_resident);
         // A 15-digit patient ID can pass for an old resident ID number, which has no check digit.
@@ -58,12 +58,26 @@ impl PatientInput {
         if let Some(resident) = resident.as_ref().filter(|resident| has_check_digit && resident.check().is_ok()) {
             return Ok(resident.clone());
         }
-        let own = Identifier::hospital(self.identities.issuers.own().clone(), text)?;
-        let mut known = self.known_with_any_issuer(own.reveal())?;
+        let issuer = site.map_or_else(|| self.identities.issuers.own().clone(), |site| self.issuer_of(site));
+        let own = Identifier::hospital(issuer, text)?;
+        let mut known = self.known_with_any_issuer(site, own.reveal())?;
         if known.len() > 1 {
             return Err(IdentityError::AmbiguousPatientId(known.into_iter().collect()).into());
         }
         Ok(known.pop_first().or(resident).unwrap_or(own))
+    }
+
+    /// Text that was typed without a kind, and the site to which [`Self::qualify`] has confined it.
+    fn bare<'a>(&self, text: &'a str) -> Option<(Option<&LocalSite>, &'a str)> {
+        if !has_kind(text) {
+            return Some((None, text));
+        }
+        let (id, typed) = text.strip_prefix(TYPED_AT)?.split_once('/')?;
+        Some((Some(self.config.sites.iter().find(|site| site.id.as_str() == id)?), typed))
+    }
+
+    fn issuer_of(&self, site: &LocalSite) -> Issuer {
+        self.identities.issuers.of_study(site.id.as_str(), &catalogue::LocalPatient::of(&site.issuer, "").issuer)
     }
 
     /// Whether one of this archive's studies is the typed patient's. It asks no other node and reads no ledger record.
@@ -72,22 +86,30 @@ impl PatientInput {
         meant.is_ok_and(|meant| self.identities.belongs_to(study, &meant))
     }
 
-    /// This node's patients with exactly this ID, by their images or their rows.
-    fn known_with_any_issuer(&self, patient_id: &str) -> Result<BTreeSet<Identifier>> {
+    /// The patients of one site, or of the whole node, with exactly this ID, by their images or their rows.
+    fn known_with_any_issuer(&self, only: Option<&LocalSite>, patient_id: &str) -> Result<BTreeSet<Identifier>> {
         let identities = &self.identities;
         let in_images = catalogue::issuers(identities.catalogue.view(), ISSUERS_MAX)?;
+        let is_searched = |site: &str| only.is_none_or(|only| only.id.as_str() == site);
         let mut candidates = BTreeSet::new();
-        for site in &self.config.sites {
+        for site in self.config.sites.iter().filter(|site| is_searched(site.id.as_str())) {
             let names = in_images.iter().chain([&site.issuer]).chain(&self.config.shared_issuers);
             candidates.extend(names.map(|name| identities.issuers.of_study(site.id.as_str(), name)));
         }
         let mut known = BTreeSet::new();
         for local in candidates.into_iter().filter_map(|issuer| Identifier::hospital(issuer, patient_id).ok()) {
-            if !identities.rows.of(&local)?.is_empty() || !identities.studies_of(&local)?.is_empty() {
+            // Rows name no site, so those under another site's issuer count as that site's.
+            let is_foreign = only.is_some_and(|site| self.is_of_other_site(site, local.issuer()));
+            let has_rows = !is_foreign && !identities.rows.of(&local)?.is_empty();
+            if has_rows || identities.studies_of(&local)?.iter().any(|study| is_searched(&study.site)) {
                 known.insert(local);
             }
         }
         Ok(known)
+    }
+
+    fn is_of_other_site(&self, site: &LocalSite, issuer: &Issuer) -> bool {
+        self.issuer_of(site) != *issuer && self.config.sites.iter().any(|other| self.issuer_of(other) == *issuer)
     }
 
     /// The patient ID of one of this archive's studies, as it can be typed.
@@ -95,19 +117,13 @@ impl PatientInput {
         self.identities.resolve(study).ok().map(|patient| patient.local.reveal_command_form())
     }
 
-    /// On a node with several sites, turns a bare patient ID into one of the caller's own site.
+    /// On a node with several sites, confines a bare patient ID to the caller's own site. It stays bare, so it is
+    /// resolved as on a node of that site alone. Only [`Self::parse`] can read the result.
     pub fn qualify(&self, caller: &Caller, text: &str) -> String {
-        let config = &self.config;
-        let is_resident = || {
-            let resident = Identifier::new(IdentifierKind::Resident, Issuer::state(), text);
-            text.trim().chars().count() == 18 && resident.is_ok_and(|resident| looks_like_resident(&resident))
-        };
-        match (config.hides_sites_from(caller) && !has_kind(text), is_resident()) {
-            (false, _) => text.to_owned(),
-            (true, true) => format!("resident:{}", text.trim()),
-            (true, false) => {
-                format!("hospital:{}/{}", config.site_or_default(caller.site.as_str()).issuer, text.trim())
-            }
+        let own = self.config.site_or_default(caller.site.as_str());
+        match self.bare(text).filter(|_| self.config.hides_sites_from(caller)) {
+            Some((_, typed)) => format!("{TYPED_AT}{}/{}", own.id, typed.trim()),
+            None => text.to_owned(),
         }
     }
 
@@ -139,10 +155,11 @@ impl PatientInput {
     }
 
     /// The identifier under which a consent code or a grant is recorded. It must identify one person.
-    pub(crate) async fn for_consent(&self, text: &str) -> Result<Identifier> {
+    pub(crate) async fn for_consent(&self, caller: &Caller, text: &str) -> Result<Identifier> {
         let mut identifier = self.meanings(&self.parse(text)?)?.swap_remove(0);
         // Other hospitals do not know this one's patient IDs, so a bare one stands for the number that it is linked to.
-        if !has_kind(text) && !identifier.kind().is_person_wide() {
+        // So does a full one from a signed-in user, who gets it from a search by name.
+        if (caller.is_confined || self.bare(text).is_some()) && !identifier.kind().is_person_wide() {
             let mut linked = self.identities.supported_pairs(&identifier)?;
             identifier = linked.find(|other| other.kind().is_person_wide()).unwrap_or(identifier);
         }
@@ -191,7 +208,8 @@ impl PatientInput {
         }
         let (meant, mut hints) = (self.meanings(typed)?, Vec::new());
         for spelling in spellings {
-            let similar = self.known_with_any_issuer(&spelling)?.into_iter().filter(|other| !meant.contains(other));
+            let similar =
+                self.known_with_any_issuer(None, &spelling)?.into_iter().filter(|other| !meant.contains(other));
             hints.extend(similar.map(Hint::Similar));
         }
         if hints.is_empty() && is_local && value != value.to_uppercase() {

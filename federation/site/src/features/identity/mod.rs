@@ -6,6 +6,7 @@
 //! - [`Reconciler`] finds studies whose ledger records no longer match their identity
 //! - [`CrosswalkLoader`] and [`IdentityReview`] are the operator's operations
 
+mod aliases;
 mod conflicts;
 mod crosswalk;
 mod decisions;

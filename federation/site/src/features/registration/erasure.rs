@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use tessera_consensus::Lane;
 use tessera_federation::blind::IdentifierKey;
+use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, ErasurePublic, Tag};
 use tessera_federation::{RecordId, history, machine};
@@ -43,6 +44,11 @@ pub struct Erasure {
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) changes: Arc<AccessChanges>,
     pub(crate) clock: Arc<Clock>,
+}
+
+pub(super) fn erasure_draft(tag: Tag, lane: Lane) -> Draft {
+    let public = ErasurePublic { version: v1::VERSION, tag, reason: BY_OPERATOR }.to_bytes();
+    CommandContext::None.draft(lane, v1::ERASURE, public, None)
 }
 
 impl Erasure {
@@ -104,10 +110,7 @@ impl Erasure {
                 return Err(RegistrationError::ForeignRecord(foreign).into());
             }
         }
-        let draft = |tag: &Tag| {
-            let public = ErasurePublic { version: v1::VERSION, tag: *tag, reason: BY_OPERATOR }.to_bytes();
-            CommandContext::None.draft(Lane::Urgent, v1::ERASURE, public, None)
-        };
+        let draft = |tag: &Tag| erasure_draft(*tag, Lane::Urgent);
         Ok((tags.len() as u64, self.commands.enqueue(tags.iter().map(draft).collect(), Batch::new())?))
     }
 }

@@ -1,12 +1,14 @@
 //! Registration: from a study in the catalogue to its certified record in the ledger, and out again.
 //!
 //! - [`Registrations`] stores what this node has registered
-//! - [`Registrar`] is the worker that registers quiet studies and withdraws outdated records
+//! - [`Registrar`] is the worker that registers quiet studies, withdraws outdated records and conceals sensitive ones
 //! - [`RestoreCheck`] finds registrations that a restore from backup has lost
 //! - [`Erasure`] erases a study's records
 
+mod concealment;
 mod erasure;
 mod record;
+mod references;
 mod registrar;
 mod registrations;
 mod restore;
@@ -19,6 +21,7 @@ use tessera_federation::history::Cause;
 use tessera_federation::machine::rejections;
 
 pub use erasure::{EraseStudy, Erasure};
+pub(crate) use record::{modalities, shown};
 pub use registrar::Registrar;
 pub use registrations::{Registration, Registrations, RejectedStudy, StoredManifest};
 pub(crate) use restore::reopen_if_federation_changed;

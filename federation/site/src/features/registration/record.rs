@@ -9,7 +9,8 @@ use tessera_federation::blind::envelope::{Envelope, seal_to};
 use tessera_federation::blind::{Binding, Part};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{
-    self, HpkeSealed, Manifest, ManifestObject, ObjectContent, StudyDetails, StudyShown, StudyStatistics, Tag,
+    self, HpkeSealed, Manifest, ManifestObject, ObjectContent, ObjectStatus, StudyDetails, StudyShown, StudyStatistics,
+    Tag,
 };
 use tessera_policy::{BodyRegion, Modality, ReleaseState, StudyDate, Uid, VisibilityClass};
 
@@ -55,34 +56,40 @@ pub(super) fn manifest(
     Ok(manifest)
 }
 
+/// What an open record says of a study.
+pub(crate) fn shown(study: &StudyRecord, series: u32, objects: u32, status: ObjectStatus) -> Result<StudyShown> {
+    Ok(StudyShown {
+        study_uid: Uid::parse(&study.description.study)?,
+        study_date: StudyDate::parse(&study.description.study_date).ok(),
+        modalities: modalities(study),
+        body_region: BodyRegion::from_dicom(study.body_parts.first().map_or("", String::as_str)),
+        item: None,
+        state: ReleaseState::Released,
+        series,
+        objects,
+        status,
+    })
+}
+
 /// The part that everybody with the patient's key can read.
 pub(super) fn details(
     study: &StudyRecord,
     manifest: &Manifest,
     salt: [u8; 16],
     unlinked: bool,
+    visibility: VisibilityClass,
 ) -> Result<StudyDetails> {
-    let shown = StudyShown {
-        study_uid: manifest.study_uid.clone(),
-        study_date: StudyDate::parse(&study.description.study_date).ok(),
-        modalities: modalities(study),
-        body_region: BodyRegion::from_dicom(study.body_parts.first().map_or("", String::as_str)),
-        item: None,
-        state: ReleaseState::Released,
-        series: manifest.series() as u32,
-        objects: manifest.objects.len() as u32,
-        status: manifest.status(),
-    };
+    let shown = shown(study, manifest.series() as u32, manifest.objects.len() as u32, manifest.status())?;
     let details = StudyDetails {
         version: v1::VERSION,
         record: manifest.record,
         revision: manifest.revision,
         site: manifest.site.clone(),
-        visibility: VisibilityClass::Open,
+        visibility,
         unlinked,
         manifest: manifest.commitment(&salt),
         salt,
-        shown: Some(shown),
+        shown: (visibility == VisibilityClass::Open).then_some(shown),
     };
     details.validate()?;
     Ok(details)
@@ -125,7 +132,7 @@ fn month_of(study_date: &str) -> u32 {
     month.filter(|month| MONTHS.contains(month)).unwrap_or(UNKNOWN_MONTH)
 }
 
-fn modalities(study: &StudyRecord) -> Vec<Modality> {
+pub(crate) fn modalities(study: &StudyRecord) -> Vec<Modality> {
     let mut modalities: Vec<Modality> = study.modalities.iter().filter_map(|text| Modality::parse(text).ok()).collect();
     modalities.sort();
     modalities.dedup();

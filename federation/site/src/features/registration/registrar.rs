@@ -14,7 +14,7 @@ use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Draft, Settled};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, Manifest, StudyDetails, StudyPublic, StudySealed, Tag, TagAlgorithm};
-use tessera_policy::{Identifier, Resolution};
+use tessera_policy::{Identifier, Resolution, VisibilityClass};
 use tessera_storage::engine::Batch;
 
 use super::worker::WorkerState;
@@ -22,6 +22,7 @@ use super::{Registration, Registrations, RestoreCheck, is_conflict, record};
 use crate::catalogue::{self, Catalogue, StudyRecord, holds};
 use crate::clock::Clock;
 use crate::features::identity::{Identities, Links};
+use crate::features::sensitivity::Classifier;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
@@ -33,6 +34,7 @@ pub struct Registrar {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) restore: Arc<RestoreCheck>,
+    pub(crate) classifier: Arc<Classifier>,
     pub(crate) identities: Arc<Identities>,
     pub(crate) links: Arc<Links>,
     pub(crate) keys: Arc<PatientKeys>,
@@ -52,6 +54,7 @@ struct Target {
     key: IdentifierKey,
     record: RecordId,
     revision: u32,
+    visibility: VisibilityClass,
     /// The record's newest revision in the ledger.
     previous: Option<FoundStudy>,
 }
@@ -91,20 +94,35 @@ impl Registrar {
         }
         let resolution = self.identities.resolve(&study)?;
         self.identities.update_review_mark(&study, &resolution)?;
-        if !self.withdraw_outdated(&study, &resolution).await? || !self.links.remove_stale(&resolution.local).await? {
+        if !self.finish_concealment(&study, &resolution)? || !self.withdraw_outdated(&study, &resolution).await? {
             return Ok(());
+        }
+        let visibility = self.classifier.visibility(&study)?;
+        if !self.conceal(&study, &resolution, visibility).await? || !self.links.remove_stale(&resolution.local).await? {
+            return Ok(());
+        }
+        if visibility == VisibilityClass::Hidden {
+            return self.close_hidden(study, &resolution);
         }
         if self.registrations.is_withdrawn(uid)? {
             tracing::warn!("an erased or withdrawn study has changed; it is not registered again");
+            let mut batch = Batch::new();
+            self.classifier.put_published(&mut batch, uid, visibility);
+            self.store.submit(batch)?;
             return self.close_unregistered(uid);
         }
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
         self.links.link_all(&resolution.local, &resolution.linked).await?;
-        let target = self.target(&study, &resolution).await?;
+        let target = self.target(&study, &resolution, visibility).await?;
         self.write(study, &resolution, &target)
     }
 
-    async fn target(&self, study: &StudyRecord, resolution: &Resolution) -> Result<Target> {
+    async fn target(
+        &self,
+        study: &StudyRecord,
+        resolution: &Resolution,
+        visibility: VisibilityClass,
+    ) -> Result<Target> {
         let (uid, site) = (&study.description.study, study.site.parse::<SiteId>()?);
         let known = self.registrations.get(uid)?;
         // Other sites trust a confirmed identifier with a defect only through its link.
@@ -113,15 +131,34 @@ impl Registrar {
         let identifier = known.as_ref().map_or(preferred, |known| &known.identifier).clone();
         let keys = self.keys.for_reading(&identifier, Caching::Store).await?;
         let key = self.keys.for_writing(&identifier).await?;
+        let withdrawn = self.registrations.withdrawals(uid)?.earlier;
+        let expected = match &known {
+            Some(known) => Some(known.record),
+            None if visibility == VisibilityClass::Open => None,
+            None => self.concealed_record(&keys, uid, &withdrawn)?,
+        };
         // After a restore from backup, the ledger knows better than the local records.
-        let previous = history::registered(self.ledger.replica(), &keys, &site, uid)?;
+        let previous = self.registrations.newest_in_ledger(&keys, &site, uid, expected)?;
         // Revisions continue after a withdrawn record's, so that the newest revision is always the present record's.
         let revision = previous.as_ref().map_or(0, |found| found.details.revision) + 1;
-        let withdrawn = self.registrations.withdrawals(uid)?.earlier;
         let previous = previous.filter(|found| !withdrawn.iter().any(|(_, record)| *record == found.details.record));
         let record = known.map(|known| known.record).or(previous.as_ref().map(|found| found.details.record));
-        let record = record.unwrap_or_else(|| RecordId::from_bytes(self.runtime.random()));
-        Ok(Target { site, identifier, key, record, revision, previous })
+        let record = record.or(expected).unwrap_or_else(|| RecordId::from_bytes(self.runtime.random()));
+        Ok(Target { site, identifier, key, record, revision, visibility, previous })
+    }
+
+    /// The ID for an existence-only study without a registration: its record's in the ledger, or else an unused one.
+    fn concealed_record(
+        &self,
+        keys: &[IdentifierKey],
+        uid: &str,
+        earlier: &[(Identifier, RecordId)],
+    ) -> Result<Option<RecordId>> {
+        let found = history::look_up(self.ledger.replica(), keys)?.studies;
+        let revisions = |id: RecordId| found.iter().filter(move |it| it.details.record == id);
+        let mut ids = self.registrations.concealed_record_ids(uid);
+        ids.retain(|id| !earlier.iter().any(|(_, it)| it == id) && revisions(*id).all(|it| it.withdrawn.is_none()));
+        Ok(ids.iter().find(|id| revisions(**id).next().is_some()).or(ids.first()).copied())
     }
 
     fn write(&self, mut study: StudyRecord, resolution: &Resolution, target: &Target) -> Result<()> {
@@ -134,14 +171,16 @@ impl Registrar {
         // Before the catalogue is locked, because another member may have made the chain long.
         let slot = allocator.next_free(&target.key, &target.site, v1::STUDY, Lane::Bulk);
         let _writing = self.catalogue.lock();
-        if self.has_changed(&study, resolution)? {
+        if self.has_changed(&study, resolution, target.visibility)? {
             return Ok(());
         }
         let mut batch = Batch::new();
         catalogue::close(&mut study, &mut batch);
+        self.classifier.put_published(&mut batch, &uid, target.visibility);
         let objects = catalogue::objects_of(self.catalogue.view(), &uid, None)?;
         let manifest = record::manifest(&study, &objects, &target.site, target.record, target.revision)?;
-        if let Some(found) = target.previous.as_ref().filter(|found| found.is_of(&manifest)) {
+        let is_current = |found: &&FoundStudy| found.is_of(&manifest) && found.details.visibility == target.visibility;
+        if let Some(found) = target.previous.as_ref().filter(is_current) {
             // The ledger has these very objects already, so this node serves that revision.
             let manifest = Manifest { record: found.details.record, revision: found.details.revision, ..manifest };
             self.registrations.put(&mut batch, &target.registration_of(&study, found));
@@ -152,7 +191,8 @@ impl Registrar {
         let Some(slot) = self.usable_slot(&study, target, slot, &mut batch)? else {
             return self.store.submit(batch).map(drop);
         };
-        let details = record::details(&study, &manifest, self.runtime.random(), resolution.linked.is_empty())?;
+        let (salt, is_unlinked) = (self.runtime.random(), resolution.linked.is_empty());
+        let details = record::details(&study, &manifest, salt, is_unlinked, target.visibility)?;
         if let Some(previous) = &target.previous {
             self.restore.carry_over(&mut batch, previous, &details, slot.tag)?;
         }
@@ -163,11 +203,17 @@ impl Registrar {
         allocator.enqueue(self.draft(&study, &manifest, &details, target, &slot)?, batch).map(drop)
     }
 
-    /// Whether objects, crosswalk rows or a correction arrived while the keys were awaited.
-    fn has_changed(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
+    /// Whether objects, crosswalk rows, a correction or another visibility arrived while the keys were awaited.
+    pub(super) fn has_changed(
+        &self,
+        study: &StudyRecord,
+        resolution: &Resolution,
+        visibility: VisibilityClass,
+    ) -> Result<bool> {
         let (view, uid) = (self.catalogue.view(), &study.description.study);
         Ok(catalogue::study(view, uid)?.as_ref() != Some(study)
             || self.identities.resolve(study)? != *resolution
+            || self.classifier.visibility(study)? != visibility
             || holds::is_corrected(view, uid)?)
     }
 

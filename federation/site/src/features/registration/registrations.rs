@@ -5,6 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::kernel::erasure;
 use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::blind::IdentifierKey;
+use tessera_federation::history::{self, FoundStudy};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{Manifest, Tag};
 use tessera_federation::{RecordId, machine};
@@ -92,6 +94,24 @@ impl Registrations {
         self.store.put(batch, Prefix::Manifests, &manifest_name(manifest.record, manifest.revision), &stored);
     }
 
+    /// The newest revision of a study in the ledger. An existence-only record does not show its UID, so it is found by
+    /// the ID that this node knows.
+    pub(super) fn newest_in_ledger(
+        &self,
+        keys: &[IdentifierKey],
+        site: &SiteId,
+        uid: &str,
+        known: Option<RecordId>,
+    ) -> Result<Option<FoundStudy>> {
+        let by_uid = history::registered(self.ledger.replica(), keys, site, uid)?;
+        if known.is_none() || by_uid.as_ref().map(|found| found.details.record) == known {
+            return Ok(by_uid);
+        }
+        let studies = history::look_up(self.ledger.replica(), keys)?.studies.into_iter();
+        let by_id = studies.filter(|found| found.details.site == *site && Some(found.details.record) == known);
+        Ok(by_id.chain(by_uid).max_by_key(|found| found.place.index))
+    }
+
     /// Whether a registration under this tag is queued and not certified yet.
     pub(super) fn is_pending(&self, tag: &Tag) -> Result<bool> {
         Ok(self.store.get::<String>(Prefix::PendingRegistrations, &tag.to_key())?.is_some())
@@ -138,6 +158,10 @@ impl Registrations {
     pub fn is_withdrawn(&self, study: &str) -> Result<bool> {
         if self.has_erasure_decision(study)? {
             return Ok(true);
+        }
+        // Concealment erases the record, but the study remains.
+        if self.store.get::<Vec<Tag>>(Prefix::Concealments, study.as_bytes())?.is_some() {
+            return Ok(false);
         }
         let Some(known) = self.get(study)? else { return Ok(false) };
         Ok(machine::tag(self.ledger.state(), &known.tag)?.is_some_and(|record| record.withdrawn.is_some()))

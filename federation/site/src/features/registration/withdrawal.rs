@@ -41,7 +41,7 @@ impl Registrar {
             }
         }
         let keys = self.keys.for_reading(&known.identifier, Caching::Store).await?;
-        match history::registered(self.ledger.replica(), &keys, &known.site, uid)? {
+        match self.registrations.newest_in_ledger(&keys, &known.site, uid, Some(known.record))? {
             Some(found) if found.withdrawn.is_none() => {
                 self.withdraw(&known, &found, withdrawals).await.map(|()| false)
             }
@@ -53,7 +53,7 @@ impl Registrar {
                 if !is_corrected || known.patient == study.patient {
                     self.identities.add_former(&resolution.local, &known.identifier)?;
                 }
-                self.forget_registration(&known, withdrawals).map(|()| true)
+                self.forget_registration(&known, withdrawals, Batch::new()).map(|()| true)
             }
         }
     }
@@ -82,11 +82,15 @@ impl Registrar {
         allocator.enqueue(draft, batch).map(drop)
     }
 
-    /// The record is withdrawn, so the study counts as unregistered. Its next record includes every correction so far.
-    fn forget_registration(&self, known: &Registration, mut withdrawals: Withdrawals) -> Result<()> {
+    /// The record is withdrawn or erased, so the study counts as unregistered. Its next record includes every correction so far.
+    pub(super) fn forget_registration(
+        &self,
+        known: &Registration,
+        mut withdrawals: Withdrawals,
+        mut batch: Batch,
+    ) -> Result<()> {
         withdrawals.pending = None;
         withdrawals.earlier.push((known.identifier.clone(), known.record));
-        let mut batch = Batch::new();
         self.store.put(&mut batch, Prefix::Withdrawals, known.study.as_bytes(), &withdrawals);
         self.store.delete(&mut batch, Prefix::Registrations, known.study.as_bytes());
         self.end_correction(&known.study, batch)

@@ -7,13 +7,13 @@ use tessera_consensus::{Lane, LedgerIndex, NodeId, SiteId};
 use tessera_federation::RecordId;
 use tessera_federation::outbox::{Outbox, Settled};
 use tessera_federation::wire::v1::{self, EvidenceProof, Tag, TagAlgorithm};
-use tessera_policy::{ConsentId, ConsentTerms, Identifier, Purpose, Role};
+use tessera_policy::{Action, ConsentId, ConsentTerms, Identifier, Purpose, Role};
 use tessera_storage::engine::Batch;
 
 use super::{Node, object, ok, ready, site_id, treatment_at_b};
 use crate::catalogue::{Description, Disposition, LocalPatient};
 use crate::features::consent::{ConsentEntry, GrantScope, IssueCode, IssuedCode};
-use crate::features::disclosure::AccessRequest;
+use crate::features::disclosure::{AccessRequest, Claim};
 use crate::features::history::{Occasion, PatientHistory, Person};
 use crate::features::identity::{Basis, CrosswalkReport, LoadCrosswalk};
 use crate::features::registration::Registration;
@@ -101,8 +101,10 @@ impl Node {
     pub fn decide(&self, registration: Registration) -> Result<bool> {
         let requester = site_id("hospital-b");
         let user = Caller { site: requester.clone(), ..self.caller() }.assertion()?;
-        let request = AccessRequest { user, requester, purpose: Purpose::Treatment, registration };
-        ready(self.disclosure.authoriser.decide(&request)).map(|verdict| verdict.decision.is_allowed())
+        let request =
+            AccessRequest { user, requester, purpose: Purpose::Treatment, action: Action::Fetch, claim: Claim::None };
+        ready(self.disclosure.authoriser.decide(&request, &registration.into()))
+            .map(|verdict| verdict.decision.is_allowed())
     }
 
     /// Decides such a request for an invented study that is registered under `patient`.

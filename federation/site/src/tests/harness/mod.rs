@@ -4,6 +4,7 @@
 //! disks answer at once, so an operation waits only for the ledger or the clock. By default no worker runs, and
 //! [`World::commit`] does their rounds in a fixed order; [`World::with_workers`] starts the real ones instead.
 
+mod access;
 mod actions;
 mod executor;
 mod fixtures;
@@ -23,6 +24,7 @@ use tessera_consensus::{Lane, UnixMillis};
 use tessera_policy::{ConsentId, Identifier};
 use tessera_storage::engine::Batch;
 
+pub use access::STUDY;
 pub use executor::{Executor, START};
 pub use fixtures::{identifier, image, image_of, object, patient, study_of, treatment_at_b};
 pub use founding::{FRESHNESS_LIMIT_MS, site_id};

@@ -91,6 +91,7 @@ impl Host {
             sealing: credentials.sealing.clone(),
             domain: DomainGenesis::from_bytes(&genesis.domain).expect("a valid genesis"),
             rules: RULES.clone(),
+            local_rules: None,
             clock: clock::load(&store, &replica, BootId([1; 16]), runtime.clocks().wall).expect("a working disk"),
             replica,
             catalogue,
@@ -136,6 +137,7 @@ impl Node {
         ok(self.submitter.report_outcomes());
         self.disclosure.receipts.queue_waiting().expect("a working disk");
         self.identity.reconciler.scan_round().expect("a working disk");
+        while self.access.sensitivity.scan_page().expect("a working disk") {}
         self.retry_conflicts();
     }
 

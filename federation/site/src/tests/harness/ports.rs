@@ -13,6 +13,7 @@ use tessera_consensus::{LedgerIndex, NodeId, UnixMillis};
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::retrieve::{Failure, Summary};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
+use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
 use crate::catalogue::StudyRecord;
 use crate::catalogue::copies::CopyId;
@@ -31,7 +32,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// While it is down, no peer answers. Core nodes still commit their own commands.
+    /// While it is down, peers answer only direct lookups. Core nodes still commit their own commands.
     pub fn set_down(&self, is_down: bool) {
         self.is_down.store(is_down, Ordering::SeqCst);
     }
@@ -43,6 +44,11 @@ impl Network {
     fn reach(&self, node: NodeId) -> Result<Arc<Site>, PeerError> {
         let site = lock(&self.sites).get(&node).and_then(Weak::upgrade);
         site.filter(|_| !self.is_down.load(Ordering::SeqCst)).ok_or_else(|| PeerError("unreachable".into()))
+    }
+
+    /// Holders stay reachable while the network to the core is down.
+    fn reach_holder(&self, node: NodeId) -> Result<Arc<Site>, PeerError> {
+        lock(&self.sites).get(&node).and_then(Weak::upgrade).ok_or_else(|| PeerError("unreachable".into()))
     }
 
     /// The submitter reads real outcomes from the ledger, so these only say that the commands were accepted.
@@ -91,6 +97,10 @@ impl Peers for TestPeers {
         Box::pin(
             async move { follow::serve(self.network.reach(node)?.base.ledger.replica(), &request).map_err(peer_error) },
         )
+    }
+
+    fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply> {
+        Box::pin(async move { Ok(self.network.reach_holder(node)?.access.offers.answer(self.node, request).await) })
     }
 
     fn report_fault(&self, node: NodeId, what: &dyn Display) {

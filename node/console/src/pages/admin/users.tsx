@@ -1,5 +1,5 @@
 // The site's accounts.
-import { Button, Checkbox, Input, Select, Tag } from 'antd';
+import { Button, Checkbox, Form, Input, Select, Tag } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Field, FormDialog } from '../../components/form';
@@ -27,6 +27,7 @@ export function Users() {
           ['state', row => (
             <div className="row">
               <Tag color={row.disabled || row.locked ? 'red' : 'green'}>{t(row.disabled ? 'disabled' : row.locked ? 'locked' : 'active')}</Tag>
+              {row.external && <Tag>{t('oidcSignIn')}</Tag>}
               {row.has_totp && <Tag>{t('totp')}</Tag>}
             </div>
           )],
@@ -81,7 +82,9 @@ function EditUser({ user, onSaved, onClose }: Callbacks & { user: User }) {
   return (
     <FormDialog title={user.name} submit="save" action={save} initial={initial} onCancel={onClose}>
       <ProfileFields />
-      <Field name="password" label="newPassword"><Input.Password autoComplete="new-password" placeholder={t('unchanged')} /></Field>
+      {user.external ? <Form.Item className="muted">{t('externalUser')}</Form.Item> : (
+        <Field name="password" label="newPassword"><Input.Password autoComplete="new-password" placeholder={t('unchanged')} /></Field>
+      )}
       <div className="row">
         <Field name="disabled" valuePropName="checked"><Checkbox>{t('disable')}</Checkbox></Field>
         {user.locked && <Field name="unlock" valuePropName="checked"><Checkbox>{t('unlock')}</Checkbox></Field>}

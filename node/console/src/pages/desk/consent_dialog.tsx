@@ -1,16 +1,16 @@
-// Issues a code with its printable slip, enters a code, or records a consent given in person.
-import { Button, Descriptions, Input, QRCode, Select } from 'antd';
+// Issues a code with its printable slip, enters a code, or records a consent given in person or in writing.
+import { Button, Descriptions, Input, QRCode } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { useSites } from '../../api/sites';
 import { DEFAULT_TERMS, TermsFields } from '../../components/consent_fields';
-import { Failure } from '../../components/feedback';
 import { ActionForm, Dialog, Field } from '../../components/form';
+import { OtherSiteField } from '../../components/site_field';
 import { formatTime, halfWidth } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
 
-export type ConsentTask = 'issueCode' | 'enterCode' | 'attest';
+export type ConsentTask = 'issueCode' | 'enterCode' | 'attest' | 'signedForm';
 type Terms = Schema['ConsentTerms'];
 
 interface Issued {
@@ -27,30 +27,25 @@ interface Props {
 
 export function ConsentDialog({ task, patient, onRecorded, onClose }: Props) {
   const { t } = useText();
-  const { query, sites } = useSites();
   const ownSite = useSession().session.user.site;
   const [issued, setIssued] = useState<Issued>();
 
-  async function submit({ code = '', to_site = ownSite, study, purpose, days }: Terms & { code?: string }) {
+  async function submit({ code = '', form = '', to_site = ownSite, study, purpose, days }: Terms & { code?: string; form?: string }) {
     const terms = { patient, to_site, purpose, days, study: study?.trim() || undefined };
     if (task === 'issueCode') setIssued({ terms, code: await call(api.POST('/consent-codes', { body: terms })) });
     else if (task === 'attest') onRecorded(await call(api.POST('/consents/attestations', { body: terms })));
+    else if (task === 'signedForm') onRecorded(await call(api.POST('/consents/forms', { body: { terms, form: halfWidth(form) } })));
     else onRecorded(await call(api.POST('/consents', { body: { terms, code: halfWidth(code) } })));
   }
 
-  const others = sites.filter(site => !site.is_own).map(({ id, name }) => ({ value: id, label: name }));
   return (
     <Dialog title={t(task)} onClose={onClose}>
-      <Failure error={query.error} retry={query.refetch} />
       {issued ? <Slip {...issued} /> : (
         <ActionForm submit="confirm" action={submit} initial={DEFAULT_TERMS} onCancel={onClose}>
+          {task === 'signedForm' && <Field name="form" label="formNumber" extra={t('signedFormHelp')} required><Input autoFocus /></Field>}
           {task === 'enterCode'
             ? <Field name="code" label="code" extra={t('codeTerms')} required><Input autoFocus /></Field>
-            : (
-              <Field name="to_site" label="toSite" extra={task === 'attest' && t('attestHelp')} required>
-                <Select showSearch={{ optionFilterProp: 'label' }} options={others} />
-              </Field>
-            )}
+            : <OtherSiteField name="to_site" label="toSite" extra={task === 'attest' && t('attestHelp')} required />}
           <TermsFields />
           <Field name="study" label="studyUid"><Input placeholder={t('allStudies')} /></Field>
         </ActionForm>

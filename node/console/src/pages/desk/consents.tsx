@@ -1,7 +1,8 @@
 // A patient's consents and denials. Clinicians list them and enter codes; the desk does the rest.
 import { useMutation, useQuery } from '@tanstack/react-query';
-import { Button, Popconfirm, Tag } from 'antd';
+import { Button, Popconfirm, Tabs, Tag } from 'antd';
 import { useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { useSites } from '../../api/sites';
 import { Failure, Loaded, Notice } from '../../components/feedback';
@@ -9,8 +10,10 @@ import { type Search, SearchBox } from '../../components/search_box';
 import { DataTable } from '../../components/table';
 import { formatTime } from '../../format';
 import { useText } from '../../i18n';
-import { useSession } from '../../session/state';
+import { PatientStudies } from '../sensitivity/studies';
 import { ConsentDialog, type ConsentTask } from './consent_dialog';
+import { EncounterList } from './encounters';
+import { OptOutDialog } from './opt_out';
 
 type Consent = Schema['Consent'];
 
@@ -23,16 +26,29 @@ export function Consents() {
   return (
     <>
       <SearchBox label="patientId" onSearch={setSearch} />
-      {search && <PatientConsents key={search.id} search={search} />}
+      {search && <PatientFile key={search.id} search={search} />}
     </>
   );
+}
+
+/** The desk handles one patient's consents, encounters and studies without typing the ID again. */
+function PatientFile({ search }: { search: Search }) {
+  const { t } = useText();
+  const consents = <div className="stack"><PatientConsents search={search} /></div>;
+  if (!useAbilities().may('desk')) return consents;
+  const tabs = [
+    { key: 'consents', label: t('consents'), children: consents },
+    { key: 'encounters', label: t('encounters'), children: <EncounterList search={search} /> },
+    { key: 'studies', label: t('ownStudies'), children: <PatientStudies search={search} /> },
+  ];
+  return <Tabs items={tabs} />;
 }
 
 function PatientConsents({ search }: { search: Search }) {
   const { t, term, terms } = useText();
   const { nameOf } = useSites();
-  const isDesk = useSession().session.permissions.includes('desk');
-  const [task, setTask] = useState<ConsentTask>();
+  const isDesk = useAbilities().may('desk');
+  const [task, setTask] = useState<ConsentTask | 'optOut'>();
   const [outcome, setOutcome] = useState<Schema['ConsentOutcome']>();
   const body = { patient: search.text };
   const query = useQuery({ queryKey: ['consents', search], queryFn: () => call(api.POST('/consents/search', { body })) });
@@ -60,7 +76,8 @@ function PatientConsents({ search }: { search: Search }) {
     );
   }
 
-  const tasks: ConsentTask[] = isDesk ? ['issueCode', 'enterCode', 'attest'] : ['enterCode'];
+  const dialog = { patient: search.text, onRecorded: recorded, onClose: () => setTask(undefined) };
+  const tasks: ConsentTask[] = isDesk ? ['issueCode', 'enterCode', 'attest', 'signedForm'] : ['enterCode'];
   return (
     <Loaded query={query}>
       {consents => (
@@ -69,6 +86,7 @@ function PatientConsents({ search }: { search: Search }) {
             <h2>{search.text}</h2>
             <div className="row">
               {tasks.map((it, index) => <Button key={it} type={index ? 'default' : 'primary'} onClick={() => setTask(it)}>{t(it)}</Button>)}
+              {isDesk && <Button danger onClick={() => setTask('optOut')}>{t('optOut')}</Button>}
             </div>
           </div>
           <Failure error={revoke.error} />
@@ -91,7 +109,7 @@ function PatientConsents({ search }: { search: Search }) {
               ['actions', revocation],
             ]}
           />
-          {task && <ConsentDialog task={task} patient={search.text} onRecorded={recorded} onClose={() => setTask(undefined)} />}
+          {task === 'optOut' ? <OptOutDialog {...dialog} /> : task && <ConsentDialog task={task} {...dialog} />}
         </>
       )}
     </Loaded>

@@ -1,5 +1,5 @@
 // Identities that need review, and the decisions so far.
-import { Button, Card, Spin, Tabs } from 'antd';
+import { Alert, Button, Card, Spin, Tabs } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
@@ -17,6 +17,12 @@ export function Identity() {
   return <Tabs destroyOnHidden items={items} />;
 }
 
+/** The server's own words, which are in English. */
+function Details({ text }: { text: string }) {
+  const { t, language } = useText();
+  return <details className="muted" open={language === 'en'}><summary>{t('details')}</summary>{text}</details>;
+}
+
 function Issues() {
   const { t } = useText();
   const pages = usePages(['issues'], params => call(api.GET('/identity/issues', { params })));
@@ -32,7 +38,8 @@ function Issues() {
       <div className="row">
         {(['correct', 'move', 'confirmId'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
       </div>
-      {result && <Notice type="success" title={t('recorded')} lines={[result.outcome, ...result.notes]} />}
+      {result && <Alert type="success" showIcon title={t('recorded')} description={<Details text={result.outcome} />} />}
+      {!!result?.notes.length && <Notice type="warning" title={t('warnings')} lines={result.notes} />}
       {pages.query.isLoading && <Spin />}
       {pages.query.isSuccess && !pages.rows.length && <Notice type="info" title={t('noIssues')} />}
       {pages.rows.map((issue, index) => <Issue key={index} issue={issue} onTask={setTask} />)}
@@ -54,7 +61,10 @@ function Issue({ issue, onTask }: { issue: Schema['IdentityIssue']; onTask: (tas
           {kind === 'invalid-identifier' && button({ kind: 'confirmId', patient })}
           {(kind === 'conflict' || kind === 'crosswalk-mismatch') && button({ kind: 'accept', studies: studies.map(it => it.study_uid) })}
         </div>
-        <p className="muted">{issue.detail}</p>
+        <div>
+          <p>{term('issueHelp', kind, '')}</p>
+          <Details text={issue.detail} />
+        </div>
         {!!studies.length && (
           <DataTable
             rows={studies}

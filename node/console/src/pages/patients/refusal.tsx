@@ -1,12 +1,15 @@
-// Explains why a study did not open, and offers the next step.
+// Explains why a study did not open, and offers the next steps: an encounter, a code, or break-glass.
 import { Alert, Button, Checkbox, Input } from 'antd';
-import { api, call, problemOf, type Schema } from '../../api/client';
+import { useAbilities } from '../../abilities';
+import { api, call, problemOf } from '../../api/client';
 import { DEFAULT_TERMS, TermsFields } from '../../components/consent_fields';
 import { Explanation, Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
 import { halfWidth } from '../../format';
-import { useText } from '../../i18n';
+import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
+import { useCare, wouldEncounterHelp } from './care';
+import { EncounterStatement } from './encounter';
 
 /** Error and reason codes that a new consent resolves. */
 const NEEDS_CONSENT = new Set([
@@ -15,54 +18,88 @@ const NEEDS_CONSENT = new Set([
   'access.copy_closed', 'access.closed_after_fetch', 'disclosure.access_ended', 'disclosure.revoked_here',
 ]);
 
-interface Props {
-  error: unknown;
-  patient: string;
-  purpose: string;
-  study: Schema['HistoryStudy'];
-  retry: (purpose: string) => void;
+/** Those of them that an encounter cannot resolve. */
+const NEEDS_CONSENT_ONLY = new Set(['grant-revoked', 'hidden', 'sensitive', 'disclosure.revoked_here']);
+
+/** Whom the user asked, and for what. */
+export interface Source {
+  site: string;
+  siteName: string;
+  uid?: string;
+  isRestricted?: boolean;
 }
 
-export function Refusal(props: Props) {
-  const { error, purpose, study, retry } = props;
+export function RefusalNotice({ error }: { error: unknown }) {
   const { t, term, explain } = useText();
   const problem = problemOf(error);
   const { refusal } = problem;
-  const reasons = refusal?.reasons ?? [];
-  const needsConsent = [problem, ...reasons].some(({ code }) => NEEDS_CONSENT.has(code ?? ''));
+  if (!refusal) return <Alert type="error" showIcon title={t('notOpened')} description={<Explanation error={error} />} />;
   const lines = [
-    ...(reasons.some(({ code }) => code) ? [] : [explain(problem)]),
-    ...reasons.map(({ code, message }) => term('reason', code ?? '', message)),
-    ...(refusal?.retry_in_s ? [t('retryIn', { seconds: refusal.retry_in_s })] : []),
+    ...(refusal.reasons.some(({ code }) => code) ? [] : [explain(problem)]),
+    ...refusal.reasons.map(({ code, message }) => term('reason', code ?? '', message)),
+    ...(refusal.retry_in_s ? [t('retryIn', { seconds: refusal.retry_in_s })] : []),
   ];
+  return <Notice type="warning" title={t('refusedBy', { site: refusal.by })} lines={[...new Set(lines)]} />;
+}
+
+export function Refusal({ error, source, retry }: { error: unknown; source: Source; retry: (purpose: string) => void }) {
+  const care = useCare();
+  const { isTreating } = useAbilities();
+  const problem = problemOf(error);
+  const codes = [problem, ...(problem.refusal?.reasons ?? [])].map(({ code }) => code ?? '');
+  const needsConsent = codes.some(code => NEEDS_CONSENT.has(code));
+  const isOrdinary = !source.isRestricted && !codes.some(code => NEEDS_CONSENT_ONLY.has(code));
+  const offersNotice = needsConsent && isOrdinary && wouldEncounterHelp(care);
+  const offersEncounter = offersNotice || (isTreating && problem.code === 'policy.lookup_denied');
+  const again = () => retry(care.purpose);
   return (
-    <div className="stack">
-      {refusal
-        ? <Notice type="warning" title={t('refusedBy', { site: refusal.by })} lines={lines} />
-        : <Alert type="error" showIcon title={t('notOpened')} description={<Explanation error={error} />} />}
-      {needsConsent && <CodeEntry {...props} />}
-      <div className="row spread">
-        <p className="muted">{t('lastResort', { site: study.site_name })}</p>
-        <Button type={needsConsent ? 'default' : 'primary'} onClick={() => retry(purpose)}>{t('retry')}</Button>
-      </div>
+    <div className="stack steps">
+      <RefusalNotice error={error} />
+      {needsConsent && <CodeEntry submit="codeAndOpen" study={source.uid} onRecorded={retry} />}
+      {offersEncounter && <EncounterStatement withNotice={offersNotice} onOpened={again} />}
+      <LastResort site={source.site} siteName={source.siteName} retry={again} />
     </div>
   );
 }
 
-function CodeEntry({ patient, purpose, study, retry }: Props) {
+export function LastResort({ site, siteName, retry }: Source & { retry: () => void }) {
   const { t } = useText();
+  const { breakGlass } = useCare();
+  const { may } = useAbilities();
+  return (
+    <div className="row">
+      <Button onClick={retry}>{t('retry')}</Button>
+      {may('break-glass') && <Button danger onClick={() => breakGlass(site)}>{t('breakGlass')}</Button>}
+      <p className="muted">{t('lastResort', { site: siteName })}</p>
+    </div>
+  );
+}
+
+interface CodeProps {
+  submit: TextKey;
+  /** If it is unknown, the user copies it from a slip that names one. */
+  study?: string;
+  onRecorded: (purpose: string) => void;
+}
+
+export function CodeEntry({ submit, study, onRecorded }: CodeProps) {
+  const { t } = useText();
+  const { patient, purpose, setPurpose } = useCare();
   const to_site = useSession().session.user.site;
-  async function redeem(values: { code: string; purpose: string; days: number; oneStudy?: boolean }) {
-    const { code, oneStudy, ...rest } = values;
-    const terms = { ...rest, patient, to_site, study: oneStudy ? study.study_uid : undefined };
-    await call(api.POST('/consents', { body: { code: halfWidth(code), terms } }));
-    retry(values.purpose);
+  async function redeem(values: { code: string; purpose: string; days: number; oneStudy?: boolean; study?: string }) {
+    const named = values.oneStudy ? study : halfWidth(values.study ?? '') || undefined;
+    const terms = { patient, to_site, purpose: values.purpose, days: values.days, study: named };
+    await call(api.POST('/consents', { body: { code: halfWidth(values.code), terms } }));
+    setPurpose(values.purpose);
+    onRecorded(values.purpose);
   }
   return (
-    <ActionForm submit="codeAndOpen" action={redeem} initial={{ ...DEFAULT_TERMS, purpose }}>
+    <ActionForm submit={submit} action={redeem} initial={{ ...DEFAULT_TERMS, purpose }}>
       <Field name="code" label="code" extra={t('codeTerms')} required><Input autoFocus /></Field>
       <TermsFields />
-      <Field name="oneStudy" valuePropName="checked"><Checkbox>{t('oneStudy')}</Checkbox></Field>
+      {study
+        ? <Field name="oneStudy" valuePropName="checked"><Checkbox>{t('oneStudy')}</Checkbox></Field>
+        : <Field name="study" label="studyUid"><Input placeholder={t('allStudies')} /></Field>}
     </ActionForm>
   );
 }

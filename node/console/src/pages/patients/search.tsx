@@ -1,22 +1,43 @@
 // Finds a patient by any ID, or one of this hospital's patients by name.
 import { Button } from 'antd';
-import { useState } from 'react';
+import { useRef, useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { api, call } from '../../api/client';
 import { newSearch, type Search, SearchBox } from '../../components/search_box';
 import { PagedTable, usePages } from '../../components/table';
 import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
+import { BreakGlassDialog, OwnCases, type Step } from '../break_glass/dialog';
 import { History } from './history';
+
+const isId = (text: string) => /[\d:]/.test(text);
 
 export function Patients() {
   const { t } = useText();
+  const mayBreakGlass = useAbilities().may('break-glass');
   const [search, setSearch] = useState<Search>();
+  const [emergency, setEmergency] = useState<Step>();
+  // Break-glass starts from the last ID that was typed or picked, searched for or not.
+  const entered = useRef('');
+  const breakGlass = (patient: string, holder?: string) =>
+    setEmergency({ request: { patient: isId(patient) ? patient : undefined, holder } });
+
+  function pick(patient: string) {
+    entered.current = patient;
+    setSearch(newSearch(patient));
+  }
+
   return (
     <>
-      <SearchBox label="searchPatient" onSearch={setSearch} />
+      <div className="search">
+        <SearchBox label="searchPatient" onSearch={setSearch} onType={text => (entered.current = text)} />
+        {mayBreakGlass && <Button danger size="large" onClick={() => breakGlass(entered.current)}>{t('breakGlass')}</Button>}
+      </div>
       {!search ? <p className="muted">{t('searchHelp')}</p>
-        : /[\d:]/.test(search.text) ? <History key={search.id} search={search} />
-        : <NameMatches search={search} onPick={patient => setSearch(newSearch(patient))} />}
+        : isId(search.text) ? <History key={search.id} search={search} onBreakGlass={holder => breakGlass(search.text, holder)} />
+        : <NameMatches search={search} onPick={pick} />}
+      {mayBreakGlass && <OwnCases isFolded={!!search} onShow={recorded => setEmergency({ recorded })} />}
+      {emergency && <BreakGlassDialog first={emergency} onClose={() => setEmergency(undefined)} />}
     </>
   );
 }

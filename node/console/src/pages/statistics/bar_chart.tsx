@@ -1,36 +1,47 @@
-// A bar chart of one series.
+// Bar charts of one series, or of several stacked ones.
 import { BarChart as Bars } from 'echarts/charts';
-import { GridComponent, TooltipComponent } from 'echarts/components';
+import { GridComponent, LegendComponent, TooltipComponent } from 'echarts/components';
 import { init, use } from 'echarts/core';
 import { SVGRenderer } from 'echarts/renderers';
 import { useEffect, useRef } from 'react';
 
-use([Bars, GridComponent, TooltipComponent, SVGRenderer]);
+use([Bars, GridComponent, LegendComponent, TooltipComponent, SVGRenderer]);
 
 const ROW_HEIGHT = 28;
 
 interface Props {
   label: string;
-  bars: [name: string, value: number][];
   /** Leaves room for long names, and grows with their number. */
   horizontal?: boolean;
 }
 
-export function BarChart({ label, bars, horizontal = false }: Props) {
+interface Series {
+  name?: string;
+  color: string;
+  /** One value for each name. */
+  data: number[];
+}
+
+export function BarChart({ bars, ...chart }: Props & { bars: [name: string, value: number][] }) {
+  return <StackedChart {...chart} names={bars.map(([name]) => name)} series={[{ color: '#0b6a86', data: bars.map(([, value]) => value) }]} />;
+}
+
+export function StackedChart({ label, names, series, horizontal = false }: Props & { names: string[]; series: Series[] }) {
   const element = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const chart = init(element.current, null, { renderer: 'svg' });
-    const axisLabel = { width: 150, overflow: 'truncate' };
-    const names = { type: 'category', data: bars.map(([name]) => name), inverse: horizontal, axisLabel };
+    const categories = { type: 'category', data: names, inverse: horizontal, axisLabel: { width: 150, overflow: 'truncate' } };
     const values = { type: 'value', minInterval: 1 };
+    const hasLegend = series.length > 1;
     chart.setOption({
       animation: false,
-      grid: { left: 8, right: 8, top: 24, bottom: 8 },
+      legend: { show: hasLegend, top: 0 },
+      grid: { left: 8, right: 8, top: hasLegend ? 40 : 24, bottom: 8 },
       // The HTML tooltip has inline styles, which the content security policy forbids.
       tooltip: { trigger: 'axis', renderMode: 'richText', confine: true },
-      xAxis: horizontal ? values : names,
-      yAxis: horizontal ? names : values,
-      series: [{ type: 'bar', data: bars.map(([, value]) => value), color: '#0b6a86', barMaxWidth: 48 }],
+      xAxis: horizontal ? values : categories,
+      yAxis: horizontal ? categories : values,
+      series: series.map(it => ({ ...it, type: 'bar', stack: 'all', barMaxWidth: 48 })),
     });
     const observer = new ResizeObserver(() => chart.resize());
     observer.observe(element.current!);
@@ -38,7 +49,7 @@ export function BarChart({ label, bars, horizontal = false }: Props) {
       observer.disconnect();
       chart.dispose();
     };
-  }, [bars, horizontal]);
-  const minHeight = horizontal ? bars.length * ROW_HEIGHT : undefined;
+  }, [names, series, horizontal]);
+  const minHeight = horizontal ? names.length * ROW_HEIGHT : undefined;
   return <div ref={element} className="chart" style={{ minHeight }} role="img" aria-label={label} />;
 }

@@ -1,15 +1,17 @@
-// The federation's totals, and its volumes by hospital and month.
+// The federation's totals, and its volumes, disclosures and break-glass use by hospital and month.
 import { useQuery } from '@tanstack/react-query';
-import { Button, Card, Select } from 'antd';
-import { useState } from 'react';
+import { Button, Card, Tabs } from 'antd';
 import { api, call, type Schema } from '../../api/client';
 import { Loaded, Notice } from '../../components/feedback';
 import { DataTable } from '../../components/table';
 import { Tiles } from '../../components/tiles';
 import { csv, download } from '../../download';
 import { formatBytes, formatTime } from '../../format';
-import { type TextKey, useText } from '../../i18n';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { BreakGlassStatistics, DisclosureStatistics } from './activity';
 import { BarChart } from './bar_chart';
+import { sumsBy, useFilters } from './filters';
 
 type Volume = Schema['Volume'];
 
@@ -18,41 +20,58 @@ export function Statistics() {
   const query = useQuery({ queryKey: ['statistics'], queryFn: () => call(api.GET('/statistics')) });
   return (
     <Loaded query={query}>
-      {({ as_of, sites, totals, volumes }) => (
+      {statistics => (
         <>
-          <p className="muted">{t('asOf', { time: formatTime(as_of) })}</p>
+          <p className="muted">{t('asOf', { time: formatTime(statistics.as_of) })}</p>
           <Tiles
             figures={[
-              ['hospitals', sites.length],
-              ['studyRecords', totals.study ?? 0],
-              ['consentRecords', totals.consent ?? 0],
-              ['disclosures', totals.disclosure ?? 0],
+              ['hospitals', statistics.sites.length],
+              ['studyRecords', statistics.totals.study ?? 0],
+              ['consentRecords', statistics.totals.consent ?? 0],
+              ['disclosures', statistics.totals.disclosure ?? 0],
             ]}
           />
-          {volumes.length ? <Volumes sites={sites} volumes={volumes} /> : <Notice type="info" title={t('noVolumes')} />}
-          <DataTable rows={sites} columns={[['hospitals', row => row.name], ['siteId', row => row.id]]} />
+          <Charts {...statistics} />
         </>
       )}
     </Loaded>
   );
 }
 
-function studiesBy(volumes: Volume[], key: 'month' | 'site_name'): [string, number][] {
-  const sums = new Map<string, number>();
-  for (const volume of volumes) sums.set(volume[key], (sums.get(volume[key]) ?? 0) + volume.examinations);
-  return [...sums].sort(([one], [other]) => one.localeCompare(other));
+function Charts({ sites, volumes, disclosures, break_glass }: Schema['Statistics']) {
+  const { t } = useText();
+  const siteName = (id: string) => sites.find(site => site.id === id)?.name ?? id;
+  const nothing = <Notice type="info" title={t(useSession().is_observer ? 'empty' : 'noActivity')} />;
+  const tabs = [
+    {
+      key: 'volumes',
+      label: t('volumes'),
+      children: volumes.length ? <Volumes volumes={volumes} /> : <Notice type="info" title={t('noVolumes')} />,
+    },
+    {
+      key: 'disclosures',
+      label: t('disclosureStatistics'),
+      children: disclosures.length ? <DisclosureStatistics rows={disclosures} siteName={siteName} /> : nothing,
+    },
+    {
+      key: 'break-glass',
+      label: t('breakGlass'),
+      children: break_glass.length ? <BreakGlassStatistics rows={break_glass} siteName={siteName} /> : nothing,
+    },
+    {
+      key: 'sites',
+      label: t('hospitals'),
+      children: <DataTable rows={sites} columns={[['hospitals', row => row.name], ['siteId', row => row.id]]} />,
+    },
+  ];
+  return <Tabs destroyOnHidden items={tabs} />;
 }
 
-function Volumes({ sites, volumes }: Pick<Schema['Statistics'], 'sites' | 'volumes'>) {
+const studiesBy = (volumes: Volume[], key: 'month' | 'site_name') => sumsBy(volumes, row => row[key], row => row.examinations);
+
+function Volumes({ volumes }: { volumes: Volume[] }) {
   const { t } = useText();
-  const [chosen, setChosen] = useState<string[]>([]);
-  const [from, setFrom] = useState<string>();
-  const [to, setTo] = useState<string>();
-  const months = studiesBy(volumes, 'month').map(([value]) => ({ value }));
-  const shown = volumes.filter(
-    ({ site, month }) => (!chosen.length || chosen.includes(site)) && (!from || month >= from) && (!to || month <= to),
-  );
-  const filter = (label: TextKey) => ({ className: 'filter', allowClear: true, placeholder: t(label), 'aria-label': t(label) });
+  const { shown, controls } = useFilters(volumes, [['site', row => row.site_name, name => name]]);
 
   function exportShown() {
     const head = [t('month'), t('siteId'), t('site'), t('studies'), t('objects'), `${t('size')} (B)`];
@@ -61,17 +80,9 @@ function Volumes({ sites, volumes }: Pick<Schema['Statistics'], 'sites' | 'volum
   }
 
   return (
-    <>
+    <div className="stack">
       <div className="row">
-        <Select
-          {...filter('site')}
-          mode="multiple"
-          showSearch={{ optionFilterProp: 'label' }}
-          options={sites.map(({ id, name }) => ({ value: id, label: name }))}
-          onChange={setChosen}
-        />
-        <Select {...filter('fromMonth')} options={months} onChange={setFrom} />
-        <Select {...filter('toMonth')} options={months} onChange={setTo} />
+        {controls}
         <Button onClick={exportShown}>{t('exportCsv')}</Button>
       </div>
       <div className="columns">
@@ -89,6 +100,6 @@ function Volumes({ sites, volumes }: Pick<Schema['Statistics'], 'sites' | 'volum
           ['size', row => formatBytes(row.bytes)],
         ]}
       />
-    </>
+    </div>
   );
 }

@@ -1,20 +1,37 @@
 //! Assigns the columns of a table to roles, from its header and the user's options.
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use tessera_policy::{IdentifierKind, Issuer};
 use tessera_table::{DateOrder, Row};
 
+use super::cause::Cause;
 use super::headers::Role;
 use super::values::{self, key};
-use crate::cli;
 
 /// The columns of a file without a header.
 const POSITIONAL: [Role; 7] =
     [Role::Issuer, Role::PatientId, Role::Kind, Role::Value, Role::Name, Role::Sex, Role::BirthDate];
 /// The columns that such a file must have.
 pub const POSITIONAL_MIN: usize = 4;
+const INVALID_COLUMNS: &str = "crosswalk.invalid_columns";
 
-/// The command's options for reading a file, validated.
+/// The options for reading a file, as the user gave them. `tessera crosswalk --help` describes them.
+#[derive(Default)]
+pub struct Options {
+    /// Each is `ROLE=COLUMN`.
+    pub columns: Vec<String>,
+    pub issuer: Option<String>,
+    pub kind: Option<String>,
+    pub country: Option<String>,
+    pub region: Option<String>,
+    pub sheet: Option<String>,
+    /// `dmy` or `mdy`.
+    pub date_order: Option<String>,
+    pub format: tessera_table::Options,
+    pub remove: bool,
+}
+
+/// Those options, validated.
 #[derive(Default)]
 pub struct Choices {
     /// Each `--column`: a role, and a header or a column number.
@@ -26,36 +43,51 @@ pub struct Choices {
     pub sheet: Option<String>,
     pub date_order: Option<DateOrder>,
     pub remove: bool,
+    /// A lower limit than the store's, which counts refused rows too.
+    pub rows_max: Option<usize>,
 }
 
 impl Choices {
-    pub fn new(options: &cli::Crosswalk) -> anyhow::Result<Self> {
-        let issuer = |name: &String| Issuer::parse(name).map(String::from);
-        let kind = |name: &String| values::kind(name).context("--kind: see `tessera history --help` for the kinds");
-        let country = |name: &String| values::country(name).context("--country: use a three-letter code such as CHN");
+    pub fn new(options: &Options) -> anyhow::Result<Self> {
+        let issuer = |name: &str| Issuer::parse(name).map(String::from);
+        let kind = |name: &str| values::kind(name).context("see `tessera history --help` for the kinds");
+        let country = |name: &str| values::country(name).context("use a three-letter code such as CHN");
+        let order = |name: &str| match name {
+            "dmy" => Ok(DateOrder::DayFirst),
+            "mdy" => Ok(DateOrder::MonthFirst),
+            _ => Err(anyhow!("use dmy or mdy")),
+        };
         Ok(Self {
-            columns: options.column.iter().map(|text| parse_column(text)).collect::<anyhow::Result<_>>()?,
-            issuer: options.issuer.as_ref().map(issuer).transpose().context("--issuer")?,
-            kind: options.kind.as_ref().map(kind).transpose()?,
-            country: options.country.as_ref().map(country).transpose()?,
-            region: options.region.as_ref().map(issuer).transpose().context("--region")?,
+            columns: options.columns.iter().map(|text| parse_column(text)).collect::<anyhow::Result<_>>()?,
+            issuer: parse_option(&options.issuer, "--issuer", "crosswalk.invalid_issuer", issuer)?,
+            kind: parse_option(&options.kind, "--kind", "crosswalk.invalid_kind", kind)?,
+            country: parse_option(&options.country, "--country", "crosswalk.invalid_country", country)?,
+            region: parse_option(&options.region, "--region", "crosswalk.invalid_region", issuer)?,
             sheet: options.sheet.clone(),
-            date_order: options.date_order.as_deref().map(|order| match order {
-                "dmy" => DateOrder::DayFirst,
-                _ => DateOrder::MonthFirst,
-            }),
+            date_order: parse_option(&options.date_order, "--date-order", "crosswalk.invalid_date_order", order)?,
             remove: options.remove,
+            rows_max: None,
         })
     }
+}
+
+fn parse_option<T, E: Into<anyhow::Error>>(
+    text: &Option<String>,
+    name: &str,
+    code: &'static str,
+    parse: impl Fn(&str) -> Result<T, E>,
+) -> anyhow::Result<Option<T>> {
+    text.as_deref().map(parse).transpose().map_err(Into::<anyhow::Error>::into).context(Cause::new(code, name))
 }
 
 fn parse_column(text: &str) -> anyhow::Result<(Role, String)> {
     let (name, column) = text.split_once('=').unwrap_or(("patient-id", text));
     let role = Role::named(name).with_context(|| {
-        format!(
+        let text = format!(
             "--column {text}: the role {name} is unknown; use patient-id, issuer, kind, value, name, sex, birth-date, \
              country, region, ignore, or a kind such as resident"
-        )
+        );
+        Cause::new(INVALID_COLUMNS, text)
     })?;
     Ok((role, column.to_owned()))
 }
@@ -76,6 +108,10 @@ impl<'a> Header<'a> {
         Self { row, roles: row.cells.iter().map(|cell| role(&cell.text)).collect() }
     }
 
+    pub fn role(&self, column: usize) -> Option<Role> {
+        *self.roles.get(column)?
+    }
+
     pub fn recognised(&self) -> usize {
         self.roles.iter().flatten().count()
     }
@@ -90,7 +126,8 @@ impl<'a> Header<'a> {
         for (role, column) in &choices.columns {
             let by_name = || self.row.cells.iter().position(|cell| is_header_named(&cell.text, column));
             let at = column_number(column).or_else(by_name);
-            columns.push((*role, at.with_context(|| format!("there is no column {column}; correct --column"))?));
+            let missing = || Cause::new(INVALID_COLUMNS, format!("there is no column {column}; correct --column"));
+            columns.push((*role, at.with_context(missing)?));
         }
         let is_chosen = |role: Role, at: usize| {
             let is_replaced = |own: Role| own == role && role != Role::Ignore;
@@ -143,6 +180,10 @@ impl Layout {
         self.columns.iter().find(|(own, _)| *own == role).map(|(_, at)| *at)
     }
 
+    pub fn role(&self, column: usize) -> Option<Role> {
+        self.columns.iter().find(|(_, at)| *at == column).map(|(role, _)| *role)
+    }
+
     /// The columns with identifiers, each with the kind that its header implies.
     pub fn identifiers(&self) -> impl Iterator<Item = (usize, Option<IdentifierKind>)> {
         self.columns.iter().filter_map(|(role, at)| match role {
@@ -160,11 +201,13 @@ impl Layout {
         }
         let has_kind = self.column(Role::Kind).is_some() || choices.kind.is_some();
         let has_implied_kind = self.identifiers().any(|(_, kind)| kind.is_some());
-        ensure!(
-            has_kind || has_implied_kind || self.column(Role::Value).is_none(),
-            "the header does not say which kind of identifier {} holds; name it, as in --kind resident",
-            self.labels(Role::Value).join(", ")
-        );
+        if !has_kind && !has_implied_kind && self.column(Role::Value).is_some() {
+            let text = format!(
+                "the header does not say which kind of identifier {} holds; name it, as in --kind resident",
+                self.labels(Role::Value).join(", ")
+            );
+            bail!(Cause::new("crosswalk.kind_required", text));
+        }
         self.columns.retain(|(role, _)| match role {
             Role::LocalNumber | Role::Ignore => false,
             Role::Value => has_kind,
@@ -182,16 +225,24 @@ impl Layout {
                     Role::PatientId => "the PatientID of the images".to_owned(),
                     _ => format!("the {role} column"),
                 };
-                bail!("each of {} could be {what}; choose one, as in --column {role}={first}", labels.join(", "));
+                let labels = labels.join(", ");
+                let text = format!("each of {labels} could be {what}; choose one, as in --column {role}={first}");
+                bail!(Cause::new("crosswalk.ambiguous_columns", text));
             }
         }
         ensure!(
             self.column(Role::PatientId).is_some(),
-            "no column is recognised as the patient ID; name it with --column patient-id=HEADER"
+            Cause::new(
+                "crosswalk.no_patient_id_column",
+                "no column is recognised as the patient ID; name it with --column patient-id=HEADER"
+            )
         );
         ensure!(
             self.identifiers().next().is_some(),
-            "no column is recognised as an identifier; name it, as in --column resident=HEADER"
+            Cause::new(
+                "crosswalk.no_identifier_column",
+                "no column is recognised as an identifier; name it, as in --column resident=HEADER"
+            )
         );
         Ok(())
     }

@@ -3,7 +3,8 @@
 use clap::Parser;
 use tessera_table::Table;
 
-use super::layout::Choices;
+use super::cause::Cause;
+use super::layout::{Choices, Options};
 use super::reader::{self, Export};
 use super::report::Report;
 use crate::cli;
@@ -20,7 +21,7 @@ struct Arguments {
 fn export(text: &str, options: &str) -> anyhow::Result<Export> {
     let arguments = Arguments::parse_from(format!("crosswalk file --dir dir {options}").split_whitespace());
     let table = Table::from_bytes(text.replace('@', ID).into_bytes(), &tessera_table::Options::default())?;
-    reader::read(table, &Choices::new(&arguments.options)?, |_| {})
+    reader::read(table, &Choices::new(&Options::from(&arguments.options))?, |_| {})
 }
 
 /// The rows that would be sent, then the findings; or the error. `@` stands for a resident ID number.
@@ -187,11 +188,30 @@ fn findings_are_in_line_order_and_only_warnings_are_collapsed() {
     let mut report = Report::default();
     let doubtful = (100..200).map(|line| (line, format!("{line} is unknown"))).collect();
     report.add(CrosswalkDone { doubtful, contradicted: vec![(50, "sex".into())], ..CrosswalkDone::default() });
-    (1..50).rev().for_each(|line| report.refuse(line, "empty"));
+    (1..50).rev().for_each(|line| report.refuse(line, Cause::new("", "empty")));
     let mut printed = Vec::new();
     report.write_findings(|text| printed.push(text));
     assert_eq!(printed.len(), 71);
     assert_eq!(printed[48..51], ["line 49: empty", "line 50: not linked: sex", "line 100: warning: 100 is unknown"]);
     assert!(printed[70].starts_with("80 more lines up to line 199"));
     assert_eq!(report.to_wire().doubtful.len(), 100);
+}
+
+#[test]
+fn an_upload_that_yields_no_rows_has_a_code() {
+    let many = format!("pid,sfzh\n{}", "1,\n".repeat(200_001));
+    for (text, code) in [
+        ("", "crosswalk.empty"),
+        ("pid,sfzh\n", "crosswalk.empty"),
+        ("a,b\n7,1", "crosswalk.no_header"),
+        ("门诊号,住院号,身份证号\n1,7,1", "crosswalk.ambiguous_columns"),
+        ("病人ID,证件号码\n7,1", "crosswalk.kind_required"),
+        ("姓名,身份证号\n张三,1", "crosswalk.no_patient_id_column"),
+        ("姓名,病人ID\n张三,1", "crosswalk.no_identifier_column"),
+        ("PK\u{3}\u{4}", "crosswalk.damaged_file"),
+        (many.as_str(), "crosswalk.too_large"),
+    ] {
+        let rows = super::upload::read(text.into(), &Options::default()).and_then(|upload| upload.rows);
+        assert_eq!(rows.err().map(|cause| cause.code), Some(code), "{text:.40}");
+    }
 }

@@ -1,14 +1,17 @@
 //! Turns the rows of a table into crosswalk rows. A row is stored, refused with its cause, or known not to be data.
 
 use std::ops::ControlFlow;
+use std::path::Path;
 
+use anyhow::ensure;
 use tessera_policy::IdentifierKind;
 use tessera_table::{CellKind, Row, Table, fold_width};
 
+use super::cause::Cause;
 use super::decoration::{has_long_number, is_footer, is_rule};
 use super::evidence::Evidence;
 use super::headers::Role;
-use super::layout::{Choices, Header, Layout, POSITIONAL_MIN};
+use super::layout::{Choices, Header, Layout, Options, POSITIONAL_MIN};
 use super::report::Report;
 use super::store::{FIELD_BYTES_MAX, Store};
 use super::survey::{self, Survey, is_comment};
@@ -33,8 +36,24 @@ pub struct Export {
     pub columns: Option<String>,
 }
 
+/// Reads a file or a pipe, and reports the current line to `progress`.
+pub fn read_file(path: &Path, options: &Options, progress: impl Fn(u64)) -> anyhow::Result<Export> {
+    let choices = Choices::new(options)?;
+    read(Table::open(path, &options.format)?, &choices, progress)
+}
+
 pub fn read(mut table: Table, choices: &Choices, progress: impl Fn(u64)) -> anyhow::Result<Export> {
-    let Survey { layout, header_line } = survey::run(&mut table, choices)?;
+    let survey = survey::run(&mut table, choices)?;
+    read_surveyed(table, survey, choices, progress)
+}
+
+pub fn read_surveyed(
+    mut table: Table,
+    survey: Survey,
+    choices: &Choices,
+    progress: impl Fn(u64),
+) -> anyhow::Result<Export> {
+    let Survey { layout, header_line, .. } = survey;
     let evidence = Evidence::new(choices);
     let export = Export { rows: Store::default(), evidence, refused: Report::default(), columns: layout.describe() };
     let is_text = table.sheets().is_empty();
@@ -44,7 +63,7 @@ pub fn read(mut table: Table, choices: &Choices, progress: impl Fn(u64)) -> anyh
         if row.line.is_multiple_of(PROGRESS_LINES) {
             progress(row.line);
         }
-        stored = reader.add(row);
+        stored = reader.add(row).and_then(|()| reader.check_count());
         if stored.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;
     stored?;
@@ -81,7 +100,7 @@ impl Reader<'_> {
         let patient = match self.check_shape(row).and_then(|()| self.patient(row)) {
             Ok(patient) => patient,
             Err(cause) => {
-                self.export.refused.refuse(row.line, &cause);
+                self.export.refused.refuse(row.line, cause);
                 return Ok(());
             }
         };
@@ -93,9 +112,18 @@ impl Reader<'_> {
                     self.export.evidence.observe_numbers(fields);
                     self.export.rows.push(row.line, fields)?;
                 }
-                Err(cause) => self.export.refused.refuse(row.line, &cause),
+                Err(cause) => self.export.refused.refuse(row.line, cause),
             }
         }
+        Ok(())
+    }
+
+    fn check_count(&self) -> anyhow::Result<()> {
+        let Some(max) = self.choices.rows_max else { return Ok(()) };
+        ensure!(
+            self.export.rows.len() + self.export.refused.totals.rows as usize <= max,
+            Cause::new("crosswalk.too_large", format!("the file has more than {max} rows; split it"))
+        );
         Ok(())
     }
 
@@ -138,24 +166,27 @@ impl Reader<'_> {
         header.layout(self.choices).map(|layout| self.layout = layout).is_ok()
     }
 
-    fn check_shape(&self, row: &Row) -> Result<(), String> {
+    fn check_shape(&self, row: &Row) -> Result<(), Cause> {
         let (cells, width) = (row.width(), self.layout.width.unwrap_or(usize::MAX));
         if row.line < self.header_line {
-            return Err(format!("the row is above the header in line {}; move it below", self.header_line));
+            let text = format!("the row is above the header in line {}; move it below", self.header_line);
+            return Err(Cause::new("crosswalk.above_header", text));
         }
         if row.has_unclosed_quote {
-            return Err("a quotation mark is never closed; remove it or add the closing one".into());
+            let text = "a quotation mark is never closed; remove it or add the closing one";
+            return Err(Cause::new("crosswalk.unclosed_quote", text));
         }
         if self.layout.is_positional() && (row.cells.len() < POSITIONAL_MIN || cells > width) {
-            return Err(format!(
+            let text = format!(
                 "the row has {cells} fields; without a header it must have issuer, patient ID, kind, value and \
                  optionally name, sex, birth date"
-            ));
+            );
+            return Err(Cause::new("crosswalk.field_count", text));
         }
         if self.is_text && cells > width {
-            return Err(format!(
-                "the row has more than {width} fields; put quotes around text that contains the separator"
-            ));
+            let text =
+                format!("the row has more than {width} fields; put quotes around text that contains the separator");
+            return Err(Cause::new("crosswalk.surplus_fields", text));
         }
         Ok(())
     }
@@ -165,37 +196,56 @@ impl Reader<'_> {
     }
 
     /// The text of a cell that is intact.
-    fn checked<'r>(&self, row: &'r Row, column: Option<usize>, what: &str) -> Result<&'r str, String> {
+    fn checked<'r>(&self, row: &'r Row, column: Option<usize>, role: Role) -> Result<&'r str, Cause> {
         let Some(cell) = column.and_then(|at| row.cells.get(at)) else { return Ok("") };
-        let fault = match cell.kind {
-            _ if cell.text.len() > FIELD_BYTES_MAX => "is too long; check that the columns have not shifted",
+        let (code, fault) = match cell.kind {
+            _ if cell.text.len() > FIELD_BYTES_MAX => {
+                ("crosswalk.cell_too_long", "is too long; check that the columns have not shifted")
+            }
             // Damaged numbers that were loaded earlier must be removable.
             _ if self.choices.remove => return Ok(&cell.text),
             CellKind::Exact => return Ok(&cell.text),
             CellKind::Date if column == self.layout.column(Role::BirthDate) => return Ok(&cell.text),
-            CellKind::Date => "is a date cell, so Excel has converted it; export the column as text",
-            CellKind::Rounded => "is a number, and Excel's rounding keeps only 15 digits; export the column as text",
-            CellKind::Scientific => "is in Excel's scientific notation, which loses digits; export the column as text",
-            CellKind::Error => "is a spreadsheet error such as #N/A; correct the cell",
-            CellKind::Undecodable => "has bytes that are invalid in the file's encoding; correct it or use --encoding",
+            CellKind::Date => {
+                ("crosswalk.date_cell", "is a date cell, so Excel has converted it; export the column as text")
+            }
+            CellKind::Rounded => (
+                "crosswalk.rounded",
+                "is a number, and Excel's rounding keeps only 15 digits; export the column as text",
+            ),
+            CellKind::Scientific => (
+                "crosswalk.scientific_notation",
+                "is in Excel's scientific notation, which loses digits; export the column as text",
+            ),
+            CellKind::Error => ("crosswalk.error_cell", "is a spreadsheet error such as #N/A; correct the cell"),
+            CellKind::Undecodable => (
+                "crosswalk.undecodable",
+                "has bytes that are invalid in the file's encoding; correct it or use --encoding",
+            ),
         };
-        Err(format!("the {what} {fault}"))
+        let what = match role {
+            Role::PatientId => "patient ID".to_owned(),
+            Role::Value => "identifier".to_owned(),
+            _ => role.to_string().replace('-', " "),
+        };
+        Err(Cause::new(code, format!("the {what} {fault}")).in_columns([role]))
     }
 
-    fn patient(&mut self, row: &Row) -> Result<Patient, String> {
-        let cell = |role, what| self.checked(row, self.layout.column(role), what);
-        let id = fold_width(cell(Role::PatientId, "patient ID")?);
+    fn patient(&mut self, row: &Row) -> Result<Patient, Cause> {
+        let cell = |role| self.checked(row, self.layout.column(role), role);
+        let id = fold_width(cell(Role::PatientId)?);
         if id.is_empty() {
-            return Err("the patient ID is empty; fill it in or delete the row".into());
+            return Err(Cause::new("crosswalk.no_patient_id", "the patient ID is empty; fill it in or delete the row"));
         }
         if !self.choices.remove && values::has_thousands_separators(&id) {
-            return Err("the patient ID is formatted with thousands separators; export the column as text".into());
+            let text = "the patient ID is formatted with thousands separators; export the column as text";
+            return Err(Cause::new("crosswalk.thousands_separators", text));
         }
-        let issuer = self.choices.issuer.as_deref().map_or_else(|| cell(Role::Issuer, "issuer"), Ok)?.to_owned();
+        let issuer = self.choices.issuer.as_deref().map_or_else(|| cell(Role::Issuer), Ok)?.to_owned();
         let mut patient = Patient { issuer, id, name: String::new(), sex: "", birth_date: String::new() };
         if !self.choices.remove {
-            let name = cell(Role::Name, "name")?;
-            let (sex, birth_date) = (cell(Role::Sex, "sex")?, cell(Role::BirthDate, "birth date")?);
+            let name = cell(Role::Name)?;
+            let (sex, birth_date) = (cell(Role::Sex)?, cell(Role::BirthDate)?);
             patient.name = if is_missing(name) { String::new() } else { name.to_owned() };
             let birth_date = self.export.evidence.birth_date(birth_date);
             (patient.sex, patient.birth_date) = (self.export.evidence.sex(sex)?, birth_date?);
@@ -217,10 +267,13 @@ impl Reader<'_> {
         row: &Row,
         column: usize,
         implied: Option<IdentifierKind>,
-    ) -> Result<(IdentifierKind, String), String> {
-        let value = fold_width(self.checked(row, Some(column), "identifier")?);
+    ) -> Result<(IdentifierKind, String), Cause> {
+        let value = fold_width(self.checked(row, Some(column), Role::Value)?);
         if value.is_empty() {
-            return Err("the row has no identifier; fill it in or delete the row".into());
+            return Err(Cause::new(
+                "crosswalk.no_identifier",
+                "the row has no identifier; fill it in or delete the row",
+            ));
         }
         let kind = self.kind(row, implied)?;
         let issuer = match kind {
@@ -232,34 +285,45 @@ impl Reader<'_> {
         Ok((kind, format!("{issuer}/{value}")))
     }
 
-    fn kind(&self, row: &Row, implied: Option<IdentifierKind>) -> Result<IdentifierKind, String> {
+    fn kind(&self, row: &Row, implied: Option<IdentifierKind>) -> Result<IdentifierKind, Cause> {
         let stated = self.text(row, Role::Kind);
         // Many systems keep every kind of document in the column 身份证号, next to a column with the kind.
         let is_only_nominal = implied == Some(IdentifierKind::Resident) && self.layout.column(Role::Value).is_none();
         match implied {
             Some(kind) if !is_only_nominal => Ok(kind),
             _ if is_missing(stated) => {
-                implied.or(self.choices.kind).ok_or_else(|| "the kind is empty; fill it in or use --kind".to_owned())
+                let missing = || Cause::new("crosswalk.no_kind", "the kind is empty; fill it in or use --kind");
+                implied.or(self.choices.kind).ok_or_else(missing)
             }
             _ => values::kind(stated).ok_or_else(|| {
-                format!("the kind {} is not supported; use a kind such as resident, passport or 身份证", quoted(stated))
+                let value = quoted(stated);
+                let text =
+                    format!("the kind {value} is not supported; use a kind such as resident, passport or 身份证");
+                Cause::new("crosswalk.unknown_kind", text).with_value(value)
             }),
         }
     }
 
-    fn country(&self, row: &Row) -> Result<String, String> {
+    fn country(&self, row: &Row) -> Result<String, Cause> {
         let missing = "the passport has no country; add a column 国籍, write CHN/NUMBER or use --country";
         match self.text(row, Role::Country) {
-            stated if is_missing(stated) => self.choices.country.clone().ok_or_else(|| missing.to_owned()),
-            stated => values::country(stated)
-                .ok_or_else(|| format!("the country {} is unknown; write its three-letter code", quoted(stated))),
+            stated if is_missing(stated) => {
+                self.choices.country.clone().ok_or_else(|| Cause::new("crosswalk.no_country", missing))
+            }
+            stated => values::country(stated).ok_or_else(|| {
+                let value = quoted(stated);
+                let text = format!("the country {value} is unknown; write its three-letter code");
+                Cause::new("crosswalk.unknown_country", text).with_value(value)
+            }),
         }
     }
 
-    fn region(&self, row: &Row) -> Result<String, String> {
+    fn region(&self, row: &Row) -> Result<String, Cause> {
         let missing = "the insurance number has no region; add a column 参保地, write REGION/NUMBER or use --region";
-        match self.checked(row, self.layout.column(Role::Region), "region")? {
-            stated if is_missing(stated) => self.choices.region.clone().ok_or_else(|| missing.to_owned()),
+        match self.checked(row, self.layout.column(Role::Region), Role::Region)? {
+            stated if is_missing(stated) => {
+                self.choices.region.clone().ok_or_else(|| Cause::new("crosswalk.no_region", missing))
+            }
             stated => Ok(stated.to_owned()),
         }
     }

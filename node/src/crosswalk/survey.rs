@@ -2,15 +2,18 @@
 
 use std::ops::ControlFlow;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use tessera_table::{Cell, CellKind, Row, Table};
 
+use super::cause::Cause;
 use super::headers::Role;
 use super::layout::{Choices, Header, Layout, POSITIONAL_MIN};
 use super::values::{key, kind_by_name, longest_number};
 
 /// Rows, other than comments, among which the header or the first positional row must be.
-const TOP_ROWS: usize = 100;
+pub const TOP_ROWS: usize = 100;
+pub const SEVERAL_SHEETS: &str = "crosswalk.several_sheets";
+const EMPTY: &str = "crosswalk.empty";
 const NO_HEADER: &str = "found no header with a patient ID and an identifier column, and the rows are not of the form \
     issuer,patient_id,kind,value; add a header such as patient_id,身份证号, or name the columns with --column";
 
@@ -19,13 +22,15 @@ pub struct Survey {
     pub layout: Layout,
     /// The line of the header; 0 if there is none.
     pub header_line: u64,
+    /// The selected sheet of a workbook.
+    pub sheet: Option<String>,
 }
 
 /// Selects the sheet that holds the crosswalk, and surveys it.
 pub fn run(table: &mut Table, choices: &Choices) -> anyhow::Result<Survey> {
     let sheets = choices.sheet.clone().map_or_else(|| table.sheets(), |sheet| vec![sheet]);
     if sheets.is_empty() {
-        return survey(table, choices)?.context("the file is empty; export it again");
+        return survey(table, choices)?.context(Cause::new(EMPTY, "the file is empty; export it again"));
     }
     let (mut found, mut faults) = (Vec::new(), Vec::new());
     for sheet in sheets {
@@ -40,20 +45,21 @@ pub fn run(table: &mut Table, choices: &Choices) -> anyhow::Result<Survey> {
     let names: Vec<&str> =
         found.iter().map(|(name, _)| &**name).chain(faults.iter().map(|(name, _)| &**name)).collect();
     if names.len() > 1 {
-        bail!("several sheets have patient data: {}; load each with --sheet NAME", names.join(", "));
+        let text = format!("several sheets have patient data: {}; load each with --sheet NAME", names.join(", "));
+        bail!(Cause::new(SEVERAL_SHEETS, text));
     }
     let Some((sheet, survey)) = found.pop() else {
         let fault =
             faults.into_iter().chain(notes).next().map(|(sheet, error)| error.context(format!("sheet {sheet}")));
-        return Err(fault.unwrap_or_else(|| anyhow!("the workbook is empty; export it again")));
+        return Err(fault.unwrap_or_else(|| Cause::new(EMPTY, "the workbook is empty; export it again").into()));
     };
     table.select_sheet(&sheet)?;
-    Ok(survey)
+    Ok(Survey { sheet: Some(sheet), ..survey })
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error("{NO_HEADER}")]
-struct NoHeader;
+pub struct NoHeader;
 
 /// `None` if the table has no rows.
 fn survey(table: &mut Table, choices: &Choices) -> anyhow::Result<Option<Survey>> {
@@ -83,11 +89,12 @@ fn find_layout(rows: &[Row], choices: &Choices) -> anyhow::Result<Survey> {
         let is_header = recognised >= 2 || (recognised == 1 && key(row.text(0)) == "issuer");
         let fits_positions = closest.as_ref().is_none_or(|(header, ..)| header.fits_positions());
         if is_positional(row) && choices.columns.is_empty() && fits_positions {
-            return Ok(Survey { layout: Layout::positional(), header_line: closest.map_or(0, |(_, line, _)| line) });
+            let header_line = closest.map_or(0, |(_, line, _)| line);
+            return Ok(Survey { layout: Layout::positional(), header_line, sheet: None });
         }
         match header.layout(choices) {
             Ok(layout) if is_header || (recognised == 1 && !has_numbers(row)) => {
-                return Ok(Survey { layout, header_line: row.line });
+                return Ok(Survey { layout, header_line: row.line, sheet: None });
             }
             Err(error) if is_header && closest.as_ref().is_none_or(|(best, ..)| best.recognised() < recognised) => {
                 closest = Some((header, row.line, error));
@@ -99,7 +106,8 @@ fn find_layout(rows: &[Row], choices: &Choices) -> anyhow::Result<Survey> {
         Some((_, line, error)) => Err(error.context(format!("the header in line {line}"))),
         None if choices.columns.is_empty() => Err(NoHeader.into()),
         None => {
-            Ok(Survey { layout: Layout::numbered(choices).map_err(|error| error.context(NoHeader))?, header_line: 0 })
+            let layout = Layout::numbered(choices).map_err(|error| error.context(NoHeader))?;
+            Ok(Survey { layout, header_line: 0, sheet: None })
         }
     }
 }

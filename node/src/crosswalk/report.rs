@@ -1,26 +1,26 @@
-//! Collects the totals and the findings of all parts, and prints them in line order.
+//! Collects the totals and the findings of all parts, and words them in line order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::cause::Cause;
 use crate::control::wire::{CrosswalkDone, MAY_BE_REAL};
-use crate::say;
 
 /// Lines that are printed for one kind of warning; the rest are counted.
 const SAME_WARNINGS_MAX: usize = 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Class {
+pub enum Class {
     Refused,
     Contradicted,
     Warning,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Finding {
-    line: u64,
+pub struct Finding {
+    pub line: u64,
     class: Class,
-    cause: Arc<str>,
+    pub cause: Arc<Cause>,
 }
 
 #[derive(Default)]
@@ -29,7 +29,7 @@ pub struct Report {
     pub totals: CrosswalkDone,
     findings: Vec<Finding>,
     /// Each cause once, since a million rows can share one.
-    causes: BTreeSet<Arc<str>>,
+    causes: BTreeSet<Arc<Cause>>,
 }
 
 impl Clone for Report {
@@ -40,25 +40,26 @@ impl Clone for Report {
 
 impl Report {
     /// Records a row that is not sent to the node.
-    pub fn refuse(&mut self, line: u64, cause: &str) {
+    pub fn refuse(&mut self, line: u64, cause: Cause) {
         self.totals.rows += 1;
         self.record(line, Class::Refused, cause);
     }
 
+    /// Adds an answer from the control socket, which carries no codes.
     pub fn add(&mut self, mut done: CrosswalkDone) {
         for (class, list) in lists(&mut done) {
-            list.drain(..).for_each(|(line, cause)| self.record(line, class, &cause));
+            list.drain(..).for_each(|(line, text)| self.record(line, class, Cause::new("", text)));
         }
         self.totals.add(&done);
     }
 
-    fn record(&mut self, line: u64, class: Class, cause: &str) {
-        let cause = self.causes.get(cause).cloned().unwrap_or_else(|| cause.into());
+    pub fn record(&mut self, line: u64, class: Class, cause: Cause) {
+        let cause = self.causes.get(&cause).cloned().unwrap_or_else(|| cause.into());
         self.causes.insert(cause.clone());
         self.findings.push(Finding { line, class, cause });
     }
 
-    fn of(&self, class: Class) -> impl Iterator<Item = &Finding> {
+    pub fn of(&self, class: Class) -> impl Iterator<Item = &Finding> {
         self.findings.iter().filter(move |finding| finding.class == class)
     }
 
@@ -70,7 +71,7 @@ impl Report {
     /// The number of rows that were refused, here or by the node, because a spreadsheet changed their digits.
     pub fn damaged_by_excel(&self) -> usize {
         self.of(Class::Refused)
-            .filter(|finding| finding.cause.contains("Excel") && !finding.cause.contains(MAY_BE_REAL))
+            .filter(|finding| finding.cause.text.contains("Excel") && !finding.cause.text.contains(MAY_BE_REAL))
             .count()
     }
 
@@ -89,19 +90,20 @@ impl Report {
         done
     }
 
-    pub fn print_findings(&mut self) {
-        self.write_findings(|text| say::error(&text));
+    /// Brings the findings into line order.
+    pub fn sort(&mut self) {
+        self.findings.sort_unstable();
     }
 
     pub fn write_findings(&mut self, mut write: impl FnMut(String)) {
-        self.findings.sort_unstable();
+        self.sort();
         let mut warnings = BTreeMap::<String, (usize, &Finding)>::new();
         for finding @ Finding { line, class, cause } in &self.findings {
             match class {
                 Class::Refused => write(format!("line {line}: {cause}")),
                 Class::Contradicted => write(format!("line {line}: not linked: {cause}")),
                 Class::Warning => {
-                    let (count, last) = warnings.entry(without_numbers(cause)).or_insert((0, finding));
+                    let (count, last) = warnings.entry(without_numbers(&cause.text)).or_insert((0, finding));
                     (*count, *last) = (*count + 1, finding);
                     if *count <= SAME_WARNINGS_MAX {
                         write(format!("line {line}: warning: {cause}"));

@@ -5,6 +5,8 @@ use std::ops::RangeInclusive;
 
 use tessera_table::{Date, DateColumn, DateError, DateOrder, EXACT_DIGITS_MAX};
 
+use super::cause::Cause;
+use super::headers::Role;
 use super::layout::Choices;
 use super::report::Report;
 use super::store::Fields;
@@ -41,17 +43,20 @@ impl Evidence {
     }
 
     /// `M`, `F`, `O` or nothing; or the code 0 or 1, whose meaning depends on the column.
-    pub fn sex(&mut self, text: &str) -> Result<&'static str, String> {
+    pub fn sex(&mut self, text: &str) -> Result<&'static str, Cause> {
         if let Some(code) = ["0", "1", "2"].iter().position(|code| *code == text) {
             self.sex_codes[code] = true;
             return Ok(["0", "1", "F"][code]);
         }
-        let unreadable = || format!("cannot read the sex {}; write M, F, 男, 女, or nothing if unknown", quoted(text));
-        values::sex(text).ok_or_else(unreadable)
+        values::sex(text).ok_or_else(|| {
+            let value = quoted(text);
+            let text = format!("cannot read the sex {value}; write M, F, 男, 女, or nothing if unknown");
+            Cause::new("crosswalk.unreadable_sex", text).with_value(value)
+        })
     }
 
     /// `YYYYMMDD` or nothing; or the text itself if its meaning depends on the column.
-    pub fn birth_date(&mut self, text: &str) -> Result<String, String> {
+    pub fn birth_date(&mut self, text: &str) -> Result<String, Cause> {
         let is_zero = text.chars().all(|c| c == '0' || !c.is_alphanumeric()) && text.contains('0');
         if is_zero || is_missing(text) {
             return Ok(String::new());
@@ -80,18 +85,19 @@ impl Evidence {
         report: &mut Report,
     ) -> Vec<CrosswalkLine> {
         let complete = |(line, fields)| {
-            let fields = self.complete(fields).inspect_err(|cause| report.refuse(line, cause)).ok()?;
+            let fields = self.complete(fields).map_err(|cause| report.refuse(line, cause)).ok()?;
             Some(CrosswalkLine { line, fields })
         };
         rows.filter_map(complete).collect()
     }
 
-    fn complete(&self, [issuer, id, kind, value, name, sex, date]: Fields<'_>) -> Result<[String; 7], String> {
+    fn complete(&self, [issuer, id, kind, value, name, sex, date]: Fields<'_>) -> Result<[String; 7], Cause> {
         self.check_rounding(PATIENT_ID, id)?;
         self.check_rounding(kind, value)?;
         let sex = match (sex, self.sex_codes) {
             ("0" | "1", [true, true, false]) => {
-                return Err("the sex is coded as 0 and 1, and either can be male; write M and F, or 1 and 2".into());
+                let text = "the sex is coded as 0 and 1, and either can be male; write M and F, or 1 and 2";
+                return Err(Cause::new("crosswalk.ambiguous_sex", text));
             }
             ("0", _) => "",
             ("1", _) => "M",
@@ -104,14 +110,16 @@ impl Evidence {
         Ok([issuer.into(), id.into(), kind.into(), value.into(), name.into(), sex.into(), date])
     }
 
-    fn check_rounding(&self, column: &str, text: &str) -> Result<(), String> {
+    fn check_rounding(&self, column: &str, text: &str) -> Result<(), Cause> {
         let Some(digits) = long_number(text).map(str::len).filter(|_| !self.accepts_rounded) else { return Ok(()) };
         match self.long_numbers.get(&(column.to_owned(), digits)) {
             Some(tally) if tally.numbers >= ROUNDED_COLUMN_MIN && tally.ending_in_zeros == tally.numbers => {
-                Err(format!(
+                let text = format!(
                     "every {column} value of {digits} digits in this file ends in 0, as after Excel's rounding to 15 \
-                 digits; export the column as text"
-                ))
+                     digits; export the column as text"
+                );
+                let role = if column == PATIENT_ID { Role::PatientId } else { Role::Value };
+                Err(Cause::new("crosswalk.rounded", text).in_columns([role]))
             }
             _ => Ok(()),
         }
@@ -125,7 +133,9 @@ fn long_number(text: &str) -> Option<&str> {
     (is_long && digits.bytes().all(|byte| byte.is_ascii_digit())).then_some(digits)
 }
 
-fn birth_date(text: &str, read: Result<Date, DateError>) -> Result<String, String> {
+fn birth_date(text: &str, read: Result<Date, DateError>) -> Result<String, Cause> {
+    let is_ambiguous = matches!(read, Err(DateError::AmbiguousOrder));
+    let code = if is_ambiguous { "crosswalk.ambiguous_birth_date" } else { "crosswalk.unreadable_birth_date" };
     let (cause, remedy) = match read {
         Ok(date) if values::is_null_date(date) => return Ok(String::new()),
         Ok(date) if BIRTH_YEARS.contains(&date.year) => return Ok(date.to_string()),
@@ -133,5 +143,6 @@ fn birth_date(text: &str, read: Result<Date, DateError>) -> Result<String, Strin
         Err(error @ DateError::AmbiguousOrder) => (error.to_string(), "use --date-order dmy or --date-order mdy"),
         Err(error) => (error.to_string(), "write it as YYYY-MM-DD, or nothing if unknown"),
     };
-    Err(format!("cannot read the birth date {}: {cause}; {remedy}", quoted(text)))
+    let value = quoted(text);
+    Err(Cause::new(code, format!("cannot read the birth date {value}: {cause}; {remedy}")).with_value(value))
 }

@@ -1,0 +1,87 @@
+//! Confirms an emergency with a second factor or a second person. Wrong guesses count towards the lock-out.
+
+use tessera_policy::{Confirmation, Role};
+
+use super::directory::key_of;
+use super::{AccountError, Accounts, Password, Principal, SignIn};
+use crate::features::audit::{Action, Concerning};
+use crate::features::break_glass::BreakGlassError;
+use crate::{Caller, Result, lock};
+
+const CONFIRMING_ROLES: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
+
+#[derive(Debug)]
+pub enum EmergencyProof {
+    /// From the caller's own authenticator.
+    Code(String),
+    SecondPerson {
+        name: String,
+        password: Password,
+        code: Option<String>,
+    },
+}
+
+impl Accounts {
+    /// The person behind an account that can be used.
+    pub(crate) fn enabled(&self, name: &str) -> Result<Option<Principal>> {
+        Ok(self.get(&key_of(name))?.filter(|it| self.is_usable(it)).map(|stored| self.account(stored).principal))
+    }
+}
+
+impl SignIn {
+    pub async fn confirm_emergency(&self, caller: &Caller, proof: EmergencyProof) -> Result<Confirmation> {
+        let confirmed = match proof {
+            EmergencyProof::Code(code) => self.confirm_by_code(caller, code).await,
+            EmergencyProof::SecondPerson { name, password, code } => {
+                self.confirm_by_person(caller, &name, password, code).await
+            }
+        };
+        if let Err(error) = &confirmed {
+            let detail = format!("break-glass confirmation: {}", error.code());
+            self.accounts.audit.record_change(caller, Action::SignInFailed, Concerning::Nobody, detail).await;
+        }
+        confirmed
+    }
+
+    async fn confirm_by_code(&self, caller: &Caller, code: String) -> Result<Confirmation> {
+        let (accounts, key) = (&self.accounts, key_of(&caller.user));
+        let stored = accounts.get(&key)?.filter(|stored| stored.second_factor.is_some());
+        let stored = stored.ok_or(BreakGlassError::NoAuthenticator)?;
+        lock(&accounts.lockout).begin(&key, true, accounts.runtime.monotonic())?;
+        self.check_code(&key, &stored, Some(code)).await?;
+        lock(&accounts.lockout).cancel(&key);
+        Ok(Confirmation::SecondFactor)
+    }
+
+    async fn confirm_by_person(
+        &self,
+        caller: &Caller,
+        name: &str,
+        password: Password,
+        code: Option<String>,
+    ) -> Result<Confirmation> {
+        let accounts = &self.accounts;
+        let key: String = key_of(name).chars().take(2 * tessera_policy::USER_ID_CHARS_MAX).collect();
+        if key == key_of(&caller.user) {
+            return Err(BreakGlassError::InvalidSecondPerson.into());
+        }
+        let stored = accounts.get(&key)?;
+        lock(&accounts.lockout).begin(&key, stored.is_some(), accounts.runtime.monotonic())?;
+        let stored = stored.filter(|stored| accounts.is_usable(stored));
+        let is_right = accounts.hasher.verify(password, stored.as_ref().map(|it| it.password_hash.clone())).await;
+        let stored = stored.filter(|_| is_right).ok_or(BreakGlassError::WrongSecondPerson)?;
+        let checked = self.check_code(&key, &stored, code).await;
+        if !matches!(checked, Err(crate::SiteError::Account(AccountError::WrongCode))) {
+            lock(&accounts.lockout).cancel(&key);
+        }
+        checked.map_err(|error| match error {
+            crate::SiteError::Account(_) => BreakGlassError::SecondPersonCode.into(),
+            error => error,
+        })?;
+        let (user, principal) = (stored.name.clone(), accounts.account(stored).principal);
+        match principal.site == caller.site && CONFIRMING_ROLES.iter().any(|role| principal.roles.contains(role)) {
+            true => Ok(Confirmation::SecondPerson(user)),
+            false => Err(BreakGlassError::InvalidSecondPerson.into()),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The break-glass cases of this node's sites, as requester and as holder. They are never deleted.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::BreakGlassId;
+use tessera_federation::wire::v2::{Emergency, OfferedStudy};
+use tessera_policy::{Identifier, ReasonCode, UserAssertion};
+use tessera_storage::engine::Batch;
+
+use crate::clock::Clock;
+use crate::store::{Prefix, Store};
+use crate::{Caller, DAY_MS, Result, lock};
+
+/// How long a case opens images.
+const LIFETIME_MS: u64 = DAY_MS;
+const REVIEW_WITHIN_MS: u64 = 3 * DAY_MS;
+const LISTED_MAX: usize = 100_000;
+
+/// The order of variants is part of the disk format.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Answer {
+    /// The holder was not reached.
+    None,
+    Refused(Vec<ReasonCode>),
+    Offered {
+        studies: Vec<OfferedStudy>,
+        withheld: u32,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Review {
+    pub by: String,
+    pub time: UnixMillis,
+    pub is_justified: bool,
+    pub note: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Case {
+    pub emergency: Emergency,
+    /// This node is the holder.
+    pub is_incoming: bool,
+    pub requester: SiteId,
+    pub holder: SiteId,
+    pub user: UserAssertion,
+    pub patient: Vec<Identifier>,
+    pub opened: UnixMillis,
+    /// At the holder: the requester's unreviewed cases before this one.
+    pub unreviewed_before: u32,
+    pub answer: Answer,
+    pub review: Option<Review>,
+}
+
+impl Case {
+    pub const fn id(&self) -> BreakGlassId {
+        self.emergency.case
+    }
+
+    /// This node's party to the case.
+    pub const fn own_site(&self) -> &SiteId {
+        if self.is_incoming { &self.holder } else { &self.requester }
+    }
+
+    pub fn expires(&self) -> UnixMillis {
+        self.opened.plus_ms(LIFETIME_MS)
+    }
+
+    pub fn review_due(&self) -> UnixMillis {
+        self.opened.plus_ms(REVIEW_WITHIN_MS)
+    }
+
+    pub fn is_overdue(&self, now: UnixMillis) -> bool {
+        self.review.is_none() && now > self.review_due()
+    }
+
+    pub(crate) fn is_opened_by(&self, caller: &Caller) -> bool {
+        !self.is_incoming && self.requester == caller.site && self.user.user().as_str() == caller.user
+    }
+
+    pub fn offered(&self) -> &[OfferedStudy] {
+        match &self.answer {
+            Answer::Offered { studies, .. } => studies,
+            Answer::None | Answer::Refused(_) => &[],
+        }
+    }
+}
+
+pub struct Cases {
+    pub(crate) store: Arc<Store>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) updating: Mutex<()>,
+}
+
+impl Cases {
+    /// Held from reading a case or the budget until the change is submitted.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, ()> {
+        lock(&self.updating)
+    }
+
+    pub fn get(&self, id: &BreakGlassId) -> Result<Option<Case>> {
+        match self.store.get(Prefix::UnreviewedCases, id.as_bytes())? {
+            Some(case) => Ok(Some(case)),
+            None => self.store.get(Prefix::ReviewedCases, id.as_bytes()),
+        }
+    }
+
+    /// A case opens images until it expires or a review finds it unjustified.
+    pub fn is_active(&self, case: &Case) -> bool {
+        let now = self.clock.wall().max(self.clock.lower_bound());
+        now < case.expires() && case.review.as_ref().is_none_or(|review| review.is_justified)
+    }
+
+    pub fn unreviewed(&self) -> Result<Vec<Case>> {
+        self.store.all(Prefix::UnreviewedCases, LISTED_MAX)
+    }
+
+    pub(super) fn reviewed(&self) -> Result<Vec<Case>> {
+        self.store.all(Prefix::ReviewedCases, LISTED_MAX)
+    }
+
+    pub(crate) fn put(&self, batch: &mut Batch, case: &Case) {
+        let id = case.id();
+        if case.review.is_none() {
+            return self.store.put(batch, Prefix::UnreviewedCases, id.as_bytes(), case);
+        }
+        self.store.delete(batch, Prefix::UnreviewedCases, id.as_bytes());
+        self.store.put(batch, Prefix::ReviewedCases, id.as_bytes(), case);
+    }
+
+    /// Stores the holder's newest answer durably.
+    pub(crate) async fn set_answer(&self, id: &BreakGlassId, answer: Answer) -> Result<Case> {
+        let (case, ticket) = {
+            let (_updating, mut batch) = (self.lock(), Batch::new());
+            let case = Case { answer, ..self.get(id)?.ok_or(super::BreakGlassError::NotFound)? };
+            self.put(&mut batch, &case);
+            (case, self.store.submit(batch)?)
+        };
+        self.store.durable(ticket).await.map(|()| case)
+    }
+}

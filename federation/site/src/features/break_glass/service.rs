@@ -1,0 +1,217 @@
+//! The requester's side of a break-glass case, and the review at both sides.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use tessera_consensus::{Lane, SiteId};
+use tessera_federation::BreakGlassId;
+use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{self, BreakGlassPublic};
+use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, Emergency};
+use tessera_policy::{BreakGlassReason, Confirmation, Purpose, ReasonCode, Role};
+use tessera_storage::engine::Batch;
+
+use super::{Answer, BreakGlassError, Case, Cases, Review};
+use crate::catalogue::StudyGuard;
+use crate::clock::Clock;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::disclosure::{DirectLookups, DisclosureError, Fetched, Question, Retrieval};
+use crate::ledger::{AccessChanges, Ledger};
+use crate::ports::{OnProgress, Runtime};
+use crate::submission::{CommandContext, Commands};
+use crate::{Caller, InputError, Result, SiteError};
+
+pub(super) const NOTE_CHARS_MAX: usize = 500;
+
+#[derive(Clone, Debug)]
+pub struct OpenCase {
+    /// An identifier as it was typed.
+    pub patient: String,
+    pub holder: SiteId,
+    pub reason: String,
+}
+
+pub struct BreakGlass {
+    pub cases: Arc<Cases>,
+    pub(crate) direct: Arc<DirectLookups>,
+    pub(crate) retrieval: Arc<Retrieval>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+fn about(case: &Case) -> Concerning {
+    case.patient.first().map_or(Concerning::Nobody, |patient| Concerning::Patient(patient.reveal_command_form()))
+}
+
+impl BreakGlass {
+    /// Records a case and asks the holder. `confirmation` is awaited only if the request is valid, so a mistake in it
+    /// uses up no one-time code.
+    pub async fn open(
+        &self,
+        caller: &Caller,
+        request: OpenCase,
+        confirmation: impl Future<Output = Result<Confirmation>>,
+    ) -> Result<Case> {
+        if !caller.is_confined || !matches!(caller.role, Role::Physician | Role::Radiologist) {
+            return Err(BreakGlassError::NotAClinician.into());
+        }
+        let patient = self.direct.identifiers(&request.patient).await?;
+        self.direct.node_of(&request.holder)?;
+        let reason = BreakGlassReason::parse(&request.reason).map_err(BreakGlassError::InvalidReason)?;
+        let id = BreakGlassId::from_bytes(self.runtime.random());
+        let case = Case {
+            user: caller.assertion()?,
+            emergency: Emergency { case: id, reason, confirmation: confirmation.await? },
+            is_incoming: false,
+            requester: caller.site.clone(),
+            holder: request.holder,
+            patient,
+            opened: self.clock.now(),
+            unreviewed_before: 0,
+            answer: Answer::None,
+            review: None,
+        };
+        let (site, holder) = (case.requester.clone(), case.holder.clone());
+        let notice = BreakGlassPublic { version: v1::VERSION, break_glass: id, site, holder, at: case.opened };
+        let mut batch = Batch::new();
+        self.cases.put(&mut batch, &case);
+        let draft = CommandContext::None.draft(Lane::Urgent, v1::BREAK_GLASS, notice.to_bytes(), None);
+        self.commands.enqueue_durably(draft, batch).await?;
+        let detail = format!("case {id} at {}: {}", case.holder, case.emergency.reason.reveal());
+        self.audit.record_access(caller, Action::BreakGlass, about(&case), detail).await?;
+        self.ask_holder(case).await
+    }
+
+    /// Asks the holder again, which costs no further budget.
+    pub async fn repeat_lookup(&self, caller: &Caller, id: &str) -> Result<Case> {
+        let case = self.active_case(caller, id)?;
+        let detail = format!("case {} at {}: lookup repeated", case.id(), case.holder);
+        self.audit.record_access(caller, Action::BreakGlass, about(&case), detail).await?;
+        self.ask_holder(case).await
+    }
+
+    async fn ask_holder(&self, case: Case) -> Result<Case> {
+        let question = Question {
+            holder: case.holder.clone(),
+            user: case.user.clone(),
+            purpose: Purpose::Emergency,
+            patient: case.patient.clone(),
+            has_encounter: false,
+            emergency: Some(case.emergency.clone()),
+        };
+        let answer = match self.direct.ask(question).await {
+            Ok((studies, withheld)) => Answer::Offered { studies, withheld },
+            Err(SiteError::Disclosure(DisclosureError::Refused { code: RefusalCode::DENIED, reasons, .. })) => {
+                let code = |reason: &String| reason.split(':').next()?.parse::<ReasonCode>().ok();
+                Answer::Refused(reasons.iter().filter_map(code).collect())
+            }
+            Err(SiteError::Disclosure(error)) => {
+                tracing::warn!(%error, "the holder did not answer a break-glass lookup");
+                return Ok(case);
+            }
+            Err(error) => return Err(error),
+        };
+        self.cases.set_answer(&case.id(), answer).await
+    }
+
+    /// Fetches the study whose lock the caller holds.
+    pub async fn fetch(&self, caller: &Caller, id: &str, progress: OnProgress, lock: &StudyGuard) -> Result<Fetched> {
+        let case = self.active_case(caller, id)?;
+        match self.retrieval.fetch_in_emergency(caller, &case, progress.clone(), lock).await {
+            // In an emergency, images often still arrive at the holder after it has offered the study.
+            Err(SiteError::Disclosure(DisclosureError::Refused { code: RefusalCode::NOT_HERE, .. })) => {
+                self.retrieval.fetch_in_emergency(caller, &self.ask_holder(case).await?, progress, lock).await
+            }
+            fetched => fetched,
+        }
+    }
+
+    fn case(&self, caller: &Caller, id: &str) -> Result<Case> {
+        let found = id.trim().parse().ok().map(|id| self.cases.get(&id)).transpose()?.flatten();
+        Ok(found.filter(|case| caller.may_see(case.own_site().as_str())).ok_or(BreakGlassError::NotFound)?)
+    }
+
+    /// One of the caller's own cases, which still opens images.
+    pub fn active_case(&self, caller: &Caller, id: &str) -> Result<Case> {
+        match self.case(caller, id)? {
+            case if !case.is_opened_by(caller) => Err(BreakGlassError::NotFound.into()),
+            case if !self.cases.is_active(&case) => Err(BreakGlassError::Ended.into()),
+            case => Ok(case),
+        }
+    }
+
+    /// The caller's own cases that still open images, newest first.
+    pub fn active_cases(&self, caller: &Caller) -> Result<Vec<Case>> {
+        let mut cases = [self.cases.unreviewed()?, self.cases.reviewed()?].concat();
+        cases.retain(|case| case.is_opened_by(caller) && self.cases.is_active(case));
+        cases.sort_by_key(|case| Reverse(case.opened));
+        Ok(cases)
+    }
+
+    /// The unreviewed cases, oldest first, and then if wanted the reviewed ones, newest first.
+    pub async fn queue(&self, caller: &Caller, with_reviewed: bool) -> Result<Vec<Case>> {
+        let mut cases = self.cases.unreviewed()?;
+        cases.sort_by_key(|case| case.opened);
+        if with_reviewed {
+            let mut reviewed = self.cases.reviewed()?;
+            reviewed.sort_by_key(|case| Reverse(case.opened));
+            cases.extend(reviewed);
+        }
+        cases.retain(|case| caller.may_see(case.own_site().as_str()));
+        if !cases.is_empty() {
+            self.audit.record_access(caller, Action::BreakGlassQueue, Concerning::Nobody, String::new()).await?;
+        }
+        Ok(cases)
+    }
+
+    /// A case that is found unjustified ends at once.
+    pub async fn review(&self, caller: &Caller, id: &str, is_justified: bool, note: &str) -> Result<Case> {
+        let note = note.trim();
+        if caller.user.trim().is_empty() {
+            return Err(InputError::UserRequired.into());
+        }
+        if note.chars().count() > NOTE_CHARS_MAX || (note.is_empty() && !is_justified) {
+            return Err(BreakGlassError::InvalidNote.into());
+        }
+        let (case, ticket) = {
+            let (_updating, mut batch) = (self.cases.lock(), Batch::new());
+            let review = Review { by: caller.user.clone(), time: self.clock.now(), is_justified, note: note.into() };
+            let case = Case { review: Some(review), ..self.reviewable(caller, id)? };
+            self.cases.put(&mut batch, &case);
+            let public = BreakGlassReviewPublic {
+                version: v2::VERSION,
+                break_glass: case.id(),
+                requester: case.requester.clone(),
+                holder: case.holder.clone(),
+                opened: case.opened,
+                is_by_holder: case.is_incoming,
+                is_justified,
+            };
+            let draft = CommandContext::None.draft(Lane::Bulk, v2::BREAK_GLASS_REVIEW, public.to_bytes(), None);
+            let drafts = Vec::from_iter(self.ledger.has_protocol_2()?.then_some(draft));
+            (case, self.commands.enqueue(drafts, batch)?)
+        };
+        self.changes.local_change();
+        let detail = format!("case {}: {} {note}", case.id(), if is_justified { "justified" } else { "unjustified" });
+        let reviewer = Caller { site: case.own_site().clone(), ..caller.clone() };
+        self.audit.record_change(&reviewer, Action::BreakGlassReviewed, about(&case), detail.trim().into()).await;
+        self.cases.store.durable(ticket).await.map(|()| case)
+    }
+
+    fn reviewable(&self, caller: &Caller, id: &str) -> Result<Case> {
+        let case = self.case(caller, id)?;
+        let is_caller = |user: &str| !case.is_incoming && user.to_lowercase() == caller.user.trim().to_lowercase();
+        let has_confirmed =
+            matches!(&case.emergency.confirmation, Confirmation::SecondPerson(it) if is_caller(it.as_str()));
+        match &case.review {
+            Some(review) => Err(BreakGlassError::AlreadyReviewed(review.by.clone()).into()),
+            None if has_confirmed || is_caller(case.user.user().as_str()) => Err(BreakGlassError::OwnCase.into()),
+            None => Ok(case),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Records what a patient declares at the desk without a code: a signed form, or an opt-out.
+
+use tessera_consensus::{Hash, SiteId};
+use tessera_federation::wire::v1::EvidenceProof;
+use tessera_federation::{history, policy_site};
+use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, PurposeScope, StudyScope};
+
+use super::grant::Awaited;
+use super::terms::validity_start;
+use super::{ConsentError, Consents, GrantScope, Submitted};
+use crate::patient_keys::Caching;
+use crate::{Caller, Result};
+
+pub(super) const FORM_CHARS_MAX: usize = 100;
+
+#[derive(Clone, Debug)]
+pub struct OptedOut {
+    pub denial: Submitted,
+    /// The same denial under the patient's other numbers. Each is lifted on its own.
+    pub others: Vec<ConsentId>,
+    /// This site knows only a hospital's patient ID, under which other holders do not look.
+    pub is_local: bool,
+}
+
+impl Consents {
+    /// Records a grant that rests on a form which this site keeps under the number `form`. The record has its hash.
+    pub async fn record_form(
+        &self,
+        caller: &Caller,
+        patient: &str,
+        scope: GrantScope,
+        form: &str,
+    ) -> Result<Submitted> {
+        let (site, identifier) = (self.config.site_of(caller)?, self.input.for_consent(caller, patient).await?);
+        let form = form.trim();
+        if !(1..=FORM_CHARS_MAX).contains(&form.chars().count()) || form.chars().any(char::is_control) {
+            return Err(ConsentError::InvalidForm.into());
+        }
+        self.require_other_site(site, &scope.to_site)?;
+        let terms = scope.terms(scope.end(validity_start(&self.clock)?)?)?;
+        let hash = Hash::blake3(&[b"tessera/v1/consent-form\0", site.as_str().as_bytes(), b"\0", form.as_bytes()]);
+        let consent = self.recorder.record(site, identifier, terms, |_, _| EvidenceProof::Form(hash)).await?;
+        self.await_certified(consent, Awaited::Consent).await
+    }
+
+    /// Records a denial of all studies and purposes, for one site or for all. It lasts until the patient lifts it.
+    /// Repeating the request returns the same denials.
+    pub async fn opt_out(&self, caller: &Caller, patient: &str, against: Option<SiteId>) -> Result<OptedOut> {
+        let (site, typed) = (self.config.site_of(caller)?, self.input.for_consent(caller, patient).await?);
+        against.iter().try_for_each(|against| self.ledger.require_site(against))?;
+        let grantee = against.map_or(Grantee::AllTreatingSites, |against| Grantee::Site(policy_site(&against)));
+        let terms = ConsentTerms::new(ConsentDecision::Deny, grantee, StudyScope::All, PurposeScope::Any, None)?;
+        // A holder reads consents only under the numbers that it knows, and never under this site's patient IDs.
+        let mut numbers = self.input.person_wide(&typed)?;
+        let is_local = numbers.is_empty();
+        let first = if is_local { typed } else { numbers.remove(0) };
+        let (denial, mut others) = (self.deny_once(site, first, &terms).await?, Vec::new());
+        for number in numbers {
+            others.push(self.deny_once(site, number, &terms).await?);
+        }
+        // Commands reach the ledger in order, so the last one's times hold for all.
+        let last = others.last().copied().unwrap_or(denial);
+        let mut submitted = self.await_certified(last, Awaited::Consent).await?;
+        if let Some(index) = submitted.index {
+            submitted.times = self.deadlines.times(&last, index).await?;
+        }
+        Ok(OptedOut { denial: Submitted { consent: denial, ..submitted }, others, is_local })
+    }
+
+    async fn deny_once(&self, site: &SiteId, under: Identifier, terms: &ConsentTerms) -> Result<ConsentId> {
+        let _granting = self.granting.lock().await;
+        if let Some(denial) = self.earlier_opt_out(site, &under, terms).await? {
+            return Ok(denial);
+        }
+        let denial = self.recorder.record(site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;
+        self.changes.local_change();
+        Ok(denial)
+    }
+
+    fn require_other_site(&self, own: &SiteId, other: &SiteId) -> Result<()> {
+        if own == other { Err(ConsentError::OwnSite(own.clone()).into()) } else { self.ledger.require_site(other) }
+    }
+
+    async fn earlier_opt_out(
+        &self,
+        site: &SiteId,
+        under: &Identifier,
+        terms: &ConsentTerms,
+    ) -> Result<Option<ConsentId>> {
+        let keys = self.keys.for_reading(under, Caching::Store).await?;
+        // In this order, because a consent stops being pending once the ledger has it.
+        let pending = self.records.pending_denials(|identifier| identifier == under)?;
+        let found = history::look_up(self.ledger.replica(), &keys)?.consents;
+        let in_force = found.into_iter().filter(|found| found.revoked.is_none()).map(|found| found.details);
+        for details in in_force.chain(pending).filter(|details| details.author == *site && details.terms == *terms) {
+            if !self.records.is_revoked_here(&details.consent)? {
+                return Ok(Some(details.consent));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,69 @@
+//! The requester's side of a direct lookup, which asks one holder instead of the ledger and needs no patient key.
+//!
+//! The holder learns the patient's identifier, so only a site that the user or the ledger names is asked.
+
+use std::sync::Arc;
+
+use tessera_consensus::{NodeId, SiteId};
+use tessera_federation::wire::v2::{
+    DirectLookup, Emergency, LOOKUP_IDENTIFIERS_MAX, OfferedStudy, SiteReply, SiteRequest,
+};
+use tessera_policy::{Identifier, Purpose, Reason, ReasonCode, UserAssertion};
+
+use super::DisclosureError;
+use crate::features::identity::PatientInput;
+use crate::ledger::Ledger;
+use crate::ports::Peers;
+use crate::{Result, SiteConfig};
+
+pub(crate) struct Question {
+    pub holder: SiteId,
+    pub user: UserAssertion,
+    pub purpose: Purpose,
+    pub patient: Vec<Identifier>,
+    pub has_encounter: bool,
+    pub emergency: Option<Emergency>,
+}
+
+pub struct DirectLookups {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) peers: Arc<dyn Peers>,
+}
+
+impl DirectLookups {
+    /// The identifiers by which a typed patient is named to a holder.
+    pub(crate) async fn identifiers(&self, patient: &str) -> Result<Vec<Identifier>> {
+        let typed = self.input.parse(patient)?;
+        self.input.ensure_identifies(&self.input.meanings(&typed)?[0]).await?;
+        Ok(self.input.shared_identifiers(&typed)?.into_iter().take(LOOKUP_IDENTIFIERS_MAX).collect())
+    }
+
+    pub(crate) fn node_of(&self, holder: &SiteId) -> Result<NodeId> {
+        if self.config.is_own(holder) {
+            return Err(DisclosureError::SameNode.into());
+        }
+        let node = self.ledger.node_of(holder)?.ok_or_else(|| DisclosureError::HolderInactive(holder.clone()))?;
+        Ok(node.join.node_id())
+    }
+
+    /// The studies that the holder offers, and how many it withholds.
+    pub(crate) async fn ask(&self, question: Question) -> Result<(Vec<OfferedStudy>, u32)> {
+        let Question { holder, user, purpose, patient, has_encounter, emergency } = question;
+        let (node, seen) = (self.node_of(&holder)?, self.ledger.replica().certified_size());
+        let lookup = DirectLookup { holder: holder.clone(), user, purpose, patient, seen, has_encounter, emergency };
+        match self.peers.ask_site(node, SiteRequest::Lookup(lookup)).await {
+            Ok(SiteReply::Studies { mut studies, withheld }) => {
+                studies.retain(|offered| offered.study.site == holder);
+                Ok((studies, withheld))
+            }
+            Ok(SiteReply::Refused { code, reasons }) => {
+                let known = reasons.into_iter().filter_map(|number| ReasonCode::try_from(number).ok());
+                let reasons = known.map(|code| Reason::of(code).to_string()).collect();
+                Err(DisclosureError::Refused { holder, code, reasons, denials: Vec::new() }.into())
+            }
+            Err(why) => Err(DisclosureError::HolderUnreachable { holder, why }.into()),
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The open encounters: durable, and indexed in memory. Closed and expired ones remain only in the audit trail.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::{Identifier, Role};
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::EncounterError;
+use crate::clock::Clock;
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result, lock};
+
+pub(super) const OPEN_MAX: usize = 200_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct EncounterId(pub(super) [u8; 16]);
+
+impl EncounterId {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        hex::decode(text.trim()).ok()?.try_into().ok().map(Self)
+    }
+}
+
+impl fmt::Display for EncounterId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&hex::encode(self.0))
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Encounter {
+    pub id: EncounterId,
+    pub site: SiteId,
+    /// The account's name.
+    pub clinician: String,
+    /// As it was typed. Its aliases are looked up at each use, so a corrected crosswalk row applies at once.
+    pub patient: Identifier,
+    pub reference: String,
+    pub opened: UnixMillis,
+    pub expires: UnixMillis,
+    pub opened_by: String,
+    /// When the patient's notice was recorded.
+    pub notice: Option<UnixMillis>,
+}
+
+#[derive(Default)]
+struct Index {
+    by_id: BTreeMap<EncounterId, Encounter>,
+    by_patient: BTreeMap<Identifier, BTreeSet<EncounterId>>,
+    by_expiry: BTreeSet<(UnixMillis, EncounterId)>,
+}
+
+impl Index {
+    fn insert(&mut self, encounter: Encounter) {
+        self.remove(&encounter.id);
+        self.by_patient.entry(encounter.patient.clone()).or_default().insert(encounter.id);
+        self.by_expiry.insert((encounter.expires, encounter.id));
+        self.by_id.insert(encounter.id, encounter);
+    }
+
+    fn remove(&mut self, id: &EncounterId) {
+        let Some(encounter) = self.by_id.remove(id) else { return };
+        self.by_expiry.remove(&(encounter.expires, *id));
+        if self.by_patient.get_mut(&encounter.patient).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
+            self.by_patient.remove(&encounter.patient);
+        }
+    }
+
+    fn of_patient<'a>(&'a self, aliases: &'a [Identifier]) -> impl Iterator<Item = &'a Encounter> {
+        aliases.iter().filter_map(|alias| self.by_patient.get(alias)).flatten().filter_map(|id| self.by_id.get(id))
+    }
+}
+
+pub struct EncounterBook {
+    store: Arc<Store>,
+    clock: Arc<Clock>,
+    index: Mutex<Index>,
+}
+
+pub(super) const fn is_clinician(role: Role) -> bool {
+    matches!(role, Role::Physician | Role::Radiologist)
+}
+
+impl EncounterBook {
+    pub(crate) fn open(store: Arc<Store>, clock: Arc<Clock>) -> Result<Self> {
+        let mut index = Index::default();
+        store.all(Prefix::Encounters, OPEN_MAX)?.into_iter().for_each(|encounter| index.insert(encounter));
+        Ok(Self { store, clock, index: Mutex::new(index) })
+    }
+
+    /// The later of the two clocks, so that setting one back reopens nothing.
+    fn now(&self) -> UnixMillis {
+        self.clock.wall().max(self.clock.lower_bound())
+    }
+
+    pub fn get(&self, id: &EncounterId) -> Option<Encounter> {
+        let now = self.now();
+        lock(&self.index).by_id.get(id).filter(|encounter| now < encounter.expires).cloned()
+    }
+
+    /// A signed-in clinician's open encounter with a patient; one with a notice if there is any.
+    pub(crate) fn find(&self, caller: &Caller, aliases: &[Identifier]) -> Option<Encounter> {
+        let is_theirs = |it: &Encounter| it.site == caller.site && it.clinician == caller.user;
+        let open = self.list(Some(aliases)).into_iter().filter(|_| caller.is_confined && is_clinician(caller.role));
+        open.filter(is_theirs).max_by_key(|encounter| (encounter.notice.is_some(), encounter.expires))
+    }
+
+    /// The open encounters, of one patient or of all.
+    pub(super) fn list(&self, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
+        let (now, index) = (self.now(), lock(&self.index));
+        let is_open = |encounter: &&Encounter| now < encounter.expires;
+        match aliases {
+            Some(aliases) => index.of_patient(aliases).filter(is_open).cloned().collect(),
+            None => index.by_id.values().filter(is_open).cloned().collect(),
+        }
+    }
+
+    /// Stores an encounter, and deletes the expired ones. If the clinician has one open for this visit, it is renewed.
+    pub(super) fn put(&self, mut new: Encounter, aliases: &[Identifier]) -> Result<(Encounter, Ticket)> {
+        let (now, certainly_past) = (self.now(), self.clock.lower_bound());
+        let (mut index, mut batch) = (lock(&self.index), Batch::new());
+        let is_same = |it: &&Encounter| {
+            (&it.site, &it.clinician, &it.reference) == (&new.site, &new.clinician, &new.reference) && now < it.expires
+        };
+        if let Some(open) = index.of_patient(aliases).find(is_same) {
+            new = Encounter { expires: new.expires, notice: open.notice.or(new.notice), ..open.clone() };
+        }
+        let expired = index.by_expiry.iter().take_while(|(expires, _)| *expires <= certainly_past);
+        let expired: Vec<EncounterId> = expired.map(|(_, id)| *id).collect();
+        if index.by_id.len() - expired.len() >= OPEN_MAX {
+            return Err(EncounterError::TooMany.into());
+        }
+        expired.iter().for_each(|id| self.store.delete(&mut batch, Prefix::Encounters, &id.0));
+        self.store.put(&mut batch, Prefix::Encounters, &new.id.0, &new);
+        let ticket = self.store.submit(batch)?;
+        expired.iter().for_each(|id| index.remove(id));
+        index.insert(new.clone());
+        Ok((new, ticket))
+    }
+
+    pub(super) fn remove(&self, id: &EncounterId) -> Result<Ticket> {
+        let mut index = lock(&self.index);
+        let ticket = self.store.remove(Prefix::Encounters, &id.0)?;
+        index.remove(id);
+        Ok(ticket)
+    }
+}

@@ -1,0 +1,147 @@
+//! Opens, lists and closes encounters. A clinician manages their own; the desk, programs and the operator anybody's.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use super::book::is_clinician;
+use super::{Encounter, EncounterBook, EncounterError, EncounterId};
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::consent::validity_start;
+use crate::features::identity::PatientInput;
+use crate::features::policy::Policy;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::{Caller, Result};
+
+const DEFAULT_HOURS: u32 = 24;
+const HOUR_MS: u64 = 3_600_000;
+pub(super) const REFERENCE_CHARS_MAX: usize = 64;
+
+#[derive(Clone, Debug, Default)]
+pub struct OpenEncounter {
+    /// An identifier as it was typed.
+    pub patient: String,
+    /// An account's name; the caller if absent.
+    pub clinician: Option<String>,
+    pub is_notice_given: bool,
+    pub hours: Option<u32>,
+    /// The hospital's own visit number.
+    pub reference: String,
+}
+
+pub struct Encounters {
+    pub(crate) book: Arc<EncounterBook>,
+    pub(crate) accounts: Arc<Accounts>,
+    pub(crate) policy: Arc<Policy>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+fn is_signed_in_clinician(caller: &Caller) -> bool {
+    caller.is_confined && is_clinician(caller.role)
+}
+
+fn may_manage(caller: &Caller, encounter: &Encounter) -> bool {
+    caller.may_see(encounter.site.as_str()) && (!is_signed_in_clinician(caller) || encounter.clinician == caller.user)
+}
+
+fn about(encounter: &Encounter) -> Concerning {
+    Concerning::Patient(encounter.patient.reveal_command_form())
+}
+
+impl Encounters {
+    pub async fn open(&self, caller: &Caller, request: OpenEncounter) -> Result<Encounter> {
+        let patient = self.input.parse(&request.patient)?;
+        self.input.ensure_identifies(&self.input.meanings(&patient)?[0]).await?;
+        let clinician = self.clinician_for(caller, request.clinician.as_deref())?;
+        let hours_max = self.policy.in_force(&clinician.site)?.settings.encounter_hours_max;
+        let hours = request.hours.unwrap_or(DEFAULT_HOURS.min(hours_max));
+        if !(1..=hours_max).contains(&hours) {
+            return Err(EncounterError::InvalidHours(hours_max).into());
+        }
+        let reference = request.reference.trim();
+        if reference.chars().count() > REFERENCE_CHARS_MAX || reference.chars().any(char::is_control) {
+            return Err(EncounterError::InvalidReference.into());
+        }
+        let (now, aliases) = (validity_start(&self.clock)?, self.input.aliases(&patient)?);
+        let new = Encounter {
+            id: EncounterId(self.runtime.random()),
+            site: clinician.site,
+            clinician: clinician.user,
+            patient,
+            reference: reference.to_owned(),
+            opened: now,
+            expires: now.plus_ms(u64::from(hours) * HOUR_MS),
+            opened_by: caller.user.clone(),
+            notice: request.is_notice_given.then_some(now),
+        };
+        let (encounter, ticket) = self.book.put(new, &aliases)?;
+        let notice = if encounter.notice.is_some() { "patient notified" } else { "no patient notice" };
+        let detail = format!("{} for {}, {hours} h, {notice} {reference}", encounter.id, encounter.clinician);
+        let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
+        self.audit.record_change(&recorder, Action::EncounterOpened, about(&encounter), detail.trim().into()).await;
+        self.store.durable(ticket).await.map(|()| encounter)
+    }
+
+    fn clinician_for(&self, caller: &Caller, named: Option<&str>) -> Result<Caller> {
+        match named.map(str::trim).filter(|name| !name.is_empty()) {
+            Some(name) if is_signed_in_clinician(caller) && name.to_lowercase() != caller.user.to_lowercase() => {
+                Err(EncounterError::OtherClinician.into())
+            }
+            _ if is_signed_in_clinician(caller) => Ok(caller.clone()),
+            Some(name) => self.clinician_named(caller, name),
+            None => Err(EncounterError::ClinicianRequired.into()),
+        }
+    }
+
+    fn clinician_named(&self, caller: &Caller, name: &str) -> Result<Caller> {
+        let principal = self.accounts.enabled(name)?.filter(|it| caller.may_see(it.site.as_str()));
+        let acting =
+            principal.and_then(|it| Some(it.acting_as(it.roles.iter().copied().find(|it| is_clinician(*it))?)));
+        Ok(acting.ok_or_else(|| EncounterError::InvalidClinician(name.chars().take(REFERENCE_CHARS_MAX).collect()))?)
+    }
+
+    /// The open encounters that the caller may manage, newest first.
+    pub async fn list(&self, caller: &Caller, patient: Option<&str>) -> Result<Vec<Encounter>> {
+        let aliases = patient.map(|text| self.input.aliases(&self.input.parse(text)?)).transpose()?;
+        let about = patient.map_or(Concerning::Nobody, |text| Concerning::Patient(text.to_owned()));
+        self.audit.record_access(caller, Action::Search, about, "encounters".into()).await?;
+        let mut open = self.book.list(aliases.as_deref());
+        open.retain(|encounter| may_manage(caller, encounter));
+        open.sort_by_key(|encounter| Reverse(encounter.opened));
+        Ok(open)
+    }
+
+    pub async fn close(&self, caller: &Caller, id: &str) -> Result<()> {
+        let encounter = self.managed(caller, id)?;
+        let ticket = self.book.remove(&encounter.id)?;
+        let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
+        self.audit.record_change(&recorder, Action::EncounterClosed, about(&encounter), encounter.id.to_string()).await;
+        self.store.durable(ticket).await
+    }
+
+    /// The clinician in whose name a program looks up or fetches for the patient of an open encounter.
+    pub async fn act_for(&self, program: &Caller, id: &str, patient: &str) -> Result<Caller> {
+        if !program.is_confined || program.role != tessera_policy::Role::Service {
+            return Err(EncounterError::NotAProgram.into());
+        }
+        let encounter = self.managed(program, id)?;
+        if !self.input.aliases(&self.input.parse(patient)?)?.contains(&encounter.patient) {
+            return Err(EncounterError::OtherPatient.into());
+        }
+        let clinician = self.clinician_named(program, &encounter.clinician)?;
+        let detail = format!("for {} in encounter {}", clinician.user, encounter.id);
+        self.audit.record_access(program, Action::ActedForClinician, about(&encounter), detail).await?;
+        Ok(clinician)
+    }
+
+    fn managed(&self, caller: &Caller, id: &str) -> Result<Encounter> {
+        let found = EncounterId::parse(id).and_then(|id| self.book.get(&id));
+        Ok(found.filter(|encounter| may_manage(caller, encounter)).ok_or(EncounterError::NotFound)?)
+    }
+}

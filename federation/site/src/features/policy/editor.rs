@@ -1,0 +1,170 @@
+//! Changes the access policy. A text is validated where it is proposed, and again wherever it is approved.
+
+use std::sync::Arc;
+
+use tessera_consensus::{Hash, SiteId};
+use tessera_federation::machine::documents::Document;
+use tessera_federation::wire::v2::Subject;
+use tessera_policy::Level;
+
+use super::in_force::parse_rules;
+use super::{AccessSettings, PolicyDocument};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::governance::{DocumentError, Documents, Standing, short_id};
+use crate::{Caller, Result, SiteConfig};
+
+/// The prohibition that every federation rule base must keep.
+const NO_UNATTENDED_ACCESS: &str = "no-unattended-access";
+
+#[derive(Clone, Debug)]
+pub struct Draft {
+    pub document: PolicyDocument,
+    /// For a site's rules; the caller's site if absent.
+    pub site: Option<SiteId>,
+    pub text: String,
+    pub note: String,
+    /// The version that was edited; the newest if absent.
+    pub replaces: Option<u32>,
+}
+
+/// A change from one text to another.
+#[derive(Clone, Debug)]
+pub struct Change {
+    pub document: PolicyDocument,
+    pub subject: Subject,
+    pub replaces: u32,
+    pub before: String,
+    pub after: String,
+    /// `None` if it was only checked.
+    pub proposal: Option<(Hash, Standing)>,
+}
+
+pub struct PolicyEditor {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) documents: Arc<Documents>,
+    pub(crate) audit: Arc<Audit>,
+}
+
+/// The same text whichever editor saved it.
+fn normalised(text: &str) -> String {
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n").replace('\t', "    ");
+    format!("{}\n", text.trim_end())
+}
+
+impl PolicyDocument {
+    /// An error is a text for the author.
+    pub fn validate(self, text: &str) -> Result<(), String> {
+        // An approver must be able to see all of the text.
+        let is_invisible = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if let Some(line) = text.split('\n').position(|line| line.contains(is_invisible)) {
+            return Err(format!("line {}: remove the control character; save the file as plain text", line + 1));
+        }
+        let Some(level) = self.level() else { return AccessSettings::parse(text).map(drop) };
+        let rules =
+            parse_rules(vec![(level, text)]).map_err(|why| match text.contains(['“', '”', '；', '，', '（']) {
+                true => format!("{why}. Outside comments and strings, use ASCII quotes and punctuation"),
+                false => why,
+            })?;
+        if !rules.has_prohibition(Level::Federation, NO_UNATTENDED_ACCESS) {
+            return Err(format!("the federation's rules must keep the forbid rule {NO_UNATTENDED_ACCESS}"));
+        }
+        if rules.levels().any(|has_rules| has_rules == level) && !rules.has_permit(level) {
+            return Err("these rules permit nothing, so they would refuse every request. To only forbid, add: \
+                        @id(\"allow-the-rest\") permit (principal, action, resource);"
+                .into());
+        }
+        Ok(())
+    }
+}
+
+impl PolicyEditor {
+    pub fn subject(&self, caller: &Caller, document: PolicyDocument, site: Option<SiteId>) -> Result<Subject> {
+        Ok(document.subject(&self.config.site_managed_by(caller, site)?))
+    }
+
+    /// The text of a version; 0 is the built-in default.
+    pub fn text(&self, document: PolicyDocument, subject: &Subject, version: u32) -> Result<String> {
+        match version {
+            0 => Ok(document.default_text()),
+            _ => self.documents.text(&self.documents.version(subject, version)?),
+        }
+    }
+
+    /// Validates a draft, and changes nothing.
+    pub fn check(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
+        let (document, after) = (draft.document, normalised(&draft.text));
+        let subject = self.subject(caller, document, draft.site.clone())?;
+        let newest = self.documents.newest(&subject)?;
+        if draft.replaces.is_some_and(|edited| edited != newest) {
+            return Err(DocumentError::Outdated { newest }.into());
+        }
+        document.validate(&after).map_err(DocumentError::InvalidText)?;
+        // A version that is not even text must still be replaceable.
+        let before = self.text(document, &subject, newest).unwrap_or_default();
+        Ok(Change { document, subject, replaces: newest, before, after, proposal: None })
+    }
+
+    pub async fn propose(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
+        if draft.document != PolicyDocument::SiteRules {
+            self.require_whole_node(caller)?;
+        }
+        let change = self.check(caller, draft)?;
+        if change.before == change.after {
+            return Err(DocumentError::Unchanged.into());
+        }
+        let proposed =
+            self.documents.propose(change.subject.clone(), change.replaces, &change.after, &draft.note).await;
+        self.record(caller, "proposed", change, proposed).await
+    }
+
+    /// What an open proposal would change. `None` for a proposal of another feature's document.
+    pub fn change_of(&self, proposal: &Document) -> Option<Change> {
+        let (subject, replaces) = (proposal.header.subject.clone(), proposal.header.replaces);
+        let document = PolicyDocument::federation_wide(&subject)?;
+        let before = self.text(document, &subject, replaces).unwrap_or_default();
+        let after = self.documents.text(proposal).unwrap_or_default();
+        Some(Change { document, subject, replaces, before, after, proposal: None })
+    }
+
+    pub async fn approve(&self, caller: &Caller, id: &str) -> Result<Change> {
+        let (proposal, change) = self.open_proposal(caller, id)?;
+        // Unlike the displayed text, this fails for bytes that are no text.
+        change.document.validate(&self.documents.text(&proposal)?).map_err(DocumentError::InvalidText)?;
+        let standing = self.documents.approve(&proposal).await;
+        self.record(caller, "approved", change, standing.map(|standing| (proposal.id, standing))).await
+    }
+
+    pub async fn withdraw(&self, caller: &Caller, id: &str) -> Result<Change> {
+        let (proposal, change) = self.open_proposal(caller, id)?;
+        let standing = self.documents.withdraw(&proposal).await;
+        self.record(caller, "withdrew", change, standing.map(|standing| (proposal.id, standing))).await
+    }
+
+    fn open_proposal(&self, caller: &Caller, id: &str) -> Result<(Document, Change)> {
+        self.require_whole_node(caller)?;
+        let proposal = self.documents.proposal(id)?;
+        let change =
+            self.change_of(&proposal).ok_or_else(|| DocumentError::ProposalNotFound(short_id(&proposal.id)))?;
+        Ok((proposal, change))
+    }
+
+    fn require_whole_node(&self, caller: &Caller) -> Result<()> {
+        if self.config.hides_sites_from(caller) { Err(DocumentError::SharedNode.into()) } else { Ok(()) }
+    }
+
+    /// Audits a change that was queued, also if it is still pending.
+    async fn record(
+        &self,
+        caller: &Caller,
+        verb: &str,
+        change: Change,
+        outcome: Result<(Hash, Standing)>,
+    ) -> Result<Change> {
+        if matches!(outcome, Ok(_) | Err(crate::SiteError::Document(DocumentError::Pending))) {
+            let id = outcome.as_ref().map_or_else(|_| "pending".to_owned(), |(id, _)| short_id(id));
+            let detail = format!("{verb} {} version {} ({id})", change.document.name(), change.replaces + 1);
+            self.audit.record_change(caller, Action::PolicyChanged, Concerning::Nobody, detail).await;
+        }
+        Ok(Change { proposal: Some(outcome?), ..change })
+    }
+}

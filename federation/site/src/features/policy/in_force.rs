@@ -1,0 +1,111 @@
+//! Loads the policy in force from the replica, and decides requests with it.
+//!
+//! Every level must allow a request, so a level can only tighten the others. A node that cannot load a version in
+//! force refuses all access; it never falls back to an older version.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use tessera_consensus::{Hash, SiteId};
+use tessera_federation::machine::documents::Document;
+use tessera_federation::wire::v2::DocumentVersion;
+use tessera_policy::{Decision, FEDERATION_DEFAULT, Level, Reason, ReasonCode, Request, Role, Rules};
+
+use super::{AccessSettings, PolicyDocument, PolicyError, complexity};
+use crate::features::governance::Documents;
+use crate::{Result, SiteError, lock};
+
+/// The policy that applies to one site.
+pub struct InForce {
+    rules: Arc<Rules>,
+    local_rules: Option<Arc<Rules>>,
+    pub settings: AccessSettings,
+    pub versions: Vec<DocumentVersion>,
+}
+
+pub(crate) struct Loaded {
+    /// The documents that it was loaded from.
+    ids: Vec<Option<Hash>>,
+    policy: Result<Arc<InForce>>,
+}
+
+pub struct Policy {
+    pub(crate) documents: Arc<Documents>,
+    /// The built-in federation rule base, parsed.
+    pub(crate) default_rules: Arc<Rules>,
+    pub(crate) local_rules: Option<Arc<Rules>>,
+    pub(crate) loaded: Mutex<BTreeMap<SiteId, Loaded>>,
+}
+
+/// Parses rule bases. Without one for the federation level, the built-in one serves.
+pub(super) fn parse_rules(mut levels: Vec<(Level, &str)>) -> Result<Rules, String> {
+    levels.iter().try_for_each(|(_, text)| complexity::check(text))?;
+    if levels.iter().all(|(level, _)| *level != Level::Federation) {
+        levels.push((Level::Federation, FEDERATION_DEFAULT));
+    }
+    Rules::parse(&levels).map_err(|error| error.to_string())
+}
+
+impl Policy {
+    pub fn in_force(&self, site: &SiteId) -> Result<Arc<InForce>> {
+        let current = PolicyDocument::all().map(|name| Ok((name, self.documents.in_force(&name.subject(site))?)));
+        let current = current.collect::<Result<Vec<_>>>()?;
+        let ids: Vec<_> = current.iter().map(|(_, document)| document.as_ref().map(|it| it.id)).collect();
+        let mut loaded = lock(&self.loaded);
+        if let Some(cached) = loaded.get(site).filter(|cached| cached.ids == ids) {
+            return cached.policy.clone();
+        }
+        let policy = self.load(&current).map(Arc::new);
+        // A failed read may succeed next time, and an invalid text will not.
+        if !matches!(policy, Err(SiteError::Storage(_))) {
+            loaded.insert(site.clone(), Loaded { ids, policy: policy.clone() });
+        }
+        policy
+    }
+
+    pub fn has_local_rules(&self) -> bool {
+        self.local_rules.is_some()
+    }
+
+    fn load(&self, current: &[(PolicyDocument, Option<Document>)]) -> Result<InForce> {
+        let (mut texts, mut settings, mut versions) = (Vec::new(), AccessSettings::default(), Vec::new());
+        for (name, document) in current {
+            let version = document.as_ref().map_or(0, Document::number);
+            versions.push(DocumentVersion { document_type: *name as u8, version });
+            let Some(document) = document else { continue };
+            let text = self.documents.text(document).map_err(|error| match error {
+                SiteError::Document(why) => PolicyError::Unloadable(why.to_string()).into(),
+                error => error,
+            })?;
+            match name.level() {
+                Some(level) => texts.push((level, text)),
+                None => settings = AccessSettings::parse(&text).map_err(PolicyError::Unloadable)?,
+            }
+        }
+        let rules = match texts.is_empty() {
+            true => self.default_rules.clone(),
+            false => {
+                let levels = texts.iter().map(|(level, text)| (*level, text.as_str())).collect();
+                Arc::new(parse_rules(levels).map_err(PolicyError::Unloadable)?)
+            }
+        };
+        Ok(InForce { rules, local_rules: self.local_rules.clone(), settings, versions })
+    }
+}
+
+impl InForce {
+    pub fn decide(&self, request: &Request) -> Decision {
+        let (mut basis, mut reasons) = (Vec::new(), BTreeSet::new());
+        for rules in std::iter::once(&self.rules).chain(&self.local_rules) {
+            match rules.decide(request) {
+                Decision::Allow { basis: permits } => basis.extend(permits),
+                Decision::Deny { reasons: refusals } => reasons.extend(refusals),
+            }
+        }
+        // However the rule `no-unattended-access` is rewritten, a program gets nothing in its own name.
+        if reasons.is_empty() && request.principal.role() == Role::Service {
+            reasons.insert(Reason::of(ReasonCode::RoleNotAllowed));
+        }
+        if reasons.is_empty() { Decision::Allow { basis } } else { Decision::Deny { reasons: Vec::from_iter(reasons) } }
+    }
+}

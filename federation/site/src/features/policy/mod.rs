@@ -1,0 +1,87 @@
+//! The access rules and settings, as governed documents.
+//!
+//! - [`Policy`] loads the versions in force, and decides requests with them
+//! - [`PolicyEditor`] validates, proposes and approves changes
+//! - [`LookupGate`] applies the rules to signed-in users' lookups
+
+mod complexity;
+mod editor;
+mod in_force;
+mod lookup_gate;
+mod settings;
+
+use strum::{EnumIter, EnumString, FromRepr, IntoStaticStr, VariantNames};
+use tessera_consensus::SiteId;
+use tessera_federation::wire::v2::{Scope, Subject};
+use tessera_policy::{FEDERATION_DEFAULT, Level, NEUTRAL_LEVEL, Reason};
+
+pub use editor::{Change, Draft, PolicyEditor};
+pub use in_force::{InForce, Policy};
+pub use lookup_gate::LookupGate;
+pub use settings::AccessSettings;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "policy.", serialize_all = "snake_case")]
+pub enum PolicyError {
+    #[error("access is refused, because this node cannot load the access policy in force: {0}")]
+    Unloadable(String),
+    #[error("the access rules do not allow this lookup{}", rules_named(.0))]
+    LookupDenied(Vec<Reason>),
+}
+
+fn rules_named(reasons: &[Reason]) -> String {
+    let named = |reason: &Reason| Some(format!(" ({} rule {})", reason.level?, reason.rule.as_ref()?));
+    reasons.iter().filter_map(named).collect()
+}
+
+/// The numbers are the documents' types in the ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumIter, EnumString, FromRepr, IntoStaticStr, VariantNames)]
+#[strum(serialize_all = "kebab-case")]
+#[repr(u8)]
+pub enum PolicyDocument {
+    NationalRules = 1,
+    ProvincialRules = 2,
+    FederationRules = 3,
+    SiteRules = 4,
+    AccessSettings = 5,
+}
+
+impl PolicyDocument {
+    pub fn all() -> impl Iterator<Item = Self> {
+        <Self as strum::IntoEnumIterator>::iter()
+    }
+
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+
+    /// The document of this type that applies to a site.
+    pub fn subject(self, site: &SiteId) -> Subject {
+        let scope = if self == Self::SiteRules { Scope::Site(site.clone()) } else { Scope::Federation };
+        Subject { document_type: self as u8, scope }
+    }
+
+    /// The federation-wide document that a subject names, if it is one of these.
+    pub fn federation_wide(subject: &Subject) -> Option<Self> {
+        Self::from_repr(subject.document_type).filter(|it| *it != Self::SiteRules && subject.scope == Scope::Federation)
+    }
+
+    const fn level(self) -> Option<Level> {
+        match self {
+            Self::NationalRules => Some(Level::National),
+            Self::ProvincialRules => Some(Level::Provincial),
+            Self::FederationRules => Some(Level::Federation),
+            Self::SiteRules => Some(Level::Site),
+            Self::AccessSettings => None,
+        }
+    }
+
+    /// Version 0.
+    pub fn default_text(self) -> String {
+        match self {
+            Self::FederationRules => FEDERATION_DEFAULT.to_owned(),
+            Self::AccessSettings => AccessSettings::default().to_text(),
+            _ => format!("{NEUTRAL_LEVEL}\n"),
+        }
+    }
+}

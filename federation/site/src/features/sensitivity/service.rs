@@ -1,0 +1,193 @@
+//! Changes a site's rules and overrides. A study whose visibility changes is reopened, and the registrar does the rest.
+
+use std::sync::Arc;
+
+use tessera_consensus::SiteId;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::{Class, Classification, Classifier, Override, Rule, SensitivityError};
+use crate::catalogue::{self, Catalogue, StudyRecord};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::identity::{Identities, PatientInput};
+use crate::features::registration::Registrations;
+use crate::ledger::{AccessChanges, Ledger};
+use crate::ports::Runtime;
+use crate::retry::{Round, Trigger, run_rounds};
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result, SiteConfig, lock};
+
+pub(super) const RULES_MAX: usize = 100;
+pub(super) const REASON_CHARS_MAX: usize = 500;
+/// Studies that are checked under one hold of the catalogue's lock.
+const SCAN_PAGE: usize = 50;
+const CURSOR: &[u8] = b"cursor";
+
+#[derive(Clone, Debug)]
+pub struct ClassifiedStudy {
+    pub study: StudyRecord,
+    pub classification: Classification,
+    /// The ledger does not show this visibility yet.
+    pub is_pending: bool,
+}
+
+pub struct Sensitivity {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) classifier: Arc<Classifier>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) rules_changed: Trigger,
+}
+
+fn class_text(class: &Class) -> String {
+    class.marks.iter().fold(class.visibility.to_string(), |text, mark| format!("{text}, {mark}"))
+}
+
+impl Sensitivity {
+    pub fn rules(&self, caller: &Caller, site: Option<SiteId>) -> Result<Arc<Vec<Rule>>> {
+        self.classifier.rules(self.config.site_managed_by(caller, site)?.as_str())
+    }
+
+    /// Whether stored studies are still being checked against changed rules.
+    pub fn is_applying(&self) -> Result<bool> {
+        Ok(self.store.get::<String>(Prefix::SensitivityScan, CURSOR)?.is_some())
+    }
+
+    /// Adds a rule, or replaces the one with its name.
+    pub async fn put_rule(&self, caller: &Caller, site: Option<SiteId>, mut rule: Rule) -> Result<()> {
+        rule.name = rule.name.trim().to_owned();
+        rule.validate()?;
+        let detail = format!("rule {}: {}", rule.name, class_text(&rule.class));
+        let ticket = self.change_rules(&self.config.site_managed_by(caller, site)?, |rules| {
+            rules.retain(|other| other.name != rule.name);
+            rules.push(rule);
+            if rules.len() > RULES_MAX { Err(SensitivityError::TooManyRules) } else { Ok(()) }
+        })?;
+        self.announce(caller, Concerning::Nobody, detail, ticket).await
+    }
+
+    pub async fn remove_rule(&self, caller: &Caller, site: Option<SiteId>, name: &str) -> Result<()> {
+        let ticket = self.change_rules(&self.config.site_managed_by(caller, site)?, |rules| {
+            let place = rules.iter().position(|rule| rule.name == name.trim());
+            rules.remove(place.ok_or_else(|| SensitivityError::RuleNotFound(name.to_owned()))?);
+            Ok(())
+        })?;
+        self.announce(caller, Concerning::Nobody, format!("rule {name} removed"), ticket).await
+    }
+
+    fn change_rules(
+        &self,
+        site: &SiteId,
+        change: impl FnOnce(&mut Vec<Rule>) -> Result<(), SensitivityError>,
+    ) -> Result<Ticket> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        let mut rules = Vec::clone(&*self.classifier.rules(site.as_str())?);
+        change(&mut rules)?;
+        self.store.put(&mut batch, Prefix::SensitivityRules, site.as_str().as_bytes(), &rules);
+        self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &String::new());
+        let mut cached = lock(&self.classifier.cached_rules);
+        let ticket = self.store.submit(batch)?;
+        cached.insert(site.to_string(), Arc::new(rules));
+        self.rules_changed.fire();
+        Ok(ticket)
+    }
+
+    /// Sets a study's class by hand. Without a class, the rules apply again.
+    pub async fn set_override(
+        &self,
+        caller: &Caller,
+        uid: &str,
+        class: Option<Class>,
+        reason: &str,
+    ) -> Result<ClassifiedStudy> {
+        let reason = reason.trim();
+        if !(1..=REASON_CHARS_MAX).contains(&reason.chars().count()) {
+            return Err(SensitivityError::InvalidReason.into());
+        }
+        let detail = format!("{}: {reason}", class.as_ref().map_or_else(|| "override removed".into(), class_text));
+        let (uid, ticket) = {
+            let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+            let mut study = self.own_study(caller, uid)?;
+            let uid = study.description.study.clone();
+            match class.map(|class| Override { class, by: caller.user.clone(), reason: reason.to_owned() }) {
+                Some(by_hand) => self.store.put(&mut batch, Prefix::SensitivityOverrides, uid.as_bytes(), &by_hand),
+                None => self.store.delete(&mut batch, Prefix::SensitivityOverrides, uid.as_bytes()),
+            }
+            // If the visibility stays the same, the registrar finds nothing to write.
+            catalogue::reopen(&mut study, &mut batch);
+            (uid, self.store.submit(batch)?)
+        };
+        self.announce(caller, Concerning::Study(uid.clone()), detail, ticket).await?;
+        self.classified(self.own_study(caller, &uid)?)
+    }
+
+    async fn announce(&self, caller: &Caller, about: Concerning, detail: String, ticket: Ticket) -> Result<()> {
+        self.changes.local_change();
+        self.audit.record_change(caller, Action::SensitivityChanged, about, detail).await;
+        self.store.durable(ticket).await
+    }
+
+    /// A patient's studies at the caller's sites, newest first.
+    pub async fn studies_of(&self, caller: &Caller, patient: &str) -> Result<Vec<ClassifiedStudy>> {
+        let identifiers = self.input.shared_identifiers(&self.input.parse(patient)?)?;
+        let about = Concerning::Patient(patient.to_owned());
+        self.audit.record_access(caller, Action::Search, about, "own studies".into()).await?;
+        let mut studies = self.identities.studies_under(&identifiers)?;
+        studies.retain(|study| caller.may_see(&study.site));
+        studies.sort_by(|one, other| other.description.study_date.cmp(&one.description.study_date));
+        studies.into_iter().map(|study| self.classified(study)).collect()
+    }
+
+    pub fn own_study(&self, caller: &Caller, uid: &str) -> Result<StudyRecord> {
+        let uid = tessera_policy::Uid::parse(uid.trim())?;
+        let study = catalogue::study(self.catalogue.view(), uid.as_str())?;
+        let study = study.filter(|study| study.fetched_from.is_none() && caller.may_see(&study.site));
+        Ok(study.ok_or_else(|| SensitivityError::StudyNotFound(uid.to_string()))?)
+    }
+
+    fn classified(&self, study: StudyRecord) -> Result<ClassifiedStudy> {
+        let (classification, uid) = (self.classifier.classify(&study)?, &study.description.study);
+        let is_pending =
+            self.classifier.published(uid)? != classification.class.visibility || self.registrations.is_awaited(uid)?;
+        Ok(ClassifiedStudy { study, classification, is_pending })
+    }
+
+    pub(crate) async fn run_scan(self: Arc<Self>) -> Result<()> {
+        let round = || async {
+            while self
+                .runtime
+                .offload({
+                    let this = self.clone();
+                    move || this.scan_page()
+                })
+                .await?
+            {}
+            Ok(Round::Done)
+        };
+        run_rounds(&*self.runtime, &self.ledger, &self.rules_changed, round).await
+    }
+
+    /// Reopens those of the next studies whose visibility has changed. Returns whether more remain.
+    pub(crate) fn scan_page(&self) -> Result<bool> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        let Some(after) = self.store.get::<String>(Prefix::SensitivityScan, CURSOR)? else { return Ok(false) };
+        let studies = catalogue::studies_after(self.catalogue.view(), &after, SCAN_PAGE)?;
+        match studies.last() {
+            Some(last) => self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &last.description.study),
+            None => self.store.delete(&mut batch, Prefix::SensitivityScan, CURSOR),
+        }
+        let has_more = !studies.is_empty();
+        for mut study in studies.into_iter().filter(|study| study.fetched_from.is_none()) {
+            if self.classifier.visibility(&study)? != self.classifier.published(&study.description.study)? {
+                catalogue::reopen(&mut study, &mut batch);
+            }
+        }
+        self.store.submit(batch).map(|_| has_more)
+    }
+}

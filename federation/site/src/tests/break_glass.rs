@@ -1,0 +1,117 @@
+//! Break-glass cases: without the core, within a budget, and reviewed.
+
+use tessera_consensus::UnixMillis;
+use tessera_federation::retrieve::Ruling;
+use tessera_federation::retrieve::wire::v1::{self, Basis, Challenge, RetrievalId, RetrievalRequest};
+use tessera_policy::{Confirmation, Purpose, ReasonCode, Role, VisibilityClass};
+
+use super::harness::{A, B, CLINIC, REGULATOR, STUDY, World, error_code, image, ok, patient, ready};
+use crate::DAY_MS;
+use crate::catalogue::Description;
+use crate::features::activity::CaseCounts;
+use crate::features::break_glass::{Answer, Case, OpenCase};
+use crate::features::policy::PolicyDocument::AccessSettings;
+use crate::features::sensitivity::Class;
+
+fn open(world: &World, at: usize, number: u32) -> Case {
+    let (patient, holder) = (patient(number).reveal_command_form(), world[A].site_id());
+    let request = OpenCase { patient, holder, reason: "车祸昏迷".into() };
+    ok(world[at].access.break_glass.open(&world[at].physician(), request, async { Ok(Confirmation::SecondFactor) }))
+}
+
+/// Whether hospital A allows the case's first study, after `change` to the request.
+fn is_allowed(world: &World, case: &Case, change: impl FnOnce(&mut RetrievalRequest)) -> bool {
+    let mut request = RetrievalRequest {
+        version: v1::VERSION,
+        id: RetrievalId::from_bytes([1; 16]),
+        federation: world[A].replica().federation(),
+        challenge: Challenge::from_bytes([1; 32]),
+        requester: world[B].id(),
+        requester_site: case.requester.clone(),
+        holder: world[A].id(),
+        user: case.user.clone(),
+        study: case.offered()[0].study.clone(),
+        purpose: Purpose::Emergency,
+        basis: Basis { encounter: Some(format!("break-glass:{}", case.id())), ..Basis::default() },
+        break_glass: Some(v1::BreakGlass { reason: "why".into(), confirmation: v1::Confirmation::SecondFactor }),
+        created: UnixMillis(0),
+        seen: world[A].base.ledger.seen().expect("a certificate"),
+    };
+    change(&mut request);
+    matches!(ok(world[A].disclosure.holder.rule(&request)), Ruling::Allow(_))
+}
+
+#[test]
+fn it_works_without_the_core_for_a_study_that_was_never_registered() {
+    let world = World::with_study();
+    world.network.set_down(true);
+    world.executor.advance(DAY_MS);
+    world[A].store_quiet(Description { patient_id: "2".into(), ..image("1.2.9", 1) });
+    assert!(ready(world[CLINIC].history.of(&world[CLINIC].physician(), "hospital:TRIAL/2")).is_err());
+    let case = open(&world, CLINIC, 2);
+    assert!(is_allowed(&world, &case, |_| {}));
+    assert_eq!(world[CLINIC].outbox().waiting(), 1, "the notice waits for the ledger");
+    assert_eq!(ok(world[A].access.break_glass.queue(&world[A].caller(), false))[0].id(), case.id());
+
+    let colleague = world[CLINIC].signed_in("wang", Role::Physician).assertion().expect("a user");
+    assert!(!is_allowed(&world, &case, |request| request.user = colleague));
+    assert!(!is_allowed(&world, &case, |request| request.basis = Basis::default()));
+    assert!(!is_allowed(&world, &case, |request| request.break_glass = None));
+    assert!(!is_allowed(&world, &case, |request| request.purpose = Purpose::Treatment));
+    assert!(!is_allowed(&world, &case, |request| request.study.study_uid = STUDY.parse().expect("a UID")));
+    world.executor.advance(DAY_MS);
+    assert!(!is_allowed(&world, &case, |_| {}), "the case has expired");
+}
+
+#[test]
+fn it_overrides_an_opt_out_and_reveals_no_hidden_study() {
+    let (world, id) = (World::with_study(), patient(1).reveal_command_form());
+    world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), &id, None)).expect("recorded");
+    let case = open(&world, B, 1);
+    assert!(is_allowed(&world, &case, |_| {}));
+    let hidden = Some(Class { visibility: VisibilityClass::Hidden, ..Class::default() });
+    ok(world[A].access.sensitivity.set_override(&world[A].caller(), STUDY, hidden, "asked"));
+    assert!(!is_allowed(&world, &case, |_| {}));
+    assert!(matches!(open(&world, B, 1).answer, Answer::Offered { studies, withheld: 0 } if studies.is_empty()));
+}
+
+#[test]
+fn the_holder_counts_every_lookup_until_it_has_reviewed_it() {
+    let world = World::with_study();
+    world.enact(AccessSettings, "break_glass_budget = 2");
+    let (first, _found_nothing, third) = (open(&world, B, 1), open(&world, B, 404), open(&world, B, 1));
+    assert!(matches!(&third.answer, Answer::Refused(codes) if *codes == [ReasonCode::BreakGlassBudget]));
+    assert!(is_allowed(&world, &first, |_| {}), "an admitted case stays within the budget");
+    assert_eq!(open(&world, CLINIC, 1).offered().len(), 1, "each site has its own budget");
+
+    let (id, repeat) = (first.id().to_string(), || {
+        ok(world[B].access.break_glass.repeat_lookup(&world[B].physician(), &third.id().to_string())).offered().len()
+    });
+    let review = |at: usize, user, is_justified, note| {
+        error_code(ready(world[at].access.break_glass.review(
+            &world[at].signed_in(user, Role::LegalOfficer),
+            &id,
+            is_justified,
+            note,
+        )))
+    };
+    assert_eq!([review(B, "LI.WEI", true, ""), review(B, "officer", true, "")], [Some("break_glass.own_case"), None]);
+    assert_eq!(repeat(), 0, "the requester's own review frees nothing");
+    assert_eq!(
+        [review(A, "officer", false, " "), review(A, "officer", false, "no emergency")],
+        [Some("break_glass.invalid_note"), None]
+    );
+    assert_eq!(review(A, "officer", true, ""), Some("break_glass.already_reviewed"));
+    assert_eq!((repeat(), is_allowed(&world, &first, |_| {})), (1, false));
+
+    world.commit_times(2);
+    world[REGULATOR].activity.count_certified().expect("a working disk");
+    let counts: Vec<CaseCounts> = world[REGULATOR].activity.totals().break_glass.into_values().collect();
+    assert_eq!(
+        counts,
+        [CaseCounts { cases: 1, ..CaseCounts::default() }, CaseCounts { cases: 3, reviewed: 1, unjustified: 1 }]
+    );
+    world.executor.advance(3 * DAY_MS);
+    let queue = ok(world[A].access.break_glass.queue(&world[A].caller(), false));
+    assert_eq!(Vec::from_iter(queue.iter().map(|case| case.is_overdue(world.now()))), [true; 3]);
+}

@@ -1,0 +1,67 @@
+//! What the tests of policies, encounters and break-glass share. Hospital A holds `STUDY`, and hospital B asks for it.
+
+use tessera_consensus::kernel::gates::Knows;
+use tessera_consensus::kernel::membership::{Change, Proposed};
+use tessera_consensus::kernel::{KIND_KNOWS, KIND_MEMBERSHIP};
+use tessera_policy::{Action, Decision, Purpose, Role};
+
+use super::{A, B, C, CLINIC, Node, World, image, ready};
+use crate::features::disclosure::{AccessRequest, Claim, HeldStudy};
+use crate::features::governance::short_id;
+use crate::features::policy::{self, Draft, PolicyDocument};
+use crate::{Caller, Result};
+
+pub const STUDY: &str = "1.2.3";
+
+impl World {
+    /// Protocol 2 is active, and hospital A has registered `STUDY` of `patient(1)`.
+    pub fn with_study() -> Self {
+        let world = Self::new();
+        [A, B, C, CLINIC].iter().for_each(|node| world[*node].enqueue(KIND_KNOWS, Knows::new(2).to_bytes(), None));
+        world.commit();
+        let activation = Proposed::new([1; 16], Change::Protocol(2)).to_bytes();
+        [A, B].iter().for_each(|node| world[*node].enqueue(KIND_MEMBERSHIP, activation.clone(), None));
+        world[A].store_quiet(image(STUDY, 1));
+        world.register(A);
+        world
+    }
+
+    pub fn propose(&self, at: usize, document: PolicyDocument, text: &str) -> Result<policy::Change> {
+        let draft = Draft { document, site: None, text: text.into(), note: "why".into(), replaces: None };
+        self.while_committing(self[at].access.policies.propose(&self[at].caller(), &draft))
+    }
+
+    pub fn approve(&self, at: usize, change: &policy::Change) -> Result<policy::Change> {
+        let id = short_id(&change.proposal.expect("a proposal").0);
+        self.while_committing(self[at].access.policies.approve(&self[at].caller(), &id))
+    }
+
+    /// Two of the three core nodes enact a document.
+    #[track_caller]
+    pub fn enact(&self, document: PolicyDocument, text: &str) {
+        self.approve(C, &self.propose(B, document, text).expect("proposed")).expect("approved");
+    }
+
+    /// What hospital A makes of a request for `STUDY` by hospital B's physician: the basis or the refusal codes.
+    #[track_caller]
+    pub fn ruling(&self, claim: Claim) -> String {
+        let (user, requester) = (self[B].physician().assertion().expect("a user"), self[B].site_id());
+        let request = AccessRequest { user, requester, purpose: Purpose::Treatment, action: Action::Fetch, claim };
+        let study = HeldStudy { uid: STUDY.into(), site: self[A].site_id(), under: super::patient(1) };
+        match ready(self[A].disclosure.authoriser.decide(&request, &study)).map(|verdict| verdict.decision) {
+            Ok(Decision::Allow { basis }) => format!("allowed: {}", basis[0].kind),
+            Ok(Decision::Deny { reasons }) => format!("refused: {}", reasons[0].code),
+            Err(error) => error.code().into(),
+        }
+    }
+}
+
+impl Node {
+    pub fn signed_in(&self, user: &str, role: Role) -> Caller {
+        Caller { is_confined: true, ..Caller::operator(self.site_id(), user, role) }
+    }
+
+    pub fn physician(&self) -> Caller {
+        self.signed_in("li.wei", Role::Physician)
+    }
+}

@@ -1,0 +1,153 @@
+//! What the ledger, other sites and the holder's own users see of a sensitive study.
+
+use tessera_policy::VisibilityClass::{self, ExistenceOnly, Hidden, Open};
+use tessera_policy::{Purpose, SensitiveMark, Uid};
+
+use super::harness::{A, B, STUDY, World, error_code, image, ok, patient, ready, treatment_at_b};
+use crate::catalogue::Description;
+use crate::features::consent::GrantScope;
+use crate::features::disclosure::Claim;
+use crate::features::sensitivity::{Class, Rule};
+use crate::store::Prefix;
+
+fn set(world: &World, visibility: VisibilityClass) {
+    let class = Some(Class { visibility, ..Class::default() });
+    ok(world[A].access.sensitivity.set_override(&world[A].caller(), STUDY, class, "the patient asked"));
+}
+
+fn settle(world: &World) {
+    world.commit();
+    world.register(A);
+}
+
+/// The visibility of every revision that a holder of the patient's key can read.
+fn readable(world: &World) -> Vec<VisibilityClass> {
+    world[B].person(&patient(1)).found.studies.iter().map(|found| found.details.visibility).collect()
+}
+
+/// For each row of a signed-in physician's history, whether it describes the study.
+fn rows(world: &World, at: usize) -> Vec<bool> {
+    let history = ok(world[at].history.of(&world[at].physician(), &patient(1).reveal_command_form()));
+    assert!(history.gaps.is_empty(), "{:?}", history.gaps);
+    history.studies.iter().map(|entry| entry.study.is_some()).collect()
+}
+
+fn offered(world: &World) -> usize {
+    let (id, holder) = (patient(1).reveal_command_form(), world[A].site_id());
+    ok(world[B].disclosure.retrieval.restricted_studies(&world[B].physician(), &id, holder, Purpose::Treatment)).len()
+}
+
+#[test]
+fn concealing_a_study_erases_every_revision_that_shows_more() {
+    let world = World::with_study();
+    world[A].store_quiet(image(STUDY, 2));
+    settle(&world);
+    assert_eq!(readable(&world), [Open, Open]);
+    for (visibility, in_ledger, elsewhere) in [
+        (ExistenceOnly, vec![ExistenceOnly], vec![false]),
+        (Hidden, vec![], vec![]),
+        (ExistenceOnly, vec![ExistenceOnly], vec![false]),
+        (Open, vec![ExistenceOnly, Open], vec![true]),
+        (Hidden, vec![], vec![]),
+        (Open, vec![Open], vec![true]),
+    ] {
+        set(&world, visibility);
+        assert_eq!(rows(&world, A), [true], "{visibility} and pending");
+        settle(&world);
+        assert_eq!(
+            (readable(&world), rows(&world, B), rows(&world, A)),
+            (in_ledger, elsewhere, vec![true]),
+            "{visibility}"
+        );
+    }
+}
+
+#[test]
+fn records_that_a_restored_node_has_forgotten_are_reused_and_erased() {
+    let forget = |world: &World| {
+        for prefix in [Prefix::Registrations, Prefix::Withdrawals] {
+            world[A].base.store.remove(prefix, STUDY.as_bytes()).expect("removed");
+        }
+    };
+    let world = World::with_study();
+    for (visibility, in_ledger) in
+        [(ExistenceOnly, vec![ExistenceOnly]), (ExistenceOnly, vec![ExistenceOnly]), (Hidden, vec![])]
+    {
+        forget(&world);
+        set(&world, visibility);
+        settle(&world);
+        assert_eq!(readable(&world), in_ledger);
+    }
+}
+
+#[test]
+fn hiding_refuses_at_once_and_is_finished_after_a_crash() {
+    let mut world = World::with_study();
+    world.grant(A, &patient(1));
+    set(&world, Hidden);
+    assert_eq!(world.ruling(Claim::None), "refused: hidden");
+    world[A].register_quiet();
+    world.restart(A);
+    settle(&world);
+    world[A].store_quiet(image(STUDY, 2));
+    settle(&world);
+    assert_eq!(readable(&world), []);
+    set(&world, Open);
+    settle(&world);
+    assert_eq!((readable(&world), world.ruling(Claim::None)), (vec![Open], "allowed: holder-consent".into()));
+}
+
+#[test]
+fn a_late_series_supersedes_an_existence_only_record() {
+    let world = World::with_study();
+    set(&world, ExistenceOnly);
+    settle(&world);
+    world[A].store_quiet(image(STUDY, 2));
+    settle(&world);
+    assert_eq!((readable(&world), rows(&world, B)), (vec![ExistenceOnly; 2], vec![false]));
+}
+
+#[test]
+fn rules_apply_to_stored_studies_and_to_late_series_and_the_strictest_wins() {
+    let world = World::with_study();
+    let (service, caller) = (&world[A].access.sensitivity, world[A].caller());
+    let class = Class { visibility: ExistenceOnly, marks: [SensitiveMark::Reproduction].into() };
+    let by_modality = Rule { name: "CT".into(), modality: vec!["ct".into()], class, ..Rule::default() };
+    let hidden = Class { visibility: Hidden, ..Class::default() };
+    let by_word = Rule { name: "产科".into(), description: vec!["胎儿".into()], class: hidden, ..Rule::default() };
+    for (wrong, expected) in [
+        (Rule { modality: vec![], ..by_modality.clone() }, "sensitivity.invalid_condition"),
+        (Rule { description: vec!["*".into()], ..by_modality.clone() }, "sensitivity.invalid_condition"),
+        (Rule { class: Class::default(), ..by_modality.clone() }, "sensitivity.no_effect"),
+        (Rule { name: " ".into(), ..by_modality.clone() }, "sensitivity.invalid_name"),
+    ] {
+        assert_eq!(error_code(ready(service.put_rule(&caller, None, wrong))), Some(expected));
+    }
+    [by_modality, by_word].into_iter().for_each(|rule| ok(service.put_rule(&caller, None, rule)));
+    settle(&world);
+    assert_eq!(readable(&world), [ExistenceOnly]);
+    let late =
+        Description { series: format!("{STUDY}.2"), series_description: "胎儿心脏".into(), ..image(STUDY, 2) };
+    world[A].store_quiet(late);
+    settle(&world);
+    assert_eq!(readable(&world), []);
+    ["CT", "产科"].into_iter().for_each(|name| ok(service.remove_rule(&caller, None, name)));
+    settle(&world);
+    assert_eq!((readable(&world), service.is_applying().ok()), (vec![Open], Some(false)));
+}
+
+#[test]
+fn a_holder_describes_a_concealed_study_only_to_whom_the_patient_allows() {
+    let (world, id) = (World::with_study(), patient(1).reveal_command_form());
+    set(&world, ExistenceOnly);
+    settle(&world);
+    assert_eq!(offered(&world), 0);
+    world.grant(A, &patient(1));
+    assert_eq!(offered(&world), 1);
+    set(&world, Hidden);
+    settle(&world);
+    assert_eq!(offered(&world), 0, "a consent for all studies does not name it");
+    let (named, caller) = (GrantScope { study: Uid::parse(STUDY).ok(), ..treatment_at_b() }, world[A].caller());
+    world.while_committing(world[A].consent.consents.record_form(&caller, &id, named, "F-1")).expect("recorded");
+    assert_eq!(offered(&world), 1);
+}

@@ -1,0 +1,19 @@
+// A form field that chooses another hospital.
+import { Select } from 'antd';
+import type { ComponentProps } from 'react';
+import { useSites } from '../api/sites';
+import { Failure } from './feedback';
+import { Field } from './form';
+
+export function OtherSiteField({ placeholder, ...field }: ComponentProps<typeof Field> & { placeholder?: string }) {
+  const { query, sites } = useSites();
+  const options = sites.filter(site => !site.is_own).map(({ id, name }) => ({ value: id, label: name }));
+  return (
+    <>
+      <Failure error={query.error} retry={query.refetch} />
+      <Field {...field}>
+        <Select showSearch={{ optionFilterProp: 'label' }} allowClear={!field.required} placeholder={placeholder} options={options} />
+      </Field>
+    </>
+  );
+}

@@ -1,0 +1,62 @@
+// Asks one hospital for the studies that the timeline does not describe.
+import { useQuery } from '@tanstack/react-query';
+import { Spin } from 'antd';
+import { useState } from 'react';
+import { api, call } from '../../api/client';
+import { useSites } from '../../api/sites';
+import { Notice } from '../../components/feedback';
+import { ActionForm, Dialog } from '../../components/form';
+import { OtherSiteField } from '../../components/site_field';
+import { formatDate } from '../../format';
+import { useText } from '../../i18n';
+import { useCare } from './care';
+import { type Offered, OfferedStudies } from './offered';
+import { Opening, type Target } from './opening';
+import { CodeEntry, LastResort, Refusal } from './refusal';
+
+/** Without `holder`, the user chooses one first. */
+export function RestrictedStudies({ holder: given, onClose }: { holder?: string; onClose: () => void }) {
+  const { t } = useText();
+  const { nameOf } = useSites();
+  const [holder, setHolder] = useState(given);
+  const choose = async (values: { holder: string }) => setHolder(values.holder);
+  return (
+    <Dialog title={holder ? t('restrictedAt', { site: nameOf(holder) }) : t('askDirectly')} onClose={onClose}>
+      {holder ? <Answer site={holder} siteName={nameOf(holder)} /> : (
+        <ActionForm submit="ask" action={choose} onCancel={onClose}>
+          <OtherSiteField name="holder" label="holder" extra={t('askDirectlyHelp')} required />
+        </ActionForm>
+      )}
+    </Dialog>
+  );
+}
+
+function Answer({ site, siteName }: { site: string; siteName: string }) {
+  const { t } = useText();
+  const { patient, purpose } = useCare();
+  const [target, setTarget] = useState<Target>();
+  const body = { patient, holder: site, purpose };
+  const query = useQuery({ queryKey: ['restricted', body], queryFn: () => call(api.POST('/patients/restricted-studies', { body })) });
+  // A new purpose asks again by itself.
+  const retry = (chosen: string) => chosen === purpose && void query.refetch();
+
+  function open({ study, study_date, modalities }: Offered) {
+    setTarget({ uid: study, site, siteName, title: `${formatDate(study_date)} ${modalities.join('/')}`, isRestricted: true });
+  }
+
+  return (
+    <div className="stack">
+      {query.isFetching && <Spin />}
+      {query.error ? <Refusal error={query.error} source={{ site, siteName, isRestricted: true }} retry={retry} />
+        : query.data?.length ? <OfferedStudies studies={query.data} onOpen={open} />
+        : query.data && (
+          <>
+            <Notice type="warning" title={t('nothingOffered', { site: siteName })} lines={[t('ownConsentNeeded')]} />
+            <CodeEntry submit="codeAndAsk" onRecorded={retry} />
+            <LastResort site={site} siteName={siteName} retry={() => retry(purpose)} />
+          </>
+        )}
+      {target && <Opening targets={[target]} onClose={() => setTarget(undefined)} />}
+    </div>
+  );
+}

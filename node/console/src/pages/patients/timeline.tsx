@@ -1,0 +1,125 @@
+// One patient's studies at all hospitals, newest first.
+//
+// Rows use plain buttons and tags, because hundreds of the component library's take too long to render.
+import { Button, Card, Select } from 'antd';
+import { type ReactNode, useState } from 'react';
+import { useAbilities } from '../../abilities';
+import type { Schema } from '../../api/client';
+import { ClassificationTags, isConcealed } from '../../components/classification';
+import { CARE_PURPOSES } from '../../components/consent_fields';
+import { Notice } from '../../components/feedback';
+import { formatDate, formatName } from '../../format';
+import { type TextKey, useText } from '../../i18n';
+import { useCare } from './care';
+import { Opening, type Target } from './opening';
+import { RestrictedStudies } from './restricted';
+
+type Study = Schema['HistoryStudy'];
+
+const newestFirst = (one: Study, other: Study) => other.study_date.localeCompare(one.study_date);
+const isUndescribed = (study: Study) => !study.here && !study.study_uid && isConcealed(study.visibility);
+
+export function Timeline({ history }: { history: Schema['History'] }) {
+  const { t, term, options } = useText();
+  const { patient, purpose, setPurpose } = useCare();
+  const mayOpen = useAbilities().may('images');
+  const [current, setCurrent] = useState<Study>();
+  const [opening, setOpening] = useState<Study[]>();
+  const [asking, setAsking] = useState<{ holder?: string }>();
+  const studies = [...history.studies].sort(newestFirst);
+  const openable = new Set(studies.filter(study => study.study_uid && !study.collides));
+  const names = new Set(studies.map(study => formatName(study.patient_name ?? '')).filter(Boolean));
+
+  const action = (label: TextKey, onClick: () => void, isPrimary = false) => (
+    <button type="button" className={isPrimary ? 'action primary' : 'action'} onClick={onClick}>{t(label)}</button>
+  );
+
+  function actions(study: Study) {
+    if (isUndescribed(study)) return !current && action('askHolder', () => setAsking({ holder: study.site }));
+    if (!openable.has(study)) return null;
+    if (study === current) return action('cancel', () => setCurrent(undefined));
+    if (current) return action('compareWith', () => setOpening([current, study]), true);
+    return (
+      <>
+        {action('open', () => setOpening([study]), true)}
+        {openable.size > 1 && action('compare', () => setCurrent(study))}
+      </>
+    );
+  }
+
+  const targetOf = (study: Study): Target => ({
+    uid: study.study_uid,
+    site: study.site,
+    siteName: study.site_name,
+    title: `${formatDate(study.study_date)} ${study.modalities.join('/')} ${term('region', study.body_region)}`,
+    isOwn: study.here,
+    isFetched: study.copy_here,
+    isRestricted: isConcealed(study.visibility),
+  });
+
+  function close() {
+    setOpening(undefined);
+    setCurrent(undefined);
+  }
+
+  return (
+    <>
+      {!studies.length ? <Notice type="info" title={t('noStudies')} /> : (
+        <Card>
+          <div className="stack">
+            <div className="row spread">
+              <div>
+                <h2>{[...names].join(' / ') || patient}</h2>
+                <p className="muted">{t('studyCount', { studies: studies.length, sites: new Set(studies.map(it => it.site)).size })}</p>
+              </div>
+              {mayOpen && (
+                <label className="row">
+                  {t('purpose')}
+                  <Select className="filter" value={purpose} onChange={setPurpose} options={options('purpose', CARE_PURPOSES)} />
+                </label>
+              )}
+            </div>
+            {current && <Notice type="info" title={t('choosePrior')} />}
+            <ol className="timeline">
+              {studies.map(study => (
+                <Entry key={study.record} study={study} showsName={names.size > 1}>{mayOpen && actions(study)}</Entry>
+              ))}
+            </ol>
+          </div>
+        </Card>
+      )}
+      {mayOpen && <div><Button type="link" size="small" onClick={() => setAsking({})}>{t('askDirectly')}</Button></div>}
+      {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
+      {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}
+    </>
+  );
+}
+
+function Entry({ study, showsName, children }: { study: Study; showsName: boolean; children: ReactNode }) {
+  const { t, term } = useText();
+  const isRestricted = isUndescribed(study);
+  const extent = isRestricted ? t('restrictedHelp') : t('images', { count: study.objects });
+  const facts = [study.site_name, extent, showsName && formatName(study.patient_name ?? '')];
+  // The holder's own link is the ordinary case.
+  const linkedBy = study.linked_by?.filter(name => name !== study.site_name).join(', ');
+  const state = term('studyState', study.state, '');
+  return (
+    <li>
+      <time>{formatDate(study.study_date)}</time>
+      <div>
+        <div className="row">
+          <strong>{isRestricted ? t('restrictedStudy') : `${study.modalities.join('/')} ${term('region', study.body_region)}`}</strong>
+          {study.description}
+          {study.here && <span className="tag own">{t('own')}</span>}
+          {study.copy_here && <span className="tag copy">{t('copyHere')}</span>}
+          {state && <span className="tag alarm">{state}</span>}
+          {study.here && <ClassificationTags visibility={isConcealed(study.visibility) ? study.visibility : undefined} marks={study.marks} />}
+        </div>
+        <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
+        {!!linkedBy && <p className="muted">{t('linked', { sites: linkedBy })}</p>}
+        {study.collides && <Notice type="warning" title={t('collides')} />}
+      </div>
+      <div className="row">{children}</div>
+    </li>
+  );
+}

@@ -1,0 +1,43 @@
+// A study's transfer, and the viewer that opens after it.
+import { useQuery } from '@tanstack/react-query';
+import { Progress } from 'antd';
+import { useEffect } from 'react';
+import { api, BACKGROUND, call } from '../../api/client';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+
+const PROGRESS_INTERVAL_MS = 500;
+const SIDE_BY_SIDE = '&hangingProtocolId=@ohif/hpCompare';
+
+/** A new tab keeps the timeline. After a long fetch the browser blocks it, and this tab is used instead. */
+function openViewer(uids: string[]) {
+  const address = `/viewer?StudyInstanceUIDs=${uids.map(encodeURIComponent).join(',')}${uids.length > 1 ? SIDE_BY_SIDE : ''}`;
+  if (!window.open(address)) window.location.assign(address);
+}
+
+/** An effect, so that no viewer opens after its dialog was closed or while the page is locked. */
+export function useViewer(isReady: boolean, uids: string[], onOpen: () => void) {
+  const { isLocked } = useSession();
+  useEffect(() => {
+    if (!isReady || isLocked) return;
+    onOpen();
+    openViewer(uids);
+  }, [isReady, isLocked]);
+}
+
+export function Transfer({ study, siteName }: { study: string; siteName: string }) {
+  const { t } = useText();
+  const { data: progress } = useQuery({
+    queryKey: ['progress', study],
+    queryFn: () => call(api.GET('/fetches/{study}', { params: { path: { study } }, ...BACKGROUND })),
+    refetchInterval: PROGRESS_INTERVAL_MS,
+  });
+  const percent = progress?.bytes_total ? Math.floor((100 * progress.bytes_done) / progress.bytes_total) : 0;
+  return (
+    <div role="status">
+      <p>{t('fetching', { site: siteName })}</p>
+      <Progress percent={percent} status="active" />
+      {!!progress?.objects_total && <p className="muted">{t('fetched', { done: progress.objects_done, total: progress.objects_total })}</p>}
+    </div>
+  );
+}

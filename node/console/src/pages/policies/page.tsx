@@ -1,0 +1,143 @@
+// The access rules and settings in force, and the proposals that await approval.
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Alert, Button, Card, Popconfirm, Tag } from 'antd';
+import { useState } from 'react';
+import { useAbilities } from '../../abilities';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Failure, Loaded, Notice } from '../../components/feedback';
+import { useVersionName } from '../../components/policy_versions';
+import { DataTable } from '../../components/table';
+import { formatMinute } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { Diff } from './diff';
+import { type Document, DocumentDialog } from './document';
+import { Editor } from './editor';
+
+type Outcome = Schema['PolicyOutcome'];
+
+const POLL_MS = 5000;
+
+const keyOf = ({ name, site }: Document) => `${name}/${site ?? ''}`;
+
+export function Policies() {
+  const { t, term } = useText();
+  const [outcome, setOutcome] = useState<Outcome>();
+  const query = useQuery({
+    queryKey: ['policies'],
+    queryFn: () => call(api.GET('/policies', BACKGROUND)),
+    refetchInterval: POLL_MS,
+    enabled: !useSession().isLocked,
+  });
+
+  function changed(result: Outcome) {
+    setOutcome(result);
+    void query.refetch();
+  }
+
+  const summary = ({ name, state, version, approvals_missing: count }: Outcome) =>
+    t(state === 'in-force' ? 'nowInForce' : state === 'withdrawn' ? 'proposalWithdrawn' : 'nowProposed', { name: term('document', name), version, count });
+  // Another node may have given the missing approvals since.
+  const isOutdated = ({ proposals }: Schema['PolicyOverview']) =>
+    outcome?.state === 'proposed' && !proposals.some(({ id }) => id === outcome.id);
+  return (
+    <Loaded query={query}>
+      {overview => (
+        <>
+          {!overview.is_active && <Alert type="warning" showIcon title={t('policiesInactive')} description={<code>tessera protocol 2</code>} />}
+          {overview.has_local_rules && <Notice type="info" title={t('hasLocalRules')} />}
+          {outcome && !isOutdated(overview) && <Notice type="success" title={summary(outcome)} />}
+          {!!overview.proposals.length && <h2>{t('proposals')}</h2>}
+          {overview.proposals.map(it => <Proposal key={it.id} proposal={it} isCore={overview.is_core} onChanged={changed} />)}
+          <h2>{t('documentsInForce')}</h2>
+          <p className="muted">{t('levelsHelp')}</p>
+          <Documents overview={overview} onProposed={changed} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function Documents({ overview, onProposed }: { overview: Schema['PolicyOverview']; onProposed: (outcome: Outcome) => void }) {
+  const { t, term } = useText();
+  const versionName = useVersionName();
+  const ownSite = useSession().session.user.site;
+  const mayChange = useAbilities().may('administration') && overview.is_active;
+  const [open, setOpen] = useState<{ key: string; isEditing?: boolean }>();
+  const document = overview.documents.find(it => keyOf(it) === open?.key);
+  const close = () => setOpen(undefined);
+  const latest = (row: Document) => row.versions.find(({ version }) => version === row.version);
+
+  function proposed(outcome: Outcome) {
+    close();
+    onProposed(outcome);
+  }
+
+  return (
+    <>
+      {overview.documents.map(it => it.fault && (
+        <Notice key={keyOf(it)} type="error" title={t('documentFault', { name: term('document', it.name) })} lines={[it.fault]} />
+      ))}
+      <DataTable
+        rows={overview.documents}
+        keyOf={keyOf}
+        columns={[
+          ['name', row => <>{term('document', row.name)}<p className="muted">{row.site}</p></>],
+          ['version', row => <Tag color={row.fault ? 'red' : row.version ? 'green' : undefined}>{versionName(row.version)}</Tag>],
+          ['published', row => row.version > 0 && formatMinute(latest(row)?.published)],
+          ['changeNote', row => latest(row) && <p className="prose">{latest(row)?.note}</p>],
+          ['actions', row => (
+            <div className="row">
+              <Button size="small" onClick={() => setOpen({ key: keyOf(row) })}>{t('view')}</Button>
+              {mayChange && (row.site ?? ownSite) === ownSite && (
+                <Button size="small" onClick={() => setOpen({ key: keyOf(row), isEditing: true })}>{t('edit')}</Button>
+              )}
+            </div>
+          )],
+        ]}
+      />
+      {document && (open?.isEditing
+        ? <Editor document={document} onProposed={proposed} onClose={close} />
+        : <DocumentDialog document={document} onClose={close} />)}
+    </>
+  );
+}
+
+function Proposal({ proposal, isCore, onChanged }: { proposal: Schema['PolicyProposal']; isCore: boolean; onChanged: (outcome: Outcome) => void }) {
+  const { t, term } = useText();
+  const versionName = useVersionName();
+  const mayChange = useAbilities().may('administration');
+  const params = { path: { id: proposal.id } };
+  const approve = useMutation({ mutationFn: () => call(api.POST('/policy-proposals/{id}/approval', { params })), onSuccess: onChanged });
+  const withdraw = useMutation({ mutationFn: () => call(api.DELETE('/policy-proposals/{id}', { params })), onSuccess: onChanged });
+  const origin = { node: proposal.proposed_by, time: formatMinute(proposal.proposed), replaces: versionName(proposal.replaces) };
+  return (
+    <Card size="small" title={term('document', proposal.name)} extra={<Tag color="gold">{t('approvalsMissing', { count: proposal.approvals_missing })}</Tag>}>
+      <div className="stack">
+        <div className="messages">
+          <p>{proposal.note}</p>
+          <p className="muted">{t('proposalOrigin', origin)}</p>
+          <p className="muted">{t('approvalsSoFar', { nodes: proposal.approved_by.join(', ') || '—' })}</p>
+        </div>
+        {proposal.fault && <Notice type="error" title={t('proposalFault')} lines={[proposal.fault]} />}
+        <Diff text={proposal.diff} />
+        <Failure error={approve.error ?? withdraw.error} />
+        {mayChange && (
+          <div className="row">
+            {isCore && !proposal.is_approved_here && !proposal.fault && (
+              <Popconfirm title={t('askApprove')} okText={t('confirm')} onConfirm={() => approve.mutate()}>
+                <Button type="primary" loading={approve.isPending}>{t('approve')}</Button>
+              </Popconfirm>
+            )}
+            {proposal.is_own && (
+              <Popconfirm title={t('askWithdraw')} okText={t('confirm')} onConfirm={() => withdraw.mutate()}>
+                <Button danger loading={withdraw.isPending}>{t('withdraw')}</Button>
+              </Popconfirm>
+            )}
+            {(proposal.is_approved_here || !isCore) && <span className="muted">{t(isCore ? 'approvedHere' : 'coreApproves')}</span>}
+          </div>
+        )}
+      </div>
+    </Card>
+  );
+}

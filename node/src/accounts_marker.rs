@@ -1,0 +1,27 @@
+//! A file that records that the node has had accounts, so that losing them with the archive database does not open it.
+
+use crate::home::{Home, replace};
+use crate::member::Member;
+
+pub const ACCOUNTS_LOST: &str = "this node's accounts were lost when its archive database was rebuilt or restored; \
+                                 HTTP refuses all requests for data until `tessera user add` creates an account";
+
+/// If in doubt, it counts as present.
+pub fn exists(home: &Home) -> bool {
+    home.accounts_marker().try_exists().unwrap_or(true)
+}
+
+/// Writes the marker if there is an account. It runs at every start too, which retries a failed write.
+pub fn update(member: &Member) {
+    let path = member.home.accounts_marker();
+    if member.site.users.accounts.exist()
+        && !path.exists()
+        && let Err(error) = replace(&path, b"", 0o600)
+    {
+        tracing::error!(%error, "failed to record that this node has accounts");
+    }
+}
+
+pub fn warning(member: &Member) -> Option<String> {
+    (!member.site.users.accounts.exist() && exists(&member.home)).then(|| ACCOUNTS_LOST.to_owned())
+}

@@ -1,0 +1,159 @@
+//! `tessera policy`: calls the running node and prints its answers.
+
+use std::io::Read;
+use std::path::Path;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use tessera_policy::RULE_BASE_BYTES_MAX;
+use tessera_site::features::policy::AccessSettings;
+
+use super::{call_as_operator, ignore, json, socket};
+use crate::cli::{Dir, Drafting, Listing, Policy, Proposal};
+use crate::control::client::call;
+use crate::control::policy::{
+    Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText, Ruling,
+};
+use crate::say::{self, say};
+
+const SETTINGS: &str = "access-settings";
+/// UTF-16 doubles a file's size.
+const FILE_BYTES_MAX: usize = 2 * RULE_BASE_BYTES_MAX + 2;
+
+pub async fn run(options: Policy) -> anyhow::Result<()> {
+    match options {
+        Policy::List(listing) => list(&listing).await,
+        Policy::Show { dir, document, version, site, diff } => {
+            let shown = text(&dir, PolicyQuery { name: document, site, version }).await?;
+            match (diff, shown.diff) {
+                (false, _) => say::lines(&shown.text),
+                (true, Some(diff)) => say::lines(&diff),
+                (true, None) => bail!("this node has no version before version {}", shown.version),
+            }
+            Ok(())
+        }
+        Policy::Diff(Proposal { dir, proposal }) => {
+            let found = overview(&dir).await?.proposals.into_iter().find(|it| it.id.eq_ignore_ascii_case(&proposal));
+            let found = found.with_context(|| format!("no open proposal has the ID {proposal}"))?;
+            say::lines(&found.diff);
+            found.fault.map_or(Ok(()), |fault| Err(anyhow!("the proposal is invalid: {fault}")))
+        }
+        Policy::Propose { draft, document, file, site } => {
+            let text = read(&file).with_context(|| file.display().to_string())?;
+            propose(draft, (document, site), text, None).await
+        }
+        Policy::Set { draft, encounter_access, encounter_hours_max, break_glass_budget } => {
+            let present = text(&draft.dir, PolicyQuery { name: SETTINGS.into(), site: None, version: None }).await?;
+            let old = AccessSettings::parse(&present.text).unwrap_or_default();
+            let new = AccessSettings {
+                encounter_access: encounter_access.unwrap_or(old.encounter_access),
+                encounter_hours_max: encounter_hours_max.unwrap_or(old.encounter_hours_max),
+                break_glass_budget: break_glass_budget.unwrap_or(old.break_glass_budget),
+            };
+            propose(draft, (SETTINGS.into(), None), new.to_text(), Some(present.version)).await
+        }
+        Policy::Approve(it) => print_outcome(&call_as_operator(&it.dir, "/policy/approve", it.proposal).await?),
+        Policy::Withdraw(it) => print_outcome(&call_as_operator(&it.dir, "/policy/withdraw", it.proposal).await?),
+        Policy::Explain { listing, study, role, title, purpose } => {
+            let query = ExplanationQuery { study, role: Some(role), title, purpose: Some(purpose) };
+            let explained: Explanation = call_as_operator(&listing.dir, "/policy/explain", query).await?;
+            if listing.json { json(&explained) } else { print_explanation(&explained) }
+        }
+    }
+}
+
+fn read(file: &Path) -> anyhow::Result<String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(file)?.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
+    ensure!(bytes.len() <= FILE_BYTES_MAX, "a document may have at most {} KiB", RULE_BASE_BYTES_MAX / 1024);
+    let text = tessera_table::decode_text(&bytes)?;
+    ensure!(!text.contains(['\0', '\u{fffd}']), "this is not a plain text file; save it as UTF-8 text");
+    Ok(text)
+}
+
+async fn overview(dir: &Dir) -> anyhow::Result<PolicyOverview> {
+    call(&socket(dir), "/policy/list", &(), ignore).await
+}
+
+async fn text(dir: &Dir, query: PolicyQuery) -> anyhow::Result<PolicyText> {
+    call(&socket(dir), "/policy/text", &query, ignore).await
+}
+
+async fn propose(
+    options: Drafting,
+    (name, site): (String, Option<String>),
+    text: String,
+    replaces: Option<u32>,
+) -> anyhow::Result<()> {
+    let draft = PolicyDraft { name, site, text, note: options.note, replaces, dry_run: options.dry_run };
+    print_outcome(&call_as_operator(&options.dir, "/policy/propose", draft).await?)
+}
+
+fn print_outcome(outcome: &PolicyOutcome) -> anyhow::Result<()> {
+    let (name, version, id) = (&outcome.name, outcome.version, outcome.id.as_deref().unwrap_or_default());
+    say::lines(&outcome.diff);
+    match outcome.state.as_str() {
+        "valid" if outcome.diff.is_empty() => say!("the text is valid, and the same as the {name} in force"),
+        "valid" => say!("the text is valid; nothing was proposed"),
+        "in-force" => say!("{name} version {version} is in force"),
+        "withdrawn" => say!("proposal {id} is withdrawn"),
+        _ => say!(
+            "{name} version {version} needs {} more of the core nodes to run: tessera policy approve {id}",
+            outcome.approvals_missing
+        ),
+    }
+    Ok(())
+}
+
+async fn list(options: &Listing) -> anyhow::Result<()> {
+    let overview = overview(&options.dir).await?;
+    if options.json {
+        return json(&overview);
+    }
+    for document in &overview.documents {
+        let name =
+            document.site.as_ref().map_or_else(|| document.name.clone(), |site| format!("{} of {site}", document.name));
+        match document.versions.iter().find(|it| it.version == document.version) {
+            Some(it) => {
+                say!("{name:<28} version {}, {}, proposed by {}  {}", it.version, it.published, it.proposed_by, it.note)
+            }
+            None => say!("{name:<28} built-in default"),
+        }
+        document.fault.iter().for_each(|fault| say!("    cannot be loaded, so this node refuses access: {fault}"));
+    }
+    if overview.has_local_rules {
+        say!("the rules in the file that [policy] site_rules names apply as well");
+    }
+    for it in &overview.proposals {
+        say!("proposal {}  {} version {}, by {}  {}", it.id, it.name, it.replaces + 1, it.proposed_by, it.note);
+        say!("    needs {} more of the core nodes; see `tessera policy diff {}`", it.approvals_missing, it.id);
+        it.fault.iter().for_each(|fault| say!("    invalid: {fault}"));
+    }
+    if !overview.is_active {
+        say!("documents can be proposed once protocol 2 is active; see `tessera members` and `tessera protocol 2`");
+    }
+    Ok(())
+}
+
+fn ruling_text(ruling: &Ruling) -> String {
+    let reasons = ruling.reasons.iter().map(|reason| match (&reason.level, &reason.rule) {
+        (Some(level), Some(rule)) => format!("{} ({level} rule {rule})", reason.code),
+        _ => reason.code.clone(),
+    });
+    format!("{}: {}", if ruling.allowed { "allowed" } else { "refused" }, reasons.collect::<Vec<_>>().join(", "))
+}
+
+fn print_explanation(explained: &Explanation) -> anyhow::Result<()> {
+    say!("study {}: {}", explained.study, super::access::classification_text(&explained.classification));
+    if explained.has_identity_conflict {
+        say!("its patient is under review (`tessera identity`), so no encounter or emergency opens it");
+    }
+    let versions: Vec<_> = explained.policies.iter().map(|used| format!("{} {}", used.name, used.version)).collect();
+    say!("versions: {}", versions.join(", "));
+    for site in &explained.sites {
+        say!("{} ({})", site.site_name, site.site);
+        say!("    ordinarily       {}", ruling_text(&site.ordinary));
+        say!("    in an encounter  {}", ruling_text(&site.with_encounter));
+        say!("    by break-glass   {}", ruling_text(&site.with_break_glass));
+    }
+    Ok(())
+}

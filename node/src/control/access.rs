@@ -1,0 +1,142 @@
+//! Encounters, direct lookups and break-glass cases, as the control socket, `--json` and the API show them. Fields are
+//! added, never renamed.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewEncounter {
+    pub patient: String,
+    /// The account of a physician or radiologist. Default: the caller, who can name nobody else if a clinician.
+    pub clinician: Option<String>,
+    /// The patient was told that other hospitals' images may be opened, and can opt out.
+    #[serde(default)]
+    pub notice_given: bool,
+    /// How long it lasts. Default: 24, or the federation's limit if that is lower.
+    pub hours: Option<u32>,
+    /// The hospital's own visit number.
+    #[serde(default)]
+    pub reference: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Encounter {
+    pub id: String,
+    pub patient: String,
+    pub site: String,
+    pub clinician: String,
+    pub reference: String,
+    pub opened: String,
+    pub expires: String,
+    pub opened_by: String,
+    /// When the patient's notice was recorded. Without one, the encounter opens no images.
+    pub notice: Option<String>,
+}
+
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct EncounterQuery {
+    pub patient: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OptOut {
+    pub patient: String,
+    /// The one site that must not see the images. Default: every other site.
+    pub site: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RestrictedQuery {
+    pub patient: String,
+    /// The ID of the site to ask.
+    pub holder: String,
+    pub purpose: String,
+}
+
+/// A study that its holder has described to this user.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct OfferedStudy {
+    pub study: String,
+    pub patient_name: String,
+    pub sex: String,
+    /// YYYYMMDD, like the study date.
+    pub birth_date: String,
+    pub study_date: String,
+    pub description: String,
+    pub modalities: Vec<String>,
+    pub objects: u32,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewBreakGlass {
+    pub patient: String,
+    /// The ID of the site that is believed to hold the images.
+    pub holder: String,
+    /// 4 to 500 characters, for the reviewers.
+    pub reason: String,
+    /// The code from the caller's own authenticator. Give either this or `second_person`.
+    pub code: Option<String>,
+    pub second_person: Option<SecondPerson>,
+}
+
+/// Another clinician of the same site, who confirms the emergency.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SecondPerson {
+    pub name: String,
+    pub password: String,
+    /// Their authenticator's code, if they have one.
+    pub code: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct BreakGlassCase {
+    pub id: String,
+    /// Another site's user asked for this site's images. Otherwise one of this site's users asked.
+    pub is_incoming: bool,
+    pub requester: String,
+    pub requester_name: String,
+    pub holder: String,
+    pub holder_name: String,
+    pub user: String,
+    pub role: String,
+    /// Null if the user confirmed with a second factor.
+    pub second_person: Option<String>,
+    pub patient: Vec<String>,
+    pub reason: String,
+    pub opened: String,
+    /// The images can be fetched and viewed until then.
+    pub expires: String,
+    /// `answered`, `refused`, or `unanswered` while the holder has not been reached.
+    pub state: String,
+    /// The refusal codes, such as `break-glass-budget`.
+    pub refusal: Vec<String>,
+    pub studies: Vec<OfferedStudy>,
+    /// Further studies that the holder left out: there are too many, or whose they are is under review.
+    pub withheld: u32,
+    pub review_due: String,
+    pub is_overdue: bool,
+    pub review: Option<BreakGlassReview>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct BreakGlassReview {
+    pub by: String,
+    pub time: String,
+    pub justified: bool,
+    pub note: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewReview {
+    pub justified: bool,
+    /// Required if the access was not justified.
+    #[serde(default)]
+    pub note: String,
+}

@@ -1,0 +1,81 @@
+//! Reads an uploaded file. It shares the node's memory, so its limits are lower than the command line's.
+
+use std::io::Cursor;
+
+use anyhow::ensure;
+use tessera_table::{Table, TableError};
+
+use super::layout::{Choices, Options};
+use super::{Cause, Outline, Report, reader, survey};
+use crate::control::wire::CrosswalkLine;
+
+pub const FILE_BYTES_MAX: usize = 16 << 20;
+const UNPACKED_BYTES_MAX: u64 = 128 << 20;
+const ROWS_MAX: usize = 200_000;
+
+pub struct Upload {
+    pub outline: Outline,
+    /// The rows, or why these options do not yield any.
+    pub rows: Result<Rows, Cause>,
+}
+
+pub struct Rows {
+    /// All rows of a patient ID are in one part.
+    pub parts: Vec<Vec<CrosswalkLine>>,
+    pub refused: Report,
+}
+
+/// Fails if an option is invalid or the file is not a table.
+pub fn read(file: Vec<u8>, options: &Options) -> Result<Upload, Cause> {
+    read_table(file, options).map_err(|error| Cause::of_file(&error))
+}
+
+fn read_table(file: Vec<u8>, options: &Options) -> anyhow::Result<Upload> {
+    let choices = Choices { rows_max: Some(ROWS_MAX), ..Choices::new(options)? };
+    check_unpacked_size(&file)?;
+    let mut table = Table::from_bytes(file, &options.format)?;
+    let survey = match survey::run(&mut table, &choices) {
+        Ok(survey) => survey,
+        Err(error) => {
+            let cause = Cause::of_file(&error);
+            let outline = match cause.code {
+                survey::SEVERAL_SHEETS | "crosswalk.no_such_sheet" => Outline::of_sheets(&table),
+                _ => Outline::guessed(&mut table, &choices)?,
+            };
+            return Ok(Upload { outline, rows: Err(cause) });
+        }
+    };
+    let outline = Outline::surveyed(&mut table, &survey)?;
+    let rows = reader::read_surveyed(table, survey, &choices, |_| {}).and_then(complete);
+    Ok(Upload { outline, rows: rows.map_err(|error| Cause::of_file(&error)) })
+}
+
+/// Checks the sizes that an xlsx file declares. [`Table`] verifies them, and reports a damaged archive.
+fn check_unpacked_size(file: &[u8]) -> Result<(), TableError> {
+    let Ok(mut archive) = zip::ZipArchive::new(Cursor::new(file)) else { return Ok(()) };
+    let sizes = (0..archive.len()).map(|index| archive.by_index_raw(index).map_or(0, |part| part.size()));
+    match sizes.fold(0, u64::saturating_add) {
+        0..=UNPACKED_BYTES_MAX => Ok(()),
+        _ => Err(TableError::TooLarge { what: "the unpacked workbook", limit: UNPACKED_BYTES_MAX }),
+    }
+}
+
+fn complete(export: reader::Export) -> anyhow::Result<Rows> {
+    let reader::Export { rows, evidence, mut refused, .. } = export;
+    let no_rows = Cause::new("crosswalk.empty", "the file has a header but no data; export it again");
+    ensure!(rows.len() > 0 || refused.totals.rows > 0, no_rows);
+    let parts = rows.parts().map(|part| evidence.complete_all(part.rows(), &mut refused)).collect();
+    Ok(Rows { parts, refused })
+}
+
+impl Rows {
+    /// The rows that come first in the file.
+    pub fn first(&self, count: usize) -> Vec<&CrosswalkLine> {
+        let mut first: Vec<&CrosswalkLine> = Vec::new();
+        for row in self.parts.iter().flatten() {
+            first.insert(first.partition_point(|earlier| earlier.line <= row.line), row);
+            first.truncate(count);
+        }
+        first
+    }
+}

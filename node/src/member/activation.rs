@@ -1,0 +1,52 @@
+//! Activates the present protocol version in a new federation, whose ledger always begins with protocol 1.
+//!
+//! Founding leaves a marker at each core node, and a node with the marker approves the activation by itself. A
+//! federation that an earlier release founded has no markers, so there the operators decide.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tessera_consensus::kernel::KIND_MEMBERSHIP;
+use tessera_consensus::kernel::gates::{self, PROTOCOL_VERSION_AT_FOUNDING};
+use tessera_consensus::kernel::membership::{Change, Proposed, approved_at};
+use tessera_consensus::wire::v1::{Genesis, Role, SignedJoin};
+use tessera_federation::wire::v2;
+
+use super::Member;
+use crate::home::{Home, remove_if_there, replace};
+
+fn marker(home: &Home) -> PathBuf {
+    home.genesis().with_file_name("activate-protocol")
+}
+
+/// Call it before a genesis is installed.
+pub fn mark_if_founding(home: &Home, own: &SignedJoin, genesis: &Genesis) -> anyhow::Result<()> {
+    let is_new = !home.ledger(genesis.federation_id()).exists();
+    match is_new && own.join.role == Role::Core && genesis.joins.contains(own) {
+        true => Ok(replace(&marker(home), genesis.federation_id().to_string().as_bytes(), 0o600)?),
+        false => Ok(remove_if_there(&marker(home))?),
+    }
+}
+
+pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
+    let marker = marker(&member.home);
+    if !std::fs::read_to_string(&marker).is_ok_and(|id| id == member.replica.federation().to_string()) {
+        return Ok(());
+    }
+    member.ledger().caught_up().await;
+    // Every founder must write the same proposal.
+    let (proposed, mut is_queued) = (Proposed::new(*b"founding, step 1", Change::Protocol(v2::PROTOCOL)), false);
+    loop {
+        let (grew, state) = (member.ledger().on_growth(), member.replica.view());
+        if member.ledger().has_protocol_2()? {
+            return Ok(remove_if_there(&marker)?);
+        }
+        let is_due =
+            gates::protocol(state)? == PROTOCOL_VERSION_AT_FOUNDING && proposed.change.obstacle(state)?.is_none();
+        if is_due && !is_queued && approved_at(state, &member.node, &proposed)?.is_none() {
+            let queued = member.enqueue(KIND_MEMBERSHIP, proposed.to_bytes());
+            is_queued = queued.inspect_err(|error| tracing::warn!(%error, "failed to approve protocol 2")).is_ok();
+        }
+        grew.await;
+    }
+}

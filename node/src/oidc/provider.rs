@@ -1,0 +1,147 @@
+//! Requests to the provider. Its metadata and keys are read for each one, so rotated keys apply at once.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use data_encoding::BASE64URL_NOPAD;
+use hyper::header;
+use openidconnect::core::{
+    CoreAuthPrompt, CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreIdToken, CoreProviderMetadata,
+};
+use openidconnect::url::Url;
+use openidconnect::{
+    AccessToken, AuthType, AuthorizationCode, ClientId, ClientSecret, CsrfToken, DiscoveryError, EndpointMaybeSet,
+    EndpointNotSet, EndpointSet, IssuerUrl, OAuth2TokenResponse, PkceCodeVerifier, RedirectUrl, RequestTokenError,
+    Scope, TokenResponse, UserInfoUrl,
+};
+use serde_json::Value;
+use tessera_consensus::UnixMillis;
+
+use super::client::{HttpClient, is_protected};
+use super::{Login, OidcError};
+use crate::config::OidcConfig;
+use crate::say;
+
+/// The oldest session that the provider may reuse. Any limit also obliges it to state the time of authentication.
+const MAX_AGE: Duration = Duration::from_secs(12 * 3_600);
+
+type Client =
+    CoreClient<EndpointSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointMaybeSet, EndpointMaybeSet>;
+
+pub struct Provider {
+    issuer: IssuerUrl,
+    client_id: ClientId,
+    secret: Option<ClientSecret>,
+    pub redirect: RedirectUrl,
+    http: HttpClient,
+}
+
+/// The content of an ID token whose signature, issuer, audience, expiry and nonce are right.
+pub struct Verified {
+    pub subject: String,
+    pub auth_time: Option<UnixMillis>,
+    pub claims: Value,
+    access_token: AccessToken,
+    user_info_url: Option<UserInfoUrl>,
+}
+
+fn invalid(error: impl Into<anyhow::Error>) -> OidcError {
+    OidcError::InvalidResponse(say::whole(&error.into()))
+}
+
+fn require(holds: bool, otherwise: &str) -> Result<(), OidcError> {
+    if holds { Ok(()) } else { Err(OidcError::InvalidResponse(otherwise.to_owned())) }
+}
+
+fn read_secret(path: &Path) -> anyhow::Result<ClientSecret> {
+    let text = std::fs::read_to_string(path)?;
+    let secret = text.trim_start_matches('\u{feff}').trim();
+    ensure!(secret.lines().count() == 1, "the file must hold the secret on one line");
+    Ok(ClientSecret::new(secret.to_owned()))
+}
+
+/// All of a token's claims. The library's types keep only the standard ones.
+fn payload(token: &CoreIdToken) -> anyhow::Result<Value> {
+    let text = token.to_string();
+    let encoded = text.split('.').nth(1).context("the ID token has no payload")?;
+    Ok(serde_json::from_slice(&BASE64URL_NOPAD.decode(encoded.trim_end_matches('=').as_bytes())?)?)
+}
+
+impl Provider {
+    pub fn open(config: &OidcConfig, directory: &Path) -> anyhow::Result<Self> {
+        let secret = config.client_secret_file.as_ref().map(|file| {
+            let path = directory.join(file);
+            read_secret(&path).with_context(|| format!("[oidc] client_secret_file {}", path.display()))
+        });
+        Ok(Self {
+            issuer: IssuerUrl::new(config.issuer.clone())?,
+            client_id: ClientId::new(config.client_id.clone()),
+            secret: secret.transpose()?,
+            redirect: RedirectUrl::new(config.redirect_url.clone())?,
+            http: HttpClient::new(config.ca_file.as_ref().map(|file| directory.join(file)).as_deref())?,
+        })
+    }
+
+    async fn discover(&self) -> Result<Client, OidcError> {
+        let metadata = match CoreProviderMetadata::discover_async(self.issuer.clone(), &self.http).await {
+            Ok(metadata) => metadata,
+            Err(DiscoveryError::Request(error)) => return Err(error),
+            Err(error) => return Err(invalid(anyhow::Error::new(error).context("discovery failed"))),
+        };
+        require(is_protected(metadata.authorization_endpoint().url()), "its authorization endpoint is not https")?;
+        let methods = metadata.token_endpoint_auth_methods_supported();
+        let takes_basic = methods.is_none_or(|methods| methods.contains(&CoreClientAuthMethod::ClientSecretBasic));
+        Ok(CoreClient::from_provider_metadata(metadata, self.client_id.clone(), self.secret.clone())
+            .set_redirect_uri(self.redirect.clone())
+            .set_auth_type(if takes_basic { AuthType::BasicAuth } else { AuthType::RequestBody }))
+    }
+
+    /// The provider's sign-in page for this login, and the state that the callback will carry.
+    pub async fn authorization_url(&self, login: &Login, scopes: &[String]) -> Result<(Url, String), OidcError> {
+        let (client, nonce) = (self.discover().await?, login.nonce.clone());
+        let request = client
+            .authorize_url(CoreAuthenticationFlow::AuthorizationCode, CsrfToken::new_random, move || nonce)
+            .add_scopes(scopes.iter().filter(|scope| *scope != "openid").cloned().map(Scope::new))
+            .set_pkce_challenge(login.challenge.clone())
+            .set_max_age(MAX_AGE);
+        let (url, state, _) = if login.prompts { request.add_prompt(CoreAuthPrompt::Login) } else { request }.url();
+        Ok((url, state.into_secret()))
+    }
+
+    pub async fn redeem(&self, login: &Login, code: String) -> Result<Verified, OidcError> {
+        let client = self.discover().await?;
+        let request = client.exchange_code(AuthorizationCode::new(code)).map_err(invalid)?;
+        let request = request.set_pkce_verifier(PkceCodeVerifier::new(login.verifier.secret().clone()));
+        let tokens = match request.request_async(&self.http).await {
+            Ok(tokens) => tokens,
+            Err(RequestTokenError::Request(error)) => return Err(error),
+            Err(error) => return Err(invalid(anyhow::Error::new(error).context("the token request failed"))),
+        };
+        let token = tokens.id_token().context("it has no ID token").map_err(invalid)?;
+        let claims = token.claims(&client.id_token_verifier(), &login.nonce).map_err(invalid)?;
+        require(!claims.subject().is_empty(), "the ID token has no subject")?;
+        require(claims.authorized_party().is_none_or(|it| *it == self.client_id), "the ID token is another client's")?;
+        Ok(Verified {
+            subject: claims.subject().as_str().to_owned(),
+            auth_time: claims.auth_time().map(|time| UnixMillis(time.timestamp_millis().try_into().unwrap_or(0))),
+            claims: payload(token).map_err(invalid)?,
+            access_token: tokens.access_token().clone(),
+            user_info_url: client.user_info_url().cloned(),
+        })
+    }
+
+    /// The userinfo endpoint's claims, or null if the provider has no such endpoint.
+    pub async fn user_info(&self, verified: &Verified) -> Result<Value, OidcError> {
+        let Some(url) = &verified.user_info_url else { return Ok(Value::Null) };
+        // The library's own request panics on an access token that is no valid header value.
+        let request = hyper::Request::get(url.as_str())
+            .header(header::ACCEPT, "application/json")
+            .header(header::AUTHORIZATION, format!("Bearer {}", verified.access_token.secret()));
+        let response = self.http.send(request.body(Vec::new()).map_err(invalid)?).await?;
+        require(response.status().is_success(), &format!("userinfo has status {}", response.status()))?;
+        let claims: Value = serde_json::from_slice(response.body()).context("userinfo is not JSON").map_err(invalid)?;
+        require(claims["sub"] == verified.subject, "userinfo is about another subject")?;
+        Ok(claims)
+    }
+}

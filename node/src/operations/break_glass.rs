@@ -1,0 +1,103 @@
+//! Break-glass cases, and `tessera break-glass`.
+
+use tessera_federation::wire::v2;
+use tessera_policy::{Confirmation, Identifier};
+use tessera_site::features::accounts::EmergencyProof;
+use tessera_site::features::break_glass::{Answer, Case, OpenCase};
+
+use super::{InvalidField, Operations, parse_field, role_name};
+use crate::control::access::{BreakGlassCase, BreakGlassReview, NewBreakGlass, NewReview, OfferedStudy};
+use crate::member::rfc3339;
+
+impl From<v2::OfferedStudy> for OfferedStudy {
+    fn from(it: v2::OfferedStudy) -> Self {
+        Self {
+            study: it.study.study_uid.to_string(),
+            patient_name: it.patient_name,
+            sex: it.sex,
+            birth_date: it.birth_date,
+            study_date: it.study_date,
+            description: it.description,
+            modalities: it.modalities.iter().map(ToString::to_string).collect(),
+            objects: it.objects,
+        }
+    }
+}
+
+impl Operations {
+    pub async fn break_glass(&self, call: NewBreakGlass) -> anyhow::Result<BreakGlassCase> {
+        let proof = match (call.code.filter(|code| !code.trim().is_empty()), call.second_person) {
+            (Some(code), None) => EmergencyProof::Code(code),
+            (None, Some(it)) => {
+                EmergencyProof::SecondPerson { name: it.name, password: it.password.into(), code: it.code }
+            }
+            _ => {
+                return Err(
+                    InvalidField::new("code", "give either your authenticator's code or a second person").into()
+                );
+            }
+        };
+        let holder = parse_field("holder", &call.holder)?;
+        let request = OpenCase { patient: self.patient(&call.patient), holder, reason: call.reason };
+        let caller = self.caller("");
+        let confirmation = self.site.users.sign_in.confirm_emergency(&caller, proof);
+        Ok(self.case_shown(self.answer(self.site.access.break_glass.open(&caller, request, confirmation).await)?))
+    }
+
+    pub async fn repeat_break_glass_lookup(&self, id: &str) -> anyhow::Result<BreakGlassCase> {
+        Ok(self.case_shown(self.answer(self.site.access.break_glass.repeat_lookup(&self.caller(""), id).await)?))
+    }
+
+    pub fn own_break_glass_cases(&self) -> anyhow::Result<Vec<BreakGlassCase>> {
+        let cases = self.answer(self.site.access.break_glass.active_cases(&self.caller("")))?;
+        Ok(cases.into_iter().map(|case| self.case_shown(case)).collect())
+    }
+
+    pub async fn break_glass_cases(&self, user: &str, with_reviewed: bool) -> anyhow::Result<Vec<BreakGlassCase>> {
+        let cases = self.answer(self.site.access.break_glass.queue(&self.caller(user), with_reviewed).await)?;
+        Ok(cases.into_iter().map(|case| self.case_shown(case)).collect())
+    }
+
+    pub async fn review_break_glass(&self, user: &str, id: &str, review: NewReview) -> anyhow::Result<BreakGlassCase> {
+        let case = self.site.access.break_glass.review(&self.caller(user), id, review.justified, &review.note).await;
+        Ok(self.case_shown(self.answer(case)?))
+    }
+
+    fn case_shown(&self, case: Case) -> BreakGlassCase {
+        let (state, refusal, withheld) = match &case.answer {
+            Answer::None => ("unanswered", Vec::new(), 0),
+            Answer::Refused(codes) => ("refused", codes.iter().map(ToString::to_string).collect(), 0),
+            Answer::Offered { withheld, .. } => ("answered", Vec::new(), *withheld),
+        };
+        BreakGlassCase {
+            id: case.id().to_string(),
+            is_incoming: case.is_incoming,
+            requester: case.requester.to_string(),
+            requester_name: self.site_name(&case.requester),
+            holder: case.holder.to_string(),
+            holder_name: self.site_name(&case.holder),
+            user: case.user.user().to_string(),
+            role: role_name(case.user.role()).into(),
+            second_person: match &case.emergency.confirmation {
+                Confirmation::SecondFactor => None,
+                Confirmation::SecondPerson(user) => Some(user.to_string()),
+            },
+            patient: case.patient.iter().map(Identifier::reveal_command_form).collect(),
+            reason: case.emergency.reason.reveal().into(),
+            opened: rfc3339(case.opened.0),
+            expires: rfc3339(case.expires().0),
+            state: state.into(),
+            refusal,
+            studies: case.offered().iter().cloned().map(Into::into).collect(),
+            withheld,
+            review_due: rfc3339(case.review_due().0),
+            is_overdue: case.is_overdue(self.site.base.clock.now()),
+            review: case.review.map(|it| BreakGlassReview {
+                by: it.by,
+                time: rfc3339(it.time.0),
+                justified: it.is_justified,
+                note: it.note,
+            }),
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! `tessera policy`.
+
+use similar::TextDiff;
+use tessera_consensus::{NodeId, SiteId};
+use tessera_federation::machine::documents::Document;
+use tessera_federation::wire::v2::DocumentVersion;
+use tessera_policy::{Decision, Purpose, Role};
+use tessera_site::features::disclosure::SupposedUser;
+use tessera_site::features::governance::{Standing, short_id};
+use tessera_site::features::policy::{Change, Draft, PolicyDocument};
+
+use super::sensitivity::classification;
+use super::{InvalidField, Operations, joined, parse_field};
+use crate::control::policy::{
+    self, Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyProposal, PolicyQuery,
+    PolicyText, PolicyUsed, PolicyVersion, Ruling, RulingReason, SiteAccess,
+};
+use crate::member::rfc3339;
+
+/// Beyond this, the diff is correct but not minimal.
+const DIFF_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(200);
+
+fn document_named(name: &str) -> Result<PolicyDocument, InvalidField> {
+    let known = || joined(PolicyDocument::all().map(PolicyDocument::name), ", ");
+    name.trim().parse().map_err(|_| InvalidField::new("name", format!("unknown document {name}; use {}", known())))
+}
+
+pub(super) fn site_named(site: Option<&str>) -> Result<Option<SiteId>, InvalidField> {
+    site.map(|site| parse_field("site", site)).transpose()
+}
+
+fn diff(before: &str, after: &str) -> String {
+    let lines = TextDiff::configure().timeout(DIFF_TIME_MAX).diff_lines(before, after);
+    lines.unified_diff().missing_newline_hint(false).to_string()
+}
+
+pub fn policies_used(versions: &[DocumentVersion]) -> Vec<PolicyUsed> {
+    let used = |it: &DocumentVersion| {
+        Some(PolicyUsed { name: PolicyDocument::from_repr(it.document_type)?.name().into(), version: it.version })
+    };
+    versions.iter().filter_map(used).collect()
+}
+
+fn outcome(change: &Change) -> PolicyOutcome {
+    let (state, approvals_missing) = match change.proposal.map(|(_, standing)| standing) {
+        None => ("valid", 0),
+        Some(Standing::Proposed { approvals_missing }) => ("proposed", approvals_missing),
+        Some(Standing::InForce) => ("in-force", 0),
+        Some(Standing::Withdrawn) => ("withdrawn", 0),
+    };
+    PolicyOutcome {
+        name: change.document.name().into(),
+        state: state.into(),
+        id: change.proposal.map(|(id, _)| short_id(&id)),
+        version: change.replaces + 1,
+        approvals_missing,
+        diff: diff(&change.before, &change.after),
+    }
+}
+
+fn ruling(decision: Decision) -> Ruling {
+    let allowed = decision.is_allowed();
+    let reasons = match decision {
+        Decision::Allow { basis } => Vec::from_iter(basis.into_iter().map(|it| RulingReason {
+            code: it.kind.to_string(),
+            level: Some(it.level.to_string()),
+            rule: Some(it.rule.into()),
+            consents: it.consents.iter().map(ToString::to_string).collect(),
+        })),
+        Decision::Deny { reasons } => Vec::from_iter(reasons.into_iter().map(|it| RulingReason {
+            code: it.code.to_string(),
+            level: it.level.map(|level| level.to_string()),
+            rule: it.rule.map(Into::into),
+            consents: Vec::new(),
+        })),
+    };
+    Ruling { allowed, reasons }
+}
+
+impl Operations {
+    /// It parses rules, so it may block.
+    pub fn policies(&self) -> anyhow::Result<PolicyOverview> {
+        let (base, caller, mut documents) = (&self.site.base, self.caller(""), Vec::new());
+        for document in PolicyDocument::all() {
+            let sites = base.config.sites.iter().map(|site| &site.id).filter(|site| caller.may_see(site.as_str()));
+            for site in sites.take(if document == PolicyDocument::SiteRules { usize::MAX } else { 1 }) {
+                documents.push(self.document_shown(document, site)?);
+            }
+        }
+        let proposals = base.documents.proposals()?;
+        Ok(PolicyOverview {
+            is_active: base.ledger.has_protocol_2()?,
+            is_core: base.ledger.is_core()?,
+            has_local_rules: base.policy.has_local_rules(),
+            documents,
+            proposals: proposals
+                .iter()
+                .filter_map(|it| self.proposal_shown(it).transpose())
+                .collect::<Result<_, _>>()?,
+        })
+    }
+
+    fn node_names(&self, nodes: &[NodeId]) -> Vec<String> {
+        nodes.iter().map(|node| self.site.base.ledger.node_name(node)).collect()
+    }
+
+    /// Why this node could not use a version or proposal.
+    fn fault_of(&self, name: PolicyDocument, document: &Document) -> Option<String> {
+        let text = self.site.base.documents.text(document).map_err(|error| error.to_string());
+        text.and_then(|text| name.validate(&text)).err()
+    }
+
+    fn document_shown(&self, name: PolicyDocument, site: &SiteId) -> anyhow::Result<policy::PolicyDocument> {
+        let (base, subject) = (&self.site.base, name.subject(site));
+        let in_force = base.documents.in_force(&subject)?;
+        let version = |it: Document| PolicyVersion {
+            version: it.number(),
+            published: rfc3339(it.time.0),
+            proposed_by: base.ledger.node_name(&it.proposer),
+            approved_by: self.node_names(&it.approvals),
+            note: it.header.note,
+        };
+        Ok(policy::PolicyDocument {
+            name: name.name().into(),
+            site: (name == PolicyDocument::SiteRules).then(|| site.to_string()),
+            version: in_force.as_ref().map_or(0, Document::number),
+            fault: in_force.filter(|_| base.policy.in_force(site).is_err()).and_then(|it| self.fault_of(name, &it)),
+            versions: base.documents.versions(&subject)?.into_iter().map(version).collect(),
+        })
+    }
+
+    fn proposal_shown(&self, proposal: &Document) -> anyhow::Result<Option<PolicyProposal>> {
+        let Some(change) = self.site.access.policies.change_of(proposal) else { return Ok(None) };
+        let ledger = &self.site.base.ledger;
+        Ok(Some(PolicyProposal {
+            id: short_id(&proposal.id),
+            name: change.document.name().into(),
+            replaces: change.replaces,
+            proposed: rfc3339(proposal.time.0),
+            proposed_by: ledger.node_name(&proposal.proposer),
+            note: proposal.header.note.clone(),
+            approved_by: self.node_names(&proposal.approvals),
+            approvals_missing: self.site.base.documents.approvals_missing(proposal)?,
+            is_approved_here: proposal.approvals.contains(&ledger.node()),
+            is_own: proposal.proposer == ledger.node(),
+            diff: diff(&change.before, &change.after),
+            fault: self.fault_of(change.document, proposal),
+        }))
+    }
+
+    pub fn policy_text(&self, query: &PolicyQuery) -> anyhow::Result<PolicyText> {
+        let (editor, document) = (&self.site.access.policies, document_named(&query.name)?);
+        let subject = self.answer(editor.subject(&self.caller(""), document, site_named(query.site.as_deref())?))?;
+        let in_force = self.site.base.documents.in_force(&subject)?.as_ref().map_or(0, Document::number);
+        let version = query.version.unwrap_or(in_force);
+        let text = self.answer(editor.text(document, &subject, version))?;
+        let before = version.checked_sub(1).and_then(|before| editor.text(document, &subject, before).ok());
+        Ok(PolicyText { name: document.name().into(), version, diff: before.map(|before| diff(&before, &text)), text })
+    }
+
+    pub async fn propose_policy(&self, user: &str, call: PolicyDraft) -> anyhow::Result<PolicyOutcome> {
+        let PolicyDraft { name, site, text, note, replaces, dry_run } = call;
+        let draft =
+            Draft { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
+        let (editor, caller) = (&self.site.access.policies, self.caller(user));
+        let change = if dry_run { editor.check(&caller, &draft) } else { editor.propose(&caller, &draft).await };
+        Ok(outcome(&self.answer(change)?))
+    }
+
+    pub async fn approve_policy(&self, user: &str, id: &str) -> anyhow::Result<PolicyOutcome> {
+        Ok(outcome(&self.answer(self.site.access.policies.approve(&self.caller(user), id).await)?))
+    }
+
+    pub async fn withdraw_policy(&self, user: &str, id: &str) -> anyhow::Result<PolicyOutcome> {
+        Ok(outcome(&self.answer(self.site.access.policies.withdraw(&self.caller(user), id).await)?))
+    }
+
+    pub async fn explain(&self, user: &str, query: ExplanationQuery) -> anyhow::Result<Explanation> {
+        let asking = SupposedUser {
+            role: query.role.map_or(Ok(Role::Physician), |role| parse_field("role", &role))?,
+            title: query.title.map(|title| parse_field("title", &title)).transpose()?,
+            purpose: query.purpose.map_or(Ok(Purpose::Treatment), |purpose| parse_field("purpose", &purpose))?,
+        };
+        let (access, caller) = (&self.site.access, self.caller(user));
+        let study = self.answer(access.sensitivity.own_study(&caller, &query.study))?;
+        let explained = self.answer(access.offers.explain(&caller, &study, asking).await)?;
+        let sites = explained.sites.into_iter().map(|it| SiteAccess {
+            site_name: self.site_name(&it.site),
+            site: it.site.to_string(),
+            ordinary: ruling(it.ordinary),
+            with_encounter: ruling(it.with_encounter),
+            with_break_glass: ruling(it.with_break_glass),
+        });
+        Ok(Explanation {
+            classification: classification(self.site.base.classifier.classify(&study)?),
+            study: study.description.study,
+            has_identity_conflict: explained.has_identity_conflict,
+            policies: policies_used(&explained.versions),
+            sites: sites.collect(),
+        })
+    }
+
+    /// The status warnings about the policy and about break-glass reviews.
+    pub fn access_warnings(&self) -> anyhow::Result<Vec<String>> {
+        let base = &self.site.base;
+        let faults = base.config.sites.iter().filter_map(|site| base.policy.in_force(&site.id).err());
+        let mut warnings: Vec<String> = faults.map(|error| format!("{error}; see `tessera policy list`")).collect();
+        warnings.dedup();
+        let (cases, now) = (base.cases.unreviewed()?, base.clock.now());
+        let overdue = cases.iter().filter(|case| case.is_overdue(now)).count();
+        warnings.extend((!cases.is_empty()).then(|| {
+            format!(
+                "{} break-glass cases await review, {overdue} of them for more than 72 hours; see `tessera break-glass \
+                 list` or the console",
+                cases.len()
+            )
+        }));
+        Ok(warnings)
+    }
+}

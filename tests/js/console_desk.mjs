@@ -1,0 +1,200 @@
+// Makes changes in the console: `node console_desk.mjs WALK URL PASSWORD FILE_DIR SCREENSHOT_DIR`. The user is named WALK.
+//
+// tests/tests/system/browser/desk.rs prepares the node and the files. Any page error or outside request fails the walk.
+
+import assert from 'node:assert/strict';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+const WAIT_MS = 30_000;
+const DESKTOP = { width: 1280, height: 800 };
+const PHONE = { width: 390, height: 800 };
+
+const [walk, url, password, files, shots] = process.argv.slice(2);
+assert(shots, 'usage: node console_desk.mjs WALK URL PASSWORD FILE_DIR SCREENSHOT_DIR');
+const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
+const { chromium } = createRequire(join(cache, 'playwright/package.json'))('playwright-core');
+
+const browser = await chromium.launch({
+  executablePath: '/usr/bin/chromium',
+  args: [
+    '--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
+    '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
+  ],
+});
+const context = await browser.newContext({ viewport: DESKTOP, locale: 'zh-CN', timezoneId: 'Asia/Shanghai' });
+context.setDefaultTimeout(WAIT_MS);
+const page = await context.newPage();
+
+const faults = [];
+context.on('weberror', error => faults.push(`page error: ${error.error()}`));
+context.on('console', message => {
+  if (message.text().includes('Content Security Policy')) faults.push(message.text());
+});
+context.on('request', request => {
+  const { protocol, origin } = new URL(request.url());
+  if (protocol !== 'data:' && origin !== new URL(url).origin) faults.push(`outside request: ${request.url()}`);
+});
+
+const button = (name, within = page) => within.getByRole('button', { name, exact: true });
+const field = name => page.getByLabel(name, { exact: true }).filter({ visible: true });
+const see = text => page.getByText(text).filter({ visible: true }).first().waitFor();
+const row = text => page.getByRole('row').filter({ hasText: text });
+const open = id => page.goto(`${url}#/${id}`);
+
+async function signIn() {
+  await field(/^(User name|用户名)$/).fill(walk);
+  await field(/^(Password|密码)$/).fill(password);
+  await button(/^(Sign in|登录)$/).click();
+  await page.getByRole('navigation').waitFor();
+}
+
+/** Takes screenshots at both widths. */
+async function capture(name) {
+  const shoot = suffix => page.screenshot({ path: join(shots, `${name}${suffix}.png`), fullPage: true, animations: 'disabled' });
+  await shoot('');
+  await page.setViewportSize(PHONE);
+  await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
+  await shoot('-phone');
+  await page.setViewportSize(DESKTOP);
+}
+
+async function choose(label, option) {
+  await field(label).click();
+  await page.locator('.ant-select-item-option').filter({ visible: true }).getByText(option, { exact: true }).click();
+  await page.locator('.ant-select-dropdown').filter({ visible: true }).waitFor({ state: 'hidden' });
+}
+
+async function chooseFile(file) {
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(/选择文件|^Choose .* file$/).click()]);
+  await chooser.setFiles(typeof file === 'string' ? join(files, file) : file);
+}
+
+async function correctTheOptions() {
+  await chooseFile('his.csv');
+  await see('请指定患者号列');
+  assert(await button('导入').isDisabled());
+  await capture('crosswalk-columns-zh');
+  await choose('编号', '患者号');
+  await field('默认护照签发国').fill('1');
+  await button('更新预览').click();
+  await page.locator('.ant-form-item-has-error').getByText('请输入三位字母代码').waitFor();
+  await field('默认护照签发国').fill('CHN');
+  await button('更新预览').click();
+  await row('无法识别性别').getByText('5', { exact: true }).waitFor();
+  await row('张试一').getByText('1950-01-01').waitFor();
+  await capture('crosswalk-preview-zh');
+  const [report] = await Promise.all([page.waitForEvent('download'), button('导出 CSV').click()]);
+  assert.match(readFileSync(await report.path(), 'utf8'), /^6,"未接受","证件号码","号码已变为科学计数法/m);
+}
+
+async function crosswalk() {
+  await open('crosswalk');
+  await correctTheOptions();
+  await button('English').click();
+  await row('Contradicts the images').getByText('3', { exact: true }).waitFor();
+  await capture('crosswalk-preview-en');
+
+  // The file, its options and its preview outlast an oversized file, a network fault and the end of the session.
+  await chooseFile({ name: 'large.csv', mimeType: 'text/csv', buffer: Buffer.alloc((16 << 20) + 1) });
+  await see('The file is too large');
+  await page.route('**/api/v1/crosswalk?*', route => route.abort(), { times: 1 });
+  await button('Load').click();
+  await see('Cannot reach the server');
+  await context.clearCookies();
+  await button('Load').click();
+  await see('Your session has ended');
+  await signIn();
+  await button('Load').click();
+  await see('Loaded. New rows: 3. Refused rows: 2.');
+  await capture('crosswalk-result-en');
+
+  await chooseFile('sheets.xlsx');
+  await see('Several sheets have patient data');
+  await choose('Sheet', '住院');
+  await button('Update the preview').click();
+  await see('Preview: nothing has changed yet');
+  await page.getByRole('checkbox').check();
+  assert(await button('Remove').isDisabled(), 'changed options need a new preview');
+  await button('Update the preview').click();
+  await button('Remove').click();
+  await button('Confirm').click();
+  await see('Removed rows: 3.');
+  await page.getByRole('checkbox').uncheck();
+  await button('Update the preview').click();
+  await button('Load').click();
+  await see('Loaded. New rows: 3. Refused rows: 0.');
+}
+
+async function confirm(reason, submit = '确认') {
+  await field('原因').fill(reason);
+  await button(submit, page.getByRole('dialog')).click();
+  await page.getByRole('dialog').waitFor({ state: 'hidden' });
+}
+
+async function identity() {
+  await open('identity');
+  await row('2.25.4').first().waitFor();
+  await capture('identity-zh');
+  await button('转至其他患者', row('2.25.4').first()).click();
+  await field('正确的患者号').fill('0012345');
+  await field('原因').fill('登记时选错患者');
+  await button('确认').click();
+  await see('患者信息与目标患者不符');
+  await field('正确的患者号').fill('0012348');
+  await confirm('登记时选错患者');
+
+  await button('更正患者信息', row('2.25.3').first()).click();
+  await choose('性别', '女');
+  await field('出生日期').fill('1962-02-30');
+  await field('原因').fill('性别录入错误');
+  await button('确认').click();
+  await page.locator('.ant-form-item-has-error').getByText('请按 YYYY-MM-DD').waitFor();
+  await capture('identity-error-zh');
+  await field('出生日期').clear();
+  await confirm('性别录入错误');
+  await row('2.25.3').first().waitFor({ state: 'hidden' });
+
+  await button('确认为同一人', page.locator('.ant-card').filter({ hasText: '2.25.2' }).first()).click();
+  await confirm('已核对身份证');
+  await see('没有待核对的患者身份');
+  await capture('identity-done-zh');
+  await page.getByRole('tab', { name: '处理记录' }).click();
+  for (const reason of ['登记时选错患者', '性别录入错误', '已核对身份证']) await see(reason);
+  await capture('identity-decisions-zh');
+}
+
+async function administration() {
+  await open('quarantine');
+  await row('张试一').getByRole('checkbox').check();
+  await capture('quarantine-zh');
+  await button('放行入库').click();
+  await confirm('CT9 是本院设备', '放行入库');
+  await see('已放行 1 个');
+  await row('李试二').getByRole('checkbox').check();
+  await button('丢弃').click();
+  await confirm('测试图像', '丢弃');
+  await see('已丢弃 1 个');
+
+  await open('members');
+  await button('批准').waitFor();
+  await capture('members-zh');
+  await button('批准').click();
+  await button('确认').click();
+  await row('hospital-d').getByText('已移除').waitFor();
+}
+
+mkdirSync(shots, { recursive: true });
+try {
+  await page.goto(url);
+  await signIn();
+  await { crosswalk, identity, administration }[walk]();
+} catch (error) {
+  faults.push(error.stack);
+  await page.screenshot({ path: join(shots, `failed-${walk}.png`), fullPage: true });
+}
+await browser.close();
+for (const fault of new Set(faults)) console.error(fault);
+process.exitCode = faults.length ? 1 : 0;

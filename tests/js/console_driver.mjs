@@ -1,0 +1,125 @@
+// Drives the console in Chromium for the walks.
+//
+// A walk fails on any page error, content security policy violation or outside request. Every wait is for a page event.
+
+import { mkdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+const WAIT_MS = 30_000;
+const DESKTOP = { width: 1280, height: 800 };
+const PHONE = { width: 390, height: 800 };
+
+export const button = (page, name) => page.getByRole('button', { name, exact: true });
+export const field = (page, name) => page.getByLabel(name, { exact: true }).filter({ visible: true });
+export const see = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
+export const go = (page, name) => page.getByRole('navigation').getByRole('link', { name }).click();
+
+export async function enterCredentials(page, name, password) {
+  await field(page, /^(User name|用户名)$/).fill(name);
+  await field(page, /^(Password|密码)$/).fill(password);
+  await button(page, /^(Sign in|登录)$/).click();
+  await page.getByRole('navigation').waitFor();
+}
+
+export async function search(page, text) {
+  await page.getByRole('searchbox').fill(text);
+  await page.getByRole('searchbox').press('Enter');
+}
+
+export async function choose(page, label, option) {
+  await field(page, label).last().click();
+  await page.locator('.ant-select-item-option').filter({ hasText: option, visible: true }).click();
+}
+
+/** Clicks, and returns the text of the file that is saved. */
+export async function downloaded(page, control) {
+  const [file] = await Promise.all([page.waitForEvent('download'), control.click()]);
+  return readFileSync(await file.path(), 'utf8');
+}
+
+export function launchBrowser() {
+  const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
+  const { chromium } = createRequire(join(cache, 'playwright/package.json'))('playwright-core');
+  return chromium.launch({
+    executablePath: '/usr/bin/chromium',
+    args: [
+      '--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
+      '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
+    ],
+  });
+}
+
+/** `shots` is the folder for screenshots. No address may contain one of the `patients`' IDs. */
+export async function startDriver(shots, patients) {
+  const faults = [];
+  const browser = await launchBrowser();
+  mkdirSync(shots, { recursive: true });
+
+  function watch(context, origin) {
+    context.on('weberror', error => faults.push(`page error: ${error.error()}`));
+    context.on('console', message => {
+      if (message.text().includes('Content Security Policy')) faults.push(message.text());
+    });
+    context.on('request', request => {
+      const url = new URL(request.url());
+      if (url.protocol !== 'data:' && url.origin !== origin) faults.push(`outside request: ${url}`);
+      if (patients.some(id => url.href.includes(id))) faults.push(`patient ID in an address: ${url.pathname}`);
+    });
+  }
+
+  async function signIn({ url, name, password }, locale) {
+    const context = await browser.newContext({ viewport: DESKTOP, locale, timezoneId: 'Asia/Shanghai' });
+    context.setDefaultTimeout(WAIT_MS);
+    watch(context, new URL(url).origin);
+    const page = await context.newPage();
+    await page.goto(url);
+    await enterCredentials(page, name, password);
+    return page;
+  }
+
+  /** Takes screenshots at both widths, and fails if the page is wider than a phone. */
+  async function capture(page, name) {
+    await page.screenshot({ path: join(shots, `${name}.png`) });
+    await page.setViewportSize(PHONE);
+    await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
+    await page.screenshot({ path: join(shots, `${name}-phone.png`) });
+    await page.setViewportSize(DESKTOP);
+  }
+
+  /** Clicks, and waits until the viewer shows that many viewports under a watermark. Returns to the console. */
+  async function openViewer(page, control, name, viewports = 1) {
+    const context = page.context();
+    const frame = context.waitForEvent('response', answer => answer.url().includes('/frames/') && answer.ok());
+    await Promise.all([control.click(), frame]);
+    const viewer = context.pages().find(it => it.url().includes('/viewer?'));
+    await viewer.locator('#tessera-watermark').getByText('doctor').first().waitFor();
+    await viewer.locator('canvas.cornerstone-canvas').nth(viewports - 1).waitFor();
+    await viewer.screenshot({ path: join(shots, `${name}.png`) });
+    const address = new URL(viewer.url());
+    await (viewer === page ? page.goto(address.origin) : viewer.close());
+    return address;
+  }
+
+  /** Runs each walk with browser contexts of its own, and sets the exit code. */
+  async function run(walks) {
+    for (const walk of walks) {
+      try {
+        await walk();
+        console.log(`ok ${walk.name}`);
+      } catch (error) {
+        faults.push(`${walk.name}: ${error.stack}`);
+        for (const [index, context] of browser.contexts().entries()) {
+          await context.pages().at(-1)?.screenshot({ path: join(shots, `failed-${walk.name}-${index}.png`) });
+        }
+      }
+      for (const context of browser.contexts()) await context.close();
+    }
+    await browser.close();
+    for (const fault of new Set(faults)) console.error(fault);
+    process.exitCode = faults.length ? 1 : 0;
+  }
+
+  return { signIn, capture, openViewer, run };
+}

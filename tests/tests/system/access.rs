@@ -1,0 +1,226 @@
+//! Policies, encounters, sensitive studies and break-glass on real nodes, with real transfers.
+
+use serde_json::{Value, json};
+use tessera_tests::{
+    A, ALLIANCE, B, C, Client, Federation, Node, REGULATOR, Role, Seat, WORK_DEADLINE, objects, wait_until,
+};
+
+const PAIR: [Seat; 2] = [ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)];
+const PATIENT: &str = "hospital:SITEA/P1";
+const STUDY: &str = "2.25.1";
+const PASSWORD: &str = "长城 correct horse";
+
+fn send_study(federation: &Federation, study: &str, patient_id: &str) {
+    let object = json!({"StudyInstanceUID": study, "PatientID": patient_id, "IssuerOfPatientID": "SITEA",
+        "PatientName": "测试^一", "Modality": "CT", "StudyDescription": "胎儿 MR"});
+    federation.nodes[A].send(&[&objects(&federation.scratch.folder(study), &[object])[0].file]);
+}
+
+fn pair_with_study() -> Federation {
+    let federation = Federation::found(&PAIR, &[]);
+    send_study(&federation, STUDY, "P1");
+    federation.settle();
+    federation
+}
+
+fn physician(node: &Node, name: &str) -> Client {
+    Client::new_user(node, name, &["--role", "physician"])
+}
+
+fn fetch(user: &Client) -> u16 {
+    let request = json!({"study": STUDY, "patient": PATIENT, "purpose": "treatment", "holder": "hospital-a"});
+    user.post("/api/v1/fetches", &request).status
+}
+
+fn can_view(user: &Client, study: &str) -> bool {
+    user.get(&format!("/dicom-web/studies/{study}/metadata")).status == 200
+}
+
+fn rows(user: &Client) -> Vec<Value> {
+    user.post("/api/v1/patients/history", &json!({"patient": PATIENT})).json()["studies"]
+        .as_array()
+        .expect("rows")
+        .clone()
+}
+
+#[test]
+fn an_encounter_opens_a_study_to_its_clinician_once_the_federation_approves() {
+    let federation = pair_with_study();
+    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    let (li, wang) = (physician(requester, "li"), physician(requester, "wang"));
+    let open = ["encounter", "open", "--id", PATIENT, "--clinician", "li"];
+    requester.run(&open).success().says("no patient notice");
+
+    let proposed =
+        requester.run(&["policy", "set", "--encounter-access", "true"]).success().says("+encounter_access = true");
+    let id = proposed.stdout.split_whitespace().last().expect("an ID").to_owned();
+    federation.settle();
+    holder.run(&["policy", "diff", &id]).success().says("-encounter_access = false");
+    holder.run(&["policy", "approve", &id]).success().says("version 1 is in force");
+    federation.settle();
+    assert_eq!(fetch(&li), 403, "no notice is recorded");
+    let encounter =
+        li.post("/api/v1/encounters", &json!({"patient": PATIENT, "notice_given": true})).json()["id"].clone();
+    assert_eq!([fetch(&wang), fetch(&li)], [403, 204]);
+    assert_eq!([can_view(&li, STUDY), can_view(&wang, STUDY)], [true, false]);
+
+    let token = requester.run(&["token", "add", "his"]).success().stdout;
+    let program = Client::anonymous(requester).with_header(&format!("Authorization: Bearer {}", token.trim()));
+    let prefetch = |patient: &str, encounter: &Value| {
+        let request = json!({"study": STUDY, "patient": patient, "purpose": "treatment", "refresh": true, "encounter": encounter});
+        program.post("/api/v1/fetches", &request)
+    };
+    assert_eq!(prefetch(PATIENT, &Value::Null).code(), "policy.lookup_denied");
+    assert_eq!(prefetch("hospital:SITEA/P2", &encounter).code(), "encounter.other_patient");
+    assert_eq!((prefetch(PATIENT, &encounter).status, can_view(&program, STUDY)), (204, false));
+
+    let officer = Client::new_user(holder, "officer", &["--role", "privacy-officer"]);
+    let disclosed = &officer.post("/api/v1/disclosures/search", &json!({})).json()["items"][0];
+    assert_eq!(
+        [&disclosed["user"], &disclosed["basis"], &disclosed["rules"][0]],
+        ["li", "encounter", "federation/active-encounter"]
+    );
+    assert_eq!(disclosed["policies"][4], json!({"name": "access-settings", "version": 1}));
+    holder
+        .run(&["policy", "explain", STUDY])
+        .success()
+        .says("in an encounter  allowed: encounter (federation rule active-encounter)");
+
+    requester.run(&["encounter", "close", encounter.as_str().expect("an ID")]).success();
+    assert_eq!((can_view(&li, STUDY), fetch(&li)), (false, 403));
+    requester.run(&[&open[..], &["--notice-given"]].concat()).success();
+    assert_eq!(fetch(&li), 204);
+    holder.run(&["consent", "opt-out", "--id", PATIENT]).success().says("certified");
+    federation.settle();
+    assert_eq!((can_view(&li, STUDY), fetch(&li)), (false, 403));
+}
+
+#[test]
+fn a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restart() {
+    let federation = pair_with_study();
+    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    federation.allow(A, B, PATIENT);
+    let li = physician(requester, "li");
+    let text = "// 仅限主治医师\n@id(\"rest\") permit (principal, action, resource);\n\
+                @id(\"needs-title\") forbid (principal, action, resource)\n\tunless { principal has title };\n";
+    let windows = text.replace('\n', "\r\n");
+    let utf16: Vec<u8> = format!("\u{feff}{windows}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let propose = |bytes: &[u8]| {
+        let file = federation.scratch.file("rules.cedar", bytes);
+        holder.run(&["policy", "propose", "site-rules", &file.display().to_string()])
+    };
+    propose(text.replace("principal has title }", "principal.titel == \"chief\" }").as_bytes())
+        .exits_with(1)
+        .says("line 4");
+    propose(b"PK\x03\x04\0\0").exits_with(1).says("not a plain text file");
+    propose(text.as_bytes()).success().says("site-rules version 1 is in force");
+    let shown = holder.run(&["policy", "show", "site-rules"]).success().stdout;
+    for saved in
+        [format!("\u{feff}{windows}").as_bytes(), &encoding_rs::GBK.encode(&windows).0, &utf16, shown.as_bytes()]
+    {
+        propose(saved).exits_with(1).says("the same as the version in force");
+    }
+    assert_eq!(fetch(&li), 403);
+    requester.run(&["user", "set", "li", "--title", "attending"]).success();
+    assert_eq!(fetch(&li), 204);
+}
+
+#[test]
+fn a_hidden_study_leaves_other_sites_and_opens_only_by_a_consent_that_names_it() {
+    let federation = pair_with_study();
+    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    federation.allow(A, B, PATIENT);
+    let (li, own) = (physician(requester, "li"), physician(holder, "own"));
+    assert_eq!(fetch(&li), 204);
+
+    let rule = ["sensitive", "add-rule", "产科", "--description", "早孕，胎儿", "--visibility", "existence-only"];
+    holder.run(&rule).success().says("早孕, 胎儿");
+    wait_until("a restricted row", WORK_DEADLINE, || rows(&li).iter().any(|row| row["study_uid"] == "").then_some(()));
+    assert!(!can_view(&li, STUDY), "the erasure closes the copy");
+    let ask = json!({"patient": PATIENT, "holder": "hospital-a", "purpose": "treatment"});
+    assert_eq!(li.post("/api/v1/patients/restricted-studies", &ask).json()[0]["description"], "胎儿 MR");
+    assert_eq!((fetch(&li), can_view(&li, STUDY)), (204, true));
+    assert_eq!(rows(&li)[0]["study_uid"], STUDY);
+    assert_eq!(li.get(&format!("/dicom-web/studies/{STUDY}/metadata?patient={PATIENT}")).status, 200);
+
+    holder.run(&["sensitive", "set", STUDY, "--visibility", "hidden", "--reason", "患者要求"]).success();
+    federation.settle();
+    assert_eq!((rows(&li), can_view(&li, STUDY), fetch(&li)), (vec![], false, 404));
+    assert_eq!((&rows(&own)[0]["visibility"], can_view(&own, STUDY)), (&json!("hidden"), true));
+    holder
+        .run(&["consent", "grant", "--id", PATIENT, "--to-site", "hospital-b", "--study", STUDY, "--form", "F-7"])
+        .success();
+    federation.settle();
+    assert_eq!((fetch(&li), can_view(&li, STUDY), rows(&li).len()), (204, true, 1));
+    holder.run(&["consent", "opt-out", "--id", PATIENT, "--site", "hospital-b"]).success();
+    federation.settle();
+    assert_eq!((can_view(&li, STUDY), rows(&li)), (false, vec![]));
+}
+
+#[test]
+fn a_rebuilt_archive_keeps_its_sensitivity_rules_and_overrides() {
+    let mut federation = pair_with_study();
+    let holder = &mut federation.nodes[A];
+    holder.run(&["sensitive", "add-rule", "产科", "--description", "胎儿", "--visibility", "existence-only"]).success();
+    holder.run(&["sensitive", "set", STUDY, "--visibility", "hidden", "--reason", "患者要求"]).success();
+    holder.kill();
+    std::fs::remove_dir_all(holder.directory.join("archive/db")).expect("removed");
+    holder.run(&["rebuild-archive"]).success().says("Recovered the sensitivity rules");
+    holder.start();
+    holder.run(&["sensitive", "rules"]).success().says("产科");
+    let explain = ["policy", "explain", STUDY];
+    wait_until("the study in the catalogue", WORK_DEADLINE, || (holder.run(&explain).code == Some(0)).then_some(()));
+    holder.run(&explain).says("hidden");
+}
+
+#[test]
+fn break_glass_works_without_the_core_and_reaches_the_regulator_afterwards() {
+    let clinics = [Seat::new("hospital-a", "SITEA", Role::Member), PAIR[B], ALLIANCE[C], ALLIANCE[REGULATOR]];
+    let mut federation = Federation::found(&clinics, &["--freshness-limit-ms", "3000"]);
+    federation.nodes[C].kill();
+    send_study(&federation, STUDY, "P1");
+    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    let (li, wang) = (physician(requester, "li"), physician(requester, "wang"));
+    let admin = Client::new_user(requester, "admin", &["--role", "administrator"]);
+    admin.post("/api/v1/users", &json!({"name": "nurse", "roles": ["nurse"], "password": PASSWORD})).json();
+    holder.await_status("a stale ledger", |status| status["freshness_ms"].as_u64() > Some(3_000));
+
+    let request = |proof: Value| {
+        let mut body = json!({"patient": PATIENT, "holder": "hospital-a", "reason": "车祸昏迷，疑似颅内出血"});
+        body.as_object_mut().expect("an object").extend(proof.as_object().expect("an object").clone());
+        li.post("/api/v1/break-glass", &body)
+    };
+    let person = |name: &str, password: &str| json!({"second_person": {"name": name, "password": password}});
+    for (proof, expected) in [
+        (json!({}), "request.invalid_field"),
+        (json!({"code": "123456"}), "break_glass.no_authenticator"),
+        (person("nurse", "wrong"), "break_glass.wrong_second_person"),
+        (person("LI", PASSWORD), "break_glass.invalid_second_person"),
+    ] {
+        assert_eq!(request(proof).code(), expected);
+    }
+    let case = request(person("nurse", PASSWORD)).json();
+    assert_eq!([&case["state"], &case["studies"][0]["patient_name"]], ["answered", "测试^一"]);
+    let id = case["id"].as_str().expect("an ID");
+    let fetch =
+        |user: &Client| user.post(&format!("/api/v1/break-glass/{id}/fetches"), &json!({"study": STUDY})).status;
+    assert_eq!([fetch(&wang), fetch(&li)], [404, 204]);
+    assert_eq!([can_view(&li, STUDY), can_view(&wang, STUDY)], [true, false]);
+    holder.run(&["status"]).success().says("1 break-glass cases await review");
+    holder.run(&["break-glass", "list"]).success().says("车祸昏迷").says("confirmed by nurse");
+    holder.run(&["break-glass", "review", id, "--justified"]).success();
+    requester.run(&["break-glass", "review", id, "--unjustified", "--note", "test"]).success();
+    assert!(!can_view(&li, STUDY));
+
+    federation.nodes[C].start();
+    federation.settle();
+    let regulator = Client::new_user(&federation.nodes[3], "regulator", &["--role", "regulator"]);
+    let figures = wait_until("the regulator's figures", WORK_DEADLINE, || {
+        let figures = regulator.get("/api/v1/statistics").json();
+        (figures["break_glass"][0]["reviewed"] == 1 && figures["break_glass"][0]["cases"] == 1).then_some(figures)
+    });
+    assert_eq!(
+        (&figures["disclosures"][0]["basis"], &figures["disclosures"][0]["count"]),
+        (&json!("break-glass"), &json!(1))
+    );
+}
