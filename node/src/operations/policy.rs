@@ -162,6 +162,12 @@ impl Operations {
         let PolicyDraft { name, site, text, note, replaces, dry_run } = call;
         let draft =
             Draft { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
+        // A failed export leaves an empty file, which must not reset the settings.
+        if draft.document == PolicyDocument::AccessSettings && draft.text.trim().is_empty() {
+            return Err(
+                InvalidField::new("text", "the settings are empty; write at least one `key = value` line").into()
+            );
+        }
         let (editor, caller) = (&self.site.access.policies, self.caller(user));
         let change = if dry_run { editor.check(&caller, &draft) } else { editor.propose(&caller, &draft).await };
         Ok(outcome(&self.answer(change)?))

@@ -11,8 +11,9 @@ use crate::control::sensitivity::{
 use crate::sensitivity_copy;
 
 fn class(visibility: &str, marks: &[String]) -> Result<Class, InvalidField> {
-    let marks = marks.iter().map(|mark| parse_field("marks", mark)).collect::<Result<_, _>>()?;
-    Ok(Class { visibility: parse_field("visibility", visibility)?, marks })
+    let marks =
+        entries(marks).iter().map(|mark| parse_field("marks", &mark.to_lowercase())).collect::<Result<_, _>>()?;
+    Ok(Class { visibility: parse_field("visibility", &visibility.to_lowercase())?, marks })
 }
 
 pub(super) fn mark_names(class: &Class) -> Vec<String> {

@@ -113,6 +113,8 @@ fn a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restar
         .exits_with(1)
         .says("line 4");
     propose(b"PK\x03\x04\0\0").exits_with(1).says("not a plain text file");
+    let empty = federation.scratch.file("settings.toml", "\u{feff}\r\n").display().to_string();
+    holder.run(&["policy", "propose", "access-settings", &empty]).exits_with(1).says("the settings are empty");
     propose(text.as_bytes()).success().says("site-rules version 1 is in force");
     let shown = holder.run(&["policy", "show", "site-rules"]).success().stdout;
     for saved in
@@ -162,7 +164,8 @@ fn a_rebuilt_archive_keeps_its_sensitivity_rules_and_overrides() {
     let mut federation = pair_with_study();
     let holder = &mut federation.nodes[A];
     holder.run(&["sensitive", "add-rule", "产科", "--description", "胎儿", "--visibility", "existence-only"]).success();
-    holder.run(&["sensitive", "set", STUDY, "--visibility", "hidden", "--reason", "患者要求"]).success();
+    let set = ["sensitive", "set", STUDY, "--visibility", "Hidden", "--mark", "HIV，genetics", "--reason", "患者要求"];
+    holder.run(&set).success().says("hiv").says("genetics");
     holder.kill();
     std::fs::remove_dir_all(holder.directory.join("archive/db")).expect("removed");
     holder.run(&["rebuild-archive"]).success().says("Recovered the sensitivity rules");

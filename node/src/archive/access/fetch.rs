@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use tessera_site::catalogue::copies;
 use tessera_site::features::audit::Action;
 
 use super::presence::Presence;
@@ -67,14 +66,14 @@ impl Access {
         refresh: bool,
     ) -> Result<Option<FetchDone>, AccessError> {
         let guard = self.archive.catalogue().lock_study(study).await;
-        if !refresh {
-            match self.presence(study, context).await {
+        let has_outdated_copy = refresh
+            || match self.presence(study, context).await {
                 Ok(Presence::Open(_)) => return Ok(None),
+                Ok(Presence::Absent) => false,
                 // No record lists the old copy of a study that its holder has since concealed, so the holder decides.
-                Ok(_) | Err(AccessError::OtherPatient) => {}
+                Ok(Presence::Closed(_)) | Err(AccessError::OtherPatient) => true,
                 Err(error) => return Err(error),
-            }
-        }
+            };
         let _slot = self.fetch_slots.acquire().await.map_err(|closed| AccessError::Internal(closed.to_string()))?;
         let call = FetchCall {
             study: study.to_owned(),
@@ -84,9 +83,8 @@ impl Access {
             holder: context.holder.clone(),
             to: None,
         };
-        let had_copy = !copies::of_study(self.view(), study)?.is_empty();
         let done = self.federated.fetch(call, &guard).await.map_err(fetch_error)?;
-        if had_copy {
+        if has_outdated_copy {
             // The new copy may be of a record that cached lookups do not have.
             self.lookups.forget(study);
         }
