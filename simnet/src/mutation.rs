@@ -92,7 +92,7 @@ pub const TRIALS: [Trial; 34] = [
     (Mutation::SuccessBeforeFsync, Plan::member_without_power, Promise::NothingLost),
     (Mutation::IgnoreFailedSync, Plan::failing_disks, Promise::NothingLost),
     (Mutation::SignBeforeGuard, Plan::first_page, Promise::NothingForged),
-    (Mutation::DateBeforeGuard, Plan::first_page, Promise::NothingForged),
+    (Mutation::DateBeforeGuard, Plan::idle_core_without_power, Promise::NothingForged),
     (Mutation::DatedByProposer, Plan::leader_ahead, Promise::NothingForged),
     (Mutation::QuorumOfHalf, Plan::lying_core, Promise::NothingForged),
     (Mutation::ForgetfulMachine, Plan::first_page, Promise::OneHistory),

@@ -52,7 +52,8 @@ fn main() {
     let fetch = || doctor.post("/api/v1/fetches", &json!({"study": study, "patient": patient, "purpose": "treatment"}));
     assert_eq!(fetch().status, 403, "the federation has not approved encounter access");
     let proposed = federation.nodes[B].run(&["policy", "set", "--encounter-access", "true"]).success().stdout;
-    federation.nodes[REGULATOR].await_status("the old regulator to stop", |status| warns(status, "upgrade it"));
+    federation.nodes[REGULATOR]
+        .await_status("the old regulator to stop", |status| warns(status, "replace it with a newer one"));
     federation.nodes[REGULATOR].replace_program(&current);
     federation.settle();
     federation.nodes[C].run(&["policy", "approve", proposed.split_whitespace().last().expect("an ID")]).success();

@@ -298,7 +298,7 @@ fn a_protocol_begins_when_enough_know_it_and_who_does_not_applies_nothing_more()
     assert_eq!(scene.write(&scene.world.nodes[MEMBER], NOTE, b"by the new one".to_vec()), APPLIED);
 
     // One that follows with an older program comes as far as the entry that began it.
-    let old = scene.world.replica(ledger_engine());
+    let old = scene.world.replica_knowing(ledger_engine(), 1);
     let entries = scene.replica.entries(LedgerSize(0), scene.replica.size(), usize::MAX).expect("entries");
     old.apply_entries(LedgerSize(0), &entries).expect("a part");
     assert_eq!(old.size(), until);

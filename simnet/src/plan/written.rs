@@ -184,6 +184,17 @@ impl Plan {
         Self { size, faults, journeys, ..Self::first_page(seed) }
     }
 
+    /// Core nodes lose power while the ledger is idle, when most of their writes only renew a checkpoint's date.
+    pub fn idle_core_without_power(seed: u64) -> Self {
+        let mut rng = stream(seed, "idle core");
+        let crash = |number: u64| Timed {
+            at_ms: 8_000 + number * 6_000 + rng.random_range(0..1_000),
+            fault: Fault::PowerCutInWrite { who: core(&mut rng) },
+            lasts_ms: 1_000,
+        };
+        Self { commands: 4, faults: (0..4).map(crash).collect(), journeys: Vec::new(), ..Self::first_page(seed) }
+    }
+
     /// Somebody sees a patient's examinations, of which one was withdrawn by then, and asks for that one too.
     pub fn withdrawn_study(seed: u64) -> Self {
         let size = Size { core: 3, members: 2 };

@@ -83,6 +83,16 @@ fn allow_withdrawn(services: &Services, request: &RetrievalRequest) -> Option<Ru
     Some(Ruling::Allow(Box::new(Allowed { manifest, salt: stored.salt, readings: Vec::new(), until: None })))
 }
 
+/// The site records only what it has allowed, so that holder records the disclosure itself.
+async fn record_unruled(
+    services: &Services,
+    id: DisclosureId,
+    disclosure: &NewDisclosure,
+) -> tessera_site::Result<DisclosureId> {
+    let store = &services.site.base.store;
+    store.durable(store.write(Prefix::Disclosures, id.as_bytes(), &disclosure.signed)?).await.map(|()| id)
+}
+
 impl Driver {
     /// Runs `question` after the session's previous one, and gives the session its answer.
     fn ask_site<F: Future<Output = HolderInput> + Send + 'static>(
@@ -138,8 +148,13 @@ impl Driver {
             let unrecorded = HolderInput::DisclosureDurable(DisclosureId::from_bytes(self.rng.random()));
             self.ask_site(session, served, None, |_| async { unrecorded });
         }
-        self.ask_site(session, served, None, |services| async move {
-            let recorded = services.site.disclosure.holder.record_disclosure(&disclosure).await;
+        let unruled =
+            (self.mutation == Some(Mutation::ShowWithdrawn)).then(|| DisclosureId::from_bytes(self.rng.random()));
+        self.ask_site(session, served, None, move |services| async move {
+            let recorded = match (services.site.disclosure.holder.record_disclosure(&disclosure).await, unruled) {
+                (Err(_), Some(id)) => record_unruled(&services, id, &disclosure).await,
+                (recorded, _) => recorded,
+            };
             let recorded = recorded.inspect_err(|error| services.judge(error));
             recorded.map_or(HolderInput::DisclosureFailed, HolderInput::DisclosureDurable)
         });
