@@ -1,6 +1,8 @@
 //! `tessera history` and `tessera lookups`.
 
-use tessera_consensus::UnixMillis;
+use std::collections::BTreeMap;
+
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
 use tessera_site::features::identity::Hint;
 
@@ -69,12 +71,15 @@ impl Operations {
             .of(&self.caller(&call.user), &self.patient(&call.id))
             .await
             .map_err(|error| self.failed(error))?;
+        // Finding a site's name reads every member's record, so it is done once for each site.
+        let mut names = BTreeMap::new();
+        let mut name_of = |site: &SiteId| names.entry(site.clone()).or_insert_with(|| self.site_name(site)).clone();
         Ok(HistoryDone {
             patient: history.patient.to_string(),
             ledger_size: history.ledger_size,
             as_of: time_text(history.as_of),
             freshness_ms: history.freshness_ms,
-            studies: history.studies.into_iter().map(|entry| self.study_shown(entry)).collect(),
+            studies: history.studies.into_iter().map(|entry| Self::study_shown(entry, &mut name_of)).collect(),
             missing: history.gaps.iter().map(|gap| self.gap_text(gap)).collect(),
             names_disagree: history.names_disagree,
             hints: history.hints.iter().map(hint_text).collect(),
@@ -96,11 +101,11 @@ impl Operations {
         })
     }
 
-    fn study_shown(&self, entry: HistoryEntry) -> HistoryStudy {
+    fn study_shown(entry: HistoryEntry, name_of: &mut impl FnMut(&SiteId) -> String) -> HistoryStudy {
         let images = entry.description.unwrap_or_default();
         let mut shown = HistoryStudy {
             site: entry.site.to_string(),
-            site_name: self.site_name(&entry.site),
+            site_name: name_of(&entry.site),
             revision: entry.revision,
             here: entry.is_own,
             copy_here: entry.has_copy,
@@ -115,7 +120,7 @@ impl Operations {
         };
         if let Some(path) = entry.reached_by {
             shown.under = path.under.to_string();
-            shown.linked_by = path.sites.iter().map(|site| self.site_name(site)).collect();
+            shown.linked_by = path.sites.iter().map(name_of).collect();
         }
         if let Some(study) = entry.study {
             shown.study_uid = study.study_uid.as_str().to_owned();
