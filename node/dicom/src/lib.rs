@@ -2,6 +2,7 @@
 //!
 //! `walk` parses the bytes, `dataset` extracts the indexed attributes and `charset` decodes text. `json`, `bulk` and
 //! `frames` produce DICOMweb responses, `part10` reads and writes file headers, and `phantom` generates studies.
+//! `inspection` extracts what the quality rules need, and `report` reads and writes reports.
 //! `sink` and `status` are the interface between the C-STORE gateway and the archive.
 //!
 //! Invariants: stored bytes are never changed, no input causes a panic, and every length that a sender controls is
@@ -12,14 +13,17 @@ pub mod charset;
 pub mod correction;
 pub mod dataset;
 pub mod dicomdir;
+mod element_writer;
 pub mod elements;
 pub mod facts;
 pub mod frames;
 pub mod identifiers;
+pub mod inspection;
 pub mod json;
 pub mod json_values;
 pub mod part10;
 pub mod phantom;
+pub mod report;
 pub mod sink;
 pub mod source;
 pub mod status;

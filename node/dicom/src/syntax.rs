@@ -65,12 +65,51 @@ pub struct TransferSyntax {
     deflated: bool,
     encapsulated: bool,
     video: bool,
+    compression: Compression,
 }
 
 /// MPEG-2, MPEG-4 and HEVC: `.100` to `.108` below the root of the compressed ones, and their fragmentable kin.
 fn is_video(uid: &Uid) -> bool {
     let behind = uid.as_str().strip_prefix(COMPRESSED_ROOT).and_then(|rest| rest.strip_prefix("10"));
     behind.is_some_and(|rest| rest.starts_with(|c: char| ('0'..='8').contains(&c)))
+}
+
+/// The family of codecs that encapsulated pixel data belongs to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Compression {
+    Rle,
+    Jpeg,
+    JpegLs,
+    Jpeg2000,
+    JpegXl,
+    Video,
+    Other,
+}
+
+impl Compression {
+    fn of(uid: &Uid) -> Self {
+        match uid.as_str().strip_prefix(COMPRESSED_ROOT).and_then(|rest| rest.parse::<u16>().ok()) {
+            _ if uid.as_str() == RLE_LOSSLESS => Self::Rle,
+            _ if is_video(uid) => Self::Video,
+            Some(50..=70) => Self::Jpeg,
+            Some(80..=81) => Self::JpegLs,
+            Some(90..=93 | 201..=203) => Self::Jpeg2000,
+            Some(110..=112) => Self::JpegXl,
+            _ => Self::Other,
+        }
+    }
+
+    pub(crate) fn name(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Rle => "RLE",
+            Self::Jpeg => "JPEG",
+            Self::JpegLs => "JPEG-LS",
+            Self::Jpeg2000 => "JPEG 2000",
+            Self::JpegXl => "JPEG XL",
+            Self::Video => "MPEG/HEVC",
+            Self::Other => return None,
+        })
+    }
 }
 
 impl TransferSyntax {
@@ -88,6 +127,7 @@ impl TransferSyntax {
             deflated: matches!(uid.as_str(), DEFLATED | "1.2.840.10008.1.2.4.95" | "1.2.840.10008.1.2.4.205"),
             encapsulated: !native,
             video: is_video(uid),
+            compression: Compression::of(uid),
         }
     }
 
@@ -113,6 +153,10 @@ impl TransferSyntax {
     /// MPEG-2, MPEG-4 or HEVC: frames of the stream depend on each other, and fragments are no frames (PS3.5 A.4.5 on).
     pub fn is_video(&self) -> bool {
         self.video
+    }
+
+    pub(crate) fn compression(&self) -> Compression {
+        self.compression
     }
 
     /// Whether objects in this syntax may come in: every syntax that carries whole images, and private ones.

@@ -182,6 +182,14 @@ impl<'a> Walker<'a> {
         Ok(value)
     }
 
+    /// Skips up to `bytes` of the value that the last token announced; [`Self::value_head`] continues after them.
+    pub fn skip_head(&mut self, bytes: u64) -> Result<(), WalkError> {
+        let Some(pending) = self.pending else { return Ok(()) };
+        let (offset, bytes) = (self.position(), bytes.min(pending.length));
+        self.pending = Some(Pending { length: pending.length - bytes, ..pending });
+        self.source.skip(bytes).map_err(|e| walk_error(e, offset))
+    }
+
     fn level(&self) -> &Level {
         // The data set's own level is never closed, so there is always one.
         self.levels.last().unwrap_or_else(|| unreachable!("the data set's level stays open"))

@@ -32,6 +32,7 @@ mod network;
 mod partition;
 mod permissions;
 mod proxy;
+mod quality_samples;
 mod quarantine;
 mod quick_start;
 mod real_files;

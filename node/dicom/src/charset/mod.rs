@@ -115,3 +115,12 @@ pub fn name_groups(name: &str) -> [&str; 3] {
     let mut groups = name.splitn(3, '=');
     std::array::from_fn(|_| groups.next().unwrap_or_default().trim_end_matches(' '))
 }
+
+/// A person name for display, in ideographs if it has them.
+pub(crate) fn display_name(name: &str) -> String {
+    let groups = name_groups(name.split('\\').next().unwrap_or_default());
+    let shown = [groups[1], groups[0], groups[2]].into_iter().find(|group| !group.trim_matches('^').is_empty());
+    let parts: Vec<&str> = shown.unwrap_or_default().split('^').filter(|part| !part.is_empty()).collect();
+    let is_ideographic = parts.iter().all(|part| part.chars().all(|it| it >= '\u{2E80}'));
+    parts.join(if is_ideographic { "" } else { " " })
+}

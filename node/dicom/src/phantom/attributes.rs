@@ -4,8 +4,8 @@
 
 use dicom_dictionary_std::tags;
 
-use super::element_writer::Elements;
 use super::plan::{Examination, Series};
+use crate::element_writer::Elements;
 
 /// One image of a series.
 #[derive(Debug, Clone, Copy)]

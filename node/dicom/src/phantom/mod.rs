@@ -9,7 +9,6 @@
 
 mod anatomy;
 mod attributes;
-mod element_writer;
 mod folder;
 mod persons;
 mod plan;

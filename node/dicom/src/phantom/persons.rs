@@ -2,8 +2,8 @@
 //! resident numbers lie in a region (000000) that does not exist, though their check digits are right.
 //! The same number always gives the same person, so that several hospitals meet the same patient.
 
-use super::element_writer::Characters;
 use super::texture::{mix, mix_all};
+use crate::element_writer::Characters;
 
 /// Chinese digits; zero as it is written in years and numbers.
 const DIGITS: [char; 10] = ['〇', '一', '二', '三', '四', '五', '六', '七', '八', '九'];

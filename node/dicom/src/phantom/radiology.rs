@@ -7,9 +7,9 @@ use dicom_dictionary_std::tags;
 
 use super::anatomy::{self, Build, Tissue};
 use super::attributes::{Image, Plane, concept, draw, grey_pixels};
-use super::element_writer::Elements;
 use super::plan::Kind;
 use super::texture::{mix_all, noise, texture};
+use crate::element_writer::Elements;
 
 /// Stored values are CT numbers shifted by this.
 const CT_INTERCEPT: f32 = -1024.0;

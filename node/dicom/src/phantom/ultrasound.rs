@@ -6,9 +6,9 @@ use dicom_core::header::VR;
 use dicom_dictionary_std::tags;
 
 use super::attributes::Image;
-use super::element_writer::Elements;
 use super::radiology::build;
 use super::texture::{Ellipse, mix_all, noise, rise, texture};
+use crate::element_writer::Elements;
 
 const ROWS: u16 = 480;
 const COLUMNS: u16 = 640;

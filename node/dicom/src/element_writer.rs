@@ -139,7 +139,8 @@ impl Elements {
         self
     }
 
-    fn put(&mut self, tag: Tag, vr: VR, mut bytes: Vec<u8>) -> &mut Self {
+    /// A value of any VR, padded with NUL.
+    pub fn put(&mut self, tag: Tag, vr: VR, mut bytes: Vec<u8>) -> &mut Self {
         if bytes.len() % 2 == 1 {
             bytes.push(0);
         }
@@ -171,7 +172,7 @@ fn framed_item(item: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Generated values are far below 64 KiB, pixels (a long form) below 4 GiB.
+/// Callers keep values of the short form below 64 KiB, and all others below 4 GiB.
 fn write_value(out: &mut Vec<u8>, explicit: bool, vr: VR, bytes: &[u8]) {
     let length = bytes.len() as u32;
     match (explicit, elements::has_long_length(vr)) {

@@ -1,0 +1,194 @@
+//! Facts and verdicts of generated objects.
+
+use std::collections::BTreeMap;
+use std::io::Cursor;
+
+use proptest::prelude::*;
+use tessera_clinical::quality::{self, Derivation, Level, Rules, Unexamined};
+
+use super::*;
+use crate::identifiers::Uid;
+use crate::phantom::{self, PhantomSpec};
+use crate::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, RLE_LOSSLESS};
+use crate::testing::{DataSetBuilder, deflate};
+
+const SIDE: u16 = 16;
+const PIXELS: usize = SIDE as usize * SIDE as usize;
+
+fn syntax(uid: &str) -> TransferSyntax {
+    TransferSyntax::of(&Uid::parse(uid).expect("a UID"))
+}
+
+fn try_inspect(bytes: &[u8], uid: &str) -> Result<ImageFacts, DataSetError> {
+    inspect(Cursor::new(bytes), bytes.len() as u64, &syntax(uid), &CharsetPolicy::Detect, true)
+}
+
+fn object(uid: &str, class: &str, fill: impl FnOnce(&mut DataSetBuilder)) -> Vec<u8> {
+    let mut builder = DataSetBuilder::new(syntax(uid).encoding());
+    builder.text(0x0008, 0x0016, "UI", format!("1.2.840.10008.5.1.4.1.1.{class}").as_bytes());
+    fill(&mut builder);
+    if uid == DEFLATED { deflate(&builder.into_bytes()) } else { builder.into_bytes() }
+}
+
+/// A signed image of 12 bits whose padding value is -2000.
+fn image(uid: &str, pixels: impl FnOnce(&mut DataSetBuilder)) -> Vec<u8> {
+    object(uid, "2", |out| {
+        out.text(0x0028, 0x0004, "CS", b"MONOCHROME2").number(0x0028, 0x0010, SIDE).number(0x0028, 0x0011, SIDE);
+        out.number(0x0028, 0x0100, 16).number(0x0028, 0x0101, 12).number(0x0028, 0x0103, 1);
+        pixels(out.number(0x0028, 0x0120, -2000_i16 as u16));
+    })
+}
+
+fn rle(values: &[i16]) -> Vec<u8> {
+    let segment = |byte: usize| -> Vec<u8> {
+        let plane: Vec<u8> = values.iter().map(|value| value.to_be_bytes()[byte]).collect();
+        let run = |row: &[u8]| match row.iter().all(|it| *it == row[0]) {
+            true => vec![(257 - row.len()) as u8, row[0]],
+            false => [&[row.len() as u8 - 1], row].concat(),
+        };
+        plane.chunks(SIDE.into()).flat_map(run).collect()
+    };
+    let mut header = [0_u32; 16];
+    header[..3].copy_from_slice(&[2, 64, 64 + segment(0).len() as u32]);
+    header.into_iter().flat_map(u32::to_le_bytes).chain(segment(0)).chain(segment(1)).collect()
+}
+
+fn encoded(uid: &str, values: &[i16]) -> Vec<u8> {
+    let order = if uid == EXPLICIT_BIG { i16::to_be_bytes } else { i16::to_le_bytes };
+    image(uid, |out| {
+        match uid {
+            RLE_LOSSLESS => out.fragments(&[], &[&rle(values)]),
+            _ => out.text(0x7FE0, 0x0010, "OW", &values.iter().copied().flat_map(order).collect::<Vec<u8>>()),
+        };
+    })
+}
+
+#[test]
+fn pixels_are_judged_alike_in_every_decoded_syntax() {
+    type Drawing = fn(usize) -> i16;
+    let table: [(&str, Drawing, bool, u8); 5] = [
+        ("a gradient", |at| at as i16 - 100, false, 0),
+        ("one value", |_| 7, true, 0),
+        ("one value inside padding", |at| if at % 16 < 2 { -2000 } else { -1000 }, true, 0),
+        ("a white upper half", |at| if at < PIXELS / 2 { 2047 } else { at as i16 }, false, 50),
+        ("a white border", |at| if at < PIXELS / 4 { 2047 } else { at as i16 }, false, 0),
+    ];
+    for (name, draw, is_blank, saturated_percent) in table {
+        let values: Vec<i16> = (0..PIXELS).map(draw).collect();
+        let pixels = |uid| try_inspect(&encoded(uid, &values), uid).expect("an image").pixels;
+        let Pixels::Sampled { frames, .. } = pixels(EXPLICIT_LITTLE) else { panic!("{name} was not sampled") };
+        assert_eq!(frames, [quality::FrameSample { is_blank, saturated_percent }], "{name}");
+        for uid in [IMPLICIT_LITTLE, EXPLICIT_BIG, DEFLATED, RLE_LOSSLESS] {
+            assert_eq!(pixels(uid), pixels(EXPLICIT_LITTLE), "{name} in {uid}");
+        }
+    }
+}
+
+#[test]
+fn pixels_that_cannot_be_sampled_say_why() {
+    let compressed = |uid| (uid, image(uid, |out| _ = out.fragments(&[], &[b"junk"])));
+    let table = [
+        (compressed("1.2.840.10008.1.2.4.70"), Pixels::Unexamined(Unexamined::Compressed("JPEG"))),
+        (compressed("1.2.840.10008.1.2.4.90"), Pixels::Unexamined(Unexamined::Compressed("JPEG 2000"))),
+        (compressed("1.2.3.4"), Pixels::Unexamined(Unexamined::Format)),
+        (compressed(RLE_LOSSLESS), Pixels::Damaged),
+        ((EXPLICIT_LITTLE, encoded(EXPLICIT_LITTLE, &[1; PIXELS - 1])), Pixels::Damaged),
+        ((EXPLICIT_LITTLE, image(EXPLICIT_LITTLE, |_| ())), Pixels::Damaged),
+    ];
+    for ((uid, bytes), expected) in table {
+        assert_eq!(try_inspect(&bytes, uid).expect("an image").pixels, expected, "{uid}");
+    }
+    let whole = encoded(EXPLICIT_LITTLE, &[1; PIXELS]);
+    assert!(matches!(try_inspect(&whole[..whole.len() - 2], EXPLICIT_LITTLE), Err(DataSetError::Broken { .. })));
+}
+
+#[test]
+fn kinds_of_objects() {
+    use Derivation::{Derived, Original, Projection};
+    let table = [
+        ("2", "CT", "ORIGINAL\\PRIMARY\\AXIAL", "Low Dose Chest", Some(Original)),
+        ("2", "CT", "ORIGINAL\\PRIMARY\\LOCALIZER", "", None),
+        ("2", "CT", "DERIVED\\SECONDARY\\OTHER\\CT_SOM5 PROT", "", None),
+        ("2", "CT", "DERIVED\\SECONDARY", "Dose Report", None),
+        ("2", "CT", "DERIVED\\SECONDARY\\REFORMATTED", "Cor", Some(Derived)),
+        ("2", "CT", "DERIVED\\SECONDARY\\REFORMATTED\\MIP", "", Some(Projection)),
+        ("4", "MR", "ORIGINAL\\PRIMARY\\M", "3-Plane_Loc", None),
+        ("4", "MR", "DERIVED\\PRIMARY", "tof_MIP_COR", Some(Projection)),
+        ("4.2", "MR", "ORIGINAL\\PRIMARY", "", None),
+        ("1.1", "DX", "DERIVED\\PRIMARY", "", Some(Original)),
+        ("7", "CT", "DERIVED\\SECONDARY", "", None),
+        ("7", "US", "", "", Some(Original)),
+        ("11.1", "PR", "", "", None),
+        ("88.67", "SR", "", "", None),
+    ];
+    for (class, modality, image_type, description, expected) in table {
+        let bytes = object(EXPLICIT_LITTLE, class, |out| {
+            out.text(0x0008, 0x0008, "CS", image_type.as_bytes()).text(0x0008, 0x0060, "CS", modality.as_bytes());
+            out.text(0x0008, 0x103E, "LO", description.as_bytes());
+        });
+        let facts = try_inspect(&bytes, EXPLICIT_LITTLE).expect("an object");
+        assert_eq!(facts.is_acquired_image.then_some(facts.derivation), expected, "{class} {image_type} {description}");
+    }
+}
+
+#[test]
+fn functional_groups_describe_each_frame() {
+    let bytes = object(EXPLICIT_LITTLE, "2.1", |out| {
+        out.text(0x0008, 0x1030, "LO", "x".repeat(2000).as_bytes()).text(0x0010, 0x0010, "PN", b"^^");
+        out.sequence(0x5200, 0x9229, |shared| {
+            shared.sequence(0x0020, 0x9071, |item| _ = item.text(0x0020, 0x9072, "CS", b"R"));
+            shared.sequence(0x0020, 0x9116, |item| _ = item.text(0x0020, 0x0037, "DS", b"1\\0\\0\\0\\1\\0"));
+            shared.sequence(0x0028, 0x9110, |item| _ = item.text(0x0018, 0x0050, "DS", b"2,5"));
+        });
+        out.header(0x5200, 0x9230, "SQ", u32::MAX);
+        for position in [b"0\\0\\1", b"0\\0\\4"] {
+            out.header(0xFFFE, 0xE000, "", u32::MAX);
+            out.sequence(0x0020, 0x9113, |item| _ = item.text(0x0020, 0x0032, "DS", position));
+            out.header(0xFFFE, 0xE00D, "", 0);
+        }
+        out.header(0xFFFE, 0xE0DD, "", 0);
+    });
+    let facts = try_inspect(&bytes, EXPLICIT_LITTLE).expect("an object");
+    assert_eq!(facts.slices.iter().map(|slice| slice.position[2]).collect::<Vec<_>>(), [1.0, 4.0]);
+    assert_eq!((facts.thickness_mm, facts.laterality.as_str()), (Some(2.5), "R"));
+    assert!(facts.attributes.contains(Attribute::ImagePositionPatient));
+    assert!(!facts.attributes.contains(Attribute::PatientName));
+    assert_eq!(facts.study_description.len(), TEXT_CHARACTERS_MAX);
+}
+
+#[test]
+fn phantom_studies_pass_the_default_rules() {
+    let rules = Level::ALL.map(|level| Rules::parse(level.default_text()).expect("valid defaults"));
+    let levels: Vec<_> = Level::ALL.into_iter().zip(&rules).collect();
+    for slices in [2, 9] {
+        let spec = PhantomSpec { seed: 1, issuers: ["A", "B", "C"].map(str::to_owned).to_vec(), persons: 3, slices };
+        let mut studies: BTreeMap<String, Vec<ImageFacts>> = BTreeMap::new();
+        for object in phantom::generate(&spec) {
+            let facts = try_inspect(&object.data_set, object.transfer_syntax.as_str()).expect("a sound object");
+            assert!(facts.is_acquired_image && !facts.has_contrast && facts.device.starts_with("PHANTOM WORKS"));
+            assert_eq!((facts.technologist.as_str(), facts.procedure_codes.len()), ("测试技师", 1));
+            let accession = object.file_name.split('/').nth(1).expect("a folder");
+            studies.entry(accession.to_owned()).or_default().push(facts);
+        }
+        for (accession, objects) in studies {
+            assert_eq!(quality::check(&levels, &objects, 0).findings, [], "{accession}");
+        }
+    }
+}
+
+proptest! {
+    #[test]
+    fn corrupt_objects_give_bounded_facts_or_an_error(
+        uid in prop::sample::select(vec![EXPLICIT_LITTLE, IMPLICIT_LITTLE, RLE_LOSSLESS]),
+        changes in prop::collection::vec((0_usize..260, any::<u8>()), 1..6),
+    ) {
+        let mut bytes = encoded(uid, &(0..PIXELS as i16).collect::<Vec<_>>());
+        for (at, byte) in changes {
+            bytes[at] = byte;
+        }
+        match try_inspect(&bytes, uid) {
+            Ok(facts) => prop_assert!(facts.sop_class.chars().count() <= TEXT_CHARACTERS_MAX),
+            Err(error) => prop_assert!(error.is_of_the_bytes()),
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Reports written and read back, and reports of other writers.
+
+use super::*;
+use crate::charset::CharsetPolicy;
+use crate::facts::ObjectFacts;
+use crate::identifiers::Uid;
+use crate::syntax::{EXPLICIT_LITTLE, Encoding, TransferSyntax};
+use crate::testing::DataSetBuilder;
+
+fn syntax() -> TransferSyntax {
+    TransferSyntax::of(&Uid::parse(EXPLICIT_LITTLE).expect("a UID"))
+}
+
+fn written(document: &Document) -> Result<Vec<u8>, ReportError> {
+    let subject = Subject {
+        study_uid: "2.25.1".into(),
+        patient_id: "P1".into(),
+        patient_name: "Ceshi^Huanzhe=测试^患者".into(),
+        ..Subject::default()
+    };
+    write(&subject, "2.25.2", "2.25.3", document)
+}
+
+fn read_back(bytes: &[u8]) -> Result<Document, ReportError> {
+    read(bytes, &syntax(), &CharsetPolicy::Detect)
+}
+
+fn document(content: Content) -> Document {
+    Document { title: "胸部CT报告".into(), author: "测试医师".into(), time: "2026-03-04 09:05".into(), content }
+}
+
+fn text(text: &str) -> Document {
+    document(Content::Text(text.into()))
+}
+
+#[test]
+fn reports_round_trip() {
+    let table = [
+        text("所见：\n  双肺纹理清晰。\n\n印象：未见异常。𠮷\n"),
+        text("C:\\reports\\1 ^ = \\"),
+        text(&"长".repeat(TEXT_BYTES_MAX / 3)),
+        text(&"a\n".repeat(TEXT_BYTES_MAX / 2)),
+        Document { title: "题".repeat(64), author: String::new(), ..text("x") },
+        document(Content::Pdf(b"%PDF-1.4\n%%EOF\n".to_vec())),
+        document(Content::Pdf(b"%PDF-1.4\n%%EOF\n\0".to_vec())),
+        Document { time: String::new(), ..document(Content::Pdf(b"%PDF-1.4\n%%EOF".to_vec())) },
+    ];
+    for (row, document) in table.iter().enumerate() {
+        let bytes = written(document).expect("a valid report");
+        assert!(read_back(&bytes).expect("a readable report") == *document, "row {row}");
+        let facts = ObjectFacts::of(&bytes, &syntax(), &CharsetPolicy::Detect).expect("a storable object");
+        assert_eq!((facts.patient.name.ideographic.as_str(), facts.damage), ("测试^患者", None));
+    }
+}
+
+#[test]
+fn invalid_reports_are_refused() {
+    let table = [
+        (Document { title: "题".repeat(65), ..text("x") }, "the title has more than 64 characters"),
+        (Document { author: "a".repeat(65), ..text("x") }, "the author has more than 64 characters"),
+        (Document { title: "a\\b".into(), ..text("x") }, "the title contains a backslash"),
+        (Document { time: "2026-13-01 10:00".into(), ..text("x") }, "YYYY-MM-DD HH:MM"),
+        (Document { time: "昨天".into(), ..text("x") }, "YYYY-MM-DD HH:MM"),
+        (text(" \n"), "the report is empty"),
+        (text("a\0b"), "control characters"),
+        (text(&"a".repeat(TEXT_BYTES_MAX + 1)), "larger than 1 MiB"),
+        (document(Content::Pdf(b"<html>".to_vec())), "not a PDF file"),
+    ];
+    for (document, expected) in table {
+        let error = written(&document).expect_err(expected).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+fn content_item(out: &mut DataSetBuilder, kind: &str, concept: &str, fill: impl FnOnce(&mut DataSetBuilder)) {
+    out.header(0xFFFE, 0xE000, "", u32::MAX).text(0x0040, 0xA040, "CS", kind.as_bytes());
+    out.sequence(0x0040, 0xA043, |code| _ = code.text(0x0008, 0x0104, "LO", &encoding_rs::GBK.encode(concept).0));
+    fill(out);
+    out.header(0xFFFE, 0xE00D, "", 0);
+}
+
+fn content(out: &mut DataSetBuilder, fill: impl FnOnce(&mut DataSetBuilder)) {
+    fill(out.header(0x0040, 0xA730, "SQ", u32::MAX));
+    out.header(0xFFFE, 0xE0DD, "", 0);
+}
+
+fn structured(fill: impl FnOnce(&mut DataSetBuilder)) -> Vec<u8> {
+    let mut out = DataSetBuilder::new(Encoding::EXPLICIT_LITTLE);
+    content(out.text(0x0008, 0x0005, "CS", b"GBK").text(0x0040, 0xA040, "CS", b"CONTAINER"), fill);
+    out.into_bytes()
+}
+
+#[test]
+fn a_content_tree_is_rendered_with_headings() {
+    let findings = |out: &mut DataSetBuilder| {
+        content_item(out, "TEXT", "描述", |item| _ = item.text(0x0040, 0xA160, "UT", b"One\r\nTwo\x07"));
+        content_item(out, "IMAGE", "Source", |_| ());
+        content_item(out, "NUM", "Diameter", |item| {
+            item.sequence(0x0040, 0xA300, |measured| {
+                measured.text(0x0040, 0xA30A, "DS", b"4.5").sequence(0x0040, 0x08EA, |unit| {
+                    unit.text(0x0008, 0x0100, "SH", b"mm").text(0x0008, 0x0102, "SH", b"UCUM");
+                });
+            });
+        });
+    };
+    let bytes = structured(|out| {
+        content_item(out, "DATE", "Date", |item| _ = item.text(0x0040, 0xA121, "DA", b"20260304"));
+        content_item(out, "CONTAINER", "影像所见", |item| content(item, findings));
+    });
+    let Content::Text(text) = read_back(&bytes).expect("a report").content else { panic!("not text") };
+    assert_eq!(text, "Date: 2026-03-04\n\n影像所见\n  描述:\n  One\n  Two\n  Diameter: 4.5 mm");
+}
+
+#[test]
+fn oversized_and_malformed_reports_are_bounded() {
+    let long = structured(|out| {
+        (0..60_000)
+            .for_each(|_| content_item(out, "TEXT", "T", |item| _ = item.text(0x0040, 0xA160, "UT", &[b'x'; 40])));
+    });
+    let Content::Text(cut) = read_back(&long).expect("a report").content else { panic!("not text") };
+    assert!(cut.len() < TEXT_BYTES_MAX + 200 && cut.ends_with("the rest is not shown.]"));
+
+    let mut deep = DataSetBuilder::new(Encoding::EXPLICIT_LITTLE);
+    for _ in 0..10_000 {
+        deep.header(0x0040, 0xA730, "SQ", u32::MAX).header(0xFFFE, 0xE000, "", u32::MAX);
+    }
+    assert!(matches!(read_back(&deep.into_bytes()), Err(ReportError::Malformed(_))));
+    let whole = written(&text("x")).expect("a valid report");
+    assert!(matches!(read_back(&whole[..whole.len() - 1]), Err(ReportError::Malformed(_))));
+    assert!(matches!(read_back(&[]), Err(ReportError::NotAReport)));
+}

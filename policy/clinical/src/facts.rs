@@ -1,0 +1,120 @@
+//! What the mapping and the quality rules know of a study's objects.
+
+use serde::{Deserialize, Serialize};
+
+use crate::quality::{Attributes, Derivation, Pixels, Slice};
+
+/// Distinct series, codes and descriptions that an [`Examination`] keeps.
+const DISTINCT_MAX: usize = 64;
+
+/// Basic Text, Enhanced and Comprehensive SR, and Encapsulated PDF. Dose reports and key object notes are not reports.
+const REPORT_CLASSES: [&str; 4] = [
+    "1.2.840.10008.5.1.4.1.1.88.11",
+    "1.2.840.10008.5.1.4.1.1.88.22",
+    "1.2.840.10008.5.1.4.1.1.88.33",
+    "1.2.840.10008.5.1.4.1.1.104.1",
+];
+
+pub fn is_report(sop_class: &str) -> bool {
+    REPORT_CLASSES.contains(&sop_class)
+}
+
+/// One object's attributes. An absent text is empty. They may hold personal data, so there is no `Debug`.
+#[derive(Clone, Default)]
+pub struct ImageFacts {
+    pub sop_class: String,
+    pub sop_instance: String,
+    /// Series Instance UID.
+    pub series: String,
+    pub modality: String,
+    /// The object is an acquired image, not a localizer, screenshot, dose sheet, presentation state or document.
+    pub is_acquired_image: bool,
+    pub study_description: String,
+    /// Code values of the performed procedure.
+    pub procedure_codes: Vec<String>,
+    /// Their meanings, and the requested and performed procedure descriptions.
+    pub procedure_descriptions: Vec<String>,
+    pub series_description: String,
+    pub protocol_name: String,
+    pub body_part: String,
+    /// `L`, `R`, `B` or `U`, from Image Laterality, Frame Laterality or Laterality.
+    pub laterality: String,
+    /// A contrast agent is named.
+    pub has_contrast: bool,
+    /// Manufacturer, model and station.
+    pub device: String,
+    /// Operators' Name.
+    pub technologist: String,
+    pub series_number: Option<i32>,
+    pub instance_number: Option<i32>,
+    pub derivation: Derivation,
+    /// The attributes that have a value, of those that a rule can require.
+    pub attributes: Attributes,
+    /// The greatest of its frames.
+    pub thickness_mm: Option<f32>,
+    /// One for each frame that has a position and an orientation.
+    pub slices: Vec<Slice>,
+    pub pixels: Pixels,
+}
+
+/// What the mapping needs of a study. It is stored as postcard, so the order of fields is part of the disk format.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Examination {
+    /// Study Description.
+    pub description: String,
+    pub procedure_codes: Vec<String>,
+    pub procedure_descriptions: Vec<String>,
+    /// The distinct kinds of acquired images.
+    pub series: Vec<SeriesFacts>,
+}
+
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeriesFacts {
+    pub modality: String,
+    pub description: String,
+    pub protocol_name: String,
+    pub body_part: String,
+    pub laterality: String,
+    pub has_contrast: bool,
+}
+
+fn distinct<T: PartialEq>(values: impl Iterator<Item = T>) -> Vec<T> {
+    values.fold(Vec::new(), |mut kept, value| {
+        if kept.len() < DISTINCT_MAX && !kept.contains(&value) {
+            kept.push(value);
+        }
+        kept
+    })
+}
+
+impl Examination {
+    pub fn of(objects: &[ImageFacts]) -> Self {
+        let images = || objects.iter().filter(|it| it.is_acquired_image);
+        let described = images().chain(objects).find(|it| !it.study_description.is_empty());
+        Self {
+            description: described.map(|it| it.study_description.clone()).unwrap_or_default(),
+            procedure_codes: distinct(images().flat_map(|it| it.procedure_codes.iter().cloned())),
+            procedure_descriptions: distinct(images().flat_map(|it| it.procedure_descriptions.iter().cloned())),
+            series: distinct(images().map(|it| SeriesFacts {
+                modality: it.modality.clone(),
+                description: it.series_description.clone(),
+                protocol_name: it.protocol_name.clone(),
+                body_part: it.body_part.clone(),
+                laterality: it.laterality.clone(),
+                has_contrast: it.has_contrast,
+            })),
+        }
+    }
+
+    /// The modality of the first acquired images; empty if there are none.
+    pub fn modality(&self) -> &str {
+        self.series.first().map_or("", |series| &series.modality)
+    }
+
+    /// The text by which a reviewer recognises this kind of study; empty if the objects have none.
+    pub fn label(&self) -> &str {
+        let protocols = self.series.iter().map(|series| &series.protocol_name);
+        let mut texts = [&self.description].into_iter().chain(&self.procedure_descriptions).chain(protocols);
+        texts.find(|text| !text.is_empty()).map_or("", String::as_str)
+    }
+}
