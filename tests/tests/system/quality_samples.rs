@@ -14,7 +14,7 @@ const VERDICTS: [(&str, &str, &str, &str); 15] = [
     ("CT_small.dcm", "warning", "warning required-attributes", "AccessionNumber"),
     ("RG3_UNCR.dcm", "warning", "warning required-attributes", "KVP, Exposure"),
     ("RG1_J2KR.dcm", "warning", "not-run blank-pixels", "JPEG 2000"),
-    ("OBXXXX1A_rle_2frame.dcm", "warning", "warning required-attributes", "PatientSex"),
+    ("examples_palette.dcm", "warning", "warning required-attributes", "PatientSex"),
     // One image in several transfer syntaxes.
     ("MR_small_RLE.dcm", "warning", "warning duplicates", "duplicate images"),
     // A shoulder.
