@@ -1,0 +1,107 @@
+//! Admits a HIS by its API token or its signed JWT. A browser's session never counts here.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::Context;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode, header};
+use tessera_policy::Role;
+use tessera_site::{Caller, Site};
+
+use super::jwt::{Issuer, JwtError, Moment, Verifier};
+use super::{Gateway, Result, jwks};
+use crate::config::{CdsClientConfig, CdsConfig};
+use crate::http::auth::{AuthError, Gate, Permission, bearer_token};
+use crate::http::problem::Problem;
+use crate::member::Member;
+use crate::operations::Operations;
+
+/// An admitted program.
+pub struct Client {
+    pub caller: Caller,
+    pub operations: Arc<Operations>,
+}
+
+pub struct Admission {
+    gate: Gate,
+    site: Arc<Site>,
+    /// `None` if no client is configured.
+    verifier: Option<Verifier>,
+    origin: String,
+    started: Instant,
+}
+
+fn issuer(member: &Member, client: &CdsClientConfig) -> anyhow::Result<Issuer> {
+    let file = member.home.root().join(&client.jwks_file);
+    let keys = std::fs::read_to_string(&file).map_err(anyhow::Error::from).and_then(|text| jwks::parse(&text));
+    let keys = keys.with_context(|| format!("[[cds.client]] jwks_file {}", file.display()))?;
+    let site = client.site.as_ref().unwrap_or(&member.config.default_site().id).clone();
+    let caller = Caller { site, user: client.user_name(), role: Role::Service, title: None, is_confined: true };
+    Ok(Issuer::new(client.issuer.clone(), keys, caller))
+}
+
+impl From<JwtError> for Problem {
+    fn from(error: JwtError) -> Self {
+        match error {
+            JwtError::TooMany => Self::new(StatusCode::TOO_MANY_REQUESTS, "cds.too_many_jwts", error.to_string()),
+            _ => Self::new(StatusCode::UNAUTHORIZED, "cds.invalid_jwt", error.to_string()),
+        }
+    }
+}
+
+impl Admission {
+    pub fn open(member: &Member, config: &CdsConfig, gate: Gate) -> anyhow::Result<Self> {
+        let issuers = config.client.iter().map(|client| issuer(member, client)).collect::<anyhow::Result<Vec<_>>>()?;
+        Ok(Self {
+            gate,
+            site: member.site.clone(),
+            verifier: (!issuers.is_empty()).then(|| Verifier::new(issuers)),
+            origin: config.origin().unwrap_or_default().to_owned(),
+            started: Instant::now(),
+        })
+    }
+
+    /// `None` for anybody on a node that asks for no credentials.
+    fn caller(&self, request: &Parts) -> Result<Option<Caller>> {
+        // API tokens have no dots.
+        let jwt = bearer_token(&request.headers).filter(|token| token.contains('.'));
+        let mut credentials = HeaderMap::new();
+        if let (None, Some(token)) = (jwt, request.headers.get(header::AUTHORIZATION)) {
+            credentials.insert(header::AUTHORIZATION, token.clone());
+        }
+        // The gate goes first even for a JWT: a node that has lost its accounts, for example, refuses everybody.
+        let admitted = self.gate.check(Permission::OrderChecks, &request.method, &credentials);
+        match (admitted, jwt, &self.verifier) {
+            (Ok(_) | Err(AuthError::Required), Some(jwt), Some(verifier)) => {
+                let audience = format!("{}{}", self.origin, request.uri.path());
+                Ok(Some(verifier.verify(jwt, &audience, self.moment())?))
+            }
+            (Err(AuthError::Required), Some(_), None) => Err(JwtError::UnknownIssuer.into()),
+            (Err(AuthError::Required), None, _) => {
+                let message = "send an API token or a client JWT in the header `Authorization: Bearer TOKEN`";
+                Err(Problem::new(StatusCode::UNAUTHORIZED, "auth.required", message))
+            }
+            (admitted, ..) => Ok(admitted?.map(|(_, caller)| caller)),
+        }
+    }
+
+    fn moment(&self) -> Moment {
+        // Setting the wall clock back does not revive a JWT.
+        let clock = &self.site.base.clock;
+        let now_s = clock.wall().max(clock.lower_bound()).0 / 1_000;
+        Moment { now_s, started_s: now_s.saturating_sub(self.started.elapsed().as_secs()) }
+    }
+}
+
+impl FromRequestParts<Arc<Gateway>> for Client {
+    type Rejection = Problem;
+
+    async fn from_request_parts(request: &mut Parts, gateway: &Arc<Gateway>) -> Result<Self> {
+        let (node, caller) = (&gateway.member.operations, gateway.admission.caller(request)?);
+        let operations = caller.map_or_else(|| node.clone(), |caller| node.for_caller(&caller));
+        let claimed = request.headers.get("tessera-user").map(|name| String::from_utf8_lossy(name.as_bytes()));
+        Ok(Self { caller: operations.caller(claimed.unwrap_or_default().trim()), operations })
+    }
+}

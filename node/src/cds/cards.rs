@@ -1,0 +1,347 @@
+//! Words the answers of order checks as cards. Only an open prompt's card has a UUID, so only that gets feedback.
+
+use serde_json::{Value, json};
+
+use super::checks::{Answer, ORDERS_MAX};
+use super::language::Language;
+use super::orders::Order;
+use crate::control::recognition::{Candidate, ItemName, OrderCheck, Prompt, RecognitionDecision, RepeatReason};
+
+pub const REASON_SYSTEM: &str = "urn:tessera:repeat-reason";
+const SUMMARY_CHARS_MAX: usize = 139;
+/// Of an order's or item's name in a summary, so that the statement after it is not cut off.
+const NAME_CHARS_MAX: usize = 50;
+/// Studies that a card lists.
+const STUDIES_MAX: usize = 5;
+
+/// Formats 32 hexadecimal digits.
+fn uuid(id: &str) -> String {
+    [0..8, 8..12, 12..16, 16..20, 20..32].map(|range| id.get(range).unwrap_or_default()).join("-")
+}
+
+fn clipped(text: &str, chars_max: usize) -> String {
+    let line = text.chars().map(|letter| if letter.is_control() { ' ' } else { letter });
+    if text.chars().count() <= chars_max { line.collect() } else { line.take(chars_max - 1).chain(['…']).collect() }
+}
+
+/// Makes text literal in Markdown, provided that it does not start a line.
+fn escaped(text: &str) -> String {
+    let (mut markdown, mut previous) = (String::new(), ' ');
+    for letter in text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }) {
+        // A dot matters only in `www.`, which would become a link.
+        let is_harmless = matches!(letter, '-' | ',' | '/') || (letter == '.' && !matches!(previous, 'w' | 'W'));
+        if letter.is_ascii_punctuation() && !is_harmless {
+            markdown.push('\\');
+        }
+        markdown.push(letter);
+        previous = letter;
+    }
+    markdown
+}
+
+fn prompt_of(answer: &Answer) -> Option<&Prompt> {
+    match answer {
+        Answer::Checked(check, _) => check.prompt.as_ref(),
+        _ => None,
+    }
+}
+
+pub struct Cards {
+    pub language: Language,
+    /// Where browsers reach this node; empty if that is unknown.
+    pub origin: String,
+}
+
+impl Cards {
+    /// Orders for the same item share a prompt, and therefore a card.
+    pub fn of(&self, orders: &[Order], answers: &[Answer]) -> Vec<Value> {
+        let mut cards = Vec::new();
+        for (index, (order, answer)) in orders.iter().zip(answers).enumerate() {
+            let (Some(prompt), Answer::Checked(check, reasons)) = (prompt_of(answer), answer) else {
+                cards.extend(self.without_prompt(order, answer));
+                continue;
+            };
+            let is_same = |other: &Answer| prompt_of(other).is_some_and(|other| other.id == prompt.id);
+            if answers.iter().take(index).any(is_same) {
+                continue;
+            }
+            let same = orders.iter().zip(answers).filter(|(_, other)| is_same(other));
+            let references: Vec<&str> = same.filter_map(|(order, _)| order.reference.as_deref()).collect();
+            cards.push(match &prompt.decision {
+                Some(decision) => self.decided(prompt, decision),
+                None => self.open(check, prompt, &references, reasons),
+            });
+        }
+        if let excess @ 1.. = orders.len().saturating_sub(answers.len()) {
+            let summary = self.language.pick(
+                format!("另有 {excess} 条影像医嘱未做互认查询：每次最多查询 {ORDERS_MAX} 条"),
+                format!("Further imaging orders were not checked: {excess}. The limit is {ORDERS_MAX} at a time"),
+            );
+            cards.push(self.card(&summary, &[self.carry_on()]));
+        }
+        cards
+    }
+
+    fn card(&self, summary: &str, paragraphs: &[String]) -> Value {
+        let paragraphs: Vec<&str> = paragraphs.iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
+        json!({
+            "summary": clipped(summary, SUMMARY_CHARS_MAX),
+            "detail": paragraphs.join("\n\n"),
+            "indicator": "info",
+            "source": {"label": self.language.pick("Tessera 影像检查互认", "Tessera mutual recognition")},
+        })
+    }
+
+    fn about(&self, name: &str, statement: &str) -> String {
+        format!("{}{}{statement}", clipped(name, NAME_CHARS_MAX), self.language.pick("：", ": "))
+    }
+
+    fn item<'a>(&self, item: &'a ItemName) -> &'a str {
+        self.language.name(&item.name, &item.name_en)
+    }
+
+    fn carry_on(&self) -> String {
+        let english = "You can place the order. Ask the patient about recent examinations at other hospitals.";
+        self.language.pick("不影响开单。请询问患者近期是否在其他医院做过该检查。", english).to_owned()
+    }
+
+    /// A labelled paragraph, or nothing without text.
+    fn field(&self, chinese: &str, english: &str, text: &str) -> String {
+        if text.is_empty() { String::new() } else { self.about(self.language.pick(chinese, english), &escaped(text)) }
+    }
+
+    fn missing(&self, check: &OrderCheck) -> String {
+        self.field("未能查明", "Not known", &check.missing.join("; "))
+    }
+
+    fn study(&self, study: &Candidate) -> String {
+        let (language, assessment) = (self.language, study.assessment.clone().unwrap_or_default());
+        let mut facts = vec![study.site_name.clone(), study.study_date.clone()];
+        facts.extend(assessment.items.iter().map(|item| self.item(item).to_owned()));
+        if assessment.items.is_empty() {
+            facts.push(study.modalities.join("/"));
+        }
+        if study.recognisable {
+            facts.extend(study.hr_mark.clone());
+            let until = study.valid_until.iter();
+            facts.extend(until.map(|day| format!("{} {day}", language.pick("有效期至", "valid until"))));
+            facts.extend(assessment.has_report.then(|| language.pick("有报告", "with a report").to_owned()));
+        }
+        facts.extend(study.reasons.iter().map(|code| language.obstacle(code).to_owned()));
+        facts.retain(|fact| !fact.is_empty());
+        escaped(&facts.join(language.pick("，", ", ")))
+    }
+
+    fn studies(&self, studies: &[Candidate]) -> String {
+        let line = |study| format!("- {}", self.about(self.language.pick("检查", "Study"), &self.study(study)));
+        let mut lines: Vec<String> = studies.iter().take(STUDIES_MAX).map(line).collect();
+        if let more @ 1.. = studies.len().saturating_sub(STUDIES_MAX) {
+            lines.push(self.language.pick(format!("- 另有 {more} 项"), format!("- and {more} more")));
+        }
+        lines.join("\n")
+    }
+
+    fn with_link(&self, mut card: Value, prompt: &Prompt) -> Value {
+        if !self.origin.is_empty() {
+            let url = format!("{}/console/#/recognition/{}", self.origin, prompt.id);
+            let label = self.language.pick("调阅影像和报告", "View images and report");
+            card["links"] = json!([{"label": label, "url": url, "type": "absolute"}]);
+        }
+        card
+    }
+
+    fn suggestion(&self, study: &Candidate, orders: &[&str]) -> Value {
+        let (site, date) = (&study.site_name, &study.study_date);
+        let label =
+            self.language.pick(format!("互认 {site} {date} 的检查"), format!("Accept the study of {date} at {site}"));
+        let description = self.language.pick("撤销本次检查医嘱", "Remove the draft order");
+        let delete = |order| json!({"type": "delete", "description": description, "resourceId": order});
+        let mut suggestion = json!({"uuid": uuid(&study.record), "label": label});
+        if !orders.is_empty() {
+            suggestion["actions"] = orders.iter().map(delete).collect();
+        }
+        suggestion
+    }
+
+    fn open(&self, check: &OrderCheck, prompt: &Prompt, orders: &[&str], reasons: &[RepeatReason]) -> Value {
+        let (language, studies) = (self.language, &prompt.candidates);
+        let (date, site) = studies.first().map_or(("", ""), |first| (&first.study_date, &first.site_name));
+        let statement = language.pick(
+            format!("有可互认的检查（{date}，{site}）"),
+            format!("a study of {date} at {site} can be recognised"),
+        );
+        let advice = language.pick(
+            "请先调阅影像和报告，再选择互认，或注明原因后重新检查。",
+            "View the images and the report. Then accept the study, or give a reason for repeating it.",
+        );
+        let starter =
+            language.pick("互认目录为初始版本，尚待联盟确认。", "The alliance has not confirmed the catalogue yet.");
+        let starter = if check.starter_catalogue { starter } else { "" };
+        let detail = [self.studies(studies), advice.to_owned(), self.missing(check), starter.to_owned()];
+        let reason = |reason: &RepeatReason| {
+            let display = language.name(&reason.name, &reason.name_en);
+            json!({"system": REASON_SYSTEM, "code": reason.code, "display": display})
+        };
+        let mut card = self.card(&self.about(self.item(&prompt.item), &statement), &detail);
+        card["uuid"] = uuid(&prompt.id).into();
+        card["indicator"] = "warning".into();
+        card["selectionBehavior"] = "at-most-one".into();
+        card["suggestions"] = studies.iter().take(STUDIES_MAX).map(|study| self.suggestion(study, orders)).collect();
+        card["overrideReasons"] = reasons.iter().map(reason).collect();
+        self.with_link(card, prompt)
+    }
+
+    fn decided(&self, prompt: &Prompt, decision: &RecognitionDecision) -> Value {
+        let language = self.language;
+        let name = |chinese: &Option<String>, english: &Option<String>| {
+            language.name(chinese.as_deref().unwrap_or_default(), english.as_deref().unwrap_or_default()).to_owned()
+        };
+        let statement = match (decision.accepted, prompt.alerts.is_empty()) {
+            (true, true) => language.pick("已互认其他医院的检查", "another hospital's study has been accepted"),
+            (true, false) => {
+                language.pick("已互认的检查此后有变更，请核对", "the accepted study has changed since; review it")
+            }
+            (false, _) => language.pick("已决定重新检查", "it was decided to repeat the examination"),
+        };
+        let detail = [
+            self.field("病历引用", "Citation", &name(&decision.citation, &decision.citation_en)),
+            self.field("原因", "Reason", &name(&decision.reason_name, &decision.reason_name_en)),
+            self.field("说明", "Note", decision.note.as_deref().unwrap_or_default()),
+            self.field("医师", "Clinician", decision.user.as_deref().unwrap_or(&prompt.user)),
+        ];
+        self.with_link(self.card(&self.about(self.item(&prompt.item), statement), &detail), prompt)
+    }
+
+    /// `None` if the patient is known to have no related study.
+    fn without_prompt(&self, order: &Order, answer: &Answer) -> Option<Value> {
+        let pick = |chinese, english| self.language.pick(chinese, english);
+        let unmatched =
+            pick("未能对应到互认项目，未做互认查询", "not checked, because it matches no single catalogue item");
+        let (statement, detail) = match answer {
+            Answer::Checked(check, _) if check.state == "none" => {
+                let statement =
+                    pick("有相关检查，但不符合互认条件", "related studies exist, but none can be recognised");
+                let card = || self.card(&self.about(&order.label, statement), &[self.studies(&check.candidates)]);
+                return (!check.candidates.is_empty()).then(card);
+            }
+            Answer::Checked(check, _) if check.state == "unknown-item" => {
+                let names: Vec<&str> = check.suggestions.iter().map(|item| self.item(item)).collect();
+                (unmatched, vec![self.field("可能是", "Possibly", &names.join(pick("、", ", ")))])
+            }
+            Answer::Checked(check, _) if check.state == "recognisable" => (
+                pick(
+                    "有可互认的检查，但暂时无法记录决定",
+                    "a study can be recognised, but no decision can be recorded now",
+                ),
+                vec![self.studies(&check.candidates)],
+            ),
+            Answer::Checked(check, _) => (
+                pick("无法确定是否有可互认的检查", "it is not known whether a study can be recognised"),
+                vec![self.missing(check), self.studies(&check.candidates)],
+            ),
+            Answer::Unnamed => (unmatched, vec![]),
+            Answer::SideConflict => (
+                pick(
+                    "项目与检查部位的左右侧不一致，请核对",
+                    "not checked, because the order and its body site name different sides",
+                ),
+                vec![],
+            ),
+            Answer::Failed("encounter.invalid_clinician") => (
+                pick(
+                    "开单医师没有 Tessera 账号，未做互认查询",
+                    "not checked, because the clinician has no Tessera account",
+                ),
+                vec![pick("请联系管理员开通医师账号。", "Ask an administrator for a physician's account.").to_owned()],
+            ),
+            Answer::Failed(code) => (
+                pick("互认查询失败", "the check for earlier studies failed"),
+                vec![format!("{} `{code}`", pick("错误代码", "Error code"))],
+            ),
+            Answer::TimedOut => (pick("互认查询超时", "the check for earlier studies timed out"), vec![]),
+        };
+        Some(self.card(&self.about(&order.label, statement), &[vec![self.carry_on()], detail].concat()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::orders::Query;
+    use super::*;
+
+    const ID: &str = "00112233445566778899aabbccddeeff";
+
+    fn order(id: usize) -> Order {
+        let reference = Some(format!("ServiceRequest/{id}"));
+        Order { reference, label: "胸".repeat(200), side: None, query: Query::Unnamed }
+    }
+
+    fn checked(state: &str, candidates: Vec<Candidate>) -> Answer {
+        let prompt = (state == "recognisable").then(|| Prompt {
+            id: ID.into(),
+            patient: String::new(),
+            item: ItemName::default(),
+            time: String::new(),
+            user: "d001".into(),
+            candidates: candidates.clone(),
+            viewed: false,
+            decision: None,
+            alerts: Vec::new(),
+        });
+        let check = json!({"state": state, "patient": "", "suggestions": [], "candidates": candidates, "missing": [],
+            "starter_catalogue": false, "prompt": prompt});
+        Answer::Checked(serde_json::from_value(check).expect("a check"), Vec::new())
+    }
+
+    fn cards(orders: usize, answers: &[Answer]) -> Vec<Value> {
+        let orders: Vec<Order> = (0..orders).map(order).collect();
+        Cards { language: Language::English, origin: "https://pacs.example".into() }.of(&orders, answers)
+    }
+
+    #[test]
+    fn text_stays_literal_in_markdown() {
+        for (text, expected) in [
+            ("胸部CT 2026-01-02, 1.2.3", "胸部CT 2026-01-02, 1.2.3"),
+            ("![a](http://b)", r"\!\[a\]\(http\://b\)"),
+            ("<b>&amp;\\", r"\<b\>\&amp\;\\"),
+            ("a\n\n# *b*", r"a  \# \*b\*"),
+            ("www.example", r"www\.example"),
+        ] {
+            assert_eq!(escaped(text), expected);
+        }
+    }
+
+    #[test]
+    fn every_answer_but_a_prompt_gives_at_most_an_info_card() {
+        let expired = Candidate { reasons: vec!["expired".into()], ..Candidate::default() };
+        for (answer, expected) in [
+            (checked("none", vec![]), None),
+            (checked("none", vec![expired]), Some("none can be recognised")),
+            (checked("unknown", vec![]), Some("not known whether a study can be recognised")),
+            (checked("unknown-item", vec![]), Some("no single catalogue item")),
+            (Answer::SideConflict, Some("different sides")),
+            (Answer::Failed("storage.failed"), Some("failed")),
+            (Answer::TimedOut, Some("timed out")),
+        ] {
+            let card = cards(1, &[answer]).pop();
+            assert_eq!(card.is_some(), expected.is_some(), "{card:?}");
+            let (Some(card), Some(expected)) = (card, expected) else { continue };
+            assert!(card["summary"].as_str().is_some_and(|summary| summary.ends_with(expected)), "{card}");
+            assert_eq!((&card["indicator"], &card["uuid"]), (&json!("info"), &Value::Null));
+        }
+    }
+
+    #[test]
+    fn orders_with_one_prompt_share_a_card_and_unchecked_ones_are_counted() {
+        let study = Candidate { record: ID.into(), site_name: "院".repeat(200), ..Candidate::default() };
+        let prompted = || checked("recognisable", vec![study.clone()]);
+        let cards = cards(5, &[prompted(), checked("none", vec![]), prompted()]);
+        let [prompt, excess] = &cards[..] else { panic!("{cards:?}") };
+        assert_eq!(prompt["uuid"], "00112233-4455-6677-8899-aabbccddeeff");
+        assert_eq!(prompt["summary"].as_str().map(|summary| summary.chars().count()), Some(SUMMARY_CHARS_MAX));
+        let actions = prompt["suggestions"][0]["actions"].as_array().expect("actions");
+        let deleted: Vec<&Value> = actions.iter().map(|action| &action["resourceId"]).collect();
+        assert_eq!(deleted, ["ServiceRequest/0", "ServiceRequest/2"]);
+        assert!(excess["summary"].to_string().contains("not checked: 2"), "{excess}");
+    }
+}

@@ -1,0 +1,138 @@
+//! The CDS Hooks 2.0 gateway: order checks for a hospital information system (HIS), and its feedback.
+//!
+//! It never requests a URL that a request names, and a check that fails or is slow never fails the request.
+
+mod admission;
+mod cards;
+mod checks;
+mod feedback;
+mod fhir;
+mod jwks;
+mod jwt;
+mod language;
+mod orders;
+mod patient;
+mod request;
+mod side;
+
+use std::sync::Arc;
+
+use axum::extract::rejection::JsonRejection;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use serde_json::{Value, json};
+
+use self::admission::{Admission, Client};
+use self::cards::Cards;
+use self::checks::Checks;
+use self::language::Language;
+use self::request::{Hook, HookRequest};
+use crate::config::CdsConfig;
+use crate::control::recognition::RecognitionCatalogue;
+use crate::http::auth::Gate;
+use crate::http::origin;
+use crate::http::problem::Problem;
+use crate::member::Member;
+
+pub const ROOT: &str = "/cds-services";
+
+type Result<T> = std::result::Result<T, Problem>;
+type Body<T> = std::result::Result<Json<T>, JsonRejection>;
+
+struct Gateway {
+    member: Arc<Member>,
+    config: CdsConfig,
+    admission: Admission,
+    checks: Checks,
+}
+
+/// Fails if a client's key file is unusable.
+pub fn router(member: &Arc<Member>, gate: &Gate) -> anyhow::Result<Router> {
+    let config = member.config.cds.clone().unwrap_or_default();
+    let admission = Admission::open(member, &config, gate.clone())?;
+    let gateway = Gateway { member: member.clone(), config, admission, checks: Checks::default() };
+    Ok(Router::new()
+        .route(ROOT, get(discover))
+        .route(&format!("{ROOT}/{{id}}"), post(call))
+        .route(&format!("{ROOT}/{{id}}/feedback"), post(receive_feedback))
+        .with_state(Arc::new(gateway)))
+}
+
+fn hook_of(service: &str) -> Result<Hook> {
+    let unknown = || Problem::new(StatusCode::NOT_FOUND, "cds.unknown_service", format!("no such service; see {ROOT}"));
+    Hook::ALL.into_iter().find(|hook| hook.service_id() == service).ok_or_else(unknown)
+}
+
+fn malformed(message: impl Into<String>) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, "request.invalid_body", message)
+}
+
+fn parsed<T>(body: Body<T>) -> Result<T> {
+    body.map(|Json(body)| body).map_err(|rejection| match rejection {
+        JsonRejection::JsonDataError(error) => malformed(error.body_text()),
+        other => Problem::new(other.status(), "request.invalid_body", other.body_text()),
+    })
+}
+
+async fn catalogue(client: &Client) -> anyhow::Result<RecognitionCatalogue> {
+    let operations = client.operations.clone();
+    tokio::task::spawn_blocking(move || operations.recognition_catalogue()).await?
+}
+
+async fn discover(State(gateway): State<Arc<Gateway>>, _: Client, headers: HeaderMap) -> Json<Value> {
+    let language = Language::of(&headers, &gateway.config);
+    let service = |hook: Hook| {
+        json!({
+            "id": hook.service_id(),
+            "hook": hook.name(),
+            "title": language.pick("医学影像检查互认", "Mutual recognition of imaging"),
+            "description": language.pick(
+                "提示患者在其他医院已做过、可以互认的影像检查。",
+                "Shows the patient's recent studies at other hospitals that can stand for an imaging order.",
+            ),
+            "prefetch": {"patient": "Patient/{{context.patientId}}", "user": "{{context.userId}}"},
+        })
+    };
+    Json(json!({"services": Hook::ALL.map(service)}))
+}
+
+async fn call(
+    State(gateway): State<Arc<Gateway>>,
+    client: Client,
+    Path(service): Path<String>,
+    headers: HeaderMap,
+    body: Body<HookRequest>,
+) -> Result<Json<Value>> {
+    let (hook, request) = (hook_of(&service)?, parsed(body)?);
+    let resolves = |text: &str| client.operations.resolves_order(text);
+    let orders: Vec<_> = request.orders(hook)?.into_iter().filter_map(|order| orders::read(order, resolves)).collect();
+    if orders.is_empty() {
+        return Ok(Json(json!({"cards": []})));
+    }
+    let site = gateway.member.site.base.config.site_or_default(client.caller.site.as_str());
+    let patient = patient::identify(request.patient(), request.patient_id(), &gateway.config, &site.issuer)?;
+    let clinician = request.clinician().ok_or_else(|| {
+        let message = "context.userId must be Practitioner/ID, or a PractitionerRole that is sent as prefetch.user";
+        Problem::new(StatusCode::PRECONDITION_FAILED, "cds.clinician_unidentified", message)
+    })?;
+    let answers = gateway.checks.run(client, patient, clinician, &orders).await;
+    let cards = Cards {
+        language: Language::of(&headers, &gateway.config),
+        origin: gateway.config.origin().map_or_else(|| origin::of(&headers), str::to_owned),
+    };
+    Ok(Json(json!({"cards": cards.of(&orders, &answers)})))
+}
+
+async fn receive_feedback(
+    client: Client,
+    Path(service): Path<String>,
+    body: Body<feedback::Batch>,
+) -> Result<Json<Value>> {
+    hook_of(&service)?;
+    let batch = parsed(body)?.validated()?;
+    // A client that disconnects must not stop a decision before its audit record.
+    let recorded = tokio::spawn(batch.record(client)).await;
+    recorded.map_err(|_| feedback::not_stored())?.map(Json)
+}
