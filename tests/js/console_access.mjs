@@ -6,7 +6,9 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { button, choose, downloaded, field, go, search, see, startDriver } from './console_driver.mjs';
+import {
+  button, choose, confirmed, dialog, downloaded, field, fieldError, go, row, search, see, startDriver, submit, tab,
+} from './console_driver.mjs';
 
 const [setupFile, shots, chosen] = process.argv.slice(2);
 assert(chosen, 'usage: node console_access.mjs SETUP SCREENSHOT_DIR WALK');
@@ -20,21 +22,7 @@ const HIDDEN_STUDY = '2.25.103';
 
 const account = name => accounts.find(it => it.name === name);
 const signIn = (name, locale) => driver.signIn(account(name), locale);
-const dialog = page => page.getByRole('dialog').last();
-const row = (page, text) => page.getByRole('row').filter({ hasText: text });
 const study = (page, text) => page.getByRole('listitem').filter({ hasText: text });
-const tab = (page, name) => page.getByRole('tab', { name }).click();
-const fieldError = (page, label) => page.locator('.ant-form-item-has-error').filter({ has: field(page, label) }).waitFor();
-
-async function confirmed(page, control) {
-  await control.click();
-  await button(page.getByRole('tooltip'), /^(Confirm|确认)$/).click();
-}
-
-async function submit(page, name) {
-  await button(dialog(page), name).click();
-  await page.getByRole('dialog').waitFor({ state: 'hidden' });
-}
 
 async function openPatient(name, locale, link) {
   const page = await signIn(name, locale);

@@ -33,6 +33,30 @@ export async function choose(page, label, option) {
   await page.locator('.ant-select-item-option').filter({ hasText: option, visible: true }).click();
 }
 
+export const dialog = page => page.getByRole('dialog').last();
+export const row = (page, text) => page.getByRole('row').filter({ hasText: text });
+export const tab = (page, name) => page.getByRole('tab', { name }).click();
+export const fieldError = (page, label) => page.locator('.ant-form-item-has-error').filter({ has: field(page, label) }).waitFor();
+
+export async function confirmed(page, control) {
+  await control.click();
+  await button(page.getByRole('tooltip'), /^(Confirm|确认)$/).click();
+}
+
+/** Submits the only dialog, and waits until it has closed. */
+export async function submit(page, name) {
+  await button(dialog(page), name).click();
+  await page.getByRole('dialog').waitFor({ state: 'hidden' });
+}
+
+export const closeDialog = page => dialog(page).locator('.ant-modal-close').first().click();
+
+export async function chooseFile(page, name, content) {
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(dialog(page), /^(Choose a file|选择文件)$/).click()]);
+  await chooser.setFiles({ name, mimeType: 'application/octet-stream', buffer: Buffer.from(content) });
+  await see(dialog(page), name);
+}
+
 /** Clicks, and returns the text of the file that is saved. */
 export async function downloaded(page, control) {
   const [file] = await Promise.all([page.waitForEvent('download'), control.click()]);
@@ -80,21 +104,31 @@ export async function startDriver(shots, patients) {
   }
 
   /** Takes screenshots at both widths, and fails if the page is wider than a phone. */
-  async function capture(page, name) {
-    await page.screenshot({ path: join(shots, `${name}.png`) });
+  async function capture(page, name, fullPage = false) {
+    await page.screenshot({ path: join(shots, `${name}.png`), fullPage });
     await page.setViewportSize(PHONE);
     await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
-    await page.screenshot({ path: join(shots, `${name}-phone.png`) });
+    await page.screenshot({ path: join(shots, `${name}-phone.png`), fullPage });
     await page.setViewportSize(DESKTOP);
   }
 
+  /** Captures the page in its own language and in the other one, also while a dialog covers the switch. */
+  async function captureBoth(page, name) {
+    for (let turn = 0; turn < 2; turn++) {
+      const other = await page.locator('header button[lang]').getAttribute('lang');
+      await capture(page, `${name}-${other === 'zh' ? 'en' : 'zh'}`, !(await page.getByRole('dialog').count()));
+      await page.locator(`header button[lang=${other}]`).dispatchEvent('click');
+      await page.locator(`header button:not([lang=${other}])[lang]`).waitFor();
+    }
+  }
+
   /** Clicks, and waits until the viewer shows that many viewports under a watermark. Returns to the console. */
-  async function openViewer(page, control, name, viewports = 1) {
+  async function openViewer(page, control, name, viewports = 1, user = 'doctor') {
     const context = page.context();
     const frame = context.waitForEvent('response', answer => answer.url().includes('/frames/') && answer.ok());
     await Promise.all([control.click(), frame]);
     const viewer = context.pages().find(it => it.url().includes('/viewer?'));
-    await viewer.locator('#tessera-watermark').getByText('doctor').first().waitFor();
+    await viewer.locator('#tessera-watermark').getByText(user).first().waitFor();
     await viewer.locator('canvas.cornerstone-canvas').nth(viewports - 1).waitFor();
     await viewer.screenshot({ path: join(shots, `${name}.png`) });
     const address = new URL(viewer.url());
@@ -121,5 +155,5 @@ export async function startDriver(shots, patients) {
     process.exitCode = faults.length ? 1 : 0;
   }
 
-  return { signIn, capture, openViewer, run };
+  return { signIn, capture, captureBoth, openViewer, run };
 }

@@ -32,6 +32,8 @@ export function formatBytes(bytes: number): string {
   return `${(bytes / 1000 ** power).toFixed(power ? 1 : 0)} ${units[power]}`;
 }
 
+export const formatYuan = (fen: number) => `¥${(fen / 100).toFixed(2)}`;
+
 /** Chinese input methods produce full-width digits and colons. */
 export const halfWidth = (text: string) =>
   text.replace(/[\uff01-\uff5e]/g, character => character.normalize('NFKC')).trim();

@@ -15,12 +15,19 @@ import { Tokens } from './pages/admin/tokens';
 import { Users } from './pages/admin/users';
 import { Audit } from './pages/audit';
 import { Reviews, UnreviewedCount } from './pages/break_glass/reviews';
+import { Mapping } from './pages/catalogue/mapping';
+import { Catalogue } from './pages/catalogue/page';
 import { Consents } from './pages/desk/consents';
 import { Encounters } from './pages/desk/encounters';
 import { Crosswalk } from './pages/desk/crosswalk';
 import { Identity } from './pages/desk/identity';
+import { Indicators } from './pages/indicators/page';
 import { Patients } from './pages/patients/search';
+import { PeerReview } from './pages/peer_review/page';
 import { Policies } from './pages/policies/page';
+import { Quality } from './pages/quality/page';
+import { AlertCount, Alerts } from './pages/recognition/alerts';
+import { PromptPage } from './pages/recognition/page';
 import { Sensitivity } from './pages/sensitivity/page';
 import { Statistics } from './pages/statistics/overview';
 import { useRoute } from './route';
@@ -35,13 +42,19 @@ interface Page {
   Count?: ComponentType;
   showsPatients?: boolean;
   needsSingleSite?: boolean;
+  needsHospital?: boolean;
 }
 
 const ACCOUNT: Page = { id: 'account', permission: 'own-account', View: Account };
+/** Reached by `recognition/ID`. A user who may not decide is told so there. */
+const PROMPT: Page = { id: 'recognition', permission: 'decisions', View: PromptPage, showsPatients: true };
 const PAGES: Page[] = [
   { id: 'patients', permission: 'patients', View: Patients, showsPatients: true },
+  { id: 'alerts', permission: 'decisions', View: Alerts, Count: AlertCount, showsPatients: true, needsHospital: true },
   { id: 'consents', permission: 'consents', View: Consents, showsPatients: true },
   { id: 'encounters', permission: 'encounters', View: Encounters, showsPatients: true },
+  { id: 'quality', permission: 'quality', View: Quality, showsPatients: true, needsHospital: true },
+  { id: 'peer-review', permission: 'peer-review', View: PeerReview, showsPatients: true, needsHospital: true },
   { id: 'identity', permission: 'desk', View: Identity, showsPatients: true, needsSingleSite: true },
   { id: 'crosswalk', permission: 'desk', View: Crosswalk, showsPatients: true, needsSingleSite: true },
   { id: 'health', permission: 'administration', View: Health },
@@ -53,17 +66,22 @@ const PAGES: Page[] = [
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true, needsSingleSite: true },
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
+  { id: 'indicators', permission: 'indicators', View: Indicators },
   { id: 'policies', permission: 'policies', View: Policies },
+  { id: 'mapping', permission: 'mapping', View: Mapping, needsHospital: true },
+  { id: 'catalogue', permission: 'catalogue', View: Catalogue },
 ];
 /** More pages than this get a row of their own. */
 const INLINE_PAGES_MAX = 5;
 
 export function Shell() {
   const { t } = useText();
-  const { session, site_name, is_shared } = useSession();
+  const { session, site_name, is_shared, is_observer } = useSession();
   const route = useRoute();
-  const pages = PAGES.filter(page => session.permissions.includes(page.permission) && !(is_shared && page.needsSingleSite));
-  const page = [...pages, ACCOUNT].find(({ id }) => id === route) ?? pages[0] ?? ACCOUNT;
+  const suitsNode = (page: Page) => !(is_shared && page.needsSingleSite) && !(is_observer && page.needsHospital);
+  const pages = PAGES.filter(page => session.permissions.includes(page.permission) && suitsNode(page));
+  const named = /^recognition\/\w+$/.test(route) ? PROMPT : [...pages, ACCOUNT].find(({ id }) => id === route);
+  const page = named ?? pages[0] ?? ACCOUNT;
   const link = ({ id, Count }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}{Count && <Count />}</a> });
   // Loading the page again discards everything that it holds.
   const signOut = useMutation({

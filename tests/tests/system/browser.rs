@@ -7,6 +7,7 @@
 mod access;
 mod desk;
 mod oidc;
+mod recognition;
 
 use std::collections::BTreeMap;
 use std::process::Command;

@@ -12,6 +12,8 @@ export function Explanation({ error }: { error: unknown }) {
   const text = explain(problem);
   // The compiler's message is what the author needs.
   if (problem.code === 'document.invalid_text') return <div>{text}<pre className="source">{problem.message}</pre></div>;
+  // It names the line and the cause.
+  if (problem.code === 'request.invalid_field' && problem.field === 'file') return <div>{t('fileRefused')}<pre className="source">{problem.message}</pre></div>;
   const hasDetails = text !== problem.message && !/^(account|auth|break_glass)\./.test(problem.code);
   return (
     <div>

@@ -7,6 +7,9 @@ import { Failure, Notice } from './feedback';
 
 export type Column<Row> = [title: TextKey, cell: (row: Row) => ReactNode];
 
+/** For long lists that arrive whole. */
+export const PAGINATION = { hideOnSinglePage: true, pageSize: 25, showSizeChanger: false };
+
 type Props<Row> = { columns: Column<Row>[] } & Pick<TableProps<Row>, 'rowSelection' | 'rowClassName' | 'loading' | 'pagination'>;
 
 export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[]; keyOf?: (row: Row) => string }) {

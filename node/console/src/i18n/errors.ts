@@ -2,6 +2,7 @@
 import type { Entry } from '.';
 import { ACCESS_ERRORS } from './access_errors';
 import { CROSSWALK_ERRORS } from './crosswalk';
+import { RECOGNITION_ERRORS } from './recognition_errors';
 
 export const ERRORS = {
   ...CROSSWALK_ERRORS,
@@ -162,4 +163,5 @@ export const ERRORS = {
   'storage.disk_full': ["The server's disk is full. Tell an administrator.", '服务器磁盘已满，请联系管理员。'],
   'storage.*': ["The server's storage failed. Tell an administrator.", '服务器存储出现故障，请联系管理员。'],
   ...ACCESS_ERRORS,
+  ...RECOGNITION_ERRORS,
 } satisfies Record<string, Entry>;

@@ -8,6 +8,12 @@ export const POLICY_TERMS = {
     'federation-rules': ['Federation rules', '联盟规则'],
     'site-rules': ['Hospital rules', '医院规则'],
     'access-settings': ['Access settings', '调阅设置'],
+    catalogue: ['Recognition catalogue', '互认项目目录'],
+    accreditation: ['Accreditation list', '互认资质名单'],
+    'recognition-settings': ['Recognition settings', '互认设置'],
+    'national-quality-rules': ['National quality rules', '国家级质控规则'],
+    'alliance-quality-rules': ['Alliance quality rules', '联盟质控规则'],
+    'site-quality-rules': ['Hospital quality rules', '医院质控规则'],
   },
   level: {
     national: ['National', '国家级'],

@@ -2,6 +2,7 @@
 import type { Entry } from '.';
 import { POLICY_TERMS } from './policy_terms';
 import { CROSSWALK_TERMS } from './crosswalk';
+import { RECOGNITION_TERMS } from './recognition_terms';
 
 export const TERMS = {
   ...CROSSWALK_TERMS,
@@ -149,6 +150,15 @@ export const TERMS = {
     break_glass_received: ['Break-glass by another hospital', '收到外院紧急调阅'],
     break_glass_queue: ['Review queue read', '查看待复核记录'],
     break_glass_reviewed: ['Break-glass reviewed', '复核紧急调阅'],
+    recognition_decided: ['Recognition decision', '互认处理'],
+    alert_acknowledged: ['Alert acknowledged', '确认互认提醒'],
+    mapping_changed: ['Mapping changed', '修改项目对照'],
+    study_graded: ['Study graded', '图像质量评级'],
+    report_attached: ['Report attached', '添加报告'],
+    report_read: ['Report read', '查看外院报告'],
+    peer_review: ['Peer review', '同行评审'],
+    quality_list: ['Quality list read', '查看质控列表'],
+    alert_list: ['Alerts read', '查看互认提醒'],
   },
   reason: {
     'no-basis': [
@@ -220,4 +230,5 @@ export const TERMS = {
     ],
   },
   ...POLICY_TERMS,
+  ...RECOGNITION_TERMS,
 } satisfies Record<string, Record<string, Entry>>;

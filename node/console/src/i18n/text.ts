@@ -3,6 +3,8 @@ import type { Entry } from '.';
 import { ACCESS_TEXT } from './access_text';
 import { POLICY_TEXT } from './policy_text';
 import { CROSSWALK_TEXT } from './crosswalk';
+import { QUALITY_TEXT } from './quality_text';
+import { RECOGNITION_TEXT } from './recognition_text';
 
 export const TEXT = {
   ...CROSSWALK_TEXT,
@@ -285,4 +287,6 @@ export const TEXT = {
 
   ...ACCESS_TEXT,
   ...POLICY_TEXT,
+  ...RECOGNITION_TEXT,
+  ...QUALITY_TEXT,
 } satisfies Record<string, Entry>;

@@ -17,6 +17,8 @@ export interface Care {
   reliesOnConsent: boolean;
   relyOnConsent: () => void;
   breakGlass: (holder?: string) => void;
+  /** Adds a decision to the history on the page, or updates it there. */
+  showDecision: (decision: Schema['RecognitionDecision']) => void;
 }
 
 export const CareContext = createContext<Care | null>(null);

@@ -1,7 +1,7 @@
 // Looks up one patient, and says how far the answer can be relied on.
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Card, Spin } from 'antd';
-import { useEffect, useState } from 'react';
+import { type ReactNode, useEffect, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, problemOf, type Schema } from '../../api/client';
 import { DEFAULT_TERMS } from '../../components/consent_fields';
@@ -9,6 +9,8 @@ import { Failure, Notice } from '../../components/feedback';
 import type { Search } from '../../components/search_box';
 import { formatTime } from '../../format';
 import { useText } from '../../i18n';
+import { Decisions } from '../recognition/decision';
+import { OrderCheck } from '../recognition/order_check';
 import { type Care, CareContext } from './care';
 import { EncounterStatement, OpenEncounter } from './encounter';
 import { Timeline } from './timeline';
@@ -17,12 +19,20 @@ import { Timeline } from './timeline';
 const OUTDATED_MS = 15_000;
 const SLOW_MS = 3000;
 
-export function History({ search, onBreakGlass }: { search: Search; onBreakGlass: Care['breakGlass'] }) {
+interface Props {
+  search: Search;
+  onBreakGlass: Care['breakGlass'];
+  /** Takes the place of the order check, and is shown even if the lookup fails. */
+  children?: ReactNode;
+}
+
+export function History({ search, onBreakGlass, children }: Props) {
   const { t } = useText();
-  const { isTreating } = useAbilities();
+  const { may, isTreating } = useAbilities();
   const client = useQueryClient();
   const [purpose, setPurpose] = useState(DEFAULT_TERMS.purpose);
   const [reliesOnConsent, setReliesOnConsent] = useState(false);
+  const [decided, setDecided] = useState<Schema['RecognitionDecision'][]>([]);
   const [queryKey, patient] = [['history', search], search.text];
   const query = useQuery({ queryKey, queryFn: () => call(api.POST('/patients/history', { body: { patient } })) });
   const history = query.data;
@@ -36,10 +46,15 @@ export function History({ search, onBreakGlass }: { search: Search; onBreakGlass
     reliesOnConsent,
     relyOnConsent: () => setReliesOnConsent(true),
     breakGlass: onBreakGlass,
+    showDecision: decision => setDecided(old => [decision, ...old.filter(({ id }) => id !== decision.id)]),
   };
+  const listed = history?.decisions?.filter(({ id }) => !decided.some(it => it.id === id)) ?? [];
+  const decisions = [...decided, ...listed].sort((one, other) => other.time.localeCompare(one.time));
+  const orderCheck = !children && may('order-checks') && <OrderCheck />;
   return (
     <CareContext value={care}>
-      {query.error ? <LookupFailure error={query.error} retry={query.refetch} /> : !history ? <Waiting /> : (
+      {children}
+      {query.error ? <LookupFailure error={query.error} retry={query.refetch} orderCheck={orderCheck} /> : !history ? <Waiting /> : (
         <>
           {history.names_disagree && <Notice type="error" title={t('namesDisagree')} />}
           {(history.freshness_ms ?? Infinity) > OUTDATED_MS && (
@@ -47,7 +62,9 @@ export function History({ search, onBreakGlass }: { search: Search; onBreakGlass
           )}
           {!!history.missing.length && <Notice type="warning" title={t('missing')} lines={history.missing} />}
           {history.encounter && <OpenEncounter encounter={history.encounter} onClosed={() => client.resetQueries({ queryKey })} />}
+          {orderCheck}
           <Timeline history={history} />
+          <Decisions decisions={decisions} />
           {!!history.hints?.length && <Notice type="info" title={t('hints')} lines={history.hints} />}
         </>
       )}
@@ -71,7 +88,7 @@ function Waiting() {
   );
 }
 
-function LookupFailure({ error, retry }: { error: unknown; retry: () => unknown }) {
+function LookupFailure({ error, retry, orderCheck }: { error: unknown; retry: () => unknown; orderCheck: ReactNode }) {
   const { t } = useText();
   const { may, isTreating } = useAbilities();
   const { code, field } = problemOf(error);
@@ -82,6 +99,7 @@ function LookupFailure({ error, retry }: { error: unknown; retry: () => unknown 
       {isDenied && isTreating && <Card><EncounterStatement withNotice={false} onOpened={retry} /></Card>}
       {isDenied && !isTreating && <p className="muted">{t('askTreating')}</p>}
       {!field && may('break-glass') && <p className="muted">{t('breakGlassHint')}</p>}
+      {!field && !isDenied && orderCheck}
     </>
   );
 }

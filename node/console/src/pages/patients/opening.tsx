@@ -17,17 +17,25 @@ export interface Target extends Source {
   isFetched?: boolean;
 }
 
+/** A task that the images are opened for. */
+export interface Errand {
+  /** Runs before the viewer opens. `refresh` replaces the copy with the holder's current revision. */
+  afterFetch: (refresh: () => Promise<unknown>) => Promise<unknown>;
+  returnRoute: string;
+}
+
 interface Props {
   targets: Target[];
+  errand?: Errand;
   onClose: () => void;
 }
 
-export function Opening({ targets, onClose }: Props) {
+export function Opening({ targets, errand, onClose }: Props) {
   const { t } = useText();
   const care = useCare();
   const ordinary = targets.find(target => !target.isOwn && !target.isFetched && !target.isRestricted);
   const [isAsking, setAsking] = useState(!care.reliesOnConsent && wouldEncounterHelp(care));
-  if (!isAsking || !ordinary) return <Fetching targets={targets} onClose={onClose} />;
+  if (!isAsking || !ordinary) return <Fetching targets={targets} errand={errand} onClose={onClose} />;
 
   function continueWithConsent() {
     care.relyOnConsent();
@@ -43,7 +51,7 @@ export function Opening({ targets, onClose }: Props) {
   );
 }
 
-function Fetching({ targets, onClose }: Props) {
+function Fetching({ targets, errand, onClose }: Props) {
   const { patient, purpose } = useCare();
   const [target, setTarget] = useState(targets[0]!);
   const [error, setError] = useState<unknown>();
@@ -52,13 +60,15 @@ function Fetching({ targets, onClose }: Props) {
     async mutationFn(purpose: string) {
       for (const next of targets.filter(it => !it.isOwn)) {
         setTarget(next);
-        await call(api.POST('/fetches', { body: { study: next.uid, holder: next.site, patient, purpose } }));
+        const body = { study: next.uid, holder: next.site, patient, purpose };
+        await call(api.POST('/fetches', { body }));
+        await errand?.afterFetch(() => call(api.POST('/fetches', { body: { ...body, refresh: true } })));
       }
     },
   });
   // Only the first purpose starts a fetch; a retry starts the others.
   useEffect(() => mutate(purpose), []);
-  useViewer(isSuccess, targets.map(it => it.uid), onClose);
+  useViewer(isSuccess, targets.map(it => it.uid), onClose, errand?.returnRoute);
   return (
     <Dialog title={target.title} onClose={onClose}>
       {!isError && !target.isOwn && <Transfer study={target.uid} siteName={target.siteName} />}

@@ -4,23 +4,47 @@
 import { Button, Card, Select } from 'antd';
 import { type ReactNode, useState } from 'react';
 import { useAbilities } from '../../abilities';
+import { useNames } from '../../api/catalogue';
 import type { Schema } from '../../api/client';
+import { AssessmentTags } from '../../components/assessment';
 import { ClassificationTags, isConcealed } from '../../components/classification';
 import { CARE_PURPOSES } from '../../components/consent_fields';
 import { Notice } from '../../components/feedback';
 import { formatDate, formatName } from '../../format';
 import { type TextKey, useText } from '../../i18n';
+import { AttachDialog } from '../reports/attaching';
 import { useCare } from './care';
 import { Opening, type Target } from './opening';
+import { PatientReports } from './reports';
 import { RestrictedStudies } from './restricted';
 
 type Study = Schema['HistoryStudy'];
 
 const newestFirst = (one: Study, other: Study) => other.study_date.localeCompare(one.study_date);
 const isUndescribed = (study: Study) => !study.here && !study.study_uid && isConcealed(study.visibility);
+/** A holder that publishes no assessment still lists its documents among the modalities. */
+const hasReport = (study: Study) => study.assessment?.has_report || study.modalities.some(it => it === 'SR' || it === 'DOC');
+
+function useTargets() {
+  const { term } = useText();
+  return (study: Study): Target => ({
+    uid: study.study_uid,
+    site: study.site,
+    siteName: study.site_name,
+    title: `${formatDate(study.study_date)} ${study.modalities.join('/')} ${term('region', study.body_region)}`,
+    isOwn: study.here,
+    isFetched: study.copy_here,
+    isRestricted: isConcealed(study.visibility),
+  });
+}
+
+function Action({ label, isPrimary, onClick }: { label: TextKey; isPrimary?: boolean; onClick: () => void }) {
+  return <button type="button" className={isPrimary ? 'action primary' : 'action'} onClick={onClick}>{useText().t(label)}</button>;
+}
 
 export function Timeline({ history }: { history: Schema['History'] }) {
-  const { t, term, options } = useText();
+  const { t, options } = useText();
+  const targetOf = useTargets();
   const { patient, purpose, setPurpose } = useCare();
   const mayOpen = useAbilities().may('images');
   const [current, setCurrent] = useState<Study>();
@@ -30,9 +54,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const openable = new Set(studies.filter(study => study.study_uid && !study.collides));
   const names = new Set(studies.map(study => formatName(study.patient_name ?? '')).filter(Boolean));
 
-  const action = (label: TextKey, onClick: () => void, isPrimary = false) => (
-    <button type="button" className={isPrimary ? 'action primary' : 'action'} onClick={onClick}>{t(label)}</button>
-  );
+  const action = (label: TextKey, onClick: () => void, isPrimary = false) => <Action label={label} isPrimary={isPrimary} onClick={onClick} />;
 
   function actions(study: Study) {
     if (isUndescribed(study)) return !current && action('askHolder', () => setAsking({ holder: study.site }));
@@ -41,21 +63,12 @@ export function Timeline({ history }: { history: Schema['History'] }) {
     if (current) return action('compareWith', () => setOpening([current, study]), true);
     return (
       <>
+        <ReportActions study={study} />
         {action('open', () => setOpening([study]), true)}
         {openable.size > 1 && action('compare', () => setCurrent(study))}
       </>
     );
   }
-
-  const targetOf = (study: Study): Target => ({
-    uid: study.study_uid,
-    site: study.site,
-    siteName: study.site_name,
-    title: `${formatDate(study.study_date)} ${study.modalities.join('/')} ${term('region', study.body_region)}`,
-    isOwn: study.here,
-    isFetched: study.copy_here,
-    isRestricted: isConcealed(study.visibility),
-  });
 
   function close() {
     setOpening(undefined);
@@ -95,8 +108,26 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   );
 }
 
+function ReportActions({ study }: { study: Study }) {
+  const target = useTargets()(study);
+  const mayAttach = useAbilities().may('reports') && study.here;
+  const [step, setStep] = useState<'read' | 'attach'>();
+  const [isAttached, setAttached] = useState(false);
+  const close = () => setStep(undefined);
+  const title = [formatName(study.patient_name ?? ''), target.title, study.description].filter(Boolean).join(' · ');
+  return (
+    <>
+      {mayAttach && <Action label="attachReport" onClick={() => setStep('attach')} />}
+      {(isAttached || hasReport(study)) && <Action label="report" onClick={() => setStep('read')} />}
+      {step === 'read' && <PatientReports target={target} onClose={close} />}
+      {step === 'attach' && <AttachDialog study={study.study_uid} title={title} onAttached={() => setAttached(true)} onClose={close} />}
+    </>
+  );
+}
+
 function Entry({ study, showsName, children }: { study: Study; showsName: boolean; children: ReactNode }) {
   const { t, term } = useText();
+  const { namesOf } = useNames();
   const isRestricted = isUndescribed(study);
   const extent = isRestricted ? t('restrictedHelp') : t('images', { count: study.objects });
   const facts = [study.site_name, extent, showsName && formatName(study.patient_name ?? '')];
@@ -109,7 +140,8 @@ function Entry({ study, showsName, children }: { study: Study; showsName: boolea
       <div>
         <div className="row">
           <strong>{isRestricted ? t('restrictedStudy') : `${study.modalities.join('/')} ${term('region', study.body_region)}`}</strong>
-          {study.description}
+          {study.description || namesOf(study.assessment?.items ?? [])}
+          <AssessmentTags assessment={study.assessment} />
           {study.here && <span className="tag own">{t('own')}</span>}
           {study.copy_here && <span className="tag copy">{t('copyHere')}</span>}
           {state && <span className="tag alarm">{state}</span>}

@@ -9,19 +9,24 @@ import { useSession } from '../../session/state';
 const PROGRESS_INTERVAL_MS = 500;
 const SIDE_BY_SIDE = '&hangingProtocolId=@ohif/hpCompare';
 
-/** A new tab keeps the timeline. After a long fetch the browser blocks it, and this tab is used instead. */
-function openViewer(uids: string[]) {
+/**
+ * A new tab keeps the timeline. After a long fetch the browser blocks it, and this tab is used instead; going back
+ * then leads to `returnRoute`.
+ */
+export function openViewer(uids: string[], returnRoute?: string) {
   const address = `/viewer?StudyInstanceUIDs=${uids.map(encodeURIComponent).join(',')}${uids.length > 1 ? SIDE_BY_SIDE : ''}`;
-  if (!window.open(address)) window.location.assign(address);
+  if (window.open(address)) return;
+  if (returnRoute) window.history.replaceState(null, '', `#/${returnRoute}`);
+  window.location.assign(address);
 }
 
 /** An effect, so that no viewer opens after its dialog was closed or while the page is locked. */
-export function useViewer(isReady: boolean, uids: string[], onOpen: () => void) {
+export function useViewer(isReady: boolean, uids: string[], onOpen: () => void, returnRoute?: string) {
   const { isLocked } = useSession();
   useEffect(() => {
     if (!isReady || isLocked) return;
     onOpen();
-    openViewer(uids);
+    openViewer(uids, returnRoute);
   }, [isReady, isLocked]);
 }
 

@@ -10,6 +10,7 @@ import { DataTable } from '../../components/table';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { Diff } from './diff';
+import { isClinical } from './formats';
 import { SETTINGS, SettingsSummary } from './settings';
 
 export type Document = Schema['PolicyDocument'];
@@ -29,7 +30,7 @@ export function DocumentDialog({ document, onClose }: { document: Document; onCl
   const content = ({ text }: Schema['PolicyText']) =>
     document.name === SETTINGS ? <SettingsSummary text={text} />
     : text.trim() ? <pre className="source" tabIndex={0}>{text}</pre>
-    : <p className="muted">{t('noRules')}</p>;
+    : <p className="muted">{t(isClinical(document.name) ? 'emptyDocument' : 'noRules')}</p>;
   const changes = ({ diff }: Schema['PolicyText']) => (diff == null ? <p className="muted">{t('noEarlier')}</p> : <Diff text={diff} />);
   const tabs = [
     { key: 'text', label: t('policyText'), children: <Loaded query={query}>{content}</Loaded> },

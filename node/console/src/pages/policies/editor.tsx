@@ -7,6 +7,7 @@ import { ActionForm, Dialog, Field } from '../../components/form';
 import { useText } from '../../i18n';
 import { Diff } from './diff';
 import { type Document, usePolicyText } from './document';
+import { formatOf } from './formats';
 import { parseSettings, SETTINGS, type Settings, SettingsFields, withSettings } from './settings';
 
 type Outcome = Schema['PolicyOutcome'];
@@ -60,7 +61,7 @@ function Draft({ document, original, onProposed, onClose }: Props & { original: 
       onCancel={onClose}
     >
       {isSettings ? <SettingsFields /> : (
-        <Field name="text" label="cedarText" extra={t('cedarHelp')}>
+        <Field name="text" label={formatOf(name).label} extra={t(formatOf(name).help)}>
           <Input.TextArea className="source" rows={14} wrap="off" spellCheck={false} autoCapitalize="none" />
         </Field>
       )}

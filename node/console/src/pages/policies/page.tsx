@@ -1,4 +1,4 @@
-// The access rules and settings in force, and the proposals that await approval.
+// The governed documents in force, and the proposals that await approval.
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Alert, Button, Card, Popconfirm, Tag } from 'antd';
 import { useState } from 'react';
@@ -13,6 +13,7 @@ import { useSession } from '../../session/state';
 import { Diff } from './diff';
 import { type Document, DocumentDialog } from './document';
 import { Editor } from './editor';
+import { isClinical } from './formats';
 
 type Outcome = Schema['PolicyOutcome'];
 
@@ -51,7 +52,9 @@ export function Policies() {
           {overview.proposals.map(it => <Proposal key={it.id} proposal={it} isCore={overview.is_core} onChanged={changed} />)}
           <h2>{t('documentsInForce')}</h2>
           <p className="muted">{t('levelsHelp')}</p>
-          <Documents overview={overview} onProposed={changed} />
+          <Documents overview={{ ...overview, documents: overview.documents.filter(it => !isClinical(it.name)) }} onProposed={changed} />
+          <h2>{t('clinicalDocuments')}</h2>
+          <Documents overview={{ ...overview, documents: overview.documents.filter(it => isClinical(it.name)) }} onProposed={changed} />
         </>
       )}
     </Loaded>
@@ -76,7 +79,7 @@ function Documents({ overview, onProposed }: { overview: Schema['PolicyOverview'
   return (
     <>
       {overview.documents.map(it => it.fault && (
-        <Notice key={keyOf(it)} type="error" title={t('documentFault', { name: term('document', it.name) })} lines={[it.fault]} />
+        <Notice key={keyOf(it)} type="error" title={t(isClinical(it.name) ? 'clinicalFault' : 'documentFault', { name: term('document', it.name) })} lines={[it.fault]} />
       ))}
       <DataTable
         rows={overview.documents}

@@ -31,7 +31,7 @@ export function StackedChart({ label, names, series, horizontal = false }: Props
   useEffect(() => {
     const chart = init(element.current, null, { renderer: 'svg' });
     const categories = { type: 'category', data: names, inverse: horizontal, axisLabel: { width: 150, overflow: 'truncate' } };
-    const values = { type: 'value', minInterval: 1 };
+    const values = { type: 'value', minInterval: 1, axisLabel: { hideOverlap: true } };
     const hasLegend = series.length > 1;
     chart.setOption({
       animation: false,

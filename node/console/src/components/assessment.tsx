@@ -1,0 +1,26 @@
+// A study's technical result and grade, as tags and as a form field.
+import { Radio } from 'antd';
+import type { Schema } from '../api/client';
+import { useText } from '../i18n';
+import { Field } from './form';
+
+const TONES: Record<string, string> = { pass: 'good', warning: 'caution', fail: 'alarm', A: 'good', B: 'good', C: 'caution', D: 'alarm' };
+
+export function ResultTag({ result }: { result?: string | null }) {
+  const { term } = useText();
+  return <span className={`tag ${TONES[result ?? ''] ?? 'plain'}`}>{term('qualityResult', result ?? 'unchecked')}</span>;
+}
+
+export function GradeTag({ grade }: { grade?: string | null }) {
+  const { term } = useText();
+  return grade ? <span className={`tag ${TONES[grade] ?? 'plain'}`}>{term('grade', grade)}</span> : null;
+}
+
+export function AssessmentTags({ assessment }: { assessment?: Schema['StudyAssessment'] | null }) {
+  return assessment ? <><ResultTag result={assessment.result} /><GradeTag grade={assessment.grade} /></> : null;
+}
+
+export function GradeField() {
+  const { t, options } = useText();
+  return <Field name="grade" label="grade" extra={t('gradeHelp')} required><Radio.Group options={options('grade')} /></Field>;
+}

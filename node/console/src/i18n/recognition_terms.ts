@@ -1,0 +1,95 @@
+// Names for the codes of mutual recognition, quality control and peer review, by group.
+import type { Entry } from '.';
+
+export const RECOGNITION_TERMS = {
+  /** Why a study is not recognisable. */
+  objection: {
+    'same-node': ['It belongs to another hospital on this node, and cannot be opened here. Ask that hospital.', '该检查属于同一节点上的其他医院，无法在此打开，请向该院调阅。'],
+    'own-site': ["It is this hospital's own study, which needs no mutual recognition.", '该检查为本院检查，无需互认。'],
+    'not-assessed': ['The holding hospital has not published an assessment of it.', '影像所在医院尚未发布该检查的项目和质控信息。'],
+    'not-mapped': ['The holding hospital has not mapped it to an item of the catalogue.', '影像所在医院尚未将该检查对照到互认项目。'],
+    'other-side': ['It shows another side than the order names.', '检查侧别与本次申请不符。'],
+    'other-contrast': ['It differs from the order in the use of contrast.', '平扫或增强方式与本次申请不符。'],
+    'not-covered': ['It does not cover the ordered item.', '该检查不能涵盖本次申请的项目。'],
+    'no-hr-mark': ['The item has no HR mark, so it is not mutually recognised.', '该项目没有 HR 标识，不在互认范围内。'],
+    'date-unknown': ['Its date is unknown, so its validity cannot be established.', '检查日期不明，无法判断是否在有效期内。'],
+    expired: ['Its validity period has ended.', '已超过互认有效期。'],
+    'not-accredited': ['The hospital was not accredited for this item on the study date.', '检查当日该院不具备此项目的互认资质。'],
+    'accreditation-lapsed': ["The hospital's accreditation for this item has lapsed.", '该院此项目的互认资质已失效。'],
+    'quality-not-checked': ['Its images have not been checked.', '图像尚未经过质控。'],
+    'quality-failed': ['It failed the technical quality check.', '技术质控不合格。'],
+    'grade-missing': ["The item requires a reviewer's grade, and the study has none.", '该项目要求人工评级，但此检查尚未评级。'],
+    'grade-too-low': ['Its grade is below the one that the item requires.', '图像质量等级低于该项目的要求。'],
+  },
+  alert: {
+    revised: ['Its images or reports have changed.', '图像或报告已变更。'],
+    reassessed: ['It is now another item, or no longer has the required quality.', '检查项目已更正，或图像质量不再符合要求。'],
+    unlinked: ["A link between the patient's identifiers was removed, so it may be another person's.", '患者标识之间的关联已解除，该检查可能属于他人。'],
+    withdrawn: ["It was withdrawn, or its patient's details were corrected.", '检查已撤回，或其患者信息已更正。'],
+  },
+  doubt: {
+    'no-description': ['No description or procedure code', '缺少检查描述和项目代码'],
+    'no-match': ['No item matches', '没有匹配的项目'],
+    ambiguous: ['Several items match', '匹配到多个项目'],
+    'side-missing': ['The side is not stated', '未注明左右侧'],
+    conflict: ['The description and the images disagree', '检查描述与图像信息矛盾'],
+  },
+  mappingScope: {
+    text: ['Everything with this text', '应用于所有相同描述'],
+    study: ['One study', '仅应用于单次检查'],
+  },
+  mappingMeaning: {
+    items: ['Items of the catalogue', '对照到互认项目'],
+    none: ['No item', '不属于任何项目'],
+    automatic: ['Map it automatically again', '恢复自动对照'],
+  },
+  laterality: {
+    none: ['', ''],
+    left: ['left', '左侧'],
+    right: ['right', '右侧'],
+    both: ['both sides', '双侧'],
+  },
+  contrast: {
+    plain: ['plain', '无对比剂'],
+    enhanced: ['with contrast', '增强'],
+    both: ['plain and contrast', '平扫+增强'],
+  },
+  grade: {
+    A: ['Grade A (甲)', '甲级'],
+    B: ['Grade B (乙)', '乙级'],
+    C: ['Grade C (丙)', '丙级'],
+    D: ['Grade D (丁)', '丁级'],
+  },
+  qualityResult: {
+    pass: ['Quality passed', '质控合格'],
+    warning: ['Quality warning', '质控警告'],
+    fail: ['Quality failed', '质控不合格'],
+    unchecked: ['Not checked', '未质控'],
+  },
+  qualityLevel: {
+    national: ['National rule', '国家级规则'],
+    alliance: ['Alliance rule', '联盟规则'],
+    site: ['Hospital rule', '医院规则'],
+  },
+  qualityCheck: {
+    'required-attributes': ['Required attributes', '必填属性'],
+    'slice-thickness': ['Slice thickness', '层厚'],
+    'slice-gaps': ['Missing slices', '缺层'],
+    duplicates: ['Duplicate images', '重复图像'],
+    laterality: ['Laterality', '左右侧标记'],
+    'protocol-name': ['Protocol name', '扫描协议命名'],
+    'blank-pixels': ['Blank images', '空白图像'],
+    'saturated-pixels': ['Saturated images', '图像过饱和'],
+    readable: ['Readability', '图像可读性'],
+  },
+  reportForm: {
+    text: ['Type or paste', '录入文字'],
+    file: ['Upload a file', '上传文件'],
+  },
+  assignmentState: {
+    open: ['Awaiting review', '待评审'],
+    expired: ['Expired', '已过期'],
+    cancelled: ['Cancelled', '已取消'],
+    reviewed: ['Reviewed', '已评审'],
+  },
+} satisfies Record<string, Record<string, Entry>>;

@@ -1,0 +1,63 @@
+// Uploads a catalogue or an accreditation list. The file is checked, and its diff shown, before it can be proposed.
+import { useMutation } from '@tanstack/react-query';
+import { Button, Input } from 'antd';
+import { useState } from 'react';
+import { api, call, type Schema } from '../../api/client';
+import { Failure, Notice } from '../../components/feedback';
+import { FilePicker, type PickedFile, TABLE_FILES } from '../../components/file_picker';
+import { Field, FormDialog } from '../../components/form';
+import { download } from '../../download';
+import { useText } from '../../i18n';
+import { Diff } from '../policies/diff';
+
+export type TableName = 'catalogue' | 'accreditation';
+type Outcome = Schema['PolicyOutcome'];
+
+interface Values {
+  file: PickedFile;
+  sheet?: string;
+  note?: string;
+}
+
+export function UploadDialog({ name, onProposed, onClose }: { name: TableName; onProposed: (outcome: Outcome) => void; onClose: () => void }) {
+  const { t } = useText();
+  const [checked, setChecked] = useState<Outcome>();
+  const isReady = !!checked?.diff.trim();
+  const saveCurrent = useMutation({
+    mutationFn: () => call(api.POST('/policies/text', { body: { name } })),
+    onSuccess: ({ text }) => download(`${name}.csv`, new Blob(['\ufeff', text], { type: 'text/csv' })),
+  });
+
+  async function submit({ file, sheet, note = '' }: Values) {
+    const body = { name, file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim(), dry_run: !isReady };
+    const outcome = await call(api.POST('/recognition/imports', { body }));
+    if (isReady) onProposed(outcome);
+    else setChecked(outcome);
+  }
+
+  return (
+    <FormDialog<Values>
+      title={t(name === 'catalogue' ? 'uploadCatalogue' : 'uploadAccreditation')}
+      width={1000}
+      submit={isReady ? 'propose' : 'checkDraft'}
+      action={submit}
+      onChange={changed => 'note' in changed || setChecked(undefined)}
+      onCancel={onClose}
+    >
+      <div className="stack tight form-note">
+        <p className="muted">{t('uploadHelp')}</p>
+        <div><Button size="small" loading={saveCurrent.isPending} onClick={() => saveCurrent.mutate()}>{t('saveCurrent')}</Button></div>
+        <Failure error={saveCurrent.error} />
+      </div>
+      <Field name="file" label="file" required><FilePicker {...TABLE_FILES} /></Field>
+      <Field name="sheet" label="sheet"><Input className="narrow" placeholder={t('firstSheet')} /></Field>
+      {checked && (
+        <div className="stack form-note">
+          {isReady && <Notice type="success" title={t('validNeedsApproval', { version: checked.version })} />}
+          <Diff text={checked.diff} />
+        </div>
+      )}
+      <Field name="note" label="changeNote" extra={t('changeNoteHelp')} required={isReady}><Input /></Field>
+    </FormDialog>
+  );
+}

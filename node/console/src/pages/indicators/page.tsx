@@ -1,0 +1,32 @@
+// The recognition and quality figures of this hospital, or of all hospitals on a regulator's node.
+import { useQuery } from '@tanstack/react-query';
+import { Button, Tabs } from 'antd';
+import { api, call } from '../../api/client';
+import { Loaded } from '../../components/feedback';
+import { useText } from '../../i18n';
+import { QualityFigures } from './quality';
+import { RecognitionFigures } from './recognition';
+
+export function Indicators() {
+  const { t } = useText();
+  const query = useQuery({ queryKey: ['indicators'], queryFn: () => call(api.GET('/recognition/statistics')) });
+  return (
+    <Loaded query={query}>
+      {statistics => (
+        <>
+          <div className="row spread">
+            <p className="muted">{t(statistics.scope === 'federation' ? 'federationFigures' : 'hospitalFigures')}</p>
+            <Button loading={query.isFetching} onClick={() => query.refetch()}>{t('refresh')}</Button>
+          </div>
+          <Tabs
+            destroyOnHidden
+            items={[
+              { key: 'recognition', label: t('recognition'), children: <RecognitionFigures {...statistics} /> },
+              { key: 'quality', label: t('quality'), children: <QualityFigures {...statistics} /> },
+            ]}
+          />
+        </>
+      )}
+    </Loaded>
+  );
+}

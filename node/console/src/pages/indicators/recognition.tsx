@@ -1,0 +1,71 @@
+// How often doctors were prompted, what they decided and why, and what that saved.
+import { Card } from 'antd';
+import { REASON_NOT_STATED, useNames } from '../../api/catalogue';
+import type { Schema } from '../../api/client';
+import { Notice } from '../../components/feedback';
+import { DataTable } from '../../components/table';
+import { useText } from '../../i18n';
+import { BarChart } from '../statistics/bar_chart';
+import { type Dimension, sumsBy, useFilters } from '../statistics/filters';
+import { type Bar, Breakdown, COLOURS, ExportAll, Figure, type Measure, sum, Totals } from './breakdown';
+
+type Counts = Schema['RecognitionCounts'];
+
+const prompted = sum<Counts>(row => row.prompted);
+const accepted = sum<Counts>(row => row.accepted);
+const repeated = sum<Counts>(row => row.repeated);
+const exempt = sum<Counts>(row => row.exempt);
+const unanswered = (rows: Counts[]) => Math.max(prompted(rows) - accepted(rows) - repeated(rows), 0);
+
+const PROMPTED: Measure<Counts> = ['prompted', prompted];
+const VIEWED: Measure<Counts> = ['viewed', rows => [sum<Counts>(row => row.viewed)(rows), prompted(rows)]];
+const ACCEPTANCE: Measure<Counts> = ['acceptanceRate', rows => [accepted(rows), accepted(rows) + repeated(rows) - exempt(rows)]];
+const UNANSWERED: Measure<Counts> = ['undecided', rows => [unanswered(rows), prompted(rows)]];
+const COST: Measure<Counts> = ['costAvoided', rows => sum<Counts>(row => row.cost_avoided_fen)(rows) / 100];
+
+const TOTALS: Measure<Counts>[] = [PROMPTED, VIEWED, ACCEPTANCE, UNANSWERED, ['examinationsAvoided', accepted], COST];
+const COLUMNS: Measure<Counts>[] = [PROMPTED, VIEWED, ['accepted', accepted], ['repeated', repeated], ['exempt', exempt], ACCEPTANCE, UNANSWERED, COST];
+const BARS: Bar<Counts>[] = [['accepted', accepted, COLOURS.good], ['repeated', repeated, COLOURS.caution], ['undecided', unanswered, COLOURS.neutral]];
+
+export function RecognitionFigures({ scope, recognition, reasons, site_names }: Schema['RecognitionStatistics']) {
+  const { t } = useText();
+  const month: Dimension<Counts> = ['month', row => row.month, value => value];
+  const site: Dimension<Counts> = ['orderingSite', row => row.site, id => site_names[id] ?? id];
+  const modality: Dimension<Counts> = ['modality', row => row.modality, value => value || t('notStated')];
+  const { shown, controls } = useFilters(recognition, [site, modality]);
+  return (
+    <div className="stack">
+      <div className="row">{controls}<ExportAll table="recognition" /></div>
+      <Totals rows={shown} measures={TOTALS} />
+      <p className="muted">{t('recognitionFormula')}</p>
+      {!shown.length ? <Notice type="info" title={t('noPrompts')} /> : (
+        <Breakdown file="recognition" rows={shown} dimensions={scope === 'federation' ? [site, month, modality] : [month, modality, site]} bars={BARS} measures={COLUMNS} />
+      )}
+      {repeated(shown) > 0 && <Reasons rows={shown} reasons={reasons} />}
+    </div>
+  );
+}
+
+function Reasons({ rows, reasons }: { rows: Counts[]; reasons: Schema['RepeatReason'][] }) {
+  const { t } = useText();
+  const { nameOf } = useNames();
+  const given = rows.flatMap(row => Object.entries(row.reasons));
+  const counted = sumsBy(given, ([code]) => code, ([, count]) => count).map(([code, count]) => {
+    const reason = reasons.find(it => it.code === code);
+    return { name: reason ? `${code} ${nameOf(reason)}` : code === REASON_NOT_STATED ? t('reasonNotStated') : code, count, isExempt: reason?.exempt };
+  });
+  return (
+    <Card title={t('repeatReasons')}>
+      <div className="columns">
+        <BarChart horizontal label={t('repeatReasons')} bars={counted.map(({ name, count }) => [name, count])} />
+        <DataTable
+          rows={counted}
+          columns={[
+            ['reason', row => <div className="narrow">{row.name}{row.isExempt && <p className="muted">{t('exemptReason')}</p>}</div>],
+            ['shareOfRepeats', row => <Figure value={[row.count, repeated(rows)]} />],
+          ]}
+        />
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,21 @@
+// The documents of mutual recognition and quality control, which are not Cedar rules.
+import type { TextKey } from '../../i18n';
+
+interface Format {
+  label: TextKey;
+  help: TextKey;
+}
+
+const QUALITY_RULES: Format = { label: 'tomlText', help: 'qualityRulesHelp' };
+const CLINICAL = new Map<string, Format>([
+  ['catalogue', { label: 'csvText', help: 'tableTextHelp' }],
+  ['accreditation', { label: 'csvText', help: 'tableTextHelp' }],
+  ['recognition-settings', { label: 'tomlText', help: 'recognitionSettingsHelp' }],
+  ['national-quality-rules', QUALITY_RULES],
+  ['alliance-quality-rules', QUALITY_RULES],
+  ['site-quality-rules', QUALITY_RULES],
+]);
+
+export const isClinical = (name: string) => CLINICAL.has(name);
+
+export const formatOf = (name: string): Format => CLINICAL.get(name) ?? { label: 'cedarText', help: 'cedarHelp' };

@@ -1,0 +1,87 @@
+// This hospital's recent studies with their technical results, kept current for the technologist.
+import { useQuery } from '@tanstack/react-query';
+import { Button, Input, Select } from 'antd';
+import { useState } from 'react';
+import { useNames } from '../../api/catalogue';
+import { api, BACKGROUND, call } from '../../api/client';
+import { GradeTag, ResultTag } from '../../components/assessment';
+import { Loaded } from '../../components/feedback';
+import { DataTable, PAGINATION } from '../../components/table';
+import { formatDate, formatName } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { QUALITY_LIST, type Study, StudyDialog, useFindingText } from './study';
+
+const POLL_MS = 3000;
+
+export function Quality() {
+  const { t, options } = useText();
+  const [date, setDate] = useState('');
+  const [result, setResult] = useState<string>();
+  const [open, setOpen] = useState<Study>();
+  const query = useQuery({
+    queryKey: [QUALITY_LIST, date],
+    queryFn: () => call(api.GET('/quality/studies', { params: { query: { date: date || undefined } }, ...BACKGROUND })),
+    refetchInterval: POLL_MS,
+    enabled: !useSession().isLocked,
+  });
+  const matches = (study: Study) => !result || (study.result ?? 'unchecked') === result;
+  return (
+    <>
+      <div className="row">
+        <label className="row">
+          {t('studyDate')}
+          <span><Input type="date" value={date} onChange={event => setDate(event.target.value)} /></span>
+        </label>
+        <Select className="filter" allowClear aria-label={t('technicalResult')} placeholder={t('technicalResult')} options={options('qualityResult')} onChange={setResult} />
+        <p className="muted">{t(date ? 'qualityOfDate' : 'qualityRecent')}</p>
+      </div>
+      <Loaded query={query}>{studies => <Studies studies={studies.filter(matches)} onOpen={setOpen} />}</Loaded>
+      {open && <StudyDialog first={open} onClose={() => setOpen(undefined)} />}
+    </>
+  );
+}
+
+function Studies({ studies, onOpen }: { studies: Study[]; onOpen: (study: Study) => void }) {
+  const { t } = useText();
+  const { namesOf } = useNames();
+  return (
+    <DataTable
+      rows={studies}
+      keyOf={row => row.study_uid}
+      rowClassName={row => (row.result === 'fail' && !row.grade ? 'overdue' : '')}
+      pagination={PAGINATION}
+      columns={[
+        ['patient', row => <div className="slim">{formatName(row.patient_name)}<p className="muted">{row.patient_id}</p></div>],
+        ['study', row => (
+          <div className="narrow">
+            <strong>{row.modality}</strong> {row.description || namesOf(row.items)}
+            <p className="muted">{formatDate(row.study_date)} · {t('images', { count: row.objects })}</p>
+          </div>
+        )],
+        ['device', row => <div className="slim">{row.device || '—'}<p className="muted">{row.technologist}</p></div>],
+        ['technicalResult', row => (
+          <>
+            <div className="row"><ResultTag result={row.result} /><GradeTag grade={row.grade} /></div>
+            {row.receiving && <p className="muted">{t('stillReceiving')}</p>}
+          </>
+        )],
+        ['findings', row => <WorstFinding study={row} />],
+        ['actions', row => <Button size="small" onClick={() => onOpen(row)}>{t('detail')}</Button>],
+      ]}
+    />
+  );
+}
+
+function WorstFinding({ study: { findings } }: { study: Study }) {
+  const { t } = useText();
+  const textOf = useFindingText();
+  const worst = ['fail', 'warning'].map(severity => findings.find(it => it.severity === severity)).find(Boolean) ?? findings[0];
+  if (!worst) return '—';
+  return (
+    <div className="narrow">
+      {textOf(worst)}
+      {findings.length > 1 && <p className="muted">{t('moreFindings', { count: findings.length - 1 })}</p>}
+    </div>
+  );
+}

@@ -1,0 +1,73 @@
+// The dialogs that accept a study, or give the reason for repeating the examination.
+import { Form, Input, Radio, Select } from 'antd';
+import { useCatalogue, useNames } from '../../api/catalogue';
+import { api, call, type Schema } from '../../api/client';
+import { Loaded } from '../../components/feedback';
+import { Field, FormDialog } from '../../components/form';
+import { useText } from '../../i18n';
+import { type Candidate, useCandidateName } from './candidates';
+
+const NOTE_CHARACTERS_MAX = 500;
+
+type Values = Omit<Schema['NewDecision'], 'accept'>;
+
+interface Props {
+  prompt: Schema['Prompt'];
+  onDecided: (prompt: Schema['Prompt']) => void;
+  onClose: () => void;
+}
+
+const decide = (id: string, body: Schema['NewDecision']) =>
+  call(api.POST('/recognition/prompts/{id}/decision', { params: { path: { id } }, body }));
+
+function NoteField({ required }: { required?: boolean }) {
+  const { t } = useText();
+  return (
+    <Field name="note" label="note" extra={t('decisionNoteHelp')} required={required}>
+      <Input.TextArea rows={2} maxLength={NOTE_CHARACTERS_MAX} />
+    </Field>
+  );
+}
+
+export function AcceptDialog({ prompt, candidate, onDecided, onClose }: Props & { candidate: Candidate }) {
+  const { t } = useText();
+  const { nameOf } = useNames();
+  const study = useCandidateName()(candidate);
+  const accept = ({ note }: Values) => decide(prompt.id, { accept: true, study: candidate.study_uid, note }).then(onDecided);
+  return (
+    <FormDialog title={t('acceptTitle')} submit="confirm" action={accept} onCancel={onClose}>
+      <div className="stack tight form-note">
+        <p className="statement">{candidate.study_date} {study} · {candidate.site_name}</p>
+        <p>{t('acceptHelp', { item: nameOf(prompt.item) })}</p>
+      </div>
+      <NoteField />
+    </FormDialog>
+  );
+}
+
+export function RepeatDialog({ prompt, onDecided, onClose }: Props) {
+  const { t } = useText();
+  const nameOf = useCandidateName();
+  const catalogue = useCatalogue();
+  const studies = prompt.candidates.map(it => ({ value: it.study_uid, label: `${it.study_date} ${nameOf(it)} · ${it.site_name}` }));
+  const repeat = (values: Values) => decide(prompt.id, { ...values, accept: false }).then(onDecided);
+  return (
+    <FormDialog<Values> title={t('repeatExamination')} submit="confirm" action={repeat} initial={{ study: studies[0]?.value }} onCancel={onClose}>
+      {studies.length > 1 && <Field name="study" label="studyNotAccepted"><Select options={studies} /></Field>}
+      <Loaded query={catalogue}>{({ reasons }) => <ReasonFields reasons={reasons} />}</Loaded>
+    </FormDialog>
+  );
+}
+
+function ReasonFields({ reasons }: { reasons: Schema['RepeatReason'][] }) {
+  const { nameOf } = useNames();
+  const chosen = Form.useWatch<string | undefined>('reason');
+  return (
+    <>
+      <Field name="reason" label="repeatReason" required>
+        <Radio.Group vertical options={reasons.map(it => ({ value: it.code, label: `${it.code} ${nameOf(it)}` }))} />
+      </Field>
+      <NoteField required={reasons.find(({ code }) => code === chosen)?.needs_note} />
+    </>
+  );
+}

@@ -1,0 +1,87 @@
+// A decision with its citation, and the list of decisions in a patient's history.
+import { Card } from 'antd';
+import { useRef } from 'react';
+import { useAbilities } from '../../abilities';
+import { REASON_NOT_STATED, useNames } from '../../api/catalogue';
+import type { Schema } from '../../api/client';
+import { CopyButton } from '../../components/copy_button';
+import { Notice } from '../../components/feedback';
+import { formatMinute } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { promptRoute } from './link';
+
+type Decided = Schema['RecognitionDecision'];
+
+/** Who decided and why, as lines of text. */
+function useParticulars() {
+  const { t } = useText();
+  const { nameOf } = useNames();
+  const reasonOf = ({ reason, reason_name, reason_name_en }: Decided) =>
+    reason === REASON_NOT_STATED ? t('reasonNotStated') : nameOf({ code: reason ?? '', name: reason_name ?? '', name_en: reason_name_en ?? '' });
+  return (decision: Decided) => [
+    [formatMinute(decision.time), decision.site_name, decision.user].filter(Boolean).join(' · '),
+    t('studyFrom', { site: decision.holder_name }),
+    ...(decision.reason ? [t('reasonGiven', { reason: reasonOf(decision) })] : []),
+    ...(decision.note ? [t('noteGiven', { note: decision.note })] : []),
+  ];
+}
+
+export function Decision({ decision }: { decision: Decided }) {
+  const { t, language } = useText();
+  const { nameOf } = useNames();
+  const particulars = useParticulars();
+  const source = useRef<HTMLParagraphElement>(null);
+  const { accepted, certified, evidence_objects: count } = decision;
+  const citation = (language === 'en' && decision.citation_en) || decision.citation;
+  const evidence = !accepted ? [] : [count == null ? t('noEvidence') : t('evidenceKept', { count })];
+  return (
+    <>
+      <Notice
+        type={accepted ? 'success' : 'info'}
+        title={t(accepted ? 'decidedAccept' : 'decidedRepeat', { item: nameOf(decision.item) })}
+        lines={[...particulars(decision), ...evidence, t(certified ? 'inLedger' : 'notInLedgerHelp')]}
+      />
+      {citation && (
+        <div className="stack tight">
+          <h3>{t('citation')}</h3>
+          <p ref={source} className="quoted citation">{citation}</p>
+          <CopyButton key={citation} label="copyCitation" source={source} />
+        </div>
+      )}
+    </>
+  );
+}
+
+export function Decisions({ decisions }: { decisions: Decided[] }) {
+  const { t, term } = useText();
+  const { nameOf } = useNames();
+  const particulars = useParticulars();
+  const mayDecide = useAbilities().may('decisions');
+  const ownSite = useSession().session.user.site;
+  if (!decisions.length) return null;
+  return (
+    <Card>
+      <section aria-label={t('recognitionDecisions')}>
+        <h2>{t('recognitionDecisions')}</h2>
+        <ol className="timeline">
+          {decisions.map(decision => (
+            <li key={decision.id}>
+              <time>{formatMinute(decision.time).slice(0, 10)}</time>
+              <div>
+                <div className="row">
+                  <strong>{nameOf(decision.item)}</strong>
+                  <span className={decision.accepted ? 'tag good' : 'tag caution'}>{t(decision.accepted ? 'accepted' : 'repeated')}</span>
+                  {!decision.certified && <span className="tag plain">{t('notInLedger')}</span>}
+                </div>
+                {particulars(decision).map(line => <p key={line} className="muted">{line}</p>)}
+                {decision.alert && <Notice type="warning" title={term('alert', decision.alert)} />}
+              </div>
+              <div>{mayDecide && decision.site === ownSite && <a href={`#/${promptRoute(decision.id)}`}>{t('showDecision')}</a>}</div>
+            </li>
+          ))}
+        </ol>
+      </section>
+    </Card>
+  );
+}

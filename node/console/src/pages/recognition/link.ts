@@ -1,0 +1,3 @@
+// The route of one prompt. The cards of the CDS Hooks service link to it.
+
+export const promptRoute = (id: string) => `recognition/${id}`;

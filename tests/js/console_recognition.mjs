@@ -1,0 +1,215 @@
+// Walks through order checks, decisions, reports and their figures: `node console_recognition.mjs SETUP SCREENSHOT_DIR WALK`.
+//
+// tests/tests/system/browser/recognition.rs prepares the federation and runs the walks in order; each builds on the
+// earlier ones. Hospital A holds a recent, an expired and a failed chest CT and a head CT, and the doctor is at B.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import {
+  button, chooseFile, closeDialog, confirmed, dialog, downloaded, field, fieldError, go, row, search, see, startDriver, submit, tab,
+} from './console_driver.mjs';
+
+const [setupFile, shots, chosen] = process.argv.slice(2);
+assert(chosen, 'usage: node console_recognition.mjs SETUP SCREENSHOT_DIR WALK');
+const { accounts, patient, code } = JSON.parse(readFileSync(setupFile, 'utf8'));
+const driver = await startDriver(shots, [patient]);
+const { captureBoth, openViewer } = driver;
+
+const [EN, ZH] = ['en-GB', 'zh-CN'];
+const STRANGER = '110105198001010032';
+const PDF = '%PDF-1.4\n1 0 obj\n<< /Type /Catalog >>\nendobj\ntrailer\n<< /Root 1 0 R >>\n%%EOF\n';
+
+const account = name => accounts.find(it => it.name === name);
+const signIn = (name, locale) => driver.signIn(account(name), locale);
+const check = page => page.getByRole('region', { name: /^(Order check|开单前互认查询)$/ });
+const decisions = page => page.getByRole('region', { name: /^(Recognition decisions|互认记录)$/ });
+const entry = (within, text) => within.getByRole('listitem').filter({ hasText: text });
+const figure = (page, name) => page.getByRole('group', { name, exact: true }).locator('.figure').textContent();
+
+async function openPatient(name, locale) {
+  const page = await signIn(name, locale);
+  await search(page, patient);
+  return page;
+}
+
+async function order(page, text) {
+  await check(page).getByRole('combobox').fill(text);
+  await check(page).getByRole('combobox').press('Enter');
+}
+
+async function figuresBefore() {
+  const page = await signIn('regulator', EN);
+  await go(page, 'Indicators');
+  await see(page, 'No order has raised a prompt');
+  assert.equal(await figure(page, 'Prompted'), '0');
+  assert.equal(await figure(page, 'Acceptance rate'), '— 0 / 0');
+  await captureBoth(page, 'figures-before');
+}
+
+async function ordersWithoutPrompt(page) {
+  await order(page, '膝关节MR平扫');
+  await see(page, 'The order matches no single item');
+  await captureBoth(page, 'unknown-item');
+  await button(page, 'MR left knee without contrast').click();
+  await see(page, 'No listed study is recognisable for: MR left knee without contrast');
+
+  await check(page).getByRole('combobox').fill('chest contrast');
+  await page.locator('.ant-select-item-option').getByText('CT chest with contrast', { exact: true }).click();
+  await see(check(page), 'It differs from the order in the use of contrast.');
+  assert.equal(await button(page, 'Accept').count(), 0);
+}
+
+async function accept() {
+  const page = await openPatient('doctor', EN);
+  await ordersWithoutPrompt(page);
+
+  await order(page, '胸部CT平扫');
+  await see(page, 'A recent study can be accepted in place of: CT chest without contrast');
+  await see(entry(check(page), 'Was valid until'), 'Its validity period has ended.');
+  await see(entry(check(page), 'Quality failed'), 'It failed the technical quality check.');
+  await see(page, 'Starter catalogue');
+  const candidate = check(page).getByRole('listitem').filter({ has: button(page, 'Accept') });
+  assert.match(await candidate.innerText(), /HR.*Quality passed.*hospital-a.*Valid until \d{4}-/s);
+  assert(await button(page, 'Accept').isDisabled(), 'the images come before the decision');
+  await captureBoth(page, 'prompt');
+
+  const fetches = [];
+  page.on('request', request => request.url().endsWith('/fetches') && fetches.push(request));
+  await button(candidate, 'Read report').click();
+  await see(page, 'No consent covers this access');
+  await field(page, "Patient's consent code").fill(code);
+  await button(page, 'Submit code and open').click();
+  await see(dialog(page), '诊断意见：<b>建议随访</b>。');
+  await captureBoth(page, 'report');
+  await closeDialog(page);
+  assert.equal(fetches.length, 0, 'a report is read without the images');
+
+  await openViewer(page, button(candidate, 'Open images'), 'prompt-viewer');
+  await button(page, 'Accept').click();
+  await field(page, 'Note').fill('结节已知，无需复查');
+  await captureBoth(page, 'accepting');
+  await submit(page, 'Confirm');
+  await see(page, 'An evidence copy is kept at this hospital. Objects: 4.');
+  await see(page, "Recorded in the federation's ledger.");
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await button(page, 'Copy citation').click();
+  await see(page, 'Copied.');
+  assert.match(await page.evaluate(() => navigator.clipboard.readText()), /hospital-a/);
+  await see(decisions(page), 'Accepted');
+  await captureBoth(page, 'accepted');
+
+  await decisions(page).getByRole('link').click();
+  await followLink(page.url());
+}
+
+/** A link from the HIS survives the sign-in. */
+async function followLink(url) {
+  assert.match(url, /\/console\/#\/recognition\/[0-9a-f]{32}$/);
+  const page = await driver.signIn({ ...account('doctor'), url }, ZH);
+  await see(page, '已互认：胸部CT平扫');
+  await see(page.locator('.citation'), '胸部CT平扫');
+  await see(decisions(page), '结节已知，无需复查');
+  await captureBoth(page, 'linked');
+
+  const nurse = await driver.signIn({ ...account('nurse'), url }, ZH);
+  await see(nurse, '您没有此操作的权限');
+  await go(nurse, '影像调阅');
+  await search(nurse, patient);
+  await see(decisions(nurse), '已互认');
+  assert.equal(await check(nurse).count(), 0);
+}
+
+async function ownReport() {
+  const page = await openPatient('doctor', ZH);
+  const own = entry(page, '颈部CT平扫');
+  await button(own, '添加报告').click();
+  await button(dialog(page), '添加').click();
+  await fieldError(page, '报告内容');
+  await field(page, '报告内容').fill('甲状腺未见异常。');
+  await captureBoth(page, 'attach');
+  await button(dialog(page), '添加').click();
+  await submit(page, '完成');
+
+  await button(own, '添加报告').click();
+  await dialog(page).getByText('上传文件').click();
+  await chooseFile(page, 'signed.pdf', PDF);
+  await button(dialog(page), '添加').click();
+  await submit(page, '完成');
+
+  await button(own, '报告').click();
+  await see(dialog(page), '甲状腺未见异常。');
+  assert.equal(await downloaded(page, button(page, '下载 PDF 报告')), PDF);
+  await captureBoth(page, 'own-reports');
+}
+
+async function alert() {
+  const page = await signIn('doctor', EN);
+  await page.getByTitle('Accepted studies that have changed: 1').waitFor();
+  await go(page, 'Alerts');
+  await see(row(page, patient), 'It is now another item');
+  await captureBoth(page, 'alerts');
+  await row(page, patient).getByRole('link', { name: 'View' }).click();
+  await see(page, 'The accepted study has changed since');
+  await confirmed(page, button(page, 'Acknowledge'));
+  await see(page, 'acknowledged by doctor');
+  await page.getByTitle('Accepted studies that have changed: 1').waitFor({ state: 'hidden' });
+}
+
+/** The head CT got its report after it was fetched. */
+async function outdatedCopy() {
+  const page = await openPatient('doctor', EN);
+  await order(page, 'CT-HEAD');
+  const viewed = page.waitForResponse(answer => answer.url().endsWith('/views') && answer.ok());
+  await openViewer(page, button(page, 'Open images'), 'refreshed-viewer');
+  await viewed;
+  assert(await button(page, 'Accept').isEnabled());
+}
+
+async function repeatWithoutCore() {
+  const page = await openPatient('doctor', ZH);
+  await order(page, '头颅CT平扫');
+  await button(page, '不互认，重新检查').click();
+  await page.getByRole('radio', { name: /^06 / }).check();
+  await button(dialog(page), '确认').click();
+  await fieldError(page, '备注');
+  await field(page, '备注').fill('新发头痛');
+  await captureBoth(page, 'repeating');
+  await submit(page, '确认');
+  await see(check(page), '已在本院保存，尚未记入账本');
+  await see(entry(decisions(page), '头颅CT平扫'), '其他确需复查的情形');
+  await captureBoth(page, 'repeated');
+
+  // Without the core, a patient who is new to this node cannot be looked up.
+  await search(page, STRANGER);
+  await decisions(page).waitFor({ state: 'hidden' });
+  await order(page, '胸部CT平扫');
+  await see(check(page), '无法确定是否有可互认的结果');
+  await see(check(page), '以下情况未能查明');
+  await captureBoth(page, 'cut-off');
+}
+
+async function figuresAfter() {
+  const page = await signIn('regulator', EN);
+  await go(page, 'Indicators');
+  const expected = {
+    Prompted: '2', Viewed: '100.0% 2 / 2', 'Acceptance rate': '50.0% 1 / 2', Unanswered: '0.0% 0 / 2',
+    'Examinations avoided': '1', 'Cost avoided (¥)': '200',
+  };
+  for (const [name, value] of Object.entries(expected)) assert.equal(await figure(page, name), value, name);
+  await see(row(page, '06 Other'), '1 / 1');
+  await captureBoth(page, 'figures-after');
+  const all = await downloaded(page, button(page, 'Export all as CSV'));
+  assert.match(all, /hospital-b/);
+  assert.match(await downloaded(page, button(page, 'Export this table')), /hospital-b\)",2,2,2,1,1,0,1,2,0,2,200\r\n/);
+
+  await tab(page, 'Image quality');
+  assert.equal(await figure(page, 'Failed'), '20.0% 1 / 5');
+  assert.equal(await page.getByRole('radio', { name: 'Technologist' }).count(), 0);
+  await captureBoth(page, 'figures-quality');
+  const seen = all + (await downloaded(page, button(page, 'Export all as CSV'))) + (await page.content());
+  for (const secret of [patient, '测试患者', '测试技师', '2.25.30']) assert(!seen.includes(secret), `the regulator sees ${secret}`);
+}
+
+const walks = { figuresBefore, accept, ownReport, alert, outdatedCopy, repeatWithoutCore, figuresAfter };
+assert(Object.hasOwn(walks, chosen), `the walks are: ${Object.keys(walks).join(', ')}`);
+await driver.run([walks[chosen]]);
