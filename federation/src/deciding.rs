@@ -199,20 +199,27 @@ impl Agreed {
         purpose: Purpose,
         now: UnixMillis,
     ) -> Result<Self, EngineError> {
-        let certified = replica.certified_size();
-        let mut agreed = Self::default();
+        Ok(Self::if_covered(replica, holder, requester, purpose, now)?.unwrap_or_default())
+    }
+
+    /// Like [`Self::between`], but `None` if no contract covers the purpose.
+    pub fn if_covered(
+        replica: &Replica,
+        holder: &SiteId,
+        requester: &SiteId,
+        purpose: Purpose,
+        now: UnixMillis,
+    ) -> Result<Option<Self>, EngineError> {
+        let (certified, mut limit_ms) = (replica.certified_size(), None);
         for contract in contracts_of(replica.view(), holder)? {
             let terms = &contract.terms;
             let holds = contract.holds_since().is_some_and(|since| certified.contains(since));
             let in_time = (terms.not_before..=terms.not_after).contains(&now);
-            if !holds || !in_time || holder == requester || !terms.parties.contains(requester) {
-                continue;
-            }
-            if terms.covers(purpose) {
-                agreed.limit_ms = agreed.limit_ms.max(terms.freshness_limit_ms);
+            if holds && in_time && holder != requester && terms.parties.contains(requester) && terms.covers(purpose) {
+                limit_ms = limit_ms.max(Some(terms.freshness_limit_ms));
             }
         }
-        Ok(agreed)
+        Ok(limit_ms.map(|limit_ms| Self { limit_ms }))
     }
 }
 

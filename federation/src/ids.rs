@@ -65,6 +65,9 @@ random_ids! {
     ContractId "contract";
     ExpertId "expert";
     ConsultationId "consultation";
+    /// One study's assignment to one peer reviewer.
+    AssignmentId "assignment";
+    MessageId "message";
 }
 
 impl DisclosureId {

@@ -27,6 +27,6 @@ pub mod retrieve;
 pub mod wire;
 
 pub use ids::{
-    BreakGlassId, ConsultationId, ContractId, DisclosureId, ExpertId, RecallId, RecognitionId, RecordId, ledger_site,
-    policy_site, policy_time,
+    AssignmentId, BreakGlassId, ConsultationId, ContractId, DisclosureId, ExpertId, MessageId, RecallId, RecognitionId,
+    RecordId, ledger_site, policy_site, policy_time,
 };

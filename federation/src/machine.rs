@@ -32,6 +32,7 @@
 pub mod contracts;
 pub mod documents;
 mod protocol2;
+pub mod recognition;
 mod registrations;
 pub mod rejections;
 

@@ -11,6 +11,8 @@ mod identity;
 mod ledger;
 mod node;
 mod patients;
+mod quality;
+mod recognition;
 #[cfg(test)]
 mod reference;
 mod tools;
@@ -29,6 +31,8 @@ pub use ledger::{Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDec
 pub use node::{Init, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
+pub use quality::{PeerReview, Quality, Report};
+pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
 pub use tools::{Bench, Demo, Phantom};
 pub use users::{Token, User};
 
@@ -116,10 +120,22 @@ pub enum Command {
     Fetch(Fetch),
     /// Permanently erase one of this hospital's studies from the ledger
     Erase(Erase),
+    /// Check an order for studies that need not be repeated, and manage the catalogue
+    #[command(subcommand)]
+    Recognition(Recognition),
+    /// Show the quality checks of this hospital's studies, and grade them
+    #[command(subcommand)]
+    Quality(Quality),
+    /// Attach a report to a study, or read a study's reports
+    #[command(subcommand)]
+    Report(Report),
+    /// Have reviewers at other hospitals grade a random sample of studies
+    #[command(subcommand)]
+    PeerReview(PeerReview),
     /// Record, revoke and list a patient's consents
     #[command(subcommand)]
     Consent(Consent),
-    /// Show, propose and approve the access rules and settings, and explain a decision
+    /// Show, propose and approve rules, settings and other governed documents
     #[command(subcommand)]
     Policy(Policy),
     /// Conceal or mark this hospital's sensitive studies, by rule or by hand

@@ -10,7 +10,9 @@ mod ledger;
 mod membership;
 mod phantom;
 mod policy;
+mod quality;
 mod quarantine;
+mod recognition;
 mod users;
 
 use std::path::PathBuf;
@@ -77,6 +79,10 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Lookups(options) => lookups(options).await,
         Command::Fetch(options) => fetch(options).await,
         Command::Erase(options) => erase(options).await,
+        Command::Recognition(options) => recognition::run(options).await,
+        Command::Quality(options) => quality::quality(options).await,
+        Command::Report(options) => quality::report(options).await,
+        Command::PeerReview(options) => quality::peer_review(options).await,
         Command::Consent(options) => consent::run(options).await,
         Command::Policy(options) => policy::run(options).await,
         Command::Sensitive(options) => access::sensitive(options).await,
@@ -235,6 +241,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             study.site_name
         );
         say!("           {}", study.study_uid);
+        study.assessment.iter().for_each(|it| say!("           {}", recognition::assessment_text(it)));
         if study.here && (study.visibility != "open" || !study.marks.is_empty()) {
             say!("           {}", [std::slice::from_ref(&study.visibility), &study.marks].concat().join(", "));
         }
@@ -249,6 +256,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             say!("           {}  {}", study.patient_name, study.description);
         }
     }
+    done.decisions.iter().for_each(recognition::print_decision);
     done.hints.iter().for_each(|hint| say!("{hint}"));
     done.missing.iter().for_each(|missing| say!("missing: {missing}"));
     Ok(())

@@ -6,6 +6,7 @@
 //!
 //! The doc comments of the fields are user documentation: `docs/reference/configuration.md` is generated from them.
 
+mod cds;
 mod oidc;
 
 use std::net::{IpAddr, SocketAddr};
@@ -19,6 +20,7 @@ use tessera_consensus::wire::v1::Role;
 use tessera_federation::net::proxy::{self, Proxy};
 use tessera_federation::net::{RELAYS_MAX, RelayBudget};
 
+pub use self::cds::{CdsClientConfig, CdsConfig};
 pub use self::oidc::{MappingConfig, OidcConfig};
 use crate::dicom::charset::{CharacterSet, CharacterSets};
 
@@ -72,6 +74,8 @@ pub struct Config {
     pub people: PeopleConfig,
     /// Sign-in at an OpenID Connect provider. The section is optional; with it, the node always requires credentials.
     pub oidc: Option<OidcConfig>,
+    /// CDS Hooks for the hospital information system (HIS). Without this section, it is served with these defaults.
+    pub cds: Option<CdsConfig>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -435,6 +439,7 @@ impl Config {
         if self.dicom.associations_per_address_max == 0 {
             return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
+        self.cds.as_ref().map_or(Ok(()), |cds| cds.validate(self))?;
         self.oidc.as_ref().map_or(Ok(()), |oidc| oidc.validate(self))
     }
 

@@ -21,8 +21,10 @@ use crate::{accounts_marker, archive, cli, recovery, sensitivity_copy};
 
 /// What the image packs cannot restore.
 const LOST_IN_REBUILD: &str = "the crosswalk, the lookup log, issued consent codes, disclosure evidence, working \
-                               copies, encounters, break-glass cases, operators' decisions (quarantine, corrections, \
-                               erasures), and revocations and other commands that had not reached the ledger";
+                               copies, encounters, break-glass cases, recognition prompts with their evidence copies, \
+                               mappings, peer review assignments, grades that were not published, operators' \
+                               decisions (quarantine, corrections, erasures), \
+                               and revocations and other commands that had not reached the ledger";
 
 /// Opens the archive database. It is created only on the node's first start.
 pub fn open_archive(home: &Home) -> anyhow::Result<RocksEngine> {

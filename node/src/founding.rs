@@ -87,6 +87,7 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         policy: PolicyConfig::default(),
         people: PeopleConfig { role: options.users_role.clone(), ..Default::default() },
         oidc: None,
+        cds: None,
     })
 }
 

@@ -7,6 +7,7 @@ mod adapters;
 mod api;
 mod archive;
 mod bench;
+mod cds;
 mod cli;
 mod commands;
 mod config;

@@ -84,7 +84,8 @@ when
     resource.marks.isEmpty()
 };
 
-// Sites review matched cases of each other under a contract.
+// Sites review drawn cases of each other under a contract. The holder's own assignment, which names the study and
+// the reviewer, is the order.
 @id("contract-quality-review")
 @basis("contract")
 permit (
@@ -96,6 +97,10 @@ when
 {
     context.contract.contains(Purpose::"quality-review") &&
     context.purpose == Purpose::"quality-review" &&
+    context has ground &&
+    context.ground.duty == Duty::"order" &&
+    context.ground.active &&
+    context.ground.accepted &&
     principal.role == Role::"quality-reviewer" &&
     resource.visibility == Visibility::"open" &&
     resource.marks.isEmpty()

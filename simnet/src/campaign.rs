@@ -46,7 +46,7 @@ const BRANCHES: [&str; 25] = [
 ];
 
 /// The same for the site services, which a capacity run does not have.
-pub const SERVICE_BRANCHES: [&str; 10] = [
+pub const SERVICE_BRANCHES: [&str; 24] = [
     "study corrected",
     "working copy closed",
     "fetch refused by the requester",
@@ -57,6 +57,20 @@ pub const SERVICE_BRANCHES: [&str; 10] = [
     "break-glass at a holder that is cut off",
     "break-glass over budget",
     "break-glass reviewed",
+    "study accepted after viewing",
+    "acceptance reported",
+    "examination repeated",
+    "decided while cut off",
+    "decision submitted again",
+    "decision retried after a crash",
+    "decision refused",
+    "second decision refused",
+    "accepted study withdrawn",
+    "accepted study revised",
+    "finding rectified",
+    "assignment declined",
+    "assignment cancelled",
+    "message delivered again",
 ];
 
 /// Counters of faults begin with this.

@@ -67,7 +67,7 @@ impl Founding {
         let identities: Vec<Identity> = size
             .hosts()
             .map(|host| {
-                let (identity, key) = identity(host, size.is_core(host), &mut rng);
+                let (identity, key) = identity(host, role_of(size, host), &mut rng);
                 sealing.push((identity.node, key.public()));
                 identity
             })
@@ -105,6 +105,13 @@ impl Founding {
         Self { identities, newcomers, genesis, domain, size, evaluator: keys, patients }
     }
 
+    /// The same with the [`regulator`] among the founders.
+    pub(crate) fn with_regulator(plan: &Plan) -> Self {
+        let mut founding = Self::new(plan);
+        founding.genesis.joins.push(regulator(plan).0.join);
+        founding
+    }
+
     pub fn identity(&self, host: Host) -> &Identity {
         &self.identities[usize::from(host.0) - 1]
     }
@@ -132,7 +139,16 @@ impl Founding {
 /// The nodes' sealing keys, drawn again as [`Founding::new`] drew them.
 pub(crate) fn sealing_keys(plan: &Plan) -> Vec<SealingKey> {
     let mut rng = stream(plan.seed, "founding");
-    plan.size.hosts().map(|host| identity(host, plan.size.is_core(host), &mut rng).1).collect()
+    plan.size.hosts().map(|host| identity(host, role_of(plan.size, host), &mut rng).1).collect()
+}
+
+/// An observer, to which hospitals seal their statistics. It is no host of the network.
+pub(crate) fn regulator(plan: &Plan) -> (Identity, SealingKey) {
+    identity(Host(0), Role::Observer, &mut stream(plan.seed, "regulator"))
+}
+
+fn role_of(size: Size, host: Host) -> Role {
+    if size.is_core(host) { Role::Core } else { Role::Member }
 }
 
 fn seed_bytes(rng: &mut dyn CryptoRng) -> [u8; 32] {
@@ -141,8 +157,7 @@ fn seed_bytes(rng: &mut dyn CryptoRng) -> [u8; 32] {
     bytes
 }
 
-fn identity(host: Host, is_core: bool, rng: &mut ChaCha8Rng) -> (Identity, SealingKey) {
-    let role = if is_core { Role::Core } else { Role::Member };
+fn identity(host: Host, role: Role, rng: &mut ChaCha8Rng) -> (Identity, SealingKey) {
     let name = format!("hospital-{}", host.0);
     let site: SiteId = name.parse().expect("a site's name");
     let mut signing = || SigningKey::from_seed(seed_bytes(rng));

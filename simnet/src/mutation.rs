@@ -81,16 +81,22 @@ pub enum Mutation {
     ForgetsBudgets,
     /// Holders decide using crosswalk rows that their hospitals have removed.
     GoesByOldLinks,
+    /// A doctor is told that a decision is recorded before it is stored.
+    AcknowledgesDecisionEarly,
+    /// A hospital counts a decision again when the doctor retries it.
+    CountsRetriedDecision,
+    /// A restarted regulator keeps its figures, and counts the ledger again from the start.
+    RegulatorRecounts,
 }
 
 /// A mutation, the plan in which it shows, and the promise that it breaks.
 pub type Trial = (Mutation, fn(u64) -> Plan, Promise);
 
 /// All of them.
-pub const TRIALS: [Trial; 34] = [
+pub const TRIALS: [Trial; 37] = [
     (Mutation::AcknowledgeBeforeFsync, Plan::first_page, Promise::NothingLost),
     (Mutation::SuccessBeforeFsync, Plan::member_without_power, Promise::NothingLost),
-    (Mutation::IgnoreFailedSync, Plan::failing_disks, Promise::NothingLost),
+    (Mutation::IgnoreFailedSync, Plan::slow_failing_disk, Promise::NothingLost),
     (Mutation::SignBeforeGuard, Plan::first_page, Promise::NothingForged),
     (Mutation::DateBeforeGuard, Plan::idle_core_without_power, Promise::NothingForged),
     (Mutation::DatedByProposer, Plan::leader_ahead, Promise::NothingForged),
@@ -122,6 +128,9 @@ pub const TRIALS: [Trial; 34] = [
     (Mutation::HearsStrangers, Plan::suspended_requester, Promise::HolderDecides),
     (Mutation::ForgetsBudgets, Plan::flooded, Promise::NobodyHoldsTheList),
     (Mutation::GoesByOldLinks, Plan::taken_back_row, Promise::HolderDecides),
+    (Mutation::AcknowledgesDecisionEarly, Plan::member_without_power, Promise::NothingLost),
+    (Mutation::CountsRetriedDecision, Plan::first_page, Promise::OneHistory),
+    (Mutation::RegulatorRecounts, Plan::member_without_power, Promise::OneHistory),
 ];
 
 /// The first seed in which a mutation breaks `promise` first. In other seeds it may break another one sooner.

@@ -234,7 +234,7 @@ struct World {
 
 impl World {
     fn new(plan: Plan, journal: Journal, has_services: bool) -> Self {
-        let founding = Arc::new(Founding::new(&plan));
+        let founding = Arc::new(if has_services { Founding::with_regulator(&plan) } else { Founding::new(&plan) });
         let newcomers = founding.newcomers.clone();
         let network = Network::new(plan.seed, plan.size, plan.lines.clone(), newcomers, journal.clone());
         let commons = Commons::new(founding.genesis.clone()).expect("our own genesis");

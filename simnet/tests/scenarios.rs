@@ -13,13 +13,14 @@ use tessera_simnet::world::{Report, run};
 
 const SEED: u64 = 1;
 /// The library must have these at least, by what they are about.
-const NAMES: [&str; 27] = [
+const NAMES: [&str; 28] = [
     "address-translation",
     "bridge-partition",
     "changed-core",
     "clock-in-local-time",
     "core-node-from-backup",
     "county-cut-off",
+    "decisions-cut-off",
     "flood",
     "full-disks",
     "intruders",

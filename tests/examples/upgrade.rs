@@ -2,9 +2,16 @@
 //! it with that release in `TESSERA_BIN` and the current program as the argument.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use serde_json::json;
-use tessera_tests::{A, ALLIANCE, B, C, Client, D, Federation, REGULATOR, entries_of, objects, warns};
+use tessera_tests::{
+    A, ALLIANCE, B, C, Client, D, Federation, REGULATOR, WORK_DEADLINE, entries_of, objects, run, wait_until, warns,
+};
+
+/// Two chest CTs of today that the release stores at hospital A, and their patient.
+const CHEST_CTS: [&str; 2] = ["2.25.901", "2.25.902"];
+const CT_PATIENT: &str = "hospital:SITEA/900";
 
 /// Stores a study of a new patient at `holder`, which `requester` then fetches with a consent.
 fn exchange(federation: &Federation, number: usize, holder: usize, requester: usize) -> (String, String) {
@@ -25,11 +32,66 @@ fn assert_same_state(federation: &Federation) {
     assert!(states.iter().all(|status| status["state_digest"] == states[A]["state_digest"]), "{states:#?}");
 }
 
+/// YYYYMMDD in China.
+fn today() -> String {
+    let mut date = Command::new("date");
+    date.env("TZ", "CST-8").arg("+%Y%m%d");
+    run(date).success().stdout.trim().to_owned()
+}
+
+/// Has the release store the chest CTs, and write a contract for quality-review between hospitals A and B.
+fn store_cts_and_agree_on_review(federation: &Federation, date: &str) {
+    let (a, b) = (&federation.nodes[A], &federation.nodes[B]);
+    let images = CHEST_CTS.map(|study| {
+        json!({
+            "SOPClassUID": "1.2.840.10008.5.1.4.1.1.2", "Modality": "CT", "StudyInstanceUID": study, "StudyDate": date,
+            "StudyDescription": "胸部CT平扫", "PatientID": "900", "IssuerOfPatientID": "SITEA",
+        })
+    });
+    a.send(&objects(&federation.scratch.folder("chest"), &images).into_iter().map(|it| it.file).collect::<Vec<_>>());
+    let contract = ["contract", "propose", "--with", b.seat.name, "--purpose", "quality-review", "--hours", "24"];
+    let proposed = a.run(&contract).success().stdout;
+    federation.settle();
+    b.run(&["contract", "agree", proposed.split(' ').next().expect("an ID")]).success();
+    federation.settle();
+}
+
+fn assert_stored_cts_are_recognisable(federation: &Federation) {
+    wait_until("the stored CTs to be mapped, checked and published", WORK_DEADLINE, || {
+        let check = federation.nodes[B].ask(&["recognition", "check", "--id", CT_PATIENT, "--item", "CT-CHEST"]);
+        (check["prompt"]["candidates"].as_array()?.len() == CHEST_CTS.len()).then_some(())
+    });
+}
+
+fn assert_contract_opens_nothing(reviewer: &Client, studies: &[&str]) {
+    for study in studies {
+        let request = json!({"study": study, "patient": CT_PATIENT, "purpose": "quality-review"});
+        let reply = reviewer.post("/api/v1/fetches", &request);
+        assert_eq!(reply.status, 403, "{study}: {}", reply.text);
+        assert_ne!(reviewer.get(&format!("/dicom-web/studies/{study}/metadata")).status, 200, "{study}");
+    }
+}
+
+fn assert_assignment_opens_one_study(federation: &Federation, reviewer: &Client, date: &str) {
+    let draw =
+        ["peer-review", "draw", "--from", date, "--until", date, "--count", "1", "--reviewer", "wang@hospital-b"];
+    let assignment = federation.nodes[A].ask(&draw)["assignments"][0].clone();
+    let [id, study] = ["id", "study_uid"].map(|field| assignment[field].as_str().expect("an assignment"));
+    let assignments = "/api/v1/peer-review/assignments";
+    wait_until("the assignment to arrive", WORK_DEADLINE, || reviewer.get(assignments).json().get(0).map(drop));
+    let fetched = reviewer.post(&format!("{assignments}/{id}/fetches"), &json!({}));
+    assert_eq!(fetched.status, 204, "{}", fetched.text);
+    assert_eq!(reviewer.get(&format!("/dicom-web/studies/{study}/metadata")).status, 200);
+    assert_contract_opens_nothing(reviewer, &CHEST_CTS.into_iter().filter(|it| *it != study).collect::<Vec<_>>());
+}
+
 fn main() {
     let current = PathBuf::from(std::env::args_os().nth(1).expect("the path of the current program"));
     let mut federation = Federation::found(&ALLIANCE, &[]);
     assert_eq!(federation.nodes[A].ask(&["members"])["known_protocol"], 1, "TESSERA_BIN must be release 8905e2b");
     let (study, patient) = exchange(&federation, 1, A, B);
+    let date = today();
+    store_cts_and_agree_on_review(&federation, &date);
     for (number, node) in [A, D, B, C].into_iter().enumerate() {
         if node == C {
             federation.nodes[A].run(&["protocol", "2"]).exits_with(1).says("yet: hospital-c");
@@ -42,6 +104,8 @@ fn main() {
         println!("{} is upgraded, and exchanges images with {}", ALLIANCE[node].name, ALLIANCE[other].name);
     }
     assert_eq!(federation.nodes[A].ask(&["members"])["protocol"], 1, "nothing activates by itself");
+    let reviewer = Client::new_user(&federation.nodes[B], "wang", &["--role", "quality-reviewer"]);
+    assert_contract_opens_nothing(&reviewer, &CHEST_CTS);
     federation.nodes[A].run(&["policy", "set", "--encounter-access", "true"]).exits_with(1).says("protocol 2");
     federation.nodes[A].run(&["protocol", "2"]).success();
     federation.settle();
@@ -62,4 +126,9 @@ fn main() {
     assert_same_state(&federation);
     assert_eq!(entries_of(&federation.settle()[REGULATOR], "disclosure basis"), 1);
     println!("protocol 2 is active, and an encounter opens a study that release 8905e2b registered");
+
+    assert_stored_cts_are_recognisable(&federation);
+    assert_contract_opens_nothing(&reviewer, &CHEST_CTS);
+    assert_assignment_opens_one_study(&federation, &reviewer, &date);
+    println!("the release's studies are recognisable, and its quality-review contract opens only an assigned one");
 }

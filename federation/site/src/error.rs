@@ -16,6 +16,7 @@ use tessera_storage::engine::EngineError;
 use crate::catalogue::CatalogueError;
 use crate::catalogue::quarantine::JustificationError;
 use crate::features::accounts::AccountError;
+use crate::features::assessment::AssessmentError;
 use crate::features::break_glass::BreakGlassError;
 use crate::features::consent::ConsentError;
 use crate::features::contracts::ContractError;
@@ -24,7 +25,10 @@ use crate::features::encounters::EncounterError;
 use crate::features::governance::DocumentError;
 use crate::features::history::LookupError;
 use crate::features::identity::IdentityError;
+use crate::features::messages::MessageError;
+use crate::features::peer_review::PeerReviewError;
 use crate::features::policy::PolicyError;
+use crate::features::recognition::RecognitionError;
 use crate::features::registration::RegistrationError;
 use crate::features::sensitivity::SensitivityError;
 use crate::patient_keys::KeyError;
@@ -65,6 +69,14 @@ pub enum SiteError {
     Encounter(#[from] EncounterError),
     #[error(transparent)]
     BreakGlass(#[from] BreakGlassError),
+    #[error(transparent)]
+    Assessment(#[from] AssessmentError),
+    #[error(transparent)]
+    Recognition(#[from] RecognitionError),
+    #[error(transparent)]
+    PeerReview(#[from] PeerReviewError),
+    #[error(transparent)]
+    Message(#[from] MessageError),
 }
 
 /// A value in a request is invalid.
@@ -142,6 +154,10 @@ impl SiteError {
             Self::Sensitivity(error) => error.into(),
             Self::Encounter(error) => error.into(),
             Self::BreakGlass(error) => error.into(),
+            Self::Assessment(error) => error.into(),
+            Self::Recognition(error) => error.into(),
+            Self::PeerReview(error) => error.into(),
+            Self::Message(error) => error.into(),
         }
     }
 
@@ -163,6 +179,10 @@ impl SiteError {
             SensitivityError::VARIANTS,
             EncounterError::VARIANTS,
             BreakGlassError::VARIANTS,
+            AssessmentError::VARIANTS,
+            RecognitionError::VARIANTS,
+            PeerReviewError::VARIANTS,
+            MessageError::VARIANTS,
         ]
         .concat()
     }

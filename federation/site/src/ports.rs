@@ -12,6 +12,7 @@ use futures::channel::oneshot;
 use futures::future::{self, BoxFuture, Either};
 use rand::Rng;
 use rand_chacha::ChaCha20Rng;
+use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::clock::Clocks;
 use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::wire::v1::Submission;
@@ -24,7 +25,7 @@ use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
 use crate::catalogue::quarantine::Justification;
-use crate::catalogue::{LocalPatient, StudyRecord};
+use crate::catalogue::{LocalPatient, ObjectRecord, StudyRecord};
 use crate::features::identity::Attributes;
 use crate::ledger::Changes;
 
@@ -112,7 +113,7 @@ pub struct StudyCorrection {
     pub justification: Justification,
 }
 
-/// The stored objects. Both methods may block.
+/// The stored objects. Every method may block.
 pub trait Images: Send + Sync + 'static {
     /// Stores corrected copies of a study's objects and makes them current with
     /// [`Catalogue::replace_objects`](crate::catalogue::Catalogue::replace_objects). `copied` counts the objects done.
@@ -122,6 +123,9 @@ pub trait Images: Send + Sync + 'static {
         correction: &StudyCorrection,
         copied: &dyn Fn(u64),
     ) -> Result<Corrected, ImageError>;
+
+    /// Reads an object's attributes, and samples its pixels if asked. `None` if its bytes are damaged.
+    fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError>;
 
     /// Deletes the working copies that have expired, except those being fetched, and returns their IDs.
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError>;
@@ -156,6 +160,8 @@ pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
 /// A study to download into a working copy.
 pub struct Transfer {
     pub copy: CopyId,
+    /// Leave out every object that is not a [report](tessera_clinical::facts::is_report).
+    pub is_reports_only: bool,
     /// The request for the next attempt.
     pub next_intent: Box<dyn Fn() -> Intent + Send + Sync>,
     /// The time to date messages with; it does not jump during the transfer.

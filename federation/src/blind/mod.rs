@@ -13,8 +13,10 @@ pub mod budget;
 pub mod envelope;
 pub mod key;
 pub mod oprf;
+mod study_key;
 
 pub use budget::{Budget, BudgetUse, OverBudget};
 pub use envelope::{EnvelopeError, SealingKey, open_sealed, seal_to};
 pub use key::{Binding, Chain, IdentifierKey, OpenError, Part};
 pub use oprf::{BlindError, Blinding, Evaluator, KeyAsk, OprfKeys, OwnShare, YearSeeds, asks, blind, found_oprf};
+pub use study_key::StudyKey;

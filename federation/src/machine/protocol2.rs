@@ -1,10 +1,12 @@
-//! Dispatches the kinds of protocol 2. None has a sealed body.
+//! Dispatches the kinds of protocol 2. Only the last two have a sealed body.
 //!
 //! | kind | rule |
 //! | --- | --- |
 //! | document, document vote | see [`super::documents`] |
 //! | disclosure basis | the disclosure exists; this node speaks for its holder; once |
 //! | break-glass review | this node speaks for the reviewing party; once for each party |
+//! | assessment | it names a study record of its own that stands; its number is the next one |
+//! | recognition step | this node speaks for the site; once for each step of a prompt |
 
 use tessera_consensus::kernel::{Rejection, StateRead};
 use tessera_consensus::wire::encode;
@@ -12,9 +14,11 @@ use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::{LedgerIndex, NodeId, SiteId};
 use tessera_storage::engine::EngineError;
 
-use super::{Done, Step, disclosure, documents, key, rejections, speaks_for};
+use super::{Done, Step, disclosure, documents, key, recognition, rejections, speaks_for};
 use crate::wire::Format;
-use crate::wire::v2::{self, BreakGlassReviewPublic, DisclosureBasisPublic, DocumentPart, DocumentVote};
+use crate::wire::v2::{
+    self, AssessmentPublic, BreakGlassReviewPublic, DisclosureBasisPublic, DocumentPart, DocumentVote, StepPublic,
+};
 
 fn basis_key(public: &DisclosureBasisPublic) -> Vec<u8> {
     key(b'B', public.disclosure.as_bytes())
@@ -36,6 +40,10 @@ pub(super) fn applied_at(
         v2::DOCUMENT_VOTE => DocumentVote::from_bytes(public).map(|vote| documents::voted_at(state, node, &vote)),
         v2::DISCLOSURE_BASIS => DisclosureBasisPublic::from_bytes(public).map(|it| state.value(&basis_key(&it))),
         v2::BREAK_GLASS_REVIEW => BreakGlassReviewPublic::from_bytes(public).map(|it| state.value(&review_key(&it))),
+        v2::ASSESSMENT => {
+            AssessmentPublic::from_bytes(public).map(|it| recognition::assessment(state, &it.of, it.number))
+        }
+        v2::RECOGNITION_STEP => StepPublic::from_bytes(public).map(|it| recognition::step(state, &it)),
         _ => return Ok(None),
     };
     found.unwrap_or(Ok(None))
@@ -47,7 +55,7 @@ impl Step<'_, '_, '_> {
         if self.entry.protocol < v2::PROTOCOL || v2::kind_name(kind).is_none() {
             return Ok(Err(Rejection::UNKNOWN_KIND));
         }
-        if self.entry.body.sealed.is_some() {
+        if self.entry.body.sealed.is_some() != [v2::ASSESSMENT, v2::RECOGNITION_STEP].contains(&kind) {
             return Ok(Err(Rejection::MALFORMED));
         }
         let done = match kind {
@@ -57,6 +65,8 @@ impl Step<'_, '_, '_> {
             v2::BREAK_GLASS_REVIEW => {
                 self.parsed(|step, public: BreakGlassReviewPublic| step.once(public.reviewer(), review_key(&public)))?
             }
+            v2::ASSESSMENT => self.parsed(Self::assessment)?,
+            v2::RECOGNITION_STEP => self.parsed(Self::recognition_step)?,
             _ => Err(Rejection::UNKNOWN_KIND),
         };
         if done.is_ok() {
@@ -73,7 +83,7 @@ impl Step<'_, '_, '_> {
     }
 
     /// Takes a free key in the name of one of the author's sites.
-    fn once(&mut self, site: &SiteId, place: Vec<u8>) -> Done {
+    pub(super) fn once(&mut self, site: &SiteId, place: Vec<u8>) -> Done {
         if !speaks_for(self.entry.origin, site) {
             return Ok(Err(rejections::NOT_YOURS));
         }

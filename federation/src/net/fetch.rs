@@ -43,6 +43,10 @@ pub trait ObjectSink: Send + Sync + 'static {
     fn write_group(&self, place: &ObjectPlace, group: u32, bytes: Vec<u8>) -> Result<(), String>;
     /// All groups are here: returns when the object is durable under its hash. Called for several objects at a time.
     fn keep(&self, place: &ObjectPlace) -> Result<(), String>;
+    /// Selects the objects to fetch by their SOP Class UID.
+    fn wanted_classes(&self) -> fn(&str) -> bool {
+        |_| true
+    }
 }
 
 /// What is fetched, and for whom.
@@ -61,7 +65,7 @@ pub async fn fetch(stream: PeerStream, fetch: Fetch) -> Result<Summary, Failure>
         return Err(Failure::Breach("the stream is connected to a different node"));
     }
     let Fetch { me, intent, sink, now } = fetch;
-    let session = RequesterSession::open(now(), me, intent);
+    let session = RequesterSession::open(now(), me, intent).only_classes(sink.wanted_classes());
     let pump = Pump::open(stream.into_inner(), LANE_JOBS_MAX);
     let keeps = Arc::new(Semaphore::new(KEEPS_MAX));
     Fetching { sink, now, session, pump, places: Arc::new([]), keeps, outcome: None }.run().await

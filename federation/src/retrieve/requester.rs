@@ -257,6 +257,8 @@ pub struct RequesterSession {
     phase: Phase,
     /// When the holder was last heard, or a group was last written.
     active: UnixMillis,
+    /// Narrows the intent's selection by SOP Class UID.
+    wants_class: fn(&str) -> bool,
 }
 
 type Outputs = Vec<RequesterOutput>;
@@ -264,7 +266,13 @@ type Outputs = Vec<RequesterOutput>;
 impl RequesterSession {
     /// Waits for the holder's greeting on a stream to `intent.holder`, whose identity the transport proved.
     pub fn open(now: UnixMillis, me: Identity, intent: Intent) -> Self {
-        Self { me, intent, phase: Phase::AwaitHello { since: now }, active: now }
+        Self { me, intent, phase: Phase::AwaitHello { since: now }, active: now, wants_class: |_| true }
+    }
+
+    /// Fetches only the objects whose SOP Class UID `wants_class` accepts.
+    #[must_use]
+    pub fn only_classes(self, wants_class: fn(&str) -> bool) -> Self {
+        Self { wants_class, ..self }
     }
 
     pub fn has_ended(&self) -> bool {
@@ -468,7 +476,7 @@ impl RequesterSession {
     /// The wanted objects that can be fetched, and those that the holder has only heard of.
     fn sort_objects(&self, manifest: &Manifest) -> (Vec<ObjectPlace>, Vec<Absent>) {
         let (mut places, mut declared) = (Vec::new(), Vec::new());
-        let wanted = manifest.objects.iter().zip(0u32..);
+        let wanted = manifest.objects.iter().zip(0u32..).filter(|(it, _)| (self.wants_class)(it.sop_class.as_str()));
         for (object, number) in wanted.filter(|(object, _)| self.intent.selection.contains(&object.sop_instance)) {
             let sop_instance = object.sop_instance.clone();
             match object.content {

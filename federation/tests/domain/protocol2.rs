@@ -6,11 +6,11 @@ use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::kernel::{KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Rejection};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Kind;
-use tessera_federation::BreakGlassId;
 use tessera_federation::machine::rejections::*;
-use tessera_federation::machine::{applied_at, documents};
+use tessera_federation::machine::{applied_at, documents, recognition};
 use tessera_federation::wire::v2::*;
 use tessera_federation::wire::{Format, v1};
+use tessera_federation::{BreakGlassId, RecognitionId};
 
 use crate::machine::disclosure;
 use crate::world::{B, B2, C, CORE, World, engine, site};
@@ -154,4 +154,53 @@ fn the_formats_have_these_bytes() {
     let part = [&[2, 1, 0, 5, 1][..], &text, b"\x03why", &[7; 16], b"\x00\x02ab"].concat();
     assert_eq!(parts(Scope::Federation, 5, b"ab")[0].to_bytes(), part);
     assert_eq!(review(true).to_bytes(), [&[2][..], &[3; 16], b"\x0ahospital-c\x0ahospital-b\x01\x01\x01"].concat());
+    let (prompt, step) = (RecognitionId::from_bytes([5; 16]), PromptStep::Decided([6; 16]));
+    let step = StepPublic { version: VERSION, prompt, site: site("b"), step };
+    assert_eq!(step.to_bytes(), [&[2][..], &[5; 16], b"\x01b\x02", &[6; 16]].concat());
+    let details = AssessmentDetails {
+        version: VERSION,
+        items: vec!["CT".into()],
+        result: Some(1),
+        grade: None,
+        has_report: true,
+    };
+    assert_eq!(details.to_bytes(), b"\x02\x01\x02CT\x01\x01\x00\x01");
+}
+
+#[test]
+fn a_prompt_takes_each_step_once_and_only_from_its_site() {
+    let ledger = Ledger::activated();
+    let apply = |node, step| {
+        let public =
+            StepPublic { version: VERSION, prompt: RecognitionId::from_bytes([5; 16]), site: site("hospital-b"), step };
+        ledger.0.apply(&ledger.1, node, RECOGNITION_STEP, public.to_bytes(), Some(vec![1])).1
+    };
+    assert_eq!(apply(C, PromptStep::Decided([1; 16])), Outcome::Rejected(NOT_YOURS));
+    assert_eq!([apply(B, PromptStep::Prompted), apply(B, PromptStep::Decided([1; 16]))], [Outcome::Applied; 2]);
+    assert_eq!(
+        [apply(B, PromptStep::Prompted), apply(B, PromptStep::Decided([2; 16]))],
+        [Outcome::Rejected(ID_TAKEN); 2]
+    );
+    assert_eq!([1, 2].map(|subject| recognition::decisions(ledger.1.view(), &[subject; 16]).unwrap().len()), [1, 0]);
+}
+
+#[test]
+fn only_the_holder_assesses_a_study_and_in_order() {
+    let (ledger, tag) = (Ledger::activated(), |byte| v1::Tag::from_parts(v1::TagAlgorithm::KeyedBlake3, [byte; 32]));
+    let apply = |node, kind, public| ledger.0.apply(&ledger.1, node, kind, public, Some(vec![1])).1;
+    let study = |byte, supersedes| {
+        v1::StudyPublic { version: v1::VERSION, tag: tag(byte), presence: None, supersedes }.to_bytes()
+    };
+    let assessment = |number| AssessmentPublic { version: VERSION, of: tag(1), number }.to_bytes();
+    assert_eq!(apply(B, ASSESSMENT, assessment(1)), Outcome::Rejected(NO_SUCH_RECORD));
+    assert_eq!(apply(B, v1::STUDY, study(1, None)), Outcome::Applied);
+    assert_eq!(ledger.apply(B, ASSESSMENT, assessment(1)), Err(Rejection::MALFORMED), "it needs a body");
+    for (node, number, expected) in
+        [(C, 1, Some(NOT_YOURS)), (B, 2, Some(NO_SUCH_RECORD)), (B, 1, None), (B, 1, Some(ID_TAKEN)), (B, 2, None)]
+    {
+        assert_eq!(apply(node, ASSESSMENT, assessment(number)), expected.map_or(Outcome::Applied, Outcome::Rejected));
+    }
+    assert_eq!(apply(B, v1::STUDY, study(2, Some(tag(1)))), Outcome::Applied);
+    assert_eq!(apply(B, ASSESSMENT, assessment(3)), Outcome::Rejected(ENDED_BEFORE));
+    assert_eq!(recognition::newest_assessment(ledger.1.view(), &tag(1)).unwrap().map(|(number, _)| number), Some(2));
 }

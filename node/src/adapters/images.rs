@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::UnixMillis;
-use tessera_site::catalogue::StudyRecord;
 use tessera_site::catalogue::copies::CopyId;
 use tessera_site::catalogue::corrections::Corrected;
+use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::identity::Attributes;
 use tessera_site::ports::{ImageError, Images, StudyCorrection};
 
@@ -41,6 +42,10 @@ impl Images for ArchiveImages {
             institution,
         };
         self.0.correct(study, &correction, &justification, copied).map_err(failed)
+    }
+
+    fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError> {
+        self.0.inspect(object, with_pixels).map_err(failed)
     }
 
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError> {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, ensure};
+use tessera_clinical::facts::is_report;
 use tessera_consensus::wire::encode;
 use tessera_federation::DisclosureId;
 use tessera_federation::net::ObjectSink;
@@ -22,6 +23,7 @@ use crate::member::locked;
 pub struct CopySink {
     archive: Arc<Archive>,
     copy: CopyId,
+    is_reports_only: bool,
     on_progress: OnProgress,
     /// Set once the holder has offered it and it matches the ledger.
     manifest: Mutex<Option<Arc<Manifest>>>,
@@ -34,11 +36,21 @@ pub struct CopySink {
 }
 
 impl CopySink {
-    pub fn new(archive: Arc<Archive>, copy: CopyId, on_progress: OnProgress) -> Self {
+    pub fn new(archive: Arc<Archive>, copy: CopyId, is_reports_only: bool, on_progress: OnProgress) -> Self {
         let progress = Progress::at(Stage::Fetching);
         let (manifest, readings) = (Mutex::default(), Mutex::default());
         let (partials, whole) = (Mutex::default(), Mutex::default());
-        Self { archive, copy, on_progress, manifest, readings, partials, progress: Mutex::new(progress), whole }
+        Self {
+            archive,
+            copy,
+            is_reports_only,
+            on_progress,
+            manifest,
+            readings,
+            partials,
+            progress: Mutex::new(progress),
+            whole,
+        }
     }
 
     /// The holder's setting for the device that an object came from.
@@ -122,6 +134,10 @@ fn object_hash(place: &ObjectPlace) -> ObjectHash {
 }
 
 impl ObjectSink for CopySink {
+    fn wanted_classes(&self) -> fn(&str) -> bool {
+        if self.is_reports_only { is_report } else { |_| true }
+    }
+
     fn offered(&self, _: DisclosureId, manifest: &Manifest, readings: Vec<Reading>) -> Result<(), String> {
         *locked(&self.readings) = readings;
         self.offer(manifest).map_err(|error| format!("{error:#}"))?;

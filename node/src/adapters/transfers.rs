@@ -37,8 +37,8 @@ pub struct NetTransfers {
 
 impl Transfers for NetTransfers {
     fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
-        let Transfer { copy, next_intent, now, progress } = transfer;
-        let sink = Arc::new(CopySink::new(self.archive.clone(), copy, progress));
+        let Transfer { copy, is_reports_only, next_intent, now, progress } = transfer;
+        let sink = Arc::new(CopySink::new(self.archive.clone(), copy, is_reports_only, progress));
         let next =
             move || Fetch { me: self.identity.clone(), intent: next_intent(), sink: sink.clone(), now: now.clone() };
         Box::pin(async move {

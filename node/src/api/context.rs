@@ -1,22 +1,28 @@
 //! What handlers extract from a request. Every rejection is a [`Problem`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
+use axum::body::{HttpBody, to_bytes};
 use axum::extract::{FromRequest, FromRequestParts, Request};
-use axum::http::StatusCode;
 use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
 use serde::de::DeserializeOwned;
 use tessera_site::features::accounts::SignedIn;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::{Caller, Site};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{Backend, Result};
 use crate::archive::access::Access;
+use crate::control::quality::FILE_BODY_BYTES_MAX;
 use crate::http::auth::{AuthError, Visitor};
 use crate::http::problem::Problem;
 use crate::member::Member;
 use crate::operations::Operations;
+
+const FILE_BODY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The node, as an admitted request may use it.
 pub struct Context {
@@ -86,6 +92,37 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
             Ok(Json(body)) => Ok(Self(body)),
             Err(rejection) => Err(Problem::new(rejection.status(), "request.invalid_body", rejection.body_text())),
         }
+    }
+}
+
+/// A JSON body that holds a file. Its route must be among the server's upload paths.
+pub struct FileBody<T> {
+    pub body: T,
+    _permit: SemaphorePermit<'static>,
+}
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for FileBody<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self> {
+        static UPLOADS: Semaphore = Semaphore::const_new(4);
+        let invalid = |status, message: &str| Problem::new(status, "request.invalid_body", message);
+        let too_large = || invalid(StatusCode::PAYLOAD_TOO_LARGE, "the request exceeds 24 MiB or was interrupted");
+        if !request.headers().get(header::CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"application/json"))
+        {
+            return Err(invalid(StatusCode::UNSUPPORTED_MEDIA_TYPE, "the Content-Type must be application/json"));
+        }
+        if request.body().size_hint().lower() > FILE_BODY_BYTES_MAX as u64 {
+            return Err(too_large());
+        }
+        let receiving = async {
+            let permit = UPLOADS.acquire().await.map_err(anyhow::Error::from)?;
+            Result::Ok((permit, to_bytes(request.into_body(), FILE_BODY_BYTES_MAX).await.map_err(|_| too_large())?))
+        };
+        let timed_out = |_| invalid(StatusCode::REQUEST_TIMEOUT, "timed out reading the request");
+        let (_permit, bytes) = tokio::time::timeout(FILE_BODY_TIMEOUT, receiving).await.map_err(timed_out)??;
+        let Json(body) = Json::from_bytes(&bytes).map_err(|it| invalid(it.status(), &it.body_text()))?;
+        Ok(Self { body, _permit })
     }
 }
 

@@ -8,14 +8,17 @@ mod break_glass;
 mod consents;
 mod context;
 mod crosswalk;
-mod csv;
+pub mod csv;
 mod description;
 mod encounters;
 mod identity;
+mod indicators;
 mod oidc;
 mod paging;
 mod patients;
 mod policies;
+mod quality;
+mod recognition;
 mod sensitivity;
 mod session;
 mod statistics;
@@ -112,12 +115,46 @@ fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
     ]
 }
 
+fn recognition_table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
+    use Permission::{
+        Administration, Catalogue, Decisions, Grading, Images, Indicators, Mapping, OrderChecks, PeerReview, Quality,
+        Reports,
+    };
+    vec![
+        (Catalogue, routes!(recognition::catalogue)),
+        (Administration, routes!(recognition::import_table)),
+        (OrderChecks, routes!(recognition::check_order)),
+        (Decisions, routes!(recognition::prompt)),
+        (Decisions, routes!(recognition::record_view)),
+        (Decisions, routes!(recognition::decide_order)),
+        (Decisions, routes!(recognition::recognition_alerts)),
+        (Decisions, routes!(recognition::acknowledge_alerts)),
+        (Mapping, routes!(recognition::mapping_review, recognition::put_mapping)),
+        (Mapping, routes!(recognition::import_mappings)),
+        (Quality, routes!(quality::quality_list)),
+        (Quality, routes!(quality::study_quality)),
+        (Quality, routes!(quality::check_quality)),
+        (Grading, routes!(quality::grade_study)),
+        (Reports, routes!(quality::attach_report)),
+        (Images, routes!(quality::read_reports)),
+        (PeerReview, routes!(quality::draw_studies)),
+        (PeerReview, routes!(quality::list_assignments)),
+        (PeerReview, routes!(quality::cancel_assignment)),
+        (PeerReview, routes!(quality::fetch_for_review)),
+        (PeerReview, routes!(quality::submit_finding)),
+        (PeerReview, routes!(quality::rectify)),
+        (Indicators, routes!(indicators::recognition_statistics)),
+        (Indicators, routes!(indicators::export_recognition)),
+        (Indicators, routes!(indicators::export_quality)),
+    ]
+}
+
 /// The handlers, each behind `guard`, and their description.
 fn build(
     guard: impl Fn(Permission, axum::routing::MethodRouter<Backend>) -> axum::routing::MethodRouter<Backend>,
 ) -> (Router<Backend>, utoipa::openapi::OpenApi) {
     let mut api = OpenApiRouter::with_openapi(description::base());
-    for (permission, (schemas, mut paths, handler)) in table() {
+    for (permission, (schemas, mut paths, handler)) in table().into_iter().chain(recognition_table()) {
         description::annotate(&mut paths, permission);
         api = api.routes((schemas, paths, guard(permission, handler)));
     }

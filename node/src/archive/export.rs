@@ -8,6 +8,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use tessera_site::catalogue::ObjectRecord;
 use tessera_site::catalogue::copies::{self, CopyId};
 
 use crate::archive::Archive;
@@ -15,10 +16,14 @@ use crate::dicom::identifiers::Uid;
 
 /// Writes a copy's objects as DICOM files, one for each SOP instance. Blocks for the disk.
 pub fn export(archive: &Archive, copy: &CopyId, directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    export_objects(archive, copies::objects(&**archive.engine(), copy, None)?, directory)
+}
+
+pub fn export_objects(archive: &Archive, objects: Vec<ObjectRecord>, directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let named = || directory.display().to_string();
     DirBuilder::new().recursive(true).mode(0o700).create(directory).with_context(named)?;
     let mut files = Vec::new();
-    for object in copies::objects(&**archive.engine(), copy, None)? {
+    for object in objects {
         // A UID has digits and dots only, so it names a file in this directory.
         let path = directory.join(format!("{}.dcm", Uid::parse(&object.description.sop_instance)?.as_str()));
         archive.write_file(&object, &path).with_context(|| path.display().to_string())?;

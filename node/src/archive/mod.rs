@@ -36,6 +36,7 @@ mod files;
 pub mod flags;
 pub mod import;
 pub mod ingest;
+mod inspection;
 pub mod messages;
 pub mod missed;
 #[cfg(test)]
@@ -44,6 +45,7 @@ mod missed_tests;
 mod quarantine_tests;
 pub mod query;
 pub mod releasing;
+pub mod reports;
 pub mod review;
 pub mod scrubbing;
 pub mod sink;

@@ -46,6 +46,8 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
     let mut federation = Federation::plan_of(root.path(), None, &PLAN)?;
     federation.prepare(root.path(), &[]).await?;
     let homes: Vec<PathBuf> = federation.members.iter().map(|member| member.dir.clone()).collect();
+    // A node that has a ledger and no archive database takes the database for lost.
+    homes.iter().try_for_each(|dir| crate::databases::open_archive(&crate::home::Home::new(dir)).map(drop))?;
     tokio::task::spawn_blocking(move || fill(&homes, records)).await??;
     for core in 0..CORE {
         federation.start(core)?;

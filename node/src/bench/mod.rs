@@ -18,6 +18,7 @@ mod ledger;
 mod machine;
 mod parts;
 mod query;
+mod recognition;
 mod spread;
 mod study;
 
@@ -46,6 +47,9 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Crosswalk { rows } => crosswalk::run(rows).await,
         Bench::Decision => decision::run(),
         Bench::Query { records } => query::run(records).await,
+        Bench::Recognition { records, decisions, slices, patients } => {
+            recognition::run(records, decisions, slices, patients).await
+        }
         Bench::Join { records } => join::run(records).await,
         Bench::Parts { records } => parts::run(records).await,
         Bench::Failover { kills } => failover::run(kills).await,

@@ -6,7 +6,9 @@ use clap::{ArgGroup, Args, Subcommand};
 
 use super::{Dir, PATIENT, PURPOSE};
 
-const DOCUMENT: &str = "national-rules, provincial-rules, federation-rules, site-rules or access-settings";
+const DOCUMENT: &str = "national-rules, provincial-rules, federation-rules, site-rules, access-settings, catalogue, \
+                        accreditation, recognition-settings, national-quality-rules, alliance-quality-rules or \
+                        site-quality-rules";
 const SITE: &str = "Site ID, on a node with several sites [default: the first]";
 const VISIBILITY: &str =
     "What other sites find in the ledger: open, existence-only (that this site has a study) or hidden";
@@ -60,7 +62,7 @@ pub enum Policy {
         draft: Drafting,
         #[arg(help = DOCUMENT)]
         document: String,
-        /// Cedar for rules, TOML for access-settings
+        /// Cedar for access rules, CSV for the catalogue and the accreditation list, TOML for the others
         file: PathBuf,
         #[arg(long, help = SITE)]
         site: Option<String>,

@@ -5,11 +5,12 @@ use clap::{Command, CommandFactory};
 use super::Cli;
 
 /// Headings and their commands, in display order. Every visible command is in exactly one group.
-pub(super) const GROUPS: [(&str, &[&str]); 8] = [
+pub(super) const GROUPS: [(&str, &[&str]); 9] = [
     ("Getting started", &["demo", "init", "node"]),
     ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
     ("Users", &["user", "token"]),
     ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
+    ("Recognition and quality", &["recognition", "quality", "report", "peer-review"]),
     ("Consent and access", &["consent", "encounter", "sensitive", "break-glass", "policy", "contract"]),
     (
         "Federation",

@@ -9,7 +9,8 @@ use super::help::GROUPS;
 use crate::config::Config;
 
 /// The doc comments of the configuration's fields are the only description of its keys.
-const CONFIG_SOURCE: &str = concat!(include_str!("../config.rs"), include_str!("../config/oidc.rs"));
+const CONFIG_SOURCE: &str =
+    concat!(include_str!("../config.rs"), include_str!("../config/oidc.rs"), include_str!("../config/cds.rs"));
 /// Sets only the required keys, with one element in each array of tables, so that all other values are defaults.
 const CONFIG_EXAMPLE: &str = r#"name = "county-a"
 
@@ -23,7 +24,8 @@ ae_title = "CT1"
 address = "10.0.0.5"
 "#;
 /// The required keys of the optional sections.
-const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n";
+const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
+    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]

@@ -63,6 +63,21 @@ pub enum Bench {
     },
     /// Measure how long the access rules take to decide a request
     Decision,
+    /// Measure order checks, the quality check of a large CT and a regulator's statistics
+    Recognition {
+        /// Study records in the ledger
+        #[arg(long, default_value_t = 1_000_000)]
+        records: u64,
+        /// Decisions in the ledger, which the regulator counts
+        #[arg(long, default_value_t = 1_000_000)]
+        decisions: u64,
+        /// Slices of the CT whose quality is checked
+        #[arg(long, default_value_t = 500)]
+        slices: u32,
+        /// Patients of the ordering hospital whose orders are checked; as many again are new to it
+        #[arg(long, default_value_t = 50)]
+        patients: u64,
+    },
     /// Measure how long a new, empty node takes to catch up
     Join {
         /// Study records in the ledger

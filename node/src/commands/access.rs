@@ -11,7 +11,12 @@ use crate::control::sensitivity::{
 };
 use crate::say::say;
 
-fn print_all<T: Serialize>(listing: &Listing, items: &Vec<T>, none: &str, print: impl Fn(&T)) -> anyhow::Result<()> {
+pub(super) fn print_all<T: Serialize>(
+    listing: &Listing,
+    items: &Vec<T>,
+    none: &str,
+    print: impl Fn(&T),
+) -> anyhow::Result<()> {
     if listing.json {
         return json(items);
     }

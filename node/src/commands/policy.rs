@@ -88,7 +88,7 @@ async fn propose(
     print_outcome(&call_as_operator(&options.dir, "/policy/propose", draft).await?)
 }
 
-fn print_outcome(outcome: &PolicyOutcome) -> anyhow::Result<()> {
+pub(super) fn print_outcome(outcome: &PolicyOutcome) -> anyhow::Result<()> {
     let (name, version, id) = (&outcome.name, outcome.version, outcome.id.as_deref().unwrap_or_default());
     say::lines(&outcome.diff);
     match outcome.state.as_str() {
@@ -114,11 +114,11 @@ async fn list(options: &Listing) -> anyhow::Result<()> {
             document.site.as_ref().map_or_else(|| document.name.clone(), |site| format!("{} of {site}", document.name));
         match document.versions.iter().find(|it| it.version == document.version) {
             Some(it) => {
-                say!("{name:<28} version {}, {}, proposed by {}  {}", it.version, it.published, it.proposed_by, it.note)
+                say!("{name:<34} version {}, {}, proposed by {}  {}", it.version, it.published, it.proposed_by, it.note)
             }
-            None => say!("{name:<28} built-in default"),
+            None => say!("{name:<34} built-in default"),
         }
-        document.fault.iter().for_each(|fault| say!("    cannot be loaded, so this node refuses access: {fault}"));
+        document.fault.iter().for_each(|fault| say!("    this node cannot load it: {fault}"));
     }
     if overview.has_local_rules {
         say!("the rules in the file that [policy] site_rules names apply as well");

@@ -6,8 +6,11 @@
 
 pub mod access;
 pub mod client;
+mod clinical_routes;
 pub mod identity;
 pub mod policy;
+pub mod quality;
+pub mod recognition;
 pub mod routes;
 pub mod sensitivity;
 pub mod server;

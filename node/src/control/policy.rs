@@ -17,13 +17,15 @@ pub struct PolicyOverview {
 
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct PolicyDocument {
-    /// `national-rules`, `provincial-rules`, `federation-rules`, `site-rules` or `access-settings`.
+    /// `national-rules`, `provincial-rules`, `federation-rules`, `site-rules`, `access-settings`, `catalogue`,
+    /// `accreditation`, `recognition-settings`, `national-quality-rules`, `alliance-quality-rules` or
+    /// `site-quality-rules`.
     pub name: String,
-    /// Set for `site-rules`.
+    /// Set for `site-rules` and `site-quality-rules`.
     pub site: Option<String>,
     /// The version in force. 0 is the built-in default.
     pub version: u32,
-    /// Why this node cannot load it. It then refuses access.
+    /// Why this node cannot load it. Without its access rules or settings, it refuses access.
     pub fault: Option<String>,
     /// The published versions that the ledger's state keeps, newest first.
     pub versions: Vec<PolicyVersion>,
@@ -64,7 +66,7 @@ pub struct PolicyProposal {
 #[serde(deny_unknown_fields)]
 pub struct PolicyQuery {
     pub name: String,
-    /// For `site-rules`. Default: the caller's site.
+    /// For `site-rules` and `site-quality-rules`. Default: the caller's site.
     pub site: Option<String>,
     /// Default: the version in force.
     pub version: Option<u32>,
@@ -83,9 +85,9 @@ pub struct PolicyText {
 #[serde(deny_unknown_fields)]
 pub struct PolicyDraft {
     pub name: String,
-    /// For `site-rules`. Default: the caller's site.
+    /// For `site-rules` and `site-quality-rules`. Default: the caller's site.
     pub site: Option<String>,
-    /// Cedar for rules, and TOML for `access-settings`.
+    /// Cedar for access rules, CSV for `catalogue` and `accreditation`, and TOML for the others.
     pub text: String,
     /// Why it changes. Every member can read it.
     #[serde(default)]

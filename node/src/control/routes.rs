@@ -17,6 +17,7 @@ use crate::operations::Operations;
 pub fn router(member: Arc<Member>) -> Router {
     site_routes(member.operations.clone())
         .merge(access_routes(member.operations.clone()))
+        .merge(super::clinical_routes::router(&member))
         .merge(archive_routes(member.archive.clone()))
         .merge(member_routes(member))
 }

@@ -174,6 +174,9 @@ pub struct HistoryDone {
     /// The signed-in caller's open encounter with the patient.
     #[serde(default)]
     pub encounter: Option<super::access::Encounter>,
+    /// Decisions to accept one of these studies or to repeat it, at all sites, newest first.
+    #[serde(default)]
+    pub decisions: Vec<super::recognition::RecognitionDecision>,
 }
 
 /// What people are told when names disagree.
@@ -198,6 +201,8 @@ pub struct HistoryStudy {
     /// A study of another patient is here under the same UID, so this one is not opened by it.
     #[serde(default)]
     pub collides: bool,
+    #[serde(default)]
+    pub assessment: Option<super::recognition::StudyAssessment>,
     pub certified: bool,
     pub record: String,
     /// As the images that are here have them; empty when none are: the ledger holds neither.

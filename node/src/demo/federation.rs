@@ -22,6 +22,7 @@ use crate::ending::node_until_we_end;
 pub const STEP_SECONDS_MAX: u64 = 60;
 /// How long a node may take to end before it is killed.
 const END_MAX: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Lines of a node's log that are shown when it ended by itself.
 const LOG_LINES_SHOWN: usize = 5;
 
@@ -109,10 +110,23 @@ impl Federation {
 
     /// Creates the directories and founds the federation. Nothing is started.
     pub async fn prepare(&self, root: &Path, guests: &[PathBuf]) -> anyhow::Result<()> {
+        self.initialise().await?;
+        self.exchange_tickets(root, guests).await
+    }
+
+    /// Creates the directories, whose configuration can still be changed.
+    pub async fn initialise(&self) -> anyhow::Result<()> {
+        for member in &self.members {
+            self.run(&self.init_arguments(member)).await?;
+        }
+        Ok(())
+    }
+
+    /// Founds the federation of the initialised nodes, and makes each of them join it.
+    pub async fn exchange_tickets(&self, root: &Path, guests: &[PathBuf]) -> anyhow::Result<()> {
         let genesis = root.join("genesis");
         let mut found = vec!["found".into(), "--name".into(), "Demo alliance".into(), "--out".into(), path(&genesis)];
         for member in &self.members {
-            self.run(&self.init_arguments(member)).await?;
             let ticket = root.join(format!("{}.ticket", member.name));
             let dir = path(&member.dir);
             self.run(&[
@@ -175,12 +189,25 @@ impl Federation {
         Ok(())
     }
 
+    pub fn is_running(&self, index: usize) -> bool {
+        self.members[index].process.is_some()
+    }
+
     /// The most memory that a running node's process has had, bytes.
     pub fn memory_peak(&self, index: usize) -> anyhow::Result<u64> {
+        self.memory(index, "VmHWM:")
+    }
+
+    /// The memory that a running node's process has now, in bytes.
+    pub fn memory_resident(&self, index: usize) -> anyhow::Result<u64> {
+        self.memory(index, "VmRSS:")
+    }
+
+    fn memory(&self, index: usize, field: &str) -> anyhow::Result<u64> {
         let id = self.members[index].process.as_ref().and_then(Child::id).context("the node is not running")?;
         let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).context("VmHWM not found in /proc")?;
-        Ok(peak.trim().trim_end_matches(" kB").parse::<u64>()? * 1024)
+        let size = status.lines().find_map(|line| line.strip_prefix(field)).context("no memory figure in /proc")?;
+        Ok(size.trim().trim_end_matches(" kB").parse::<u64>()? * 1024)
     }
 
     /// `kill -9`: no farewell, nothing flushed.
@@ -256,7 +283,7 @@ impl Federation {
             if begun.elapsed() > Duration::from_secs(STEP_SECONDS_MAX) {
                 bail!("timed out after {STEP_SECONDS_MAX} s waiting until {what}; states: {all:#?}");
             }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -269,6 +296,28 @@ impl Federation {
         for member in self.members.iter().filter(|member| member.role == "core") {
             println!("  {:<40} {}", member.legal_name, member.dicom);
         }
+    }
+}
+
+/// Polls until `look` returns a value, for as long as a step may take.
+pub async fn until<T>(what: &str, look: impl AsyncFnMut() -> anyhow::Result<Option<T>>) -> anyhow::Result<T> {
+    until_within(Duration::from_secs(STEP_SECONDS_MAX), what, look).await
+}
+
+pub async fn until_within<T>(
+    limit: Duration,
+    what: &str,
+    mut look: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    let begun = Instant::now();
+    loop {
+        if let Some(value) = look().await? {
+            return Ok(value);
+        }
+        if begun.elapsed() > limit {
+            bail!("timed out after {} s waiting until {what}", limit.as_secs());
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -8,6 +8,8 @@
 //! step that failed. Only `kill -9` of the demo leaves its temporary directory behind.
 
 pub(crate) mod federation;
+mod recognition;
+pub(crate) mod scans;
 mod sign_ins;
 mod story;
 

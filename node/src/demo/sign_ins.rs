@@ -1,29 +1,30 @@
-//! The accounts and the sample consent with which a newcomer tries the console after the story.
+//! The accounts and the sample consents and agreements with which a newcomer tries the console after the story.
 
 use std::path::Path;
 
 use tessera_site::features::policy::AccessSettings;
 
 use super::federation::Federation;
+use super::recognition::{ORDER, leave_undecided};
+use super::story::{A, B, C, REGULATOR};
 use crate::commands::random_password;
 use crate::control::policy::{PolicyDraft, PolicyOutcome};
 use crate::control::users::{NewUser, User};
 use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, ContractCall,
+    ContractShown, IdCall, ProposeCall,
 };
 
-const A: usize = 0;
-const B: usize = 1;
-const C: usize = 2;
-const REGULATOR: usize = 3;
-
 /// Node, user name and role.
-const ACCOUNTS: [(usize, &str, &str); 10] = [
+const ACCOUNTS: [(usize, &str, &str); 13] = [
     (B, "doctor", "physician"),
     (B, "nurse", "nurse"),
+    (B, "reviewer", "quality-reviewer"),
     (B, "admin", "administrator"),
     (A, "desk", "registrar"),
     (A, "privacy", "privacy-officer"),
+    (A, "technologist", "technologist"),
+    (A, "reviewer", "quality-reviewer"),
     (A, "admin", "administrator"),
     (C, "doctor", "physician"),
     (C, "nurse", "nurse"),
@@ -31,10 +32,12 @@ const ACCOUNTS: [(usize, &str, &str); 10] = [
     (REGULATOR, "regulator", "regulator"),
 ];
 
-pub async fn prepare(federation: &Federation, root: &Path) -> anyhow::Result<()> {
+pub async fn prepare(federation: &mut Federation, root: &Path) -> anyhow::Result<()> {
     let patient = std::fs::read_to_string(root.join("phantom/shared_patient"))?.trim().to_owned();
     consent_again(federation, &patient).await?;
     approve_encounter_access(federation).await?;
+    agree_on_peer_review(federation).await?;
+    let undecided = leave_undecided(federation, root).await?;
     println!("\nSign-ins:");
     for (index, name, role) in ACCOUNTS {
         let (member, password) = (&federation.members[index], random_password());
@@ -47,7 +50,7 @@ pub async fn prepare(federation: &Federation, root: &Path) -> anyhow::Result<()>
             password: password.clone(),
         };
         federation.call::<_, User>(index, "/user/add", &user).await?;
-        println!("  http://{}/  {:<11} {role:<16} {name:<10} {password}", member.http, member.name);
+        println!("  http://{}/  {:<11} {role:<16} {name:<12} {password}", member.http, member.name);
     }
     println!("\nA generated patient with studies at Hospitals A and B: {}", patient.trim_start_matches("resident:"));
     println!("  1. As doctor at hospital-b, enter that ID and open Hospital A's CT. The patient has consented.");
@@ -56,6 +59,35 @@ pub async fn prepare(federation: &Federation, root: &Path) -> anyhow::Result<()>
     println!("  4. As a doctor, use break-glass access, with the nurse as the second person.");
     println!("  5. As privacy at hospital-a, review that case and see who received which images.");
     println!("  6. As admin, propose a change to a policy, and approve it at another hospital.");
+    println!(
+        "\nA generated patient with recent chest CTs at Hospital A: {}",
+        undecided.trim_start_matches("resident:")
+    );
+    println!("  7. As doctor at hospital-b, check an order of {ORDER} for that ID. Read the report, open the");
+    println!("     images, and accept the study or repeat it. The patient has consented.");
+    println!("  8. As regulator, see the decision in the recognition figures.");
+    println!(
+        "  9. As technologist at hospital-a, see why one CT failed its quality check; as reviewer there, grade it."
+    );
+    println!(
+        " 10. As reviewer at hospital-a, draw studies for reviewer@hospital-b, who opens them and sends a finding."
+    );
+    Ok(())
+}
+
+async fn agree_on_peer_review(federation: &Federation) -> anyhow::Result<()> {
+    let (with, purposes) = (vec![federation.members[A].name.into()], vec!["quality-review".into()]);
+    let call = ProposeCall { with, purposes, hours: 24, days: 30 };
+    let proposed: ContractShown = federation.call(B, "/contract/propose", &call).await?;
+    await_replication(federation, B, A).await?;
+    let call = ContractCall { contract: proposed.contract };
+    federation.call::<_, ContractShown>(A, "/contract/agree", &call).await.map(drop)
+}
+
+/// Waits until what is certified at one node has reached another.
+async fn await_replication(federation: &Federation, from: usize, to: usize) -> anyhow::Result<()> {
+    let size = federation.status(from).await?.certified_size;
+    while federation.call::<_, u64>(to, "/certified", &(size - 1)).await? < size {}
     Ok(())
 }
 
@@ -69,9 +101,7 @@ async fn approve_encounter_access(federation: &Federation) -> anyhow::Result<()>
         dry_run: false,
     };
     let proposed: PolicyOutcome = federation.call(B, "/policy/propose", &("demo", draft)).await?;
-    // The proposal is certified, but may not have reached this node.
-    let size = federation.status(B).await?.certified_size;
-    while federation.call::<_, u64>(A, "/certified", &(size - 1)).await? < size {}
+    await_replication(federation, B, A).await?;
     let approved: PolicyOutcome = federation.call(A, "/policy/approve", &("demo", proposed.id)).await?;
     anyhow::ensure!(approved.state == "in-force", "encounter access was not approved");
     Ok(())

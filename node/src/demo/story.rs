@@ -14,22 +14,22 @@ use crate::control::wire::{
     FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, ImportCall, ImportDone, StatusDone,
 };
 
-const A: usize = 0;
-const B: usize = 1;
-const C: usize = 2;
-const REGULATOR: usize = 3;
+pub const A: usize = 0;
+pub const B: usize = 1;
+pub const C: usize = 2;
+pub const REGULATOR: usize = 3;
 
 /// Prints a step's number and title.
-struct Steps(u32);
+pub struct Steps(u32);
 
 impl Steps {
-    fn title(&mut self, text: &str) {
+    pub fn title(&mut self, text: &str) {
         self.0 += 1;
         println!("\n{:>2}. {text}", self.0);
     }
 }
 
-fn say(text: impl AsRef<str>) {
+pub fn say(text: impl AsRef<str>) {
     println!("    {}", text.as_ref());
 }
 
@@ -61,7 +61,8 @@ pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>)
     steps.title("Hospital C is killed; the others keep working");
     outage(federation, &patient, &study, &phantom).await?;
     steps.title("The regulator sees volumes, but no patients");
-    regulator(federation, &patient).await
+    regulator(federation, &patient).await?;
+    super::recognition::tell(federation, root, &mut steps).await
 }
 
 async fn introduce(federation: &Federation) -> anyhow::Result<()> {
@@ -126,7 +127,7 @@ async fn storescu(federation: &Federation, index: usize, directory: &Path) -> an
 }
 
 /// Sends a directory over DICOM, or imports it.
-async fn send(federation: &Federation, index: usize, directory: &Path) -> anyhow::Result<()> {
+pub async fn send(federation: &Federation, index: usize, directory: &Path) -> anyhow::Result<()> {
     let member = &federation.members[index];
     let before = federation.status(index).await?;
     let begun = Instant::now();
@@ -154,13 +155,20 @@ async fn import(federation: &Federation, index: usize, directory: &Path) -> anyh
     Ok(())
 }
 
-/// Waits until all studies are closed, registered and certified everywhere.
-async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
+/// Waits until all studies are closed, registered, assessed and certified everywhere.
+pub async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
     let settled = |all: &[StatusDone]| {
         let longest = all.iter().map(|s| s.certified_size).max().unwrap_or(0);
         all.iter().all(|s| s.outbox_pending == 0 && s.receiving == 0 && s.certified_size == longest)
     };
-    let waited = federation.wait("everything is registered and certified", settled).await?;
+    let begun = Instant::now();
+    federation.wait("everything is registered and certified", settled).await?;
+    // An assessment follows its study's registration.
+    for index in [A, B, C].into_iter().filter(|index| federation.is_running(*index)) {
+        federation.call::<_, ()>(index, "/registered", &()).await?;
+    }
+    federation.wait("all assessments are certified", settled).await?;
+    let waited = begun.elapsed();
     let status = federation.status(A).await?;
     say(format!(
         "registered and certified everywhere after {:.1} s; the ledger has {} entries",
@@ -187,7 +195,7 @@ fn lookup(patient: &str) -> HistoryCall {
     HistoryCall { id: patient.to_owned(), user: "demo".into() }
 }
 
-async fn ask_history(federation: &Federation, index: usize, patient: &str) -> anyhow::Result<HistoryDone> {
+pub async fn ask_history(federation: &Federation, index: usize, patient: &str) -> anyhow::Result<HistoryDone> {
     federation.call(index, "/history", &lookup(patient)).await
 }
 
@@ -279,7 +287,7 @@ async fn lone_grant(federation: &mut Federation, patient: &str, study: &HistoryS
     must_refuse(federation, patient, study).await
 }
 
-async fn grant(federation: &mut Federation, patient: &str) -> anyhow::Result<(String, String)> {
+pub async fn grant(federation: &mut Federation, patient: &str) -> anyhow::Result<(String, String)> {
     let agreed = ConsentCodeCall {
         study: None,
         id: patient.to_owned(),

@@ -15,6 +15,7 @@ use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
+use crate::cds;
 use crate::config::HttpConfig;
 use crate::oidc::{CALLBACK_PATH, START_PATH};
 
@@ -95,6 +96,10 @@ fn is_foreign(request: &Request) -> bool {
         Some(_) => false,
         // The identity provider sends the browser here, and the sign-in's state protects the request.
         None if is_page && [START_PATH, CALLBACK_PATH].contains(&request.uri().path()) => false,
+        // Some HTTP libraries call themselves Mozilla. A browser that posts names its origin, and discovery has no data.
+        None if request.uri().path().starts_with(cds::ROOT) && text(request, header::ORIGIN.as_str()).is_none() => {
+            false
+        }
         // A patient's page costs a lookup, so the bare browser opens only pages without a question.
         None => is_browser(request) && !is_from_our_page(request) && !(is_page && request.uri().query().is_none()),
     }

@@ -14,7 +14,7 @@ mod dicomweb;
 mod error;
 mod guard;
 mod negotiation;
-mod origin;
+pub mod origin;
 pub mod problem;
 mod server;
 mod stream;

@@ -50,14 +50,19 @@ fn status_of(code: &str) -> StatusCode {
             StatusCode::UNAUTHORIZED
         }
         ("account", "locked") | ("keys", "budget_exhausted") => StatusCode::TOO_MANY_REQUESTS,
-        ("account", "name_taken") | ("document", "outdated" | "not_active") | ("break_glass", "already_reviewed") => {
-            StatusCode::CONFLICT
-        }
+        ("account", "name_taken")
+        | ("document", "outdated" | "not_active")
+        | ("break_glass", "already_reviewed")
+        | ("recognition", "already_decided" | "outdated" | "not_viewed")
+        | ("peer_review", "closed")
+        | ("assessment", "still_changing") => StatusCode::CONFLICT,
         ("policy", "lookup_denied")
         | ("document", "observer" | "not_core" | "not_proposer" | "shared_node")
         | ("encounter", "other_clinician" | "not_a_program")
         | ("break_glass", "not_a_clinician" | "own_case" | "ended") => StatusCode::FORBIDDEN,
-        ("policy", "unloadable") | ("document", "pending") => StatusCode::SERVICE_UNAVAILABLE,
+        ("policy" | "assessment", "unloadable") | ("message", "queue_full") | ("document", "pending") => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
         (_, name) if name.ends_with("not_found") => StatusCode::NOT_FOUND,
         ("keys", "observer") => StatusCode::FORBIDDEN,
         ("storage", "disk_full" | "outbox_full") | ("keys", _) => StatusCode::SERVICE_UNAVAILABLE,
@@ -90,7 +95,15 @@ fn field_of(code: &str) -> Option<&'static str> {
         "identity.invalid_sex" => "sex",
         "consent.invalid_form" => "form",
         "document.invalid_text" | "document.unchanged" => "text",
-        "document.invalid_note" | "break_glass.invalid_note" => "note",
+        "document.invalid_note"
+        | "break_glass.invalid_note"
+        | "recognition.invalid_note"
+        | "assessment.invalid_note" => "note",
+        "recognition.invalid_item" => "item",
+        "recognition.invalid_reason" => "reason",
+        "peer_review.invalid_finding" => "problem",
+        "peer_review.invalid_action" => "action",
+        "peer_review.no_contract" => "reviewers",
         "sensitivity.invalid_name" => "name",
         "sensitivity.invalid_condition" => "description",
         "sensitivity.no_effect" => "visibility",

@@ -29,7 +29,14 @@ use crate::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;
 /// Routes that take a file. They receive it themselves, after authentication and within their own bounds.
-const UPLOAD_PATHS: [&str; 3] = ["/api/v1/policy-proposals", "/api/v1/crosswalk", "/api/v1/crosswalk/preview"];
+const UPLOAD_PATHS: [&str; 6] = [
+    "/api/v1/policy-proposals",
+    "/api/v1/crosswalk",
+    "/api/v1/crosswalk/preview",
+    "/api/v1/recognition/imports",
+    "/api/v1/recognition/mapping-imports",
+    "/api/v1/reports",
+];
 /// Bytes of a request's head; hyper's own bound is some 400 KiB.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 

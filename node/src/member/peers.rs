@@ -181,7 +181,7 @@ pub async fn start(
     let answer_site = move |from, request| {
         let (site, runtime) = (site.clone(), tokio::runtime::Handle::current());
         // It reads the catalogue and evaluates rules for each of a patient's studies.
-        let answering = tokio::task::spawn_blocking(move || runtime.block_on(site.access.offers.answer(from, request)));
+        let answering = tokio::task::spawn_blocking(move || runtime.block_on(site.answer(from, request)));
         async { answering.await.unwrap_or(SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }) }
     };
     Ok(async move {

@@ -27,7 +27,11 @@ impl Member {
         let progress = self.ledger().progress();
         // In this order, because a study is closed in the write that queues its command: both are never zero too early.
         let receiving = catalogue::receiving(engine, RECEIVING_MAX)?.len() as u64;
-        let outbox_pending = self.site.pending_commands()?;
+        // A registration's outcome queues its study for assessment, which then queues a command.
+        let is_assessed = || catalogue::changed_after(engine, "", 1).map(|studies| studies.is_empty());
+        let (before, commands) = (is_assessed()?, self.site.pending_commands()?);
+        let is_due = receiving == 0 && !(before && is_assessed()?) && !self.ledger().is_observer();
+        let outbox_pending = commands.max(u64::from(is_due && self.ledger().has_protocol_2()?));
         let certified_at = self.ledger().certified_at().map(|time| rfc3339(time.0));
         let freshness_ms = self.site.base.clock.freshness_ms();
         Ok(StatusDone {
@@ -99,6 +103,7 @@ impl Member {
         warnings.extend(self.operations.rejection_warning()?);
         warnings.extend(self.operations.identity_warning()?);
         warnings.extend(self.operations.access_warnings()?);
+        warnings.extend(self.operations.recognition_warnings()?);
         warnings.extend(missed::warnings(&**self.archive.engine())?);
         warnings.extend(flags::warnings(&**self.archive.engine(), &self.config.dicom, now_ms())?);
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);

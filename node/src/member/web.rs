@@ -19,7 +19,7 @@ use crate::http::auth::{Authenticator, Gate};
 use crate::http::{Limits, router, serve, tls};
 use crate::oidc::Oidc;
 use crate::operations::Operations;
-use crate::{accounts_marker, api};
+use crate::{accounts_marker, api, cds};
 
 struct Web {
     member: Arc<Member>,
@@ -66,7 +66,12 @@ impl Federated for Web {
     }
 }
 
-/// Serves the console, the API, DICOMweb and the viewer, if the configuration says so.
+/// The access checks for a caller who has not signed in.
+pub fn access(member: &Arc<Member>) -> Arc<Access> {
+    Access::new(member.archive.clone(), Arc::new(Web { member: member.clone(), operations: member.operations.clone() }))
+}
+
+/// Serves the console, the API, CDS Hooks, DICOMweb and the viewer, if the configuration says so.
 pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
     let config = &member.config.http;
     let Some(listen) = config.listen else { return Ok(()) };
@@ -83,9 +88,9 @@ pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
         }
         (false, false) => tracing::info!("HTTP asks for no credentials until `tessera user add` creates an account"),
     }
-    let web = Web { member: member.clone(), operations: member.operations.clone() };
-    let gate = Gate::new(Access::new(member.archive.clone(), Arc::new(web)), Some(authenticator.clone()));
+    let gate = Gate::new(access(member), Some(authenticator.clone()));
     let api = api::router(api::Backend { member: member.clone(), authenticator, oidc }, &gate)?;
+    let api = api.merge(cds::router(member, &gate)?);
     tokio::spawn(serve(listener, router(&gate, api, config.viewer.clone()), Limits::default(), tls));
     Ok(())
 }

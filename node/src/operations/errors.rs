@@ -3,12 +3,15 @@
 use tessera_federation::retrieve::Absent;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Defect;
+use tessera_site::features::assessment::AssessmentError;
 use tessera_site::features::consent::{BlockingDenial, ConsentError};
 use tessera_site::features::contracts::ContractError;
 use tessera_site::features::disclosure::DisclosureError;
 use tessera_site::features::encounters::EncounterError;
 use tessera_site::features::governance::DocumentError;
 use tessera_site::features::identity::IdentityError;
+use tessera_site::features::peer_review::PeerReviewError;
+use tessera_site::features::recognition::RecognitionError;
 use tessera_site::features::registration::RegistrationError;
 use tessera_site::patient_keys::KeyError;
 use tessera_site::{InputError, SiteError};
@@ -62,6 +65,11 @@ fn remedy(error: &SiteError) -> &'static str {
         }
         SiteError::Document(DocumentError::Pending | DocumentError::ProposalNotFound(_)) => " (`tessera policy list`)",
         SiteError::Encounter(EncounterError::InvalidClinician(_)) => "; `tessera user list` shows the accounts",
+        SiteError::Recognition(RecognitionError::NotViewed) => " (`tessera fetch`)",
+        SiteError::Assessment(AssessmentError::UnknownItem(_)) => "; `tessera recognition catalogue` lists them",
+        SiteError::PeerReview(PeerReviewError::NoContract(_)) => {
+            "; see `tessera contract propose --purpose quality-review`"
+        }
         _ => "",
     }
 }

@@ -6,6 +6,7 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
 use tessera_site::features::identity::Hint;
 
+use super::catalogue::ItemNames;
 use super::sensitivity::mark_names;
 use super::{Operations, joined, time_text};
 use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy, LookupShown, LookupsCall, LookupsDone};
@@ -74,12 +75,14 @@ impl Operations {
         // Finding a site's name reads every member's record, so it is done once for each site.
         let mut names = BTreeMap::new();
         let mut name_of = |site: &SiteId| names.entry(site.clone()).or_insert_with(|| self.site_name(site)).clone();
+        let (items, decisions) = (self.item_names(), history.decisions.into_iter());
         Ok(HistoryDone {
+            decisions: decisions.map(|decision| self.decision_shown(decision, &items)).collect(),
             patient: history.patient.to_string(),
             ledger_size: history.ledger_size,
             as_of: time_text(history.as_of),
             freshness_ms: history.freshness_ms,
-            studies: history.studies.into_iter().map(|entry| Self::study_shown(entry, &mut name_of)).collect(),
+            studies: history.studies.into_iter().map(|entry| Self::study_shown(entry, &items, &mut name_of)).collect(),
             missing: history.gaps.iter().map(|gap| self.gap_text(gap)).collect(),
             names_disagree: history.names_disagree,
             hints: history.hints.iter().map(hint_text).collect(),
@@ -101,7 +104,11 @@ impl Operations {
         })
     }
 
-    fn study_shown(entry: HistoryEntry, name_of: &mut impl FnMut(&SiteId) -> String) -> HistoryStudy {
+    fn study_shown(
+        entry: HistoryEntry,
+        items: &ItemNames,
+        name_of: &mut impl FnMut(&SiteId) -> String,
+    ) -> HistoryStudy {
         let images = entry.description.unwrap_or_default();
         let mut shown = HistoryStudy {
             site: entry.site.to_string(),
@@ -110,6 +117,7 @@ impl Operations {
             here: entry.is_own,
             copy_here: entry.has_copy,
             collides: entry.collides,
+            assessment: entry.assessed.as_ref().map(|assessed| items.assessment(assessed)),
             certified: entry.is_certified,
             record: entry.record.to_string(),
             patient_name: images.patient_name,
@@ -133,7 +141,7 @@ impl Operations {
         shown
     }
 
-    fn gap_text(&self, gap: &Gap) -> String {
+    pub(super) fn gap_text(&self, gap: &Gap) -> String {
         match gap {
             Gap::Identifier { identifier, error } => format!("records under {identifier}: {}", self.describe(error)),
             Gap::TooManyIdentifiers => {

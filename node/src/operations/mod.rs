@@ -5,6 +5,7 @@
 
 mod archive;
 mod break_glass;
+mod catalogue;
 mod consent;
 mod contracts;
 mod crosswalk;
@@ -12,8 +13,14 @@ mod encounters;
 mod errors;
 mod history;
 mod identity;
+mod indicators;
+mod mapping;
+mod peer_review;
 mod policy;
+mod quality;
+mod recognition;
 mod registration;
+mod reports;
 mod retrieval;
 mod sensitivity;
 #[cfg(test)]
@@ -39,6 +46,7 @@ use crate::control::wire::Progress;
 use crate::member::rfc3339;
 
 pub use errors::{Failure, InvalidField};
+pub use indicators::{quality_table, recognition_table};
 pub use policy::policies_used;
 pub use users::{parse_roles, parse_title, role_name};
 

@@ -83,7 +83,7 @@ impl Operations {
         let (base, caller, mut documents) = (&self.site.base, self.caller(""), Vec::new());
         for document in PolicyDocument::all() {
             let sites = base.config.sites.iter().map(|site| &site.id).filter(|site| caller.may_see(site.as_str()));
-            for site in sites.take(if document == PolicyDocument::SiteRules { usize::MAX } else { 1 }) {
+            for site in sites.take(if document.is_per_site() { usize::MAX } else { 1 }) {
                 documents.push(self.document_shown(document, site)?);
             }
         }
@@ -113,6 +113,10 @@ impl Operations {
     fn document_shown(&self, name: PolicyDocument, site: &SiteId) -> anyhow::Result<policy::PolicyDocument> {
         let (base, subject) = (&self.site.base, name.subject(site));
         let in_force = base.documents.in_force(&subject)?;
+        let is_suspect = match name.governs_access() {
+            true => base.policy.in_force(site).is_err(),
+            false => self.site.quality.standards.fault().is_some(),
+        };
         let version = |it: Document| PolicyVersion {
             version: it.number(),
             published: rfc3339(it.time.0),
@@ -122,9 +126,9 @@ impl Operations {
         };
         Ok(policy::PolicyDocument {
             name: name.name().into(),
-            site: (name == PolicyDocument::SiteRules).then(|| site.to_string()),
+            site: name.is_per_site().then(|| site.to_string()),
             version: in_force.as_ref().map_or(0, Document::number),
-            fault: in_force.filter(|_| base.policy.in_force(site).is_err()).and_then(|it| self.fault_of(name, &it)),
+            fault: in_force.filter(|_| is_suspect).and_then(|it| self.fault_of(name, &it)),
             versions: base.documents.versions(&subject)?.into_iter().map(version).collect(),
         })
     }

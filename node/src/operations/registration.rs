@@ -1,5 +1,6 @@
 //! `tessera erase`, `tessera import --wait`, and a regulator's totals of registered studies.
 
+use tessera_site::catalogue::{self, RECEIVING_MAX};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::registration::EraseStudy;
 use tessera_site::features::statistics::MonthlyVolume;
@@ -17,7 +18,11 @@ impl Operations {
     }
 
     pub async fn await_registered(&self) -> anyhow::Result<()> {
-        self.site.registration.registrar.await_registered(&self.caller("")).await.map_err(|error| self.failed(error))
+        let view = self.site.base.catalogue.view();
+        let studies =
+            [catalogue::receiving(view, RECEIVING_MAX)?, catalogue::changed_after(view, "", RECEIVING_MAX)?].concat();
+        self.answer(self.site.registration.registrar.await_registered(&self.caller("")).await)?;
+        self.answer(self.site.quality.assessor.await_published(&studies).await)
     }
 
     pub fn volumes(&self) -> Vec<VolumeShown> {

@@ -89,7 +89,7 @@ impl Operations {
         Ok(done)
     }
 
-    async fn audited(
+    pub(super) async fn audited(
         &self,
         user: &str,
         request: &FetchStudy,
@@ -119,6 +119,18 @@ impl Operations {
         let progress = self.report_to(running.observer(Reporter::silent()));
         let fetched = self.site.access.break_glass.fetch(&caller, case, progress, &guard).await;
         let request = FetchStudy { patient, study, purpose: Purpose::Emergency, holder: None };
+        self.audited(&caller.user, &request, fetched).await.map(drop)
+    }
+
+    /// Fetches the study of one of the caller's peer review assignments.
+    pub async fn fetch_for_review(&self, assignment: &str) -> anyhow::Result<()> {
+        let (caller, review) = (self.caller(""), &self.site.exchange.peer_review);
+        let study = self.answer(review.to_review(&caller, assignment))?.terms.study.study_uid.to_string();
+        let guard = self.archive.catalogue().lock_study(&study).await;
+        let running = Running { table: self.fetching.clone(), study: study.clone() };
+        let progress = self.report_to(running.observer(Reporter::silent()));
+        let fetched = review.fetch(&caller, assignment, progress, &guard).await;
+        let request = FetchStudy { patient: String::new(), study, purpose: Purpose::QualityReview, holder: None };
         self.audited(&caller.user, &request, fetched).await.map(drop)
     }
 

@@ -110,6 +110,10 @@ const SITUATIONS: &[(&str, Change)] = &[
         r.circumstances.contract_purposes = Purpose::ALL.iter().copied().collect();
         r.circumstances.ground = ground(Duty::Consultation, GroundStanding::Accepted);
     }),
+    ("standing contract for everything, and the holder's order", |r| {
+        r.circumstances.contract_purposes = Purpose::ALL.iter().copied().collect();
+        r.circumstances.ground = ground(Duty::Order, GroundStanding::Accepted);
+    }),
     ("standing contract for everything, and the patient's confirmation", |r| {
         r.circumstances.contract_purposes = Purpose::ALL.iter().copied().collect();
         with_grant(r, |_| {});

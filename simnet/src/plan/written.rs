@@ -79,6 +79,15 @@ impl Plan {
         Self { faults: faults.into_iter().chain(full).collect(), ..Self::first_page(seed) }
     }
 
+    /// A member's syncs fail again and again. Its disk is slow, so each of them covers several new studies.
+    pub fn slow_failing_disk(seed: u64) -> Self {
+        let who = Who::Host(Host(4));
+        let slow = Timed { at_ms: 4_000, lasts_ms: 12_000, fault: Fault::SlowDisk { who, factor: 100 } };
+        let failure = |at_ms| Timed { at_ms, lasts_ms: 1_500, fault: Fault::FailedSync { who } };
+        let faults = std::iter::once(slow).chain((5_000..15_000).step_by(2_500).map(failure)).collect();
+        Self { commands: 60, pause_ms_max: 400, faults, ..Self::first_page(seed) }
+    }
+
     /// A holder and a requester are cut off together; outside, the patient takes back what the holder still believes. Its
     /// clock is set back meanwhile. It must stop by itself.
     pub fn cut_off_holder(seed: u64) -> Self {

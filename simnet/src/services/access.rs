@@ -56,11 +56,11 @@ impl Services {
         }
     }
 
-    fn note(&self, event: &'static str) {
+    pub(super) fn note(&self, event: &'static str) {
         self.world.journal.event(event, &[&self.host.bytes()]);
     }
 
-    fn radiologist(&self) -> Caller {
+    pub(super) fn radiologist(&self) -> Caller {
         Caller { user: "radiologist-1".into(), role: Role::Radiologist, is_confined: true, ..self.caller() }
     }
 

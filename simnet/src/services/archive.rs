@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
+use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::retrieve::{Failure, Summary};
 use tessera_federation::wire::v1::Manifest;
@@ -23,6 +24,16 @@ use crate::images::Examination;
 
 const CT_IMAGE: &str = "1.2.840.10008.5.1.4.1.1.2";
 const EXPLICIT_LITTLE_ENDIAN: &str = "1.2.840.10008.1.2.1";
+/// The day on which every run begins.
+pub(super) const STUDY_DATE: &str = "20250615";
+/// It maps to one item of the starter catalogue.
+pub(super) const DESCRIPTION: &str = "胸部CT平扫";
+const BLANK_EVERY: u32 = 8;
+
+/// Whether a study's images are blank, so that it fails the quality check.
+pub(super) const fn is_blank(study: u32) -> bool {
+    study % BLANK_EVERY == BLANK_EVERY - 3
+}
 
 /// The catalogue record of one generated object.
 pub(super) fn object_record(
@@ -41,7 +52,9 @@ pub(super) fn object_record(
         issuer: local.issuer().to_string(),
         patient_id: local.reveal().to_owned(),
         patient_name: "Sample^Generated".into(),
-        study_date: "20250615".into(),
+        study_date: STUDY_DATE.into(),
+        study_description: DESCRIPTION.into(),
+        series_description: if is_blank(study.number) { "blank" } else { "" }.into(),
         modality: "CT".into(),
         ..Description::default()
     };
@@ -140,6 +153,11 @@ impl Images for SimulatedArchive {
         _: &dyn Fn(u64),
     ) -> Result<Corrected, ImageError> {
         self.replace(study, correction).map_err(|error| ImageError(error.to_string()))
+    }
+
+    fn inspect(&self, object: &ObjectRecord, _: bool) -> Result<Option<ImageFacts>, ImageError> {
+        let it = &object.description;
+        Ok(Some(ImageFacts::sample(&it.modality, &it.study_description, &it.series_description)))
     }
 
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError> {

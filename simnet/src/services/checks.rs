@@ -93,7 +93,8 @@ impl Services {
     }
 
     pub fn report_panics(&self) {
-        for panics in self.site.supervisor.panics() {
+        let sites = self.regulator.iter().map(|regulator| &regulator.site).chain([&self.site]);
+        for panics in sites.flat_map(|site| site.supervisor.panics()) {
             self.breach(Promise::NoPanic, format!("the {} task: {}", panics.worker, panics.last_message));
         }
     }
@@ -112,7 +113,17 @@ impl Services {
             ("receipts", receipts.filter(is_awaited).count()),
         ];
         let stalled = || site.registration.registrar.stalled_by().map(|why| format!(" ({why})")).unwrap_or_default();
-        let first = left.into_iter().find(|(_, count)| *count > 0);
+        let mut first = left.into_iter().find(|(_, count)| *count > 0);
+        // These read more, and follow from the work above.
+        if first.is_none() {
+            let left = [
+                ("unassessed studies", self.unassessed()?),
+                ("changed acceptances without an alert", self.unalerted()?),
+                ("undelivered messages", self.undelivered()?),
+                ("regulator still counting", self.regulator.iter().filter(|it| it.is_counting()).count()),
+            ];
+            first = left.into_iter().find(|(_, count)| *count > 0);
+        }
         Ok(first.map(|(what, count)| format!("{} has {count} {what}{}", self.host, stalled())))
     }
 
@@ -165,10 +176,12 @@ impl Services {
         }
         self.check_promises()?;
         self.check_policy()?;
+        self.check_orders()?;
+        self.check_reviews()?;
         self.check_copies()
     }
 
-    fn is_restored(&self) -> bool {
+    pub(super) fn is_restored(&self) -> bool {
         self.world.truth.has_forgotten(self.host)
     }
 

@@ -4,7 +4,10 @@
 //! - `workload`: what modalities and operators do at the hospital
 //! - `desk`, `fetch`: what patients and physicians ask for
 //! - `access`, `access_checks`: policy changes, encounters and break-glass, and what must hold of them
-//! - `witness`: what the run has seen from outside the nodes
+//! - `orders`, `order_checks`, `recorded`: doctors' order checks and decisions, and that each is counted once
+//! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
+//! - `regulator`: an observer that counts what hospitals seal to it
+//! - `witness`, `casebook`: what the run has seen from outside the nodes
 //! - `checks`: what must hold of a site while it runs and at the end
 //!
 //! The services run as async tasks. The node's [`Driver`](crate::driver::Driver) carries the retrieval sessions, and the
@@ -13,11 +16,18 @@
 mod access;
 mod access_checks;
 mod archive;
+mod casebook;
 mod checks;
 mod desk;
 mod fetch;
 mod operator;
+mod order_checks;
+mod orders;
 mod peers;
+mod recorded;
+mod regulator;
+mod review_checks;
+mod reviews;
 mod runtime;
 mod witness;
 mod workload;
@@ -40,7 +50,7 @@ use tessera_site::clock::SharedClock;
 use tessera_site::store::{Prefix, Store, VAULT, Vault};
 use tessera_site::submission::CommandContext;
 use tessera_site::{Caller, LocalSite, Ports, Site, SiteConfig, SiteError, SiteSetup, StorageError};
-use tessera_storage::engine::{Batch, Table, Ticket};
+use tessera_storage::engine::{Batch, Engine, Table, Ticket};
 
 pub(crate) use archive::store_copy;
 pub(crate) use peers::SITE_METHOD;
@@ -132,9 +142,13 @@ pub(crate) struct Storage {
 
 impl Storage {
     pub fn open(host: Host, replica: &Replica, seed: u64, run: u32) -> Self {
-        let catalogue = Catalogue::new(replica.engine().clone());
-        let site_key = stream(seed, &format!("site key of {host}")).random();
-        let nonces = runtime::fork(&mut stream(seed, &format!("nonces of {host}, run {run}")));
+        Self::on(replica.engine().clone(), &host.to_string(), replica, seed, run)
+    }
+
+    fn on(engine: Arc<dyn Engine>, owner: &str, replica: &Replica, seed: u64, run: u32) -> Self {
+        let catalogue = Catalogue::new(engine);
+        let site_key = stream(seed, &format!("site key of {owner}")).random();
+        let nonces = runtime::fork(&mut stream(seed, &format!("nonces of {owner}, run {run}")));
         let store = Store::new(catalogue.engine().clone(), Vault::new(&site_key, replica.federation(), nonces));
         Self { catalogue, store }
     }
@@ -147,6 +161,7 @@ pub(crate) struct Services {
     pub mailbox: Arc<Mailbox>,
     pub witness: Arc<Witness>,
     pub peers: Arc<peers::SimulatedPeers>,
+    regulator: Option<regulator::Regulator>,
     runtime: Arc<runtime::SimulatedRuntime>,
     world: Arc<Surroundings>,
     health: Arc<DiskHealth>,
@@ -213,6 +228,7 @@ impl Services {
         outcomes.attach(&site);
         let services = Arc::new(Self {
             host,
+            regulator: regulator::Regulator::start(&process, &site)?,
             site,
             mailbox,
             witness: witness.clone(),
@@ -222,11 +238,11 @@ impl Services {
             health: health.clone(),
             is_staff_at_work: AtomicBool::new(true),
         });
-        services.start_tasks(rng, stream(services.world.plan.seed, &format!("staff of {host}, run {run}")));
+        services.start_tasks(rng, run);
         Ok(services)
     }
 
-    fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng, staff_rng: ChaCha8Rng) {
+    fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng, run: u32) {
         self.site.ledger_advanced();
         self.site.start();
         self.spawn(|this| async move {
@@ -236,7 +252,9 @@ impl Services {
         self.spawn(|this| this.run_workload(rng));
         self.spawn(|this| async move {
             if !this.site.base.ledger.is_observer() {
-                this.clone().run_staff(staff_rng).await;
+                let rng = |who: &str| stream(this.world.plan.seed, &format!("{who} of {}, run {run}", this.host));
+                let staff = this.clone().run_staff(rng("staff"));
+                futures::join!(staff, this.run_doctor(rng("doctor")), this.run_reviews(rng("reviewers")));
             }
             this.is_staff_at_work.store(false, Ordering::SeqCst);
         });

@@ -232,8 +232,11 @@ impl Services {
     /// Has the site answer another site's request.
     pub fn answer_site(self: &Arc<Self>, from: Host, call: u64, body: &[u8]) {
         let request = SiteRequest::from_bytes(body).expect("the site's own request");
+        if matches!(&request, SiteRequest::Deliver(message) if !self.witness.casebook().arrive(message)) {
+            self.note("message delivered again");
+        }
         self.spawn(|this| async move {
-            let reply = this.site.access.offers.answer(this.world.founding.identity(from).node, request).await;
+            let reply = this.site.answer(this.world.founding.identity(from).node, request).await;
             this.world.network.send(this.host, from, &Message::Answer { call, result: Ok(reply.to_bytes()) });
         });
     }

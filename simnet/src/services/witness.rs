@@ -1,18 +1,24 @@
 //! What a run knows about its patients and has seen its sites promise. It survives every crash, and no site reads it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::v1::Submission;
 use tessera_federation::blind::{Binding, IdentifierKey, Part, SealingKey};
+use tessera_federation::outbox::OUTBOX;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{CONSENT, ConsentDetails, ConsentPublic, Sealed};
 use tessera_federation::{ContractId, DisclosureId, RecordId, policy_site};
 use tessera_policy::{ConsentDecision, ConsentId, Grantee, Identifier};
+use tessera_storage::engine::Engine;
+use tessera_storage::memory::MemoryEngine;
 
+use super::TABLES;
+use super::casebook::Casebook;
+use super::recorded::Recorded;
 use crate::clock::true_time;
-use crate::founding::{self, Founding, PATIENT_PREFIX, has_old_number, identifier, old_identifier};
+use crate::founding::{self, Founding, Identity, PATIENT_PREFIX, has_old_number, identifier, old_identifier};
 use crate::hospital::Slip;
 use crate::images::Examination;
 use crate::matter::study_number;
@@ -75,6 +81,12 @@ pub(crate) struct Witness {
     /// The true key of each of the patients' identifiers.
     keys: BTreeMap<Identifier, IdentifierKey>,
     seen: Mutex<Seen>,
+    casebook: Mutex<Casebook>,
+    /// What the final ledger has of each hospital.
+    pub(super) recorded: OnceLock<BTreeMap<Host, Recorded>>,
+    pub(super) regulator: Identity,
+    pub(super) regulator_key: Arc<SealingKey>,
+    regulator_disks: Mutex<BTreeMap<Host, MemoryEngine>>,
 }
 
 impl Witness {
@@ -87,7 +99,29 @@ impl Witness {
         let linked_keys = founding::keys_of(linked.iter().cloned(), &founding.evaluator, &founding.domain, &mut rng);
         keys.extend(linked.into_iter().zip(linked_keys));
         let sealing_keys = founding::sealing_keys(plan).into_iter().map(Arc::new).collect();
-        Self { founding, truth, sealing_keys, keys, seen: Mutex::default() }
+        let (regulator, regulator_key) = founding::regulator(plan);
+        Self {
+            founding,
+            truth,
+            sealing_keys,
+            keys,
+            seen: Mutex::default(),
+            casebook: Mutex::default(),
+            recorded: OnceLock::new(),
+            regulator,
+            regulator_key: Arc::new(regulator_key),
+            regulator_disks: Mutex::default(),
+        }
+    }
+
+    pub(super) fn casebook(&self) -> MutexGuard<'_, Casebook> {
+        lock(&self.casebook)
+    }
+
+    /// The disk of the regulator at this host.
+    pub(super) fn regulator_disk(&self, host: Host) -> Arc<dyn Engine> {
+        let empty = || MemoryEngine::open(&[&TABLES[..], &[OUTBOX]].concat()).expect("valid tables").auto_flush(true);
+        Arc::new(lock(&self.regulator_disks).entry(host).or_insert_with(empty).clone())
     }
 
     pub(super) fn sealing_key(&self, host: Host) -> Arc<SealingKey> {
@@ -184,5 +218,6 @@ impl Witness {
 
     pub fn restored(&self, host: Host) {
         lock(&self.seen).done.remove(&host);
+        self.casebook().restored(host);
     }
 }

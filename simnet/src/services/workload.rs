@@ -38,7 +38,7 @@ const STEPS_DONE: &[u8] = b"steps done";
 const OBJECTS: u32 = 2;
 /// The pause before a step is repeated that the disk refused.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// Under [`Mutation::StopsWhenCutOff`], ingest stops when the newest certificate is this old.
+/// A site counts as cut off when its newest certificate is this old.
 const CUT_OFF_MS: u64 = 6_000;
 
 /// Every `every` steps, something concerns the study from `back` steps before.
@@ -80,6 +80,11 @@ pub(super) fn is_erased_after(steps: u32, study: u32) -> bool {
     study + ERASURE.back < steps && ERASURE.study(study + ERASURE.back) == Some(study)
 }
 
+/// Whether a workload that is long enough adds to this study, corrects it or erases it.
+pub(super) fn is_changed_later(study: u32) -> bool {
+    [LATE_SERIES, CORRECTION, ERASURE].iter().any(|rhythm| rhythm.study(study + rhythm.back) == Some(study))
+}
+
 pub(crate) fn steps_done(view: &dyn View) -> Result<u32, EngineError> {
     let bytes = view.get(NOTES, STEPS_DONE)?;
     Ok(bytes.map_or(0, |bytes| u32::from_be_bytes(bytes.try_into().expect("four bytes"))))
@@ -106,9 +111,12 @@ impl Services {
         }
     }
 
+    pub(super) fn is_cut_off(&self) -> bool {
+        self.site.base.ledger.certified_at().is_some_and(|at| true_time().since(at) > CUT_OFF_MS)
+    }
+
     fn has_stopped_ingest(&self) -> bool {
-        let is_cut_off = || self.site.base.ledger.certified_at().is_some_and(|at| true_time().since(at) > CUT_OFF_MS);
-        self.world.plan.mutation == Some(Mutation::StopsWhenCutOff) && is_cut_off()
+        self.world.plan.mutation == Some(Mutation::StopsWhenCutOff) && self.is_cut_off()
     }
 
     /// A step can be repeated, because it counts as done only with its last write.

@@ -11,15 +11,15 @@ const ROLES: &str = "physician radiologist technologist nurse registrar quality-
 const PUBLIC: &str = "anonymous token *";
 const ANY_PERSON: &str = "*";
 const PATIENTS: &str = "physician radiologist technologist nurse registrar token";
-const IMAGES: &str = "physician radiologist technologist nurse token";
+const IMAGES: &str = "physician radiologist technologist nurse quality-reviewer token";
 const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 13] = [
+const API: [(&str, &str); 21] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
-    (IMAGES, "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies"),
+    (IMAGES, "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search"),
     ("physician radiologist registrar token", "POST /encounters, POST /encounters/search, DELETE /encounters/{id}"),
     (
         "physician radiologist",
@@ -41,7 +41,8 @@ const API: [(&str, &str); 13] = [
         "administrator",
         "GET /status, GET /members, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
-         POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}",
+         POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
+         POST /recognition/imports",
     ),
     (
         AUDIT,
@@ -50,6 +51,33 @@ const API: [(&str, &str); 13] = [
          DELETE /sensitivity-rules/{name}, GET /break-glass-reviews, POST /break-glass-reviews/{id}",
     ),
     ("regulator administrator", "GET /statistics"),
+    ("token *", "GET /recognition/catalogue"),
+    ("physician radiologist token", "POST /recognition/checks, POST /reports"),
+    (
+        "physician radiologist",
+        "GET /recognition/prompts/{id}, POST /recognition/prompts/{id}/views, POST /recognition/prompts/{id}/decision, \
+         GET /recognition/alerts, POST /recognition/prompts/{id}/acknowledgement",
+    ),
+    (
+        "radiologist quality-reviewer administrator",
+        "GET /recognition/mappings, POST /recognition/mappings, POST /recognition/mapping-imports",
+    ),
+    (
+        "technologist radiologist quality-reviewer",
+        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check",
+    ),
+    ("radiologist quality-reviewer", "POST /quality/studies/{study}/grade"),
+    (
+        "quality-reviewer",
+        "POST /peer-review/draws, GET /peer-review/assignments, DELETE /peer-review/assignments/{id}, \
+         POST /peer-review/assignments/{id}/fetches, POST /peer-review/assignments/{id}/finding, \
+         POST /peer-review/assignments/{id}/rectification",
+    ),
+    (
+        "regulator administrator quality-reviewer",
+        "GET /recognition/statistics, GET /recognition/statistics/recognition.csv, \
+         GET /recognition/statistics/quality.csv",
+    ),
     (
         ANY_PERSON,
         "POST /session/activity, PUT /account/password, POST /account/totp, PUT /account/totp, DELETE /session",

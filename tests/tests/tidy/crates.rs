@@ -8,16 +8,17 @@ use std::process::Command;
 use crate::tree::{NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 10] = [
+const MAY_KNOW: [(&str, &[&str]); 11] = [
     ("policy", &[]),
+    ("clinical", &[]),
     ("storage", &[]),
     ("consensus", &["storage"]),
     ("federation", &["policy", "storage", "consensus"]),
-    ("site", &["policy", "storage", "consensus", "federation"]),
-    ("simnet", &["policy", "storage", "consensus", "federation", "site"]),
-    ("dicom", &["policy"]),
+    ("site", &["policy", "clinical", "storage", "consensus", "federation"]),
+    ("simnet", &["policy", "clinical", "storage", "consensus", "federation", "site"]),
+    ("dicom", &["policy", "clinical"]),
     ("table", &[]),
-    ("node", &["policy", "storage", "consensus", "federation", "site", "dicom", "table"]),
+    ("node", &["policy", "clinical", "storage", "consensus", "federation", "site", "dicom", "table"]),
     ("tests", &[]),
 ];
 

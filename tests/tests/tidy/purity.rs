@@ -7,8 +7,13 @@
 use crate::tree::Tree;
 
 /// Crate sources, and the modules in them that are drivers (compiled only with the feature of that name).
-const PURE: [(&str, &str); 4] =
-    [("policy/src/", "-"), ("consensus/src/", "grpc"), ("federation/src/", "net"), ("federation/site/src/", "-")];
+const PURE: [(&str, &str); 5] = [
+    ("policy/src/", "-"),
+    ("policy/clinical/src/", "-"),
+    ("consensus/src/", "grpc"),
+    ("federation/src/", "net"),
+    ("federation/site/src/", "-"),
+];
 
 const FORBIDDEN: [(&str, &str); 17] = [
     ("Instant::now", "time comes in as an input"),

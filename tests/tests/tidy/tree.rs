@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 const CODE: [&str; 7] = ["policy", "storage", "consensus", "federation", "simnet", "node", "tests"];
 
 /// Crates inside another crate's folder: name, and folder.
-pub const NESTED: [(&str, &str); 3] = [("site", "federation/site"), ("dicom", "node/dicom"), ("table", "node/table")];
+pub const NESTED: [(&str, &str); 4] =
+    [("clinical", "policy/clinical"), ("site", "federation/site"), ("dicom", "node/dicom"), ("table", "node/table")];
 
 pub struct Tree {
     pub root: PathBuf,

@@ -6,6 +6,7 @@
 //!
 //! Keys of the table [`COPIES`], where `<copy>` is holder, NUL, record (16 bytes) and revision (4 bytes): `c<copy>` the
 //! copy, `m<copy>` its manifest, `o<copy><series>\0<sop>` a received object, `s<study>\0<copy>` the index by study.
+//! Keys that begin with `E` belong to [`super::evidence`].
 //!
 //! Invariants (DESIGN section 7, *Working copies*, and section 8):
 //! - A copy's record is durable before its first object.
@@ -172,13 +173,13 @@ fn study_key(study: &str, id: &CopyId) -> Vec<u8> {
     key(b's', &[study.as_bytes(), b"\0", &id.bytes()])
 }
 
-fn store<T: Serialize>(batch: &mut Batch, key: Vec<u8>, value: &T) {
+pub(super) fn store<T: Serialize>(batch: &mut Batch, key: Vec<u8>, value: &T) {
     let mut bytes = vec![VERSION];
     bytes.extend_from_slice(&encode(value));
     batch.put(COPIES, key, bytes);
 }
 
-fn load<T: Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, CatalogueError> {
+pub(super) fn load<T: Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, CatalogueError> {
     match bytes.split_first() {
         Some((&VERSION, value)) => {
             decode("record of a copy", value, RECORD_BYTES_MAX).map_err(|_| CatalogueError::Damaged)

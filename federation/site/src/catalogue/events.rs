@@ -14,6 +14,8 @@ pub(super) struct Events {
     pub closed: Event,
     /// A resend hold was added or removed.
     pub holds: Event,
+    /// A study was queued for assessment, or taken from that queue.
+    pub changed: Event,
 }
 
 pub(super) struct NotifyingEngine {
@@ -41,19 +43,23 @@ impl View for NotifyingEngine {
 
 impl Engine for NotifyingEngine {
     fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
-        let (mut opened, mut closed, mut holds) = (false, false, false);
+        let (mut opened, mut closed, mut holds, mut changed) = (false, false, false, false);
         for operation in batch.operations() {
             match operation {
                 Operation::Put { table: CATALOGUE, key: [b'w', ..], .. } => opened = true,
                 Operation::Delete { table: CATALOGUE, key: [b'w', ..] } => closed = true,
                 Operation::Put { table: CATALOGUE, key: [b'c', ..], .. }
                 | Operation::Delete { table: CATALOGUE, key: [b'c', ..] } => holds = true,
+                Operation::Put { table: CATALOGUE, key: [b'A', ..], .. }
+                | Operation::Delete { table: CATALOGUE, key: [b'A', ..] } => changed = true,
                 _ => {}
             }
         }
         let ticket = self.engine.submit(batch)?;
         let events = &self.events;
-        for (happened, event) in [(opened, &events.opened), (closed, &events.closed), (holds, &events.holds)] {
+        for (happened, event) in
+            [(opened, &events.opened), (closed, &events.closed), (holds, &events.holds), (changed, &events.changed)]
+        {
             if happened {
                 event.notify(usize::MAX);
             }

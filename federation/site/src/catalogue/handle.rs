@@ -62,6 +62,11 @@ impl Catalogue {
         self.events.closed.listen()
     }
 
+    /// Completes when the queue of studies to assess next changes.
+    pub fn on_study_changed(&self) -> EventListener {
+        self.events.changed.listen()
+    }
+
     /// Completes when a resend hold is next added or removed.
     pub fn on_holds_changed(&self) -> EventListener {
         self.events.holds.listen()

@@ -17,6 +17,7 @@ mod copy_lifecycle;
 pub mod corrections;
 mod error;
 mod events;
+pub mod evidence;
 mod handle;
 pub mod holds;
 mod keys;
@@ -34,7 +35,9 @@ pub use arrival::{
 pub use error::CatalogueError;
 pub use handle::Catalogue;
 pub use keys::{CATALOGUE, key, load, read, read_all, store};
-pub use phases::{QuietStudies, RECEIVING_MAX, close, put_study, reopen};
+pub use phases::{
+    QuietStudies, RECEIVING_MAX, changed_after, clear_changed, close, is_changed, mark_changed, put_study, reopen,
+};
 pub use queries::{
     is_own, issuers, object, objects_of, objects_of_hashes, quarantined_hashes, receiving, receiving_from, series_of,
     studies_after, studies_by_date, studies_of, study, totals, unlisted_bytes, zero_padded_lengths,

@@ -1,8 +1,8 @@
 //! Closes and reopens studies. A study is *quiet*, and taken as complete, when no object has arrived for a while.
 
-use tessera_storage::engine::Batch;
+use tessera_storage::engine::{Batch, View};
 
-use super::keys::{CATALOGUE, receiving_key, store, study_key};
+use super::keys::{CATALOGUE, key, receiving_key, store, study_key};
 use super::{Catalogue, CatalogueError, Phase, StudyRecord, receiving_from, study};
 
 /// The most receiving studies that one scan reads.
@@ -20,6 +20,30 @@ pub struct QuietStudies {
 
 pub fn put_study(batch: &mut Batch, record: &StudyRecord) {
     store(batch, study_key(&record.description.study), record);
+    mark_changed(batch, &record.description.study);
+}
+
+fn changed_key(study: &str) -> Vec<u8> {
+    key(b'A', &[study.as_bytes()])
+}
+
+/// Queues a study for assessment. Hold the writer lock, as for [`clear_changed`].
+pub fn mark_changed(batch: &mut Batch, study: &str) {
+    batch.put(CATALOGUE, changed_key(study), []);
+}
+
+pub fn clear_changed(batch: &mut Batch, study: &str) {
+    batch.delete(CATALOGUE, changed_key(study));
+}
+
+pub fn is_changed(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
+    Ok(view.get(CATALOGUE, &changed_key(study))?.is_some())
+}
+
+/// The UIDs of at most `limit` studies that are queued for assessment, and sort after `after`.
+pub fn changed_after(view: &dyn View, after: &str, limit: usize) -> Result<Vec<String>, CatalogueError> {
+    let pairs = view.scan(CATALOGUE, &[changed_key(after), vec![0]].concat(), Some(b"B"), limit)?;
+    Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
 }
 
 /// Closes the open revision of a study, and returns its number.

@@ -2,6 +2,7 @@
 
 pub mod accounts;
 pub mod activity;
+pub mod assessment;
 pub mod audit;
 pub mod break_glass;
 pub mod consent;
@@ -11,7 +12,11 @@ pub mod encounters;
 pub mod governance;
 pub mod history;
 pub mod identity;
+pub mod indicators;
+pub mod messages;
+pub mod peer_review;
 pub mod policy;
+pub mod recognition;
 pub mod registration;
 pub mod sensitivity;
 pub mod statistics;

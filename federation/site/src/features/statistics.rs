@@ -16,7 +16,9 @@ use tessera_federation::blind::{Binding, Part, SealingKey, open_sealed};
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, AmendmentPublic, StudyPublic, StudySealed, StudyStatistics, Tag};
+use tessera_storage::engine::Batch;
 
+use crate::features::indicators::{Change, FederationCounts, Indicators};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
@@ -31,6 +33,7 @@ const SAVE_INTERVAL_ENTRIES: u64 = 10_000;
 /// Rows that are returned.
 const ROWS_MAX: usize = 2_400;
 const TOTALS: &[u8] = b"volumes";
+const INDICATORS: &[u8] = b"indicators";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
@@ -89,6 +92,9 @@ pub struct Statistics {
     sealing: Arc<SealingKey>,
     runtime: Arc<dyn Runtime>,
     totals: Mutex<Totals>,
+    counts: FederationCounts,
+    /// Counted and saved with the totals.
+    indicators: Mutex<Indicators>,
 }
 
 impl Statistics {
@@ -99,7 +105,14 @@ impl Statistics {
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
         let totals = Mutex::new(store.get(Prefix::Statistics, TOTALS)?.unwrap_or_default());
-        Ok(Self { store, ledger, sealing, runtime, totals })
+        let indicators = Mutex::new(store.get(Prefix::Statistics, INDICATORS)?.unwrap_or_default());
+        let counts = FederationCounts { ledger: ledger.clone(), sealing: sealing.clone() };
+        Ok(Self { store, ledger, sealing, runtime, totals, counts, indicators })
+    }
+
+    /// All hospitals' recognition and quality figures. Empty on every node but an observer.
+    pub fn indicators(&self) -> Indicators {
+        lock(&self.indicators).clone()
     }
 
     /// The newest months first. Empty on every node but an observer.
@@ -145,6 +158,7 @@ impl Statistics {
         }
         // Counted on a copy, so that an error halfway counts nothing twice.
         let (mut totals, mut has_erasure, mut awaits_body) = (current.clone(), false, false);
+        let mut changes: Vec<Change> = Vec::new();
         for entry in &entries {
             let (index, leaf) = (LedgerIndex(totals.counted.0), Leaf::from_bytes(&entry.leaf)?);
             if !self.is_erased(index, &leaf, entry)? {
@@ -155,14 +169,20 @@ impl Statistics {
                 has_erasure |= leaf.command.body.kind == v1::ERASURE;
                 self.count_entry(&mut totals, index, &leaf.command.body, entry.sealed.as_deref())?;
             }
+            changes.extend(self.counts.changes(index, &leaf.command.body, entry.sealed.as_deref())?);
             totals.counted.0 += 1;
         }
-        // An erased record cannot be counted again after a restart.
-        if has_erasure || totals.counted.0 - totals.saved.0 >= SAVE_INTERVAL_ENTRIES {
-            totals.saved = totals.counted;
-            self.store.write(Prefix::Statistics, TOTALS, &totals)?;
-        }
+        let mut indicators = lock(&self.indicators);
+        changes.into_iter().for_each(|change| indicators.apply(change));
         *current = totals;
+        // An erased record cannot be counted again after a restart.
+        if has_erasure || current.counted.0 - current.saved.0 >= SAVE_INTERVAL_ENTRIES {
+            let mut batch = Batch::new();
+            current.saved = current.counted;
+            self.store.put(&mut batch, Prefix::Statistics, TOTALS, &*current);
+            self.store.put(&mut batch, Prefix::Statistics, INDICATORS, &*indicators);
+            self.store.submit(batch)?;
+        }
         Ok(!awaits_body)
     }
 

@@ -48,6 +48,7 @@ impl DisclosureServices {
         let holder = Arc::new(Holder {
             authoriser: authoriser.clone(),
             cases: base.cases.clone(),
+            assignments: base.assignments.clone(),
             recent_grounds: Default::default(),
             registrations: registrations.clone(),
             commands: base.commands.clone(),
@@ -95,6 +96,7 @@ fn working_copies(base: &Base, identity: &IdentityServices, consent: &ConsentSer
         config: base.config.clone(),
         encounters: base.encounters.clone(),
         cases: base.cases.clone(),
+        assignments: base.assignments.clone(),
         policy: base.policy.clone(),
         store: base.store.clone(),
         listing: Default::default(),

@@ -1,6 +1,7 @@
 //! The site as a whole: its services, and the workers that run in the background.
 
 mod access_wiring;
+mod clinical_wiring;
 mod wiring;
 
 use std::sync::Arc;
@@ -11,18 +12,23 @@ use tessera_consensus::wire::v1::Role;
 use tessera_federation::blind::SealingKey;
 use tessera_federation::outbox::Outbox;
 use tessera_federation::wire::v1::DomainGenesis;
+use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_policy::Rules;
 
 pub use access_wiring::{AccessServices, DisclosureServices};
+pub use clinical_wiring::{ExchangeServices, QualityServices, RecognitionServices};
 pub use wiring::{Base, ConsentServices, IdentityServices, LookupServices, RegistrationServices, UserServices};
 
 use crate::catalogue::Catalogue;
 use crate::clock::{Clock, SharedClock};
 use crate::features::activity::Activity;
+use crate::features::assessment::Assessor;
 use crate::features::contracts::Contracts;
 use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
+use crate::features::messages::Messages;
+use crate::features::recognition::Alerts;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
@@ -71,6 +77,9 @@ pub struct Site {
     pub disclosure: DisclosureServices,
     pub users: UserServices,
     pub access: AccessServices,
+    pub quality: QualityServices,
+    pub recognition: RecognitionServices,
+    pub exchange: ExchangeServices,
     pub activity: Arc<Activity>,
     pub history: Arc<History>,
     pub contracts: Arc<Contracts>,
@@ -94,6 +103,9 @@ impl Site {
         let disclosure = DisclosureServices::new(&base, &identity, &registrations, &lookups, &consent);
         let users = UserServices::open(&base, &identity, &lookups, &disclosure)?;
         let access = AccessServices::new(&base, &identity, &disclosure, &users);
+        let quality = QualityServices::new(&base, &registrations, &users);
+        let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);
+        let exchange = ExchangeServices::open(&base, &disclosure, &users)?;
         let activity = Arc::new(Activity::open(store.clone(), ledger.clone(), ports.runtime.clone())?);
         let history = Arc::new(History {
             classifier: base.classifier.clone(),
@@ -105,6 +117,7 @@ impl Site {
             identities: identity.identities.clone(),
             registrations,
             copies: disclosure.copies.clone(),
+            prompts: recognition.book.clone(),
             catalogue: catalogue.clone(),
             ledger: ledger.clone(),
             clock: clock.clone(),
@@ -119,8 +132,12 @@ impl Site {
         });
         let statistics =
             Arc::new(Statistics::open(store.clone(), ledger.clone(), setup.sealing, ports.runtime.clone())?);
-        let mut handlers: Vec<Arc<dyn OutcomeHandler>> =
-            vec![registration.registrar.clone(), identity.links.clone(), consent.recorder.clone()];
+        let mut handlers: Vec<Arc<dyn OutcomeHandler>> = vec![
+            registration.registrar.clone(),
+            identity.links.clone(),
+            consent.recorder.clone(),
+            quality.assessor.clone(),
+        ];
         handlers.extend(setup.outcome_handler);
         let submitter = Arc::new(Submitter::new(
             commands.clone(),
@@ -139,6 +156,9 @@ impl Site {
             disclosure,
             users,
             access,
+            quality,
+            recognition,
+            exchange,
             activity,
             history,
             contracts,
@@ -161,6 +181,9 @@ impl Site {
         } else {
             supervisor.spawn("registrar", &self.registration.registrar, Registrar::run);
             supervisor.spawn("sensitivity scan", &self.access.sensitivity, Sensitivity::run_scan);
+            supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
+            supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
+            supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
         }
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
         supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);
@@ -168,6 +191,14 @@ impl Site {
         supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
         supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
         supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);
+    }
+
+    /// Answers a request from the node that the transport has authenticated.
+    pub async fn answer(&self, from: NodeId, request: SiteRequest) -> SiteReply {
+        match request {
+            SiteRequest::Lookup(lookup) => self.access.offers.answer(from, &lookup).await,
+            SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,
+        }
     }
 
     /// The process calls this whenever the replica has applied entries or stored a certificate.

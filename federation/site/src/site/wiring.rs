@@ -13,6 +13,7 @@ use crate::features::encounters::EncounterBook;
 use crate::features::governance::Documents;
 use crate::features::history::{LookupLog, Persons, UnreadableRecords};
 use crate::features::identity::{CrosswalkLoader, Identities, IdentityReview, Links, PatientInput, Reconciler};
+use crate::features::peer_review::Assignments;
 use crate::features::policy::{LookupGate, Policy};
 use crate::features::registration::{Erasure, Registrar, Registrations, RestoreCheck};
 use crate::features::sensitivity::Classifier;
@@ -39,6 +40,7 @@ pub struct Base {
     pub classifier: Arc<Classifier>,
     pub encounters: Arc<EncounterBook>,
     pub cases: Arc<Cases>,
+    pub assignments: Arc<Assignments>,
     pub ports: Ports,
 }
 
@@ -90,6 +92,11 @@ impl Base {
         Ok(Self {
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
             cases: Arc::new(Cases { store: store.clone(), clock: clock.clone(), updating: Default::default() }),
+            assignments: Arc::new(Assignments {
+                store: store.clone(),
+                clock: clock.clone(),
+                updating: Default::default(),
+            }),
             config,
             catalogue,
             store,

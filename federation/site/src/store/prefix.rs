@@ -101,6 +101,40 @@ pub enum Prefix {
     ReviewedCases = 77,
     /// A retrieval session's challenge: the rules and document versions that allowed its disclosure.
     DisclosureGrounds = 78,
+    /// Study UID: its quality check, items and grades.
+    Assessments = 80,
+    /// Study UID: the assessment that was last queued for the ledger.
+    PublishedAssessments = 81,
+    /// How far the stored studies were mapped with the present catalogue.
+    AssessmentScan = 82,
+    /// Site: the UIDs of the studies that were checked last.
+    RecentChecks = 83,
+    /// Site, modality and text: the items that the site has confirmed.
+    LocalMappings = 84,
+    /// Study UID: its entry in the review list.
+    UnmappedStudies = 85,
+    /// Site: its order texts that match no item.
+    UnmappedOrders = 86,
+    /// A group of this node's studies: their results and grades.
+    QualityCounts = 87,
+    /// A group of this node's prompts: their steps.
+    PromptCounts = 88,
+    /// Prompt: itself, with its decision.
+    Prompts = 89,
+    /// Identifier: the patient's prompts.
+    PatientPrompts = 90,
+    /// Tag: the acceptances that rest on that study record.
+    AcceptedRecords = 91,
+    /// Prompt: its ID, while it has an unacknowledged alert.
+    OpenAlerts = 92,
+    /// Message: its address, until it is delivered.
+    QueuedMessages = 93,
+    /// Message: its body, until it is delivered.
+    MessageBodies = 94,
+    /// Sender and message: that it was received.
+    ReceivedMessages = 95,
+    /// Peer review assignment: itself, with its finding.
+    Assignments = 96,
 }
 
 impl Prefix {
@@ -130,6 +164,11 @@ impl Prefix {
             | Self::LinkRetries
             | Self::PendingUnlinks
             | Self::IdentityScan
+            | Self::PublishedAssessments
+            | Self::AssessmentScan
+            | Self::AcceptedRecords
+            | Self::QueuedMessages
+            | Self::MessageBodies
             | Self::Withdrawals => true,
             Self::Crosswalk
             | Self::Clock
@@ -155,6 +194,18 @@ impl Prefix {
             | Self::DisclosureGrounds
             | Self::Accounts
             | Self::ExternalAccounts
+            | Self::Assessments
+            | Self::RecentChecks
+            | Self::LocalMappings
+            | Self::UnmappedStudies
+            | Self::UnmappedOrders
+            | Self::QualityCounts
+            | Self::PromptCounts
+            | Self::Prompts
+            | Self::PatientPrompts
+            | Self::OpenAlerts
+            | Self::ReceivedMessages
+            | Self::Assignments
             | Self::Tokens => false,
         }
     }

@@ -31,6 +31,9 @@ pub enum CommandContext {
         local: Identifier,
         other: Identifier,
     },
+    Assessment {
+        study: String,
+    },
 }
 
 impl CommandContext {

@@ -1,6 +1,7 @@
 //! Tests of the workflows on several sites that share a ledger. Start with [`harness`].
 
 mod accounts;
+mod assessments;
 mod audit;
 mod authorship;
 mod break_glass;
@@ -18,9 +19,11 @@ mod issuer_scoping;
 mod lookup_log;
 mod patient_input;
 mod patient_keys;
+mod peer_review;
 mod policies;
 mod population;
 mod receipts;
+mod recognition;
 mod registrar;
 mod retries;
 mod sensitive;

@@ -8,7 +8,7 @@ use tessera_consensus::wire::bounded::at_most;
 use tessera_consensus::{LedgerSize, SiteId};
 use tessera_policy::{BreakGlassReason, Confirmation, Identifier, Modality, Purpose, UserAssertion};
 
-use crate::ids::BreakGlassId;
+use crate::ids::{BreakGlassId, MessageId};
 use crate::retrieve::wire::v1::{REFUSAL_REASONS_MAX, RefusalCode, StudyRef};
 use crate::wire::{DecodeError, Format};
 
@@ -24,6 +24,35 @@ pub const UNREGISTERED: u32 = u32::MAX;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteRequest {
     Lookup(DirectLookup),
+    Deliver(Message),
+}
+
+pub const MESSAGE_BYTES_MAX: usize = 256 * 1024;
+
+/// Which service a message is for, and so the format of its body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Topic(pub u16);
+
+impl Topic {
+    /// A [`super::ReviewMessage`].
+    pub const PEER_REVIEW: Self = Self(1);
+}
+
+/// A message that its sender repeats until the recipient has stored it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Message {
+    pub id: MessageId,
+    pub from: SiteId,
+    pub to: SiteId,
+    pub topic: Topic,
+    #[serde(with = "serde_bytes")]
+    pub body: Vec<u8>,
+}
+
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Message({} from {} to {}, …)", self.id, self.from, self.to)
+    }
 }
 
 /// Asks a holder for a patient's studies: in an emergency for all, otherwise for those the ledger does not describe.
@@ -83,15 +112,20 @@ pub enum SiteReply {
         #[serde(deserialize_with = "at_most::<_, _, REFUSAL_REASONS_MAX>")]
         reasons: Vec<u16>,
     },
+    /// The message's effect is durable at the recipient.
+    Delivered,
 }
 
 impl Format for SiteRequest {
     const WHAT: &'static str = "site request";
-    const BYTES_MAX: usize = 8 * 1024;
+    const BYTES_MAX: usize = MESSAGE_BYTES_MAX + 8 * 1024;
 
     fn validate(&self) -> Result<(), DecodeError> {
-        let Self::Lookup(lookup) = self;
-        if lookup.patient.is_empty() { Self::invalid("a lookup must name a patient") } else { Ok(()) }
+        match self {
+            Self::Lookup(lookup) if lookup.patient.is_empty() => Self::invalid("a lookup must name a patient"),
+            Self::Deliver(it) if it.body.len() > MESSAGE_BYTES_MAX => Self::invalid("a message has at most 256 KiB"),
+            _ => Ok(()),
+        }
     }
 }
 

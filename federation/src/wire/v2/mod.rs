@@ -3,6 +3,8 @@
 mod documents;
 mod messages;
 mod oversight;
+mod peer_review;
+mod recognition;
 
 use tessera_consensus::wire::v1::Kind;
 
@@ -10,10 +12,15 @@ pub use documents::{
     DOCUMENT_BYTES_MAX, DocumentHeader, DocumentPart, DocumentVote, NOTE_BYTES_MAX, PART_BYTES_MAX, Scope, Subject,
 };
 pub use messages::{
-    DirectLookup, Emergency, LOOKUP_IDENTIFIERS_MAX, OFFERED_MAX, OFFERED_TEXT_CHARS_MAX, OfferedStudy, SiteReply,
-    SiteRequest, UNREGISTERED,
+    DirectLookup, Emergency, LOOKUP_IDENTIFIERS_MAX, MESSAGE_BYTES_MAX, Message, OFFERED_MAX, OFFERED_TEXT_CHARS_MAX,
+    OfferedStudy, SiteReply, SiteRequest, Topic, UNREGISTERED,
 };
 pub use oversight::{BreakGlassReviewPublic, DisclosureBasisPublic, DocumentVersion};
+pub use peer_review::{AssignmentTerms, Finding, REVIEW_TEXT_CHARS_MAX, Rectified, ReviewMessage};
+pub use recognition::{
+    ASSESSMENTS_MAX, AssessmentDetails, AssessmentPublic, AssessmentStatistics, DEVICE_CHARS_MAX, DecisionDetails,
+    DecisionStatistics, PRICE_FEN_MAX, PromptStep, StepPublic, StepStatistics, TwoPartBody,
+};
 
 use super::DecodeError;
 
@@ -30,12 +37,18 @@ pub const DOCUMENT_VOTE: Kind = Kind(275);
 pub const DISCLOSURE_BASIS: Kind = Kind(276);
 /// One party's review of a break-glass case.
 pub const BREAK_GLASS_REVIEW: Kind = Kind(277);
+/// A holder's assessment of one revision of a study.
+pub const ASSESSMENT: Kind = Kind(278);
+/// One step of a recognition prompt.
+pub const RECOGNITION_STEP: Kind = Kind(279);
 
 pub const KINDS: &[(Kind, &str)] = &[
     (DOCUMENT, "document"),
     (DOCUMENT_VOTE, "document vote"),
     (DISCLOSURE_BASIS, "disclosure basis"),
     (BREAK_GLASS_REVIEW, "break-glass review"),
+    (ASSESSMENT, "assessment"),
+    (RECOGNITION_STEP, "recognition step"),
 ];
 
 /// The name of a kind of protocol 1 or 2.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use tessera_site::features::audit::Action;
 
+use super::patient_match::lists_copy;
 use super::presence::Presence;
 use super::{Access, AccessError, HolderRefused, RequestContext, StudyAccess};
 use crate::control::wire::{FetchCall, FetchDone};
@@ -17,6 +18,27 @@ impl Access {
     pub async fn open(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<StudyAccess, AccessError> {
         let proof = self.find_or_fetch(study, context).await?;
         self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+    }
+
+    /// Opens a study to read its reports, and never fetches. `None` if the study cannot be shown, or if the request names a patient
+    /// whose history has a newer revision than the copy here.
+    pub async fn open_current(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<Option<StudyAccess>, AccessError> {
+        let proof = match self.presence(study, context).await {
+            Ok(Presence::Open(proof)) => proof,
+            Ok(_) | Err(AccessError::OtherPatient) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        if let Some(copy) = proof.copy().filter(|_| !context.patient.is_empty())
+            && let Ok(history) = self.history_with_timeout(context.patient.clone(), context.user.clone()).await
+            && lists_copy(history.studies.iter().filter(|it| it.revision > copy.id.revision), &copy.id)
+        {
+            return Ok(None);
+        }
+        self.record(Action::ReportRead, proof.concerning(), String::new()).await.map(|()| Some(proof))
     }
 
     /// A gateway calls this before it sends a study's objects as files.

@@ -14,7 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use tessera_site::Caller;
 
-pub use credentials::{Authenticator, Identity};
+pub use credentials::{Authenticator, Identity, bearer_token};
 pub use error::AuthError;
 pub use permission::Permission;
 
@@ -60,7 +60,8 @@ impl Gate {
         route.route_layer(from_fn_with_state((self.clone(), permission), admit))
     }
 
-    fn check(
+    /// Who may use a permission with these credentials; `None` if the node grants it to everybody.
+    pub fn check(
         &self,
         permission: Permission,
         method: &Method,

@@ -31,12 +31,28 @@ pub enum Permission {
     Sensitivity,
     /// Read the access rules and settings.
     Policies,
+    /// Read the examination catalogue.
+    Catalogue,
+    /// Check an order for recognisable studies.
+    OrderChecks,
+    /// Accept a study or repeat the examination, and acknowledge alerts.
+    Decisions,
+    /// Map descriptions and order codes to items.
+    Mapping,
+    /// Read the quality checks of this site's studies, and run them again.
+    Quality,
+    Grading,
+    /// Attach a report to one of this site's studies.
+    Reports,
+    PeerReview,
+    /// Read the recognition and quality figures.
+    Indicators,
 }
 
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 22] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
@@ -50,14 +66,23 @@ impl Permission {
         Self::BreakGlass,
         Self::Sensitivity,
         Self::Policies,
+        Self::Catalogue,
+        Self::OrderChecks,
+        Self::Decisions,
+        Self::Mapping,
+        Self::Quality,
+        Self::Grading,
+        Self::Reports,
+        Self::PeerReview,
+        Self::Indicators,
     ];
 
     fn is_held_by(self, role: Role) -> bool {
         let is_clinician = CLINICIANS.contains(&role);
         match self {
-            Self::Public | Self::OwnAccount => true,
+            Self::Public | Self::OwnAccount | Self::Catalogue => true,
             Self::Patients => is_clinician || matches!(role, Role::Registrar | Role::Service),
-            Self::Images => is_clinician || role == Role::Service,
+            Self::Images => is_clinician || matches!(role, Role::Service | Role::QualityReviewer),
             Self::Consents => is_clinician || role == Role::Registrar,
             Self::Desk => role == Role::Registrar,
             Self::Administration => role == Role::Administrator,
@@ -67,17 +92,26 @@ impl Permission {
             Self::BreakGlass => matches!(role, Role::Physician | Role::Radiologist),
             Self::Sensitivity => matches!(role, Role::Registrar | Role::LegalOfficer | Role::Administrator),
             Self::Policies => matches!(role, Role::Administrator | Role::LegalOfficer | Role::Regulator),
+            Self::OrderChecks | Self::Reports => matches!(role, Role::Physician | Role::Radiologist | Role::Service),
+            Self::Decisions => matches!(role, Role::Physician | Role::Radiologist),
+            Self::Mapping => matches!(role, Role::Radiologist | Role::QualityReviewer | Role::Administrator),
+            Self::Quality => matches!(role, Role::Technologist | Role::Radiologist | Role::QualityReviewer),
+            Self::Grading => matches!(role, Role::Radiologist | Role::QualityReviewer),
+            Self::PeerReview => role == Role::QualityReviewer,
+            Self::Indicators => matches!(role, Role::Regulator | Role::Administrator | Role::QualityReviewer),
         }
     }
 
     /// The first of a principal's roles that has this permission.
     pub fn role_of(self, principal: &Principal) -> Option<Role> {
-        let is_excluded = matches!(self, Self::OwnAccount | Self::BreakGlass) && principal.is_program;
+        let is_excluded =
+            matches!(self, Self::OwnAccount | Self::BreakGlass | Self::Decisions | Self::Grading | Self::PeerReview)
+                && principal.is_program;
         principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
     }
 
     /// Whether a node without accounts grants it to everybody who can reach the node.
     pub fn is_open_without_accounts(self) -> bool {
-        matches!(self, Self::Public | Self::Patients | Self::Images)
+        matches!(self, Self::Public | Self::Patients | Self::Images | Self::Catalogue | Self::OrderChecks)
     }
 }

@@ -10,14 +10,14 @@ use crate::catalogue::{Catalogue, Contrast, Item, Side, modality_code};
 use crate::facts::{Examination, SeriesFacts};
 
 /// Maps a study. `local` holds the items that the site has confirmed for its description or procedure code; they
-/// stand unless the series contradict them in modality or side.
+/// stand unless the series contradict them.
 pub fn map_study(catalogue: &Catalogue, study: &Examination, local: Option<&[String]>) -> Mapping {
     let scan = Scan::of(catalogue, study);
     let Some(codes) = local else { return scan.map(study) };
     let items: Vec<&Item> = codes.iter().filter_map(|code| catalogue.item(code)).collect();
     if items.len() < codes.len() {
         Mapping::uncertain(Doubt::NoMatch, &items)
-    } else if scan.allows_modality_and_side(&items) {
+    } else if items.is_empty() || scan.admits(&items) {
         Mapping::certain(&items)
     } else {
         Mapping::uncertain(Doubt::Conflict, &items)
@@ -61,6 +61,10 @@ impl<'a> Series<'a> {
         }
     }
 
+    fn may_show(&self, item: &Item) -> bool {
+        !self.body_part.terms().all(Term::is_known) || item.anatomy.may_overlap(self.body_part.regions())
+    }
+
     fn terms(&self) -> impl Iterator<Item = &Term> {
         self.description.terms().chain(self.protocol.terms())
     }
@@ -78,7 +82,6 @@ struct Scan<'a> {
     catalogue: &'a Catalogue,
     /// Without scouts.
     series: Vec<Series<'a>>,
-    has_only_scouts: bool,
     evidence: Evidence<'a>,
 }
 
@@ -90,7 +93,7 @@ impl<'a> Scan<'a> {
             side: series.iter().map(Series::side).fold(Side::None, Side::union),
             contrast: series.iter().map(Series::contrast).reduce(Contrast::union).unwrap_or(Contrast::Plain),
         };
-        Self { catalogue, has_only_scouts: series.is_empty() && !study.series.is_empty(), series, evidence }
+        Self { catalogue, series, evidence }
     }
 
     fn map(&self, study: &Examination) -> Mapping {
@@ -185,20 +188,26 @@ impl<'a> Scan<'a> {
             && (side == Side::None || self.evidence.side == Side::None || side == self.evidence.side)
     }
 
-    /// Whether the series are compatible with these items.
-    fn allows(&self, items: &[&Item]) -> bool {
-        let has_unexplained_contrast =
-            self.evidence.contrast != Contrast::Plain && items.iter().all(|item| item.contrast == Contrast::Plain);
-        let is_in_region = |series: &Series| {
-            let is_known = series.body_part.terms().all(Term::is_known);
-            !is_known || items.iter().any(|item| item.anatomy.may_overlap(series.body_part.regions()))
+    /// Whether nothing in the series contradicts these items.
+    fn admits(&self, items: &[&Item]) -> bool {
+        let has_right_contrast = match self.evidence.contrast {
+            // One series cannot be both plain and enhanced, whatever the device fails to record.
+            Contrast::Plain => self.series.len() > 1 || items.iter().all(|item| item.contrast != Contrast::Both),
+            _ => items.iter().any(|item| item.contrast != Contrast::Plain),
         };
+        let is_in_region = self.series.iter().any(|series| items.iter().any(|item| series.may_show(item)));
+        self.allows_modality_and_side(items) && has_right_contrast && is_in_region
+    }
+
+    /// Whether the series also bear the items out. A description says what was ordered, which may not all have been done.
+    fn allows(&self, items: &[&Item]) -> bool {
         let has_other_technique =
             |series: &Series| series.terms().any(|term| term.kind == Kind::Technique && !self.mention(items, term));
-        self.allows_modality_and_side(items)
-            && !has_unexplained_contrast
-            && !self.has_only_scouts
-            && (self.series.is_empty() || self.series.iter().any(|it| is_in_region(it) && !has_other_technique(it)))
+        let is_shown = |item: &&Item| {
+            (item.contrast == Contrast::Plain || self.evidence.contrast != Contrast::Plain)
+                && self.series.iter().any(|series| series.may_show(item) && !has_other_technique(series))
+        };
+        self.admits(items) && items.iter().all(is_shown)
     }
 
     /// Whether a text says nothing that the items lack.

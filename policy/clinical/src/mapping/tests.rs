@@ -98,8 +98,9 @@ fn every_starter_item_maps_by_each_of_its_names() {
     let catalogue = starter();
     for item in catalogue.items() {
         let side = ["", "L", "R", "B"][item.laterality as usize];
+        let agent = if item.contrast == crate::catalogue::Contrast::Plain { "" } else { "iodine" };
         for name in [&item.code, &item.name, &item.name_en].into_iter().chain(&item.aliases) {
-            let study = study(name, &format!("{},{side}", item.modality));
+            let study = study(name, &format!("{},{side},{agent}", item.modality));
             let mappings = [map_order(&catalogue, name), map_study(&catalogue, &study, None)];
             assert_all(mappings.map(|mapping| (name.as_str(), mapping, item.code.as_str())));
         }
@@ -117,7 +118,10 @@ fn studies_map_with_their_series() {
         ("胸部CT", "CT,,iodine", "CT-CHEST-C"),
         ("胸部CT", "CT,,,,Topogram 0.6;CT,,iodine", "CT-CHEST-C"),
         ("胸部CT", "CT;CT,,iodine", "CT-CHEST-PC"),
-        ("胸部CT增强", "CT", "CT-CHEST-C"),
+        ("胸部CT增强", "CT", "conflict"),
+        ("CT HEAD W/O AND W CONTRAST", "CT,,,HEAD", "conflict"),
+        ("CT CHEST + PELVIS W/O", "CT,,,CHEST", "conflict"),
+        ("CT CHEST + PELVIS W/O", "CT,,,CHEST;CT,,,PELVIS", "CT-CHEST CT-PELVIS"),
         ("头颅MR", "MR,,,,T1;MR,,,,T1 C+", "MR-HEAD-PC"),
         ("头颅MR平扫", "MR,,,,t1_dixon_W;MR,,,,tof_mra", "MR-HEAD"),
         ("胸部CT平扫+三维重建", "CT", "CT-CHEST"),
@@ -183,6 +187,12 @@ fn a_local_mapping_stands_unless_the_series_contradict_it() {
         ("", "MR", ""),
         ("MR-KNEE-L", "MR,R", "conflict"),
         ("MR-KNEE-L", "CT", "conflict"),
+        ("CT-CHEST", "CT,,,NECK", "conflict"),
+        ("CT-CHEST", "CT,,iodine", "conflict"),
+        ("CT-CHEST", "CT,,,,定位像", "conflict"),
+        ("CT-CHEST-PC", "CT", "conflict"),
+        ("CT-CHEST-C", "CT", "CT-CHEST-C"),
+        ("CT-CHEST CT-PELVIS", "CT,,,CHEST", "CT-CHEST CT-PELVIS"),
         ("MR-KNEE-L GONE", "MR", "no-match"),
     ];
     assert_all(cases.map(|(codes, series, expected)| {

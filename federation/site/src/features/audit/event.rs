@@ -53,6 +53,15 @@ pub enum Action {
     BreakGlassReceived,
     BreakGlassQueue,
     BreakGlassReviewed,
+    RecognitionDecided,
+    AlertAcknowledged,
+    MappingChanged,
+    StudyGraded,
+    ReportAttached,
+    ReportRead,
+    PeerReview,
+    QualityList,
+    AlertList,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ use crate::ports::Runtime;
 use crate::store::Store;
 use crate::{Caller, Result, SiteConfig, lock};
 
-/// A viewer sends hundreds of requests for a study, and the console polls the review queue. Within this time, one
+/// A viewer sends hundreds of requests for a study, and the console polls its lists. Within this time, one
 /// record stands for all of a user's.
 const REPEAT_MS: u64 = 5 * 60_000;
 const REMEMBERED_MAX: usize = 10_000;
@@ -64,8 +64,8 @@ impl Audit {
         detail: String,
     ) -> Result<()> {
         let (key, now) = ((caller.user.clone(), action, about), self.runtime.monotonic());
-        let is_repetitive =
-            matches!(key.2, Concerning::Study(_) | Concerning::Copy(..)) || action == Action::BreakGlassQueue;
+        let is_repetitive = matches!(key.2, Concerning::Study(_) | Concerning::Copy(..))
+            || matches!(action, Action::BreakGlassQueue | Action::QualityList | Action::AlertList);
         if is_repetitive && lock(&self.recent).get(&key).is_some_and(|at| now.since(*at) < REPEAT_MS) {
             return Ok(());
         }

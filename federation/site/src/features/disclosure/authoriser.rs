@@ -55,6 +55,8 @@ pub enum Claim {
     /// An open encounter with a patient notice.
     Encounter,
     BreakGlass(BreakGlass),
+    /// One of this holder's open peer review assignments names the study and the user.
+    Assignment,
 }
 
 /// Who asks, and why.
@@ -209,15 +211,20 @@ impl Authoriser {
             agreed: self.agreed(&evidence.site, requester, *purpose, now),
             study: evidence.facts.clone(),
         };
-        let decide = |consents, ground, break_glass, review| {
+        // A contract counts only together with an assignment, because alone it would open the whole archive.
+        let has_contract = matches!(claim, Claim::Assignment)
+            && Agreed::if_covered(self.ledger.replica(), &evidence.site, requester, *purpose, now)?.is_some();
+        let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);
             question.action = *action;
+            question.circumstances.contract_purposes.extend((has_contract && ground.is_some()).then_some(*purpose));
             (question.circumstances.ground, question.circumstances.break_glass) = (ground, break_glass);
             Verdict { decision: policy.decide(&question), until, review, versions: policy.versions.clone() }
         };
         let (ground, break_glass) = match claim {
             Claim::None => (None, None),
             Claim::Encounter => (self.encounter_ground(request, evidence, policy.settings.encounter_access)?, None),
+            Claim::Assignment => (Some(Ground { duty: Duty::Order, standing: GroundStanding::Accepted }), None),
             Claim::BreakGlass(break_glass) => (None, Some(break_glass.clone())),
         };
         let verdict = decide(evidence.consents.judged.clone(), ground, break_glass, None);

@@ -39,8 +39,8 @@ const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
 const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
 /// The lifetime of a copy that no ledger record names. The holder's withdrawal cannot close it.
 const UNREGISTERED_LIFETIME_MS: u64 = 24 * 3_600_000;
-/// In place of a ledger size: the copy was fetched in an emergency, so no consent entry closes it.
-const BY_BREAK_GLASS: u64 = u64::MAX;
+/// In place of a ledger size: the copy was fetched in an emergency or for peer review, so no consent entry closes it.
+const WITHOUT_CONSENTS: u64 = u64::MAX;
 /// Copies whose consents are cached; beyond this the cache is cleared.
 const CACHED_MAX: usize = 10_000;
 
@@ -98,7 +98,7 @@ impl WorkingCopies {
     pub fn why_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
         let now = self.clock.wall().max(self.clock.lower_bound());
         copy.closed(purpose, now.0, |authorisation| match authorisation.seen {
-            BY_BREAK_GLASS => Ok(self.facts(copy).is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
+            WITHOUT_CONSENTS => Ok(self.facts(copy).is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
             seen => Ok(self.closed_since(&*self.facts(copy)?, seen)),
         })
     }
@@ -187,8 +187,20 @@ impl WorkingCopies {
         let (purpose, fetched_ms) = (Purpose::Emergency, self.clock.now().0);
         // The limit of each user ends with their own case, so another user's fetch must not shorten it.
         let expires_ms = fetched_ms + UNREGISTERED_LIFETIME_MS;
-        let authorisation = Authorisation { purpose, disclosure, seen: BY_BREAK_GLASS, fetched_ms, expires_ms };
+        let authorisation = Authorisation { purpose, disclosure, seen: WITHOUT_CONSENTS, fetched_ms, expires_ms };
         self.complete(copy, authorisation).await.map(drop)
+    }
+
+    /// The same for peer review. The patient is not known here, so the holder must soon decide again.
+    pub(super) async fn authorise_for_review(&self, copy: &CopyId, disclosure: DisclosureId) -> Result<()> {
+        if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
+            self.store_keys(copy, &[])?;
+        }
+        let (purpose, fetched_ms) = (Purpose::QualityReview, self.clock.now().0);
+        let expires_ms = fetched_ms + PARTIAL_LOOKUP_LIFETIME_MS;
+        self.complete(copy, Authorisation { purpose, disclosure, seen: WITHOUT_CONSENTS, fetched_ms, expires_ms })
+            .await
+            .map(drop)
     }
 
     fn store_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {

@@ -13,7 +13,7 @@ use tessera_policy::{Identifier, Purpose, Reason, ReasonCode, UserAssertion};
 use super::DisclosureError;
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
-use crate::ports::Peers;
+use crate::ports::{PeerError, Peers};
 use crate::{Result, SiteConfig};
 
 pub(crate) struct Question {
@@ -62,6 +62,10 @@ impl DirectLookups {
                 let known = reasons.into_iter().filter_map(|number| ReasonCode::try_from(number).ok());
                 let reasons = known.map(|code| Reason::of(code).to_string()).collect();
                 Err(DisclosureError::Refused { holder, code, reasons, denials: Vec::new() }.into())
+            }
+            Ok(SiteReply::Delivered) => {
+                let why = PeerError("it did not answer the lookup".into());
+                Err(DisclosureError::HolderUnreachable { holder, why }.into())
             }
             Err(why) => Err(DisclosureError::HolderUnreachable { holder, why }.into()),
         }

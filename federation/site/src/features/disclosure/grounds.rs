@@ -1,15 +1,16 @@
 //! What a retrieval rests on: the requester's reference in the request, and the holder's record of its decision.
 
 use serde::{Deserialize, Serialize};
-use tessera_federation::BreakGlassId;
 use tessera_federation::retrieve::wire::v1::Basis;
 use tessera_federation::wire::v2::DocumentVersion;
+use tessera_federation::{AssignmentId, BreakGlassId};
 use tessera_policy::{BasisKind, Level};
 
 use crate::features::encounters::EncounterId;
 
 const ENCOUNTER: &str = "encounter:";
 const CASE: &str = "break-glass:";
+const ASSIGNMENT: &str = "review:";
 
 pub(super) fn in_encounter(id: EncounterId) -> Basis {
     Basis { encounter: Some(format!("{ENCOUNTER}{id}")), ..Basis::default() }
@@ -17,6 +18,14 @@ pub(super) fn in_encounter(id: EncounterId) -> Basis {
 
 pub(super) fn in_case(id: BreakGlassId) -> Basis {
     Basis { encounter: Some(format!("{CASE}{id}")), ..Basis::default() }
+}
+
+pub(super) fn in_assignment(id: AssignmentId) -> Basis {
+    Basis { encounter: Some(format!("{ASSIGNMENT}{id}")), ..Basis::default() }
+}
+
+pub(super) fn named_assignment(basis: &Basis) -> Option<AssignmentId> {
+    basis.encounter.as_ref()?.strip_prefix(ASSIGNMENT)?.parse().ok()
 }
 
 pub(super) fn names_encounter(basis: &Basis) -> bool {

@@ -19,12 +19,13 @@ use tessera_federation::wire::v2::{self, DisclosureBasisPublic, UNREGISTERED};
 use tessera_policy::{Action, Decision, Reason, ReasonCode};
 use tessera_storage::engine::Batch;
 
-use super::grounds::{named_case, names_encounter};
+use super::grounds::{named_assignment, named_case, names_encounter};
 use super::offers::break_glass_of;
 use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, Review, Verdict};
 use crate::catalogue::{self, Catalogue};
 use crate::clock::Clock;
 use crate::features::break_glass::Cases;
+use crate::features::peer_review::Assignments;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -45,6 +46,7 @@ pub struct Holder {
     pub(crate) authoriser: Arc<Authoriser>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) cases: Arc<Cases>,
+    pub(crate) assignments: Arc<Assignments>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
@@ -121,10 +123,15 @@ impl Holder {
         Ok(held.filter(|held| held.site == wanted.site))
     }
 
-    /// The request's claim, and when its break-glass case ends. `None` unless an emergency names an active case of
+    /// The request's claim, and when its break-glass case or assignment ends. `None` unless an emergency names an active case of
     /// this user in which this holder offered the study.
     fn claim(&self, request: &RetrievalRequest) -> Result<Option<(Claim, Option<UnixMillis>)>> {
         if request.break_glass.is_none() {
+            if let Some(id) = named_assignment(&request.basis)
+                && let Some(assignment) = self.assignments.backing(&id, request)?
+            {
+                return Ok(Some((Claim::Assignment, Some(assignment.terms.expires))));
+            }
             return Ok(Some((if names_encounter(&request.basis) { Claim::Encounter } else { Claim::None }, None)));
         }
         let Some(case) = named_case(&request.basis).map(|id| self.cases.get(&id)).transpose()?.flatten() else {

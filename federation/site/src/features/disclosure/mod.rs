@@ -14,6 +14,7 @@ mod explanation;
 mod grants;
 mod grounds;
 mod holder;
+mod offered_fetches;
 mod offers;
 mod origins;
 mod receipts;

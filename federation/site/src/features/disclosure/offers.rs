@@ -12,7 +12,7 @@ use tessera_consensus::{NodeId, SiteId, UnixMillis, wire};
 use tessera_federation::ledger_site;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::v2::{
-    DirectLookup, Emergency, OFFERED_MAX, OFFERED_TEXT_CHARS_MAX, OfferedStudy, SiteReply, SiteRequest,
+    DirectLookup, Emergency, OFFERED_MAX, OFFERED_TEXT_CHARS_MAX, OfferedStudy, SiteReply,
 };
 use tessera_policy::{Action, BreakGlass, Decision, Defect, Purpose, ReasonCode, Role, VisibilityClass};
 use tessera_storage::engine::Batch;
@@ -76,9 +76,8 @@ pub(super) fn break_glass_of(case: &Case, budget: u32) -> Claim {
 
 impl Offers {
     /// Answers a request from the node that the transport has authenticated.
-    pub async fn answer(&self, from: NodeId, request: SiteRequest) -> SiteReply {
-        let SiteRequest::Lookup(lookup) = request;
-        self.look_up(from, &lookup).await.unwrap_or_else(|error| {
+    pub async fn answer(&self, from: NodeId, lookup: &DirectLookup) -> SiteReply {
+        self.look_up(from, lookup).await.unwrap_or_else(|error| {
             tracing::error!(%error, "failed to answer a direct lookup");
             refused(RefusalCode::HOLDER_FAULT)
         })
@@ -245,7 +244,7 @@ impl Offers {
         let caller = Caller { is_confined: true, ..Caller::operator(lookup.holder.clone(), &user, role) };
         let outcome = match reply {
             SiteReply::Studies { studies, .. } => format!("{} studies described", studies.len()),
-            SiteReply::Refused { .. } => "refused".to_owned(),
+            _ => "refused".to_owned(),
         };
         let (action, detail) = match &lookup.emergency {
             Some(it) => {

@@ -1,21 +1,22 @@
 //! For whom each working copy was fetched: the patient, for the audit log, and the site, whose users alone may see it.
 //!
-//! A copy that was fetched in an encounter or an emergency is shown only to the users that the holder decided for, and
-//! only while their encounter or case lasts.
+//! A copy that was fetched in an encounter, in an emergency or for peer review is shown only to the users that the holder
+//! decided for, and only while their encounter, case or assignment lasts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
-use tessera_federation::BreakGlassId;
 use tessera_federation::wire::v2::UNREGISTERED;
+use tessera_federation::{AssignmentId, BreakGlassId};
 use tessera_policy::{Identifier, Purpose, Role};
 use tessera_storage::engine::Batch;
 
 use crate::catalogue::copies::{CopyId, CopyRecord};
 use crate::features::break_glass::Cases;
 use crate::features::encounters::{EncounterBook, EncounterId};
+use crate::features::peer_review::Assignments;
 use crate::features::policy::Policy;
 use crate::store::{Prefix, Store};
 use crate::{Caller, Result, SiteConfig, lock};
@@ -39,6 +40,7 @@ pub(super) enum Limit {
         is_approved: bool,
     },
     Case(BreakGlassId),
+    Assignment(AssignmentId),
 }
 
 /// For each limited purpose, its users.
@@ -48,6 +50,7 @@ pub struct CopyOrigins {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) cases: Arc<Cases>,
+    pub(crate) assignments: Arc<Assignments>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) store: Arc<Store>,
     /// Held while a patient's list of unregistered copies is replaced.
@@ -74,8 +77,8 @@ impl CopyOrigins {
     ) -> Result<()> {
         let (_listing, mut batch, mut origin) = (lock(&self.listing), Batch::new(), self.get(copy)?);
         origin.sites.insert(purpose, caller.site.clone());
-        // An emergency knows only some of the patient's identifiers.
-        if origin.identifiers.is_empty() || !matches!(limit, Some(Limit::Case(_))) {
+        // An emergency knows only some of the patient's identifiers, and a reviewer none.
+        if origin.identifiers.is_empty() || !matches!(limit, Some(Limit::Case(_) | Limit::Assignment(_))) {
             origin.identifiers = identifiers.to_vec();
         }
         self.store.put(&mut batch, Prefix::CopyOrigins, &copy.bytes(), &origin);
@@ -136,6 +139,9 @@ impl CopyOrigins {
             let (sites, default) = (self.get(&copy.id)?.sites, &self.config.default_site().id);
             copy.authorisations
                 .retain(|it| *sites.get(&it.purpose).unwrap_or(default) == caller.site && caller.role != Role::Service);
+            // Nor would a holder have disclosed to a quality reviewer what was fetched for care.
+            copy.authorisations
+                .retain(|it| caller.role != Role::QualityReviewer || it.purpose == Purpose::QualityReview);
         }
         for (purpose, users) in viewers {
             let limit = users.get(&caller.user).filter(|_| caller.is_confined);
@@ -153,6 +159,7 @@ impl CopyOrigins {
                     && (!is_approved || self.policy.in_force(site)?.settings.encounter_access)
             }
             Limit::Case(id) => self.cases.get(id)?.is_some_and(|case| self.cases.is_active(&case)),
+            Limit::Assignment(id) => self.assignments.open(id)?.is_some(),
         })
     }
 }

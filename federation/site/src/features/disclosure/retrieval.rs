@@ -8,24 +8,21 @@ use std::sync::Arc;
 
 use tessera_consensus::SiteId;
 use tessera_federation::history::{FoundConsent, FoundStudy};
-use tessera_federation::retrieve::wire::v1::{
-    Basis, BreakGlass, Confirmation, REASON_BYTES_MAX, RefusalCode, RetrievalId, StudyRef,
-};
+use tessera_federation::retrieve::wire::v1::{Basis, RefusalCode, RetrievalId, StudyRef};
 use tessera_federation::retrieve::{Failure, Intent, Selection, Summary};
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_federation::wire::v2::OfferedStudy;
 use tessera_federation::{DisclosureId, policy_site};
-use tessera_policy::{Identifier, Purpose, Uid, UserAssertion};
+use tessera_policy::{Identifier, Purpose, Uid};
 
 use super::grants::FetchScope;
-use super::grounds::{in_case, in_encounter};
+use super::grounds::in_encounter;
 use super::origins::Limit;
 use super::{DirectLookups, DisclosureError, Question, Receipts, WorkingCopies};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::CopyId;
 use crate::clock::Clock;
 use crate::features::audit::{Action, Event};
-use crate::features::break_glass::{BreakGlassError, Case};
 use crate::features::consent::{BlockingDenial, blocking_denials};
 use crate::features::encounters::{EncounterBook, EncounterId};
 use crate::features::history::{Occasion, Person, Persons};
@@ -73,6 +70,14 @@ pub struct Retrieval {
     pub(crate) runtime: Arc<dyn Runtime>,
 }
 
+/// A fetch that may be put to the holder.
+struct Prepared {
+    person: Person,
+    intent: Intent,
+    denials: Vec<BlockingDenial>,
+    encounter: Option<EncounterId>,
+}
+
 /// Wakes the eviction worker however a transfer ends: even a cancelled one may leave a partial copy.
 struct FireOnDrop<'a>(&'a Trigger);
 
@@ -91,6 +96,34 @@ impl Retrieval {
         progress: OnProgress,
         lock: &StudyGuard,
     ) -> Result<Fetched> {
+        let Prepared { person, intent, denials, encounter } = self.prepare(caller, request, lock).await?;
+        let (study, purpose, seen) = (intent.study.clone(), request.purpose, intent.seen.size.0);
+        let fetched = self.download(intent, denials, progress, false).await?;
+        let is_approved = encounter.is_some() && self.policy.in_force(&caller.site)?.settings.encounter_access;
+        // An encounter does not take a copy away from colleagues who read it under a consent.
+        let (copy, is_shared) = (&fetched.copy, self.copies.is_open_to_site(&fetched.copy, caller, purpose)?);
+        let limit = encounter.filter(|_| !is_shared).map(|id| Limit::Encounter { id, is_approved });
+        self.copies.origins.put(copy, &person.identifiers, purpose, caller, limit)?;
+        let scope = FetchScope { holder: &study.site, study: &study.study_uid, purpose, at: self.clock.now() };
+        let record = self.copies.authorise(copy, &person, &scope, fetched.disclosure, seen).await?;
+        if limit.is_none() {
+            self.copies.origins.remove_limits(copy, purpose)?;
+        }
+        match self.copies.why_closed(&record, Some(purpose))? {
+            Some(why) => Err(DisclosureError::AccessEnded(why).into()),
+            None => Ok(fetched),
+        }
+    }
+
+    /// Fetches only a study's reports, under the same decision as its images. Nothing is authorised for later: the
+    /// caller reads them from the copy while it holds the lock, and the holder decides again at the next reading.
+    pub async fn fetch_reports(&self, caller: &Caller, request: &FetchStudy, lock: &StudyGuard) -> Result<Fetched> {
+        let Prepared { intent, denials, .. } = self.prepare(caller, request, lock).await?;
+        self.download(intent, denials, Arc::new(drop), true).await
+    }
+
+    /// Finds the study, and refuses what this node knows that the holder would or should refuse.
+    async fn prepare(&self, caller: &Caller, request: &FetchStudy, lock: &StudyGuard) -> Result<Prepared> {
         self.config.site_of(caller)?;
         if lock.uid() != request.study {
             return Err(SiteError::inconsistent("a fetch holds the lock of another study"));
@@ -107,7 +140,7 @@ impl Retrieval {
             return Err(DisclosureError::SameNode.into());
         }
         // Whatever is revoked from here on closes the copy, whether or not the holder knew of it.
-        let seen = self.ledger.seen().ok_or(DisclosureError::NotCaughtUp)?.size.0;
+        let seen = self.ledger.seen().ok_or(DisclosureError::NotCaughtUp)?;
         let scope = || FetchScope { holder: &study.site, study: &study.study_uid, purpose, at: self.clock.now() };
         let denials =
             blocking_denials(&self.ledger, &person, self.clock.now(), &caller.site, &study.study_uid, purpose);
@@ -120,21 +153,12 @@ impl Retrieval {
             false => None,
         };
         let basis = encounter.map(in_encounter).unwrap_or_default();
-        let intent = Intent { basis, ..self.intent(caller, &study, purpose)? };
-        let fetched = self.download(intent, denials, progress).await?;
-        let is_approved = encounter.is_some() && self.policy.in_force(&caller.site)?.settings.encounter_access;
-        // An encounter does not take a copy away from colleagues who read it under a consent.
-        let (copy, is_shared) = (&fetched.copy, self.copies.is_open_to_site(&fetched.copy, caller, purpose)?);
-        let limit = encounter.filter(|_| !is_shared).map(|id| Limit::Encounter { id, is_approved });
-        self.copies.origins.put(copy, &person.identifiers, purpose, caller, limit)?;
-        let record = self.copies.authorise(copy, &person, &scope(), fetched.disclosure, seen).await?;
-        if limit.is_none() {
-            self.copies.origins.remove_limits(copy, purpose)?;
-        }
-        match self.copies.why_closed(&record, Some(purpose))? {
-            Some(why) => Err(DisclosureError::AccessEnded(why).into()),
-            None => Ok(fetched),
-        }
+        Ok(Prepared {
+            intent: Intent { basis, seen, ..self.intent(caller, &study, purpose)? },
+            person,
+            denials,
+            encounter,
+        })
     }
 
     /// The holder does not see a denial that is queued here, or that lies under an identifier which it does not know.
@@ -163,37 +187,6 @@ impl Retrieval {
             }
         }
         if denials.is_empty() { Ok(()) } else { Err(DisclosureError::OptedOut { denials }.into()) }
-    }
-
-    /// Fetches the locked study, which the holder has offered in an active case of the caller's.
-    pub(crate) async fn fetch_in_emergency(
-        &self,
-        caller: &Caller,
-        case: &Case,
-        progress: OnProgress,
-        lock: &StudyGuard,
-    ) -> Result<Fetched> {
-        let offered = case.offered().iter().find(|offered| offered.study.study_uid.as_str() == lock.uid());
-        let study = &offered.ok_or(BreakGlassError::StudyNotOffered)?.study;
-        let confirmation = match &case.emergency.confirmation {
-            tessera_policy::Confirmation::SecondFactor => Confirmation::SecondFactor,
-            tessera_policy::Confirmation::SecondPerson(user) => {
-                // The holder decides by its record of the case, which has only the second person's name.
-                Confirmation::SecondPerson(UserAssertion::new(
-                    case.user.site().clone(),
-                    user.clone(),
-                    case.user.role(),
-                    None,
-                ))
-            }
-        };
-        let break_glass = Some(BreakGlass { reason: wire_reason(case.emergency.reason.reveal()), confirmation });
-        let (user, basis) = (case.user.clone(), in_case(case.id()));
-        let intent = Intent { user, basis, break_glass, ..self.intent(caller, study, Purpose::Emergency)? };
-        let fetched = self.download(intent, Vec::new(), progress).await?;
-        let limit = Some(Limit::Case(case.id()));
-        self.copies.origins.put(&fetched.copy, &case.patient, Purpose::Emergency, caller, limit)?;
-        self.copies.authorise_in_emergency(&fetched.copy, case, fetched.disclosure).await.map(|()| fetched)
     }
 
     /// Asks one holder for the patient's studies that the ledger does not describe, and that the caller may see.
@@ -277,23 +270,30 @@ impl Retrieval {
     }
 
     /// Transfers a study, and records the receipt. `denials` explain a refusal.
-    async fn download(&self, intent: Intent, denials: Vec<BlockingDenial>, progress: OnProgress) -> Result<Fetched> {
+    pub(super) async fn download(
+        &self,
+        intent: Intent,
+        denials: Vec<BlockingDenial>,
+        progress: OnProgress,
+        is_reports_only: bool,
+    ) -> Result<Fetched> {
         let (node, StudyRef { site: holder, record, revision, .. }) = (intent.holder, intent.study.clone());
         progress(Progress::at(Stage::Contacting(holder.clone())));
         let copy = CopyId { holder: holder.clone(), record, revision };
-        let summary = self.transfer(copy.clone(), intent, progress).await.map_err(|failure| match failure {
-            Failure::Refused(signed) => {
-                let (code, reasons) = (signed.refusal.code, signed.refusal.reasons);
-                let denials = if code == RefusalCode::DENIED { denials } else { Vec::new() };
-                DisclosureError::Refused { holder, code, reasons, denials }
-            }
-            failure => {
-                if failure.is_holders_fault() {
-                    self.peers.report_fault(node, &format_args!("study {record}: {failure}"));
+        let summary =
+            self.transfer(copy.clone(), intent, progress, is_reports_only).await.map_err(|failure| match failure {
+                Failure::Refused(signed) => {
+                    let (code, reasons) = (signed.refusal.code, signed.refusal.reasons);
+                    let denials = if code == RefusalCode::DENIED { denials } else { Vec::new() };
+                    DisclosureError::Refused { holder, code, reasons, denials }
                 }
-                DisclosureError::TransferFailed { holder, failure }
-            }
-        })?;
+                failure => {
+                    if failure.is_holders_fault() {
+                        self.peers.report_fault(node, &format_args!("study {record}: {failure}"));
+                    }
+                    DisclosureError::TransferFailed { holder, failure }
+                }
+            })?;
         self.receipts.record_as_requester(&summary.receipt).await?;
         let Summary { disclosure, missing, held, received_bytes, reused_bytes, .. } = summary;
         if !missing.is_empty() {
@@ -336,7 +336,7 @@ impl Retrieval {
         Ok(StudyRef { site, record, revision, study_uid, commitment: details.manifest })
     }
 
-    fn intent(&self, caller: &Caller, study: &StudyRef, purpose: Purpose) -> Result<Intent> {
+    pub(super) fn intent(&self, caller: &Caller, study: &StudyRef, purpose: Purpose) -> Result<Intent> {
         let holder =
             self.ledger.node_of(&study.site)?.ok_or_else(|| DisclosureError::HolderInactive(study.site.clone()))?;
         Ok(Intent {
@@ -355,19 +355,20 @@ impl Retrieval {
         })
     }
 
-    async fn transfer(&self, copy: CopyId, intent: Intent, progress: OnProgress) -> Result<Summary, Failure> {
+    async fn transfer(
+        &self,
+        copy: CopyId,
+        intent: Intent,
+        progress: OnProgress,
+        is_reports_only: bool,
+    ) -> Result<Summary, Failure> {
         let _eviction = FireOnDrop(&self.copies.fetched);
         let (ledger, runtime) = (self.ledger.clone(), self.runtime.clone());
         let next_intent = Box::new(move || renewed(intent.clone(), &ledger, &*runtime));
         let (started, started_monotonic, runtime) = (self.clock.now(), self.runtime.monotonic(), self.runtime.clone());
         let now = Arc::new(move || started.plus_ms(runtime.monotonic().since(started_monotonic)));
-        self.transfers.fetch(Transfer { copy, next_intent, now, progress }).await
+        self.transfers.fetch(Transfer { copy, is_reports_only, next_intent, now, progress }).await
     }
-}
-
-/// As much of a break-glass reason as a retrieval request holds. The holder has all of it in the case.
-fn wire_reason(reason: &str) -> String {
-    reason.char_indices().take_while(|(at, c)| at + c.len_utf8() <= REASON_BYTES_MAX).map(|(_, c)| c).collect()
 }
 
 /// The request for a new attempt: with a new ID, the newest certificate, and the holder's present node and key.

@@ -140,6 +140,16 @@ impl Encounters {
         Ok(clinician)
     }
 
+    /// The clinician in whose name a program checks an order.
+    pub async fn act_for_order(&self, program: &Caller, clinician: Option<&str>, patient: &str) -> Result<Caller> {
+        let clinician = self.clinician_for(program, clinician)?;
+        if !is_signed_in_clinician(program) {
+            let (about, detail) = (Concerning::Patient(patient.to_owned()), format!("for {}'s order", clinician.user));
+            self.audit.record_access(program, Action::ActedForClinician, about, detail).await?;
+        }
+        Ok(clinician)
+    }
+
     fn managed(&self, caller: &Caller, id: &str) -> Result<Encounter> {
         let found = EncounterId::parse(id).and_then(|id| self.book.get(&id));
         Ok(found.filter(|encounter| may_manage(caller, encounter)).ok_or(EncounterError::NotFound)?)

@@ -25,6 +25,7 @@ fn describe(entries: &mut Vec<HistoryEntry>, study: &StudyRecord, record: Record
             is_certified: false,
             is_own,
             study: Some(shown),
+            assessed: None,
             class: Class::default(),
             reached_by: None,
             has_copy: false,

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tessera_clinical::recognition::Assessed;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::RecordId;
 use tessera_federation::history::{Cause, FoundStudy};
@@ -18,6 +19,7 @@ use crate::features::disclosure::WorkingCopies;
 use crate::features::encounters::{Encounter, EncounterBook};
 use crate::features::identity::{Hint, Identities, PatientInput};
 use crate::features::policy::Policy;
+use crate::features::recognition::{PromptBook, RecordedDecision};
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::{Class, Classifier};
 use crate::ledger::Ledger;
@@ -45,6 +47,8 @@ pub struct PatientHistory {
     pub has_encounter_access: bool,
     /// The caller's own.
     pub encounter: Option<Encounter>,
+    /// Recognition decisions at all sites, newest first.
+    pub decisions: Vec<RecordedDecision>,
 }
 
 /// One site's record of a study, in its newest revision.
@@ -58,6 +62,7 @@ pub struct HistoryEntry {
     pub is_own: bool,
     /// `None` if the holder does not show what the study is.
     pub study: Option<StudyShown>,
+    pub assessed: Option<Assessed>,
     /// The marks are known only for this node's own studies.
     pub class: Class,
     /// Set if the record is not under the identifier that was given.
@@ -88,6 +93,7 @@ pub struct History {
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) copies: Arc<WorkingCopies>,
+    pub(crate) prompts: Arc<PromptBook>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
@@ -99,6 +105,7 @@ impl History {
     pub async fn of(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<PatientHistory> {
         let patient = self.input.parse(patient)?;
         let person = self.persons.look_up(caller, &patient, Occasion::History).await?;
+        self.prompts.published.restore(&person.found.studies).await?;
         let (this, caller) = (self.clone(), caller.clone());
         self.runtime.offload(move || this.assemble(&caller, patient, &person)).await
     }
@@ -106,7 +113,7 @@ impl History {
     fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person) -> Result<PatientHistory> {
         let unregistered = self.unregistered_copies(person)?;
         let listed = person.found.current().into_iter().filter(|it| it.details.visibility != VisibilityClass::Hidden);
-        let mut studies: Vec<_> = listed.map(|study| self.entry(caller, person, study)).collect();
+        let mut studies = listed.map(|study| self.entry(caller, person, study)).collect::<Result<Vec<_>>>()?;
         self.add_concealed(caller, person, &unregistered, &mut studies)?;
         for entry in &mut studies {
             self.add_local_images(caller, entry, person, &unregistered)?;
@@ -134,18 +141,20 @@ impl History {
             },
             has_encounter_access: self.policy.in_force(&caller.site).is_ok_and(|it| it.settings.encounter_access),
             encounter: self.encounters.find(caller, &self.input.aliases(&patient)?),
+            decisions: self.prompts.decisions(caller, &person.identifiers, &person.found.studies)?,
             patient,
             studies,
         })
     }
 
-    fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> HistoryEntry {
+    fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
         let (site, record) = (found.details.site.clone(), found.details.record);
         let reached_by = person
             .studies_under
             .get(&(site.clone(), record))
             .and_then(|under| Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.clone() }));
-        HistoryEntry {
+        Ok(HistoryEntry {
+            assessed: self.prompts.published.assessment(&found.place.tag, &found.details.salt)?,
             is_own: self.config.is_own(&site) && caller.may_see(site.as_str()),
             site,
             record,
@@ -157,7 +166,7 @@ impl History {
             has_copy: false,
             collides: false,
             description: None,
-        }
+        })
     }
 
     /// Adds what this archive has under the study's UID.

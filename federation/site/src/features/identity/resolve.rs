@@ -1,7 +1,9 @@
 //! Resolves a study to its identifiers, from the catalogue and the crosswalk.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
+use event_listener::EventListener;
 use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid, UnlinkedReason};
 
 use super::conflicts::Statement;
@@ -41,6 +43,15 @@ impl Identities {
         let issuers = Arc::new(Issuers::of(config)?);
         let rows = Rows::load(store.clone(), issuers.clone())?;
         Ok(Self { catalogue, store, changes, issuers, rows, updating_former: Mutex::default() })
+    }
+
+    /// Grows whenever crosswalk rows are removed.
+    pub(crate) fn row_removals(&self) -> u64 {
+        self.rows.removals.0.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn on_row_removal(&self) -> EventListener {
+        self.rows.removals.1.listen()
     }
 
     /// Under which identifiers a study belongs.

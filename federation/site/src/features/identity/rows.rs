@@ -2,8 +2,10 @@
 //! few rows around one identifier are loaded when needed.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use event_listener::Event;
 use tessera_policy::{CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defect, Identifier};
 use tessera_storage::engine::{Batch, Ticket};
 
@@ -87,6 +89,8 @@ pub(super) struct Rows {
     issuers: Arc<Issuers>,
     index: Mutex<Index>,
     editing: Mutex<()>,
+    /// Counts the edits that removed a row, and announces them.
+    pub removals: (AtomicU64, Event),
 }
 
 /// Changes to the stored rows, which take effect together. Only one edit exists at a time.
@@ -110,7 +114,7 @@ impl Rows {
                 index.set(record, &row.parsed, true);
             }
         })?;
-        Ok(Self { store, issuers, index: Mutex::new(index), editing: Mutex::default() })
+        Ok(Self { store, issuers, index: Mutex::new(index), editing: Mutex::default(), removals: Default::default() })
     }
 
     /// Parses a row, and marks it as confirmed if an operator has confirmed its identifier for this patient.
@@ -206,6 +210,11 @@ impl RowEdit<'_> {
         let ticket = self.rows.store.submit(self.batch)?;
         let mut index = lock(&self.rows.index);
         self.indexed.iter().for_each(|(record, row, is_stored)| index.set(*record, row, *is_stored));
+        if self.indexed.iter().any(|(_, _, is_stored)| !is_stored) {
+            let (count, event) = &self.rows.removals;
+            count.fetch_add(1, Ordering::SeqCst);
+            event.notify(usize::MAX);
+        }
         Ok(ticket)
     }
 }

@@ -1,7 +1,11 @@
-//! Changes the access policy. A text is validated where it is proposed, and again wherever it is approved.
+//! Changes a governed document. A text is validated where it is proposed, and again wherever it is approved.
 
 use std::sync::Arc;
 
+use tessera_clinical::accreditation::Accreditation;
+use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::settings::Settings;
+use tessera_clinical::{LineError, quality};
 use tessera_consensus::{Hash, SiteId};
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::Subject;
@@ -59,7 +63,15 @@ impl PolicyDocument {
         if let Some(line) = text.split('\n').position(|line| line.contains(is_invisible)) {
             return Err(format!("line {}: remove the control character; save the file as plain text", line + 1));
         }
-        let Some(level) = self.level() else { return AccessSettings::parse(text).map(drop) };
+        let worded = |parsed: Result<(), LineError>| parsed.map_err(|error| error.to_string());
+        let level = match (self, self.level()) {
+            (_, Some(level)) => level,
+            (Self::AccessSettings, _) => return AccessSettings::parse(text).map(drop),
+            (Self::Catalogue, _) => return worded(Catalogue::parse(text).map(drop)),
+            (Self::Accreditation, _) => return worded(Accreditation::parse(text).map(drop)),
+            (Self::RecognitionSettings, _) => return worded(Settings::parse(text).map(drop)),
+            _ => return worded(quality::Rules::parse(text).map(drop)),
+        };
         let rules =
             parse_rules(vec![(level, text)]).map_err(|why| match text.contains(['“', '”', '；', '，', '（']) {
                 true => format!("{why}. Outside comments and strings, use ASCII quotes and punctuation"),
@@ -105,7 +117,7 @@ impl PolicyEditor {
     }
 
     pub async fn propose(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
-        if draft.document != PolicyDocument::SiteRules {
+        if !draft.document.is_per_site() {
             self.require_whole_node(caller)?;
         }
         let change = self.check(caller, draft)?;

@@ -48,7 +48,9 @@ pub(super) fn parse_rules(mut levels: Vec<(Level, &str)>) -> Result<Rules, Strin
 
 impl Policy {
     pub fn in_force(&self, site: &SiteId) -> Result<Arc<InForce>> {
-        let current = PolicyDocument::all().map(|name| Ok((name, self.documents.in_force(&name.subject(site))?)));
+        let current = PolicyDocument::all()
+            .filter(|name| name.governs_access())
+            .map(|name| Ok((name, self.documents.in_force(&name.subject(site))?)));
         let current = current.collect::<Result<Vec<_>>>()?;
         let ids: Vec<_> = current.iter().map(|(_, document)| document.as_ref().map(|it| it.id)).collect();
         let mut loaded = lock(&self.loaded);

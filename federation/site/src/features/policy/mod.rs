@@ -1,4 +1,4 @@
-//! The access rules and settings, as governed documents.
+//! The access rules and settings, and the editor that all governed documents share.
 //!
 //! - [`Policy`] loads the versions in force, and decides requests with them
 //! - [`PolicyEditor`] validates, proposes and approves changes
@@ -11,6 +11,7 @@ mod lookup_gate;
 mod settings;
 
 use strum::{EnumIter, EnumString, FromRepr, IntoStaticStr, VariantNames};
+use tessera_clinical::{accreditation, catalogue, quality, settings as recognition};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::{Scope, Subject};
 use tessera_policy::{FEDERATION_DEFAULT, Level, NEUTRAL_LEVEL, Reason};
@@ -44,11 +45,27 @@ pub enum PolicyDocument {
     FederationRules = 3,
     SiteRules = 4,
     AccessSettings = 5,
+    Catalogue = 6,
+    Accreditation = 7,
+    RecognitionSettings = 8,
+    NationalQualityRules = 9,
+    AllianceQualityRules = 10,
+    SiteQualityRules = 11,
 }
 
 impl PolicyDocument {
     pub fn all() -> impl Iterator<Item = Self> {
         <Self as strum::IntoEnumIterator>::iter()
+    }
+
+    /// Whether access decisions depend on it.
+    pub fn governs_access(self) -> bool {
+        self.level().is_some() || self == Self::AccessSettings
+    }
+
+    /// Whether each site has its own, which needs no approval.
+    pub const fn is_per_site(self) -> bool {
+        matches!(self, Self::SiteRules | Self::SiteQualityRules)
     }
 
     pub fn name(self) -> &'static str {
@@ -57,13 +74,13 @@ impl PolicyDocument {
 
     /// The document of this type that applies to a site.
     pub fn subject(self, site: &SiteId) -> Subject {
-        let scope = if self == Self::SiteRules { Scope::Site(site.clone()) } else { Scope::Federation };
+        let scope = if self.is_per_site() { Scope::Site(site.clone()) } else { Scope::Federation };
         Subject { document_type: self as u8, scope }
     }
 
     /// The federation-wide document that a subject names, if it is one of these.
     pub fn federation_wide(subject: &Subject) -> Option<Self> {
-        Self::from_repr(subject.document_type).filter(|it| *it != Self::SiteRules && subject.scope == Scope::Federation)
+        Self::from_repr(subject.document_type).filter(|it| !it.is_per_site() && subject.scope == Scope::Federation)
     }
 
     const fn level(self) -> Option<Level> {
@@ -72,7 +89,7 @@ impl PolicyDocument {
             Self::ProvincialRules => Some(Level::Provincial),
             Self::FederationRules => Some(Level::Federation),
             Self::SiteRules => Some(Level::Site),
-            Self::AccessSettings => None,
+            _ => None,
         }
     }
 
@@ -81,7 +98,13 @@ impl PolicyDocument {
         match self {
             Self::FederationRules => FEDERATION_DEFAULT.to_owned(),
             Self::AccessSettings => AccessSettings::default().to_text(),
-            _ => format!("{NEUTRAL_LEVEL}\n"),
+            Self::NationalRules | Self::ProvincialRules | Self::SiteRules => format!("{NEUTRAL_LEVEL}\n"),
+            Self::Catalogue => catalogue::STARTER.to_owned(),
+            Self::Accreditation => accreditation::DEFAULT.to_owned(),
+            Self::RecognitionSettings => recognition::DEFAULT_SETTINGS.to_owned(),
+            Self::NationalQualityRules => quality::Level::National.default_text().to_owned(),
+            Self::AllianceQualityRules => quality::Level::Alliance.default_text().to_owned(),
+            Self::SiteQualityRules => quality::Level::Site.default_text().to_owned(),
         }
     }
 }

@@ -138,6 +138,19 @@ impl Registrations {
         self.store.all(Prefix::RejectedRegistrations, REJECTED_MAX)
     }
 
+    /// A study's registration and the salt of its record, if the ledger has certified the study as it is now.
+    pub(crate) fn certified(&self, study: &str) -> Result<Option<(Registration, [u8; 16])>> {
+        let Some(known) = self.get(study)? else { return Ok(None) };
+        let is_rejected = self.store.get::<RejectedStudy>(Prefix::RejectedRegistrations, study.as_bytes())?.is_some();
+        let stands = machine::tag(self.ledger.state(), &known.tag)?.is_some_and(|record| {
+            record.ended.is_none() && record.withdrawn.is_none() && self.ledger.is_certified(record.index)
+        });
+        if !stands || is_rejected || self.is_awaited(study)? || self.is_withdrawn(study)? {
+            return Ok(None);
+        }
+        Ok(self.manifest(known.record, known.revision)?.map(|stored| (known, stored.salt)))
+    }
+
     pub(super) fn put_rejected(&self, batch: &mut Batch, study: &str, why: &str) {
         let rejected = RejectedStudy { study: study.to_owned(), why: why.to_owned() };
         self.store.put(batch, Prefix::RejectedRegistrations, study.as_bytes(), &rejected);

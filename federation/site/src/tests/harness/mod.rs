@@ -6,6 +6,7 @@
 
 mod access;
 mod actions;
+mod assessed;
 mod executor;
 mod fixtures;
 mod founding;
@@ -25,6 +26,7 @@ use tessera_policy::{ConsentId, Identifier};
 use tessera_storage::engine::Batch;
 
 pub use access::STUDY;
+pub use assessed::{EXAMINED, examined};
 pub use executor::{Executor, START};
 pub use fixtures::{identifier, image, image_of, object, patient, study_of, treatment_at_b};
 pub use founding::{FRESHNESS_LIMIT_MS, site_id};

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use futures::future::{self, BoxFuture};
+use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::follow::{self, FollowReply, FollowRequest};
 use tessera_consensus::kernel::Outcome;
 use tessera_consensus::wire::v1::Submission;
@@ -15,9 +16,9 @@ use tessera_federation::retrieve::{Failure, Summary};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
-use crate::catalogue::StudyRecord;
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
+use crate::catalogue::{ObjectRecord, StudyRecord};
 use crate::ledger::Changes;
 use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, StudyCorrection, Transfer, Transfers};
 use crate::{Site, lock};
@@ -100,7 +101,7 @@ impl Peers for TestPeers {
     }
 
     fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply> {
-        Box::pin(async move { Ok(self.network.reach_holder(node)?.access.offers.answer(self.node, request).await) })
+        Box::pin(async move { Ok(self.network.reach_holder(node)?.answer(self.node, request).await) })
     }
 
     fn report_fault(&self, node: NodeId, what: &dyn Display) {
@@ -114,6 +115,11 @@ pub(super) struct NoImages;
 impl Images for NoImages {
     fn correct(&self, _: &StudyRecord, _: &StudyCorrection, _: &dyn Fn(u64)) -> Result<Corrected, ImageError> {
         Err(ImageError("a test node stores no images".into()))
+    }
+
+    fn inspect(&self, object: &ObjectRecord, _: bool) -> Result<Option<ImageFacts>, ImageError> {
+        let it = &object.description;
+        Ok(Some(ImageFacts::sample(&it.modality, &it.study_description, &it.series_description)))
     }
 
     fn evict_expired_copies(&self, _: UnixMillis) -> Result<Vec<CopyId>, ImageError> {

@@ -1,0 +1,181 @@
+//! Assesses one study: reads its objects if they have changed, maps it, and stores the result.
+//!
+//! The assessment, the review list, the counts and the command for the ledger change in one write, under the
+//! catalogue's writer lock. Everything here may block.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tessera_clinical::facts::{Examination, ImageFacts, is_report};
+use tessera_clinical::mapping::Mapping;
+use tessera_clinical::{Day, quality};
+use tessera_consensus::SiteId;
+use tessera_federation::wire::v2::DEVICE_CHARS_MAX;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::record::{Fingerprint, Inspection};
+use super::{Assessment, Checked, Mappings, Published, Standards};
+use crate::Result;
+use crate::catalogue::{self, Catalogue, StudyRecord};
+use crate::clock::Clock;
+use crate::features::indicators::LocalCounts;
+use crate::features::registration::Registrations;
+use crate::features::sensitivity::Classifier;
+use crate::ledger::Ledger;
+use crate::ports::{Images, Runtime};
+use crate::retry::Trigger;
+use crate::store::{Prefix, Store};
+use crate::submission::Commands;
+
+/// Studies in a site's list of recent checks.
+const RECENT_MAX: usize = 200;
+/// Series of an old study whose first object is read.
+const SERIES_MAX: usize = 64;
+/// A stored study is worth a quality check up to this age, or as long as an item is valid.
+const BACKFILL_DAYS: u16 = 90;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The study or its registration has changed.
+    Change,
+    /// The catalogue or a mapping has changed, or the study was stored by an earlier release.
+    Scan,
+    /// A person wants the images checked again.
+    Request,
+}
+
+pub struct Assessor {
+    pub(crate) standards: Arc<Standards>,
+    pub(crate) mappings: Arc<Mappings>,
+    pub(crate) published: Arc<Published>,
+    pub(crate) counts: Arc<LocalCounts>,
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) classifier: Arc<Classifier>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) images: Arc<dyn Images>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) scan_restarted: Trigger,
+}
+
+fn fingerprint<'a>(parts: impl Iterator<Item = &'a [u8]>) -> Fingerprint {
+    let mut hasher = blake3::Hasher::new();
+    parts.collect::<BTreeSet<_>>().into_iter().for_each(|part| _ = hasher.update(part).update(b"\0"));
+    hasher.finalize().into()
+}
+
+/// The first value that an acquired image states.
+fn first_stated(facts: &[ImageFacts], value: impl Fn(&ImageFacts) -> &String) -> String {
+    let stated = facts.iter().filter(|it| it.is_acquired_image).map(value).find(|text| !text.is_empty());
+    stated.map(|text| text.chars().take(DEVICE_CHARS_MAX).collect()).unwrap_or_default()
+}
+
+impl Assessor {
+    pub fn get(&self, study: &str) -> Result<Option<Assessment>> {
+        self.store.get(Prefix::Assessments, study.as_bytes())
+    }
+
+    /// The UIDs of a site's studies that were checked last, newest first.
+    pub(super) fn recent(&self, site: &SiteId) -> Result<Vec<String>> {
+        Ok(self.store.get(Prefix::RecentChecks, site.as_str().as_bytes())?.unwrap_or_default())
+    }
+
+    /// Applies `edit` to the study's up-to-date assessment. `None` if the study changed meanwhile; it is then queued.
+    pub(super) fn assess(
+        &self,
+        study: &StudyRecord,
+        cause: Cause,
+        edit: impl FnOnce(&mut Assessment) -> Result<()>,
+    ) -> Result<Option<(Assessment, Ticket)>> {
+        let (uid, site) = (&study.description.study, study.site.parse::<SiteId>()?);
+        let is_queued = cause == Cause::Scan && catalogue::is_changed(self.catalogue.view(), uid)?;
+        let cause = if is_queued { Cause::Change } else { cause };
+        let (inspection, reports, is_new) = self.inspection(study, &site, cause)?;
+        let (items, settings) = (self.standards.catalogue()?, self.standards.settings()?);
+        let day = Day::parse(&study.description.study_date);
+
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        if catalogue::study(self.catalogue.view(), uid)?.as_ref() != Some(study) {
+            return Ok(None);
+        }
+        let before = self.get(uid)?;
+        let mut after = Assessment {
+            month: day.unwrap_or_else(|| settings.value.day_at(study.first_received_ms)).month(),
+            site,
+            inspection: before.as_ref().filter(|_| !is_new).map_or(inspection, |it| it.inspection.clone()),
+            reports,
+            chosen: before.as_ref().and_then(|it| it.chosen.clone()),
+            mapping: Mapping::Items(Vec::new()),
+            grades: before.as_ref().map(|it| it.grades.clone()).unwrap_or_default(),
+        };
+        self.recover_grade(study, &mut after)?;
+        edit(&mut after)?;
+        after.mapping = self.mappings.map_study(&items.value, &after)?;
+        if before.as_ref() != Some(&after) {
+            self.store.put(&mut batch, Prefix::Assessments, uid.as_bytes(), &after);
+            self.mappings.list_for_review(&mut batch, uid, &after);
+            self.counts.replace_study(&mut batch, before.as_ref().map(Assessment::mark), after.mark())?;
+        }
+        if is_new && cause != Cause::Scan {
+            let others = self.recent(&after.site)?.into_iter().filter(|other| other != uid);
+            let recent: Vec<String> = std::iter::once(uid.clone()).chain(others).take(RECENT_MAX).collect();
+            self.store.put(&mut batch, Prefix::RecentChecks, after.site.as_str().as_bytes(), &recent);
+        }
+        if catalogue::is_changed(self.catalogue.view(), uid)? {
+            catalogue::clear_changed(&mut batch, uid);
+        }
+        let ticket = match self.publication(study, &after, &mut batch)? {
+            Some(draft) => self.commands.enqueue(vec![draft], batch)?,
+            None => self.store.submit(batch)?,
+        };
+        Ok(Some((after, ticket)))
+    }
+
+    /// The stored inspection if it is still right, or else a new one; the number of reports; and whether it is new.
+    fn inspection(&self, study: &StudyRecord, site: &SiteId, cause: Cause) -> Result<(Inspection, u32, bool)> {
+        let (uid, mut known) = (&study.description.study, None);
+        if let Some(stored) = self.get(uid)?.filter(|_| cause != Cause::Request)
+            && (stored.inspection.checked.is_some() || !self.may_be_valid(study)?)
+        {
+            if cause == Cause::Scan {
+                return Ok((stored.inspection, stored.reports, false));
+            }
+            known = Some(stored.inspection);
+        }
+        let objects = catalogue::objects_of(self.catalogue.view(), uid, None)?.into_iter();
+        let (reports, objects): (Vec<_>, Vec<_>) = objects.partition(|it| is_report(&it.description.sop_class));
+        let (reports, content) = (reports.len() as u32, fingerprint(objects.iter().map(|it| it.hash.as_slice())));
+        if let Some(known) = known.filter(|known| known.content == content) {
+            return Ok((known, reports, false));
+        }
+        let needs_check = cause != Cause::Scan || self.may_be_valid(study)?;
+        let firsts = objects.chunk_by(|a, b| a.description.series == b.description.series).map(|series| &series[0]);
+        let wanted: Vec<_> = if needs_check { objects.iter().collect() } else { firsts.take(SERIES_MAX).collect() };
+        let mut facts = Vec::with_capacity(wanted.len());
+        for object in &wanted {
+            facts.extend(self.images.inspect(object, needs_check)?);
+        }
+        let levels = self.standards.quality_rules(site)?;
+        let levels: Vec<_> = levels.iter().map(|(level, rules)| (*level, &rules.value)).collect();
+        let check = || quality::check(&levels, &facts, (wanted.len() - facts.len()) as u32);
+        let inspection = Inspection {
+            content,
+            instances: fingerprint(objects.iter().map(|it| it.description.sop_instance.as_bytes())),
+            examination: Examination::of(&facts),
+            device: first_stated(&facts, |it| &it.device),
+            technologist: first_stated(&facts, |it| &it.technologist),
+            checked: needs_check.then(|| Checked { report: check(), at: self.clock.now() }),
+        };
+        Ok((inspection, reports, true))
+    }
+
+    fn may_be_valid(&self, study: &StudyRecord) -> Result<bool> {
+        let days =
+            self.standards.catalogue()?.value.items().iter().map(|it| it.validity_days).fold(BACKFILL_DAYS, u16::max);
+        let today = self.standards.today()?;
+        Ok(Day::parse(&study.description.study_date).is_some_and(|day| today.since(day) <= days.into()))
+    }
+}

@@ -1,0 +1,155 @@
+//! What a site has decided that its descriptions and order codes mean, and the list of those that await a decision.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::mapping::{self, Doubt, Mapping, normalise};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_storage::engine::Batch;
+
+use super::Assessment;
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result, SiteConfig, lock};
+
+pub(super) const TEXT_CHARS_MAX: usize = 256;
+/// Unmapped studies and mappings that are read for the review list.
+const LISTED_MAX: usize = 50_000;
+/// Unmapped order texts that a site keeps. The rarest makes room for a new one.
+const ORDERS_MAX: usize = 200;
+const EXAMPLES_MAX: usize = 20;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct LocalMapping {
+    pub site: SiteId,
+    /// Empty if it holds for orders, procedure codes and every modality.
+    pub modality: String,
+    pub text: String,
+    /// None: the text is no item of the catalogue.
+    pub items: Vec<String>,
+    pub by: String,
+    pub at: UnixMillis,
+}
+
+/// Studies or orders with one text.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Unmapped {
+    pub site: SiteId,
+    pub modality: String,
+    pub text: String,
+    pub doubt: Doubt,
+    pub suggestions: Vec<String>,
+    pub count: u64,
+    /// Some of the studies' UIDs; none for an order.
+    pub studies: Vec<String>,
+}
+
+pub struct ReviewList {
+    /// The most frequent first.
+    pub unmapped: Vec<Unmapped>,
+    pub is_truncated: bool,
+    pub mappings: Vec<LocalMapping>,
+}
+
+pub struct Mappings {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) store: Arc<Store>,
+    /// Held while a site's unmapped orders are replaced.
+    pub(crate) listing: Mutex<()>,
+}
+
+pub(super) fn name(site: &SiteId, modality: &str, text: &str) -> Vec<u8> {
+    [site.as_str(), modality, &normalise(text)].join("\0").into_bytes()
+}
+
+impl Mappings {
+    fn items_of(&self, site: &SiteId, modality: &str, text: &str) -> Result<Option<Vec<String>>> {
+        Ok(self.store.get::<LocalMapping>(Prefix::LocalMappings, &name(site, modality, text))?.map(|it| it.items))
+    }
+
+    pub(super) fn map_study(&self, catalogue: &Catalogue, study: &Assessment) -> Result<Mapping> {
+        // Whoever chose the items of this very study has seen its attributes.
+        if let Some(chosen) = study.chosen.as_ref().filter(|it| it.iter().all(|code| catalogue.item(code).is_some())) {
+            return Ok(Mapping::Items(chosen.clone()));
+        }
+        let examination = &study.inspection.examination;
+        let (modality, label) = (examination.modality(), examination.label());
+        let mut local: Option<Vec<String>> = None;
+        for code in &examination.procedure_codes {
+            if let Some(items) = self.items_of(&study.site, "", code)? {
+                local.get_or_insert_default().extend(items);
+            }
+        }
+        for modality in [modality, ""] {
+            local = local.map_or_else(|| self.items_of(&study.site, modality, label), |found| Ok(Some(found)))?;
+        }
+        let local = local.map(|items| Vec::from_iter(std::collections::BTreeSet::from_iter(items).into_iter().take(8)));
+        Ok(mapping::map_study(catalogue, examination, local.as_deref()))
+    }
+
+    /// The site's own mapping comes first, as long as the catalogue has its items.
+    pub fn map_order(&self, catalogue: &Catalogue, site: &SiteId, text: &str) -> Result<Mapping> {
+        let local = self.items_of(site, "", text)?.filter(|it| it.iter().all(|code| catalogue.item(code).is_some()));
+        Ok(local.map_or_else(|| mapping::map_order(catalogue, text), Mapping::Items))
+    }
+
+    pub(super) fn list_for_review(&self, batch: &mut Batch, uid: &str, study: &Assessment) {
+        let examination = &study.inspection.examination;
+        match study.mapping.clone() {
+            Mapping::Uncertain { doubt, suggestions } if !examination.series.is_empty() => {
+                let (modality, text) = (examination.modality().to_owned(), examination.label().to_owned());
+                let (site, studies) = (study.site.clone(), vec![uid.to_owned()]);
+                let unmapped = Unmapped { site, modality, text, doubt, suggestions, count: 1, studies };
+                self.store.put(batch, Prefix::UnmappedStudies, uid.as_bytes(), &unmapped);
+            }
+            _ => self.store.delete(batch, Prefix::UnmappedStudies, uid.as_bytes()),
+        }
+    }
+
+    fn unmapped_orders(&self, site: &SiteId) -> Result<Vec<Unmapped>> {
+        Ok(self.store.get(Prefix::UnmappedOrders, site.as_str().as_bytes())?.unwrap_or_default())
+    }
+
+    pub(crate) fn list_order(&self, site: &SiteId, text: &str, doubt: Doubt, suggestions: Vec<String>) -> Result<()> {
+        let (_listing, key) = (lock(&self.listing), normalise(text));
+        let mut orders = self.unmapped_orders(site)?;
+        let count = orders.iter().position(|it| normalise(&it.text) == key).map_or(0, |at| orders.remove(at).count) + 1;
+        orders.sort_by_key(|it| Reverse(it.count));
+        orders.truncate(ORDERS_MAX - 1);
+        let (modality, text) = (String::new(), text.to_owned());
+        orders
+            .insert(0, Unmapped { site: site.clone(), modality, text, doubt, suggestions, count, studies: Vec::new() });
+        self.store.write(Prefix::UnmappedOrders, site.as_str().as_bytes(), &orders).map(drop)
+    }
+
+    pub(super) fn unmapped_studies(&self) -> Result<Vec<Unmapped>> {
+        self.store.all(Prefix::UnmappedStudies, LISTED_MAX)
+    }
+
+    pub(super) fn review_list(&self, caller: &Caller, catalogue: &Catalogue) -> Result<ReviewList> {
+        let (studies, mut groups) = (self.unmapped_studies()?, BTreeMap::<_, Unmapped>::new());
+        let is_truncated = studies.len() == LISTED_MAX;
+        for study in studies.into_iter().filter(|it| caller.may_see(it.site.as_str())) {
+            let key = (name(&study.site, &study.modality, &study.text), study.doubt);
+            let group =
+                groups.entry(key).or_insert_with(|| Unmapped { count: 0, studies: Vec::new(), ..study.clone() });
+            group.count += 1;
+            group.studies.extend(study.studies.into_iter().take(EXAMPLES_MAX - group.studies.len()));
+        }
+        let mut unmapped: Vec<_> = groups.into_values().collect();
+        for site in self.config.site_ids().iter().filter(|site| caller.may_see(site.as_str())) {
+            for order in self.unmapped_orders(site)? {
+                if matches!(self.map_order(catalogue, site, &order.text)?, Mapping::Uncertain { .. }) {
+                    unmapped.push(order);
+                }
+            }
+        }
+        unmapped.sort_by_key(|it| Reverse(it.count));
+        let mut mappings: Vec<LocalMapping> = self.store.all(Prefix::LocalMappings, LISTED_MAX)?;
+        mappings.retain(|it| caller.may_see(it.site.as_str()));
+        mappings.sort_by(|one, other| (other.at, &one.text).cmp(&(one.at, &other.text)));
+        Ok(ReviewList { unmapped, is_truncated, mappings })
+    }
+}

@@ -1,0 +1,65 @@
+//! Reads the assessments of any site's studies, and the decisions on them, from the replica.
+
+use std::sync::Arc;
+
+use tessera_clinical::recognition::Assessed;
+use tessera_clinical::{Grade, Outcome};
+use tessera_consensus::LedgerIndex;
+use tessera_consensus::wire::v1::Leaf;
+use tessera_federation::blind::StudyKey;
+use tessera_federation::history::FoundStudy;
+use tessera_federation::machine::recognition::{decisions, newest_assessment};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::Tag;
+use tessera_federation::wire::v2::{AssessmentDetails, DecisionDetails, StepPublic, TwoPartBody};
+
+use crate::Result;
+use crate::ledger::{Ledger, PrunedEntries};
+
+pub struct Published {
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) pruned: Arc<PrunedEntries>,
+}
+
+impl Published {
+    /// Downloads those of these studies' assessments and decisions that were pruned here.
+    pub(crate) async fn restore(&self, studies: &[FoundStudy]) -> Result<()> {
+        let (state, mut indices) = (self.ledger.state(), Vec::new());
+        for study in studies.iter().filter(|_| self.ledger.is_pruned()) {
+            indices.extend(newest_assessment(state, &study.place.tag)?.map(|(_, index)| index));
+            indices.extend(decisions(state, &StudyKey::new(&study.details.salt).subject())?);
+        }
+        self.pruned.restore(indices).await
+    }
+
+    /// `None` if the record has none that can be read here.
+    pub fn assessment(&self, record: &Tag, salt: &[u8; 16]) -> Result<Option<Assessed>> {
+        let Some((_, index)) = newest_assessment(self.ledger.state(), record)? else { return Ok(None) };
+        Ok(self.open::<AssessmentDetails>(index, &StudyKey::new(salt))?.map(|(_, it)| Assessed {
+            items: it.items,
+            result: it.result.and_then(|number| Outcome::ALL.get(usize::from(number)).copied()),
+            grade: it.grade.and_then(|number| Grade::ALL.get(usize::from(number)).copied()),
+            has_report: it.has_report,
+        }))
+    }
+
+    /// The decisions on one revision, each with its entry.
+    pub(crate) fn decisions(&self, salt: &[u8; 16]) -> Result<Vec<(LedgerIndex, StepPublic, DecisionDetails)>> {
+        let (key, mut found) = (StudyKey::new(salt), Vec::new());
+        for index in decisions(self.ledger.state(), &key.subject())? {
+            if let Some((public, details)) = self.open(index, &key)? {
+                found.push((index, StepPublic::from_bytes(&public)?, details));
+            }
+        }
+        Ok(found)
+    }
+
+    /// An entry's public part and its details.
+    fn open<T: Format>(&self, index: LedgerIndex, key: &StudyKey) -> Result<Option<(Vec<u8>, T)>> {
+        let Some(entry) = self.ledger.replica().kept_entry(index)? else { return Ok(None) };
+        let body = Leaf::from_bytes(&entry.leaf)?.command.body;
+        let sealed = entry.sealed.and_then(|sealed| TwoPartBody::from_bytes(&sealed).ok()?.for_readers);
+        let details = sealed.and_then(|sealed| key.open(body.kind, &body.public, &sealed).ok());
+        Ok(details.map(|details| (body.public, details)))
+    }
+}

@@ -1,0 +1,228 @@
+//! The operations of technologists and reviewers: reading and repeating checks, grading, and mapping.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tessera_clinical::mapping::{self, Mapping, normalise};
+use tessera_clinical::{Day, Grade, Outcome};
+use tessera_consensus::SiteId;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::assessor::Cause;
+use super::mappings::{TEXT_CHARS_MAX, name};
+use super::{Assessment, AssessmentError, Assessor, GivenGrade, LocalMapping, ReviewList};
+use crate::catalogue::{self, StudyRecord};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::store::Prefix;
+use crate::{Caller, InputError, Result, SiteConfig};
+
+pub(super) const NOTE_CHARS_MAX: usize = 500;
+pub(super) const GRADES_MAX: usize = 50;
+const OF_ONE_DAY_MAX: usize = 2_000;
+const ITEMS_MAX: usize = 8;
+const PROMPTLY_MAPPED_MAX: usize = 200;
+/// A study changes when it is closed and registered, so an operation may have to start again.
+const ATTEMPTS: usize = 3;
+
+pub type Reviewed = (StudyRecord, Assessment);
+
+#[derive(Clone, Debug)]
+pub enum MappingTarget {
+    /// A description or code. An empty modality means any, and orders.
+    Text {
+        modality: String,
+        text: String,
+    },
+    Study(String),
+}
+
+#[derive(Clone, Debug)]
+pub struct MappingChange {
+    pub target: MappingTarget,
+    /// Catalogue codes; `None` removes the site's decision.
+    pub items: Option<Vec<String>>,
+}
+
+pub struct QualityReview {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) assessor: Arc<Assessor>,
+    pub(crate) audit: Arc<Audit>,
+}
+
+impl QualityReview {
+    /// One of the studies that the caller's site holds.
+    pub fn own_study(&self, caller: &Caller, uid: &str) -> Result<StudyRecord> {
+        let study = catalogue::study(self.assessor.catalogue.view(), uid.trim())?;
+        Ok(study
+            .filter(|it| it.fetched_from.is_none() && caller.may_see(&it.site))
+            .ok_or(AssessmentError::StudyNotFound)?)
+    }
+
+    /// The studies that were checked last, or those of one day. The newest check comes first.
+    pub async fn list(self: &Arc<Self>, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {
+        self.audit.record_access(caller, Action::QualityList, Concerning::Nobody, String::new()).await?;
+        let (this, caller) = (self.clone(), caller.clone());
+        self.assessor.runtime.offload(move || this.read_list(&caller, day)).await
+    }
+
+    fn read_list(&self, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {
+        let (view, mut listed) = (self.assessor.catalogue.view(), Vec::new());
+        let uids: Vec<String> = match day.map(Day::compact) {
+            Some(day) => {
+                catalogue::studies_by_date(view, &day, &day, OF_ONE_DAY_MAX)?.into_iter().map(|it| it.1).collect()
+            }
+            None => self
+                .config
+                .sites
+                .iter()
+                .map(|site| self.assessor.recent(&site.id))
+                .collect::<Result<Vec<_>>>()?
+                .concat(),
+        };
+        for uid in uids {
+            let study = catalogue::study(view, &uid)?.filter(|study| caller.may_see(&study.site));
+            listed.extend(study.zip(self.assessor.get(&uid)?));
+        }
+        listed.sort_by_key(|(_, it)| std::cmp::Reverse(it.inspection.checked.as_ref().map(|checked| checked.at)));
+        Ok(listed)
+    }
+
+    /// A study's assessment as it is now. With `again`, its images are checked with the rules now in force.
+    pub async fn study(self: &Arc<Self>, caller: &Caller, uid: &str, again: bool) -> Result<Reviewed> {
+        let about = Concerning::Study(self.own_study(caller, uid)?.description.study);
+        self.audit.record_access(caller, Action::Search, about, "quality".into()).await?;
+        self.update(caller, uid, if again { Cause::Request } else { Cause::Scan }, |_| Ok(())).await
+    }
+
+    pub async fn grade(self: &Arc<Self>, caller: &Caller, uid: &str, grade: Grade, note: &str) -> Result<Reviewed> {
+        let (by, note, at) = (caller.user.trim().to_owned(), note.trim().to_owned(), self.assessor.clock.now());
+        if by.is_empty() {
+            return Err(InputError::UserRequired.into());
+        }
+        let detail = format!("{} {note}", grade.chinese());
+        let give = move |it: &mut Assessment| {
+            let given =
+                GivenGrade { grade, by: by.clone(), at, note: note.clone(), instances: it.inspection.instances };
+            if it.grades.last().is_some_and(|last| GivenGrade { at, ..last.clone() } == given) {
+                return Ok(());
+            }
+            let needs_note =
+                grade == Grade::D || it.result() == Some(Outcome::Fail) || it.grade().is_some_and(|old| old != grade);
+            if note.chars().count() > NOTE_CHARS_MAX || (needs_note && note.is_empty()) {
+                return Err(AssessmentError::InvalidNote.into());
+            }
+            if it.grades.len() >= GRADES_MAX {
+                return Err(AssessmentError::TooManyGrades.into());
+            }
+            it.grades.push(given);
+            Ok(())
+        };
+        let graded = self.update(caller, uid, Cause::Scan, give).await?;
+        self.audit
+            .record_change(caller, Action::StudyGraded, Concerning::Study(uid.trim().into()), detail.trim().into())
+            .await;
+        Ok(graded)
+    }
+
+    async fn update(
+        self: &Arc<Self>,
+        caller: &Caller,
+        uid: &str,
+        cause: Cause,
+        edit: impl Fn(&mut Assessment) -> Result<()> + Send + 'static,
+    ) -> Result<Reviewed> {
+        let (this, caller, uid) = (self.clone(), caller.clone(), uid.to_owned());
+        let attempts = move || -> Result<(Reviewed, Ticket)> {
+            for _ in 0..ATTEMPTS {
+                let study = this.own_study(&caller, &uid)?;
+                if let Some((assessment, ticket)) = this.assessor.assess(&study, cause, &edit)? {
+                    return Ok(((study, assessment), ticket));
+                }
+            }
+            Err(AssessmentError::StillChanging.into())
+        };
+        let (reviewed, ticket) = self.assessor.runtime.offload(attempts).await?;
+        self.assessor.store.durable(ticket).await.map(|()| reviewed)
+    }
+
+    /// It may block.
+    pub fn review_list(&self, caller: &Caller) -> Result<ReviewList> {
+        self.assessor.mappings.review_list(caller, &self.assessor.standards.catalogue()?.value)
+    }
+
+    /// The catalogue codes for items as people name them.
+    pub fn codes(&self, named: &[String]) -> Result<Vec<String>> {
+        let (catalogue, mut codes) = (self.assessor.standards.catalogue()?, BTreeSet::new());
+        for text in named {
+            match mapping::map_order(&catalogue.value, text) {
+                Mapping::Items(items) => codes.extend(items),
+                Mapping::Uncertain { .. } => {
+                    return Err(AssessmentError::UnknownItem(text.chars().take(TEXT_CHARS_MAX).collect()).into());
+                }
+            }
+        }
+        if codes.len() > ITEMS_MAX { Err(AssessmentError::InvalidMapping.into()) } else { Ok(Vec::from_iter(codes)) }
+    }
+
+    /// Stores all of the changes to texts or none, and then those to single studies.
+    pub async fn map(
+        self: &Arc<Self>,
+        caller: &Caller,
+        site: Option<SiteId>,
+        changes: Vec<MappingChange>,
+    ) -> Result<()> {
+        let (site, store) = (self.config.site_managed_by(caller, site)?, &self.assessor.store);
+        let (mut batch, mut texts, mut studies) = (Batch::new(), BTreeSet::new(), Vec::new());
+        let detail = match &changes[..] {
+            [MappingChange { target: MappingTarget::Text { text, .. }, items }] => format!("{text}: {items:?}"),
+            [MappingChange { target: MappingTarget::Study(uid), items }] => format!("{uid}: {items:?}"),
+            all => format!("{} codes", all.len()),
+        };
+        for MappingChange { target, items } in changes {
+            let (modality, text) = match target {
+                MappingTarget::Text { modality, text } => (modality.trim().to_uppercase(), text.trim().to_owned()),
+                MappingTarget::Study(uid) => {
+                    studies.push((uid, items));
+                    continue;
+                }
+            };
+            if normalise(&text).is_empty() || text.chars().count().max(modality.len()) > TEXT_CHARS_MAX {
+                return Err(AssessmentError::InvalidMapping.into());
+            }
+            let (key, by, at) = (name(&site, &modality, &text), caller.user.clone(), self.assessor.clock.now());
+            texts.insert(normalise(&text));
+            match items {
+                Some(items) => {
+                    let mapping = LocalMapping { site: site.clone(), modality, text, items, by, at };
+                    store.put(&mut batch, Prefix::LocalMappings, &key, &mapping);
+                }
+                None => store.delete(&mut batch, Prefix::LocalMappings, &key),
+            }
+        }
+        if !texts.is_empty() {
+            let this = self.clone();
+            store.durable(self.assessor.runtime.offload(move || this.store_mappings(batch, &texts)).await?).await?;
+        }
+        for (uid, items) in studies {
+            let choose = move |it: &mut Assessment| {
+                it.chosen.clone_from(&items);
+                Ok(())
+            };
+            self.update(caller, &uid, Cause::Scan, choose).await?;
+        }
+        self.audit.record_change(caller, Action::MappingChanged, Concerning::Nobody, detail).await;
+        Ok(())
+    }
+
+    /// Some of the studies in the review list with these texts do not wait for the scan.
+    fn store_mappings(&self, mut batch: Batch, texts: &BTreeSet<String>) -> Result<Ticket> {
+        let listed =
+            self.assessor.mappings.unmapped_studies()?.into_iter().filter(|it| texts.contains(&normalise(&it.text)));
+        listed
+            .flat_map(|it| it.studies)
+            .take(PROMPTLY_MAPPED_MAX)
+            .for_each(|uid| catalogue::mark_changed(&mut batch, &uid));
+        let _writing = self.assessor.catalogue.lock();
+        self.assessor.submit_and_rescan(batch)
+    }
+}

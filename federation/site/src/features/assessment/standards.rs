@@ -1,0 +1,93 @@
+//! Loads the governed documents of recognition and quality control, and keeps them parsed.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use tessera_clinical::accreditation::Accreditation;
+use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::quality::{Level, Rules};
+use tessera_clinical::settings::Settings;
+use tessera_clinical::{Day, LineError};
+use tessera_consensus::{Hash, SiteId};
+use tessera_federation::wire::v2::Subject;
+
+use super::AssessmentError;
+use crate::clock::Clock;
+use crate::features::governance::Documents;
+use crate::features::policy::PolicyDocument;
+use crate::{Result, SiteConfig, SiteError, lock};
+
+pub struct Versioned<T> {
+    /// 0 is the built-in default.
+    pub version: u32,
+    /// Of the text.
+    pub hash: Hash,
+    pub value: T,
+}
+
+/// A document's ID in the ledger, and its [`Versioned`] value.
+type Loaded = (Option<Hash>, Arc<dyn Any + Send + Sync>);
+
+pub struct Standards {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) documents: Arc<Documents>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) loaded: Mutex<BTreeMap<Subject, Loaded>>,
+}
+
+impl Standards {
+    pub fn catalogue(&self) -> Result<Arc<Versioned<Catalogue>>> {
+        self.load(PolicyDocument::Catalogue, &self.config.default_site().id, Catalogue::parse)
+    }
+
+    pub fn accreditation(&self) -> Result<Arc<Versioned<Accreditation>>> {
+        self.load(PolicyDocument::Accreditation, &self.config.default_site().id, Accreditation::parse)
+    }
+
+    pub fn settings(&self) -> Result<Arc<Versioned<Settings>>> {
+        self.load(PolicyDocument::RecognitionSettings, &self.config.default_site().id, Settings::parse)
+    }
+
+    /// The levels that apply to a site's studies.
+    pub fn quality_rules(&self, site: &SiteId) -> Result<Vec<(Level, Arc<Versioned<Rules>>)>> {
+        let levels = [
+            (Level::National, PolicyDocument::NationalQualityRules),
+            (Level::Alliance, PolicyDocument::AllianceQualityRules),
+            (Level::Site, PolicyDocument::SiteQualityRules),
+        ];
+        levels.into_iter().map(|(level, name)| Ok((level, self.load(name, site, Rules::parse)?))).collect()
+    }
+
+    /// In the federation's time zone.
+    pub fn today(&self) -> Result<Day> {
+        Ok(self.settings()?.value.day_at(self.clock.now().0))
+    }
+
+    /// The first of the documents that this node cannot load.
+    pub fn fault(&self) -> Option<SiteError> {
+        let rules = || self.config.sites.iter().find_map(|site| self.quality_rules(&site.id).err());
+        self.catalogue().err().or(self.accreditation().err()).or(self.settings().err()).or_else(rules)
+    }
+
+    fn load<T: Send + Sync + 'static>(
+        &self,
+        name: PolicyDocument,
+        site: &SiteId,
+        parse: fn(&str) -> Result<T, LineError>,
+    ) -> Result<Arc<Versioned<T>>> {
+        let subject = name.subject(site);
+        let document = self.documents.in_force(&subject)?;
+        let (id, mut loaded) = (document.as_ref().map(|it| it.id), lock(&self.loaded));
+        let cached = loaded.get(&subject).filter(|(known, _)| *known == id);
+        if let Some(Ok(cached)) = cached.map(|(_, value)| value.clone().downcast()) {
+            return Ok(cached);
+        }
+        let text = document.as_ref().map_or_else(|| Ok(name.default_text()), |it| self.documents.text(it))?;
+        let unloadable = |why: LineError| AssessmentError::Unloadable { document: name.name(), why: why.to_string() };
+        let (version, hash) = (document.map_or(0, |it| it.number()), Hash::blake3(&[text.as_bytes()]));
+        let value = Arc::new(Versioned { version, hash, value: parse(&text).map_err(unloadable)? });
+        loaded.insert(subject, (id, value.clone()));
+        Ok(value)
+    }
+}

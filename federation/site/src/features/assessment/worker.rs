@@ -1,0 +1,183 @@
+//! Decides when studies are assessed: changed ones as soon as their images pause, and all stored ones, in the
+//! background, after the catalogue or a mapping has changed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::select_all;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::Hash;
+use tessera_storage::engine::Batch;
+
+use super::Assessor;
+use super::assessor::Cause;
+use crate::Result;
+use crate::catalogue::{self, Phase, StudyRecord};
+use crate::retry::{Backoff, ROUND_PAUSE};
+use crate::store::Prefix;
+
+/// A study is checked once no object has arrived for this long.
+const SETTLE_MS: u64 = 2_000;
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+const PAGE: usize = 256;
+/// How long the scan runs before changed studies have their turn again.
+const SCAN_SLICE_MS: u64 = 500;
+/// The scan pauses while the outbox holds more commands, so that it delays no live work.
+const SCAN_OUTBOX_MAX: u64 = 256;
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Scan {
+    /// Random, to tell a restarted scan from the one before.
+    id: [u8; 8],
+    /// What the scan is for: the catalogue's hash, and whether assessments can be published.
+    basis: (Hash, bool),
+    /// The last study that was scanned; `None` when all are done.
+    after: Option<String>,
+}
+
+/// What a round left to do.
+#[derive(Default)]
+pub(crate) struct Remaining {
+    /// How long until there is more.
+    pause_ms: Option<u64>,
+    has_failure: bool,
+}
+
+impl Remaining {
+    fn again_in(&mut self, ms: u64) {
+        self.pause_ms = Some(self.pause_ms.map_or(ms, |known| known.min(ms)));
+    }
+
+    /// A study that fails holds up no other, unless the disk has failed.
+    fn note<T>(&mut self, result: Result<T>) -> Result<bool> {
+        match result {
+            Ok(_) => Ok(true),
+            Err(error) if error.is_disk_failure() => Err(error),
+            Err(error) => {
+                if !std::mem::replace(&mut self.has_failure, true) {
+                    tracing::warn!(%error, "failed to assess a study; will retry");
+                }
+                Ok(false)
+            }
+        }
+    }
+}
+
+impl Assessor {
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
+        loop {
+            let (changed, grew, this) = (self.catalogue.on_study_changed(), self.ledger.on_growth(), self.clone());
+            let mut remaining = Remaining::default();
+            match self.runtime.offload(move || this.round()).await {
+                Ok(left) => remaining = left,
+                failed => drop(remaining.note(failed)?),
+            }
+            match remaining.has_failure {
+                true => {
+                    // Growth of the ledger would otherwise repeat a failure four times a second.
+                    let pause = backoff.next_pause();
+                    remaining.again_in(pause.as_millis() as u64);
+                    self.runtime.sleep(pause.min(Duration::from_millis(SETTLE_MS))).await;
+                }
+                false => backoff.reset(),
+            }
+            self.runtime.sleep(ROUND_PAUSE).await;
+            let events = select_all([changed.boxed(), grew.boxed(), self.scan_restarted.fired().boxed()]);
+            match remaining.pause_ms {
+                Some(ms) => drop(self.runtime.timeout(Duration::from_millis(ms), events).await),
+                None => drop(events.await),
+            }
+        }
+    }
+
+    pub(crate) fn round(&self) -> Result<Remaining> {
+        let (view, mut remaining, mut after) = (self.catalogue.view(), Remaining::default(), String::new());
+        while let page = catalogue::changed_after(view, &after, PAGE)?
+            && let Some(last) = page.last()
+        {
+            after.clone_from(last);
+            for uid in &page {
+                match catalogue::study(view, uid)?.filter(|study| study.fetched_from.is_none()) {
+                    Some(study) => match self.settles_in_ms(&study) {
+                        0 => drop(remaining.note(self.assess(&study, Cause::Change, |_| Ok(())))?),
+                        ms => remaining.again_in(ms),
+                    },
+                    None => self.forget_change(uid)?,
+                }
+            }
+        }
+        self.scan(&mut remaining).map(|()| remaining)
+    }
+
+    fn settles_in_ms(&self, study: &StudyRecord) -> u64 {
+        match (study.phase, self.clock.wall().0.checked_sub(study.last_received_ms)) {
+            (Phase::Receiving { .. }, Some(idle_ms)) => SETTLE_MS.saturating_sub(idle_ms),
+            _ => 0,
+        }
+    }
+
+    fn forget_change(&self, uid: &str) -> Result<()> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        catalogue::clear_changed(&mut batch, uid);
+        self.store.submit(batch).map(drop)
+    }
+
+    fn stored_scan(&self) -> Result<Option<Scan>> {
+        self.store.get(Prefix::AssessmentScan, b"")
+    }
+
+    /// Whether stored studies are still being mapped.
+    pub fn is_scanning(&self) -> Result<bool> {
+        Ok(self.stored_scan()?.is_none_or(|scan| scan.after.is_some()))
+    }
+
+    /// Submits a change of the mappings, and has all studies mapped again. Hold the catalogue's writer lock.
+    pub(super) fn submit_and_rescan(&self, mut batch: Batch) -> Result<tessera_storage::engine::Ticket> {
+        self.store.delete(&mut batch, Prefix::AssessmentScan, b"");
+        self.store.submit(batch).inspect(|_| self.scan_restarted.fire())
+    }
+
+    /// The running scan, or a new one if its basis has changed.
+    fn current_scan(&self) -> Result<Scan> {
+        let basis = (self.standards.catalogue()?.hash, self.ledger.has_protocol_2()?);
+        let _writing = self.catalogue.lock();
+        if let Some(scan) = self.stored_scan()?.filter(|scan| scan.basis == basis) {
+            return Ok(scan);
+        }
+        let scan = Scan { id: self.runtime.random(), basis, after: Some(String::new()) };
+        self.store.write(Prefix::AssessmentScan, b"", &scan).map(|_| scan)
+    }
+
+    fn scan(&self, remaining: &mut Remaining) -> Result<()> {
+        // A replica that is still catching up may hold an older catalogue.
+        if !self.ledger.progress().caught_up {
+            return Ok(());
+        }
+        let (scan, started) = (self.current_scan()?, self.runtime.monotonic());
+        let mut after = scan.after.clone();
+        while let Some(last) = &after {
+            if self.runtime.monotonic().since(started) > SCAN_SLICE_MS
+                || self.commands.outbox().waiting() > SCAN_OUTBOX_MAX
+            {
+                remaining.again_in(0);
+                break;
+            }
+            let next = catalogue::studies_after(self.catalogue.view(), last, 1)?.pop();
+            if let Some(study) = next.as_ref().filter(|it| it.fetched_from.is_none() && self.settles_in_ms(it) == 0)
+                && !remaining.note(self.assess(study, Cause::Scan, |_| Ok(())))?
+            {
+                let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+                catalogue::mark_changed(&mut batch, &study.description.study);
+                self.store.submit(batch)?;
+            }
+            after = next.map(|study| study.description.study);
+        }
+        let _writing = self.catalogue.lock();
+        if after != scan.after && self.stored_scan()?.as_ref() == Some(&scan) {
+            self.store.write(Prefix::AssessmentScan, b"", &Scan { after, ..scan })?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,74 @@
+//! A hospital's own figures: one record for each group. The caller's lock keeps two writers of one kind apart.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tessera_consensus::wire::encode;
+use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
+use tessera_storage::engine::Batch;
+
+use super::{Indicators, PromptCounts, PromptGroup, QualityCounts, QualityGroup, QualityMark};
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result};
+
+const GROUPS_MAX: usize = 250_000;
+
+pub struct LocalCounts {
+    pub(crate) store: Arc<Store>,
+}
+
+impl LocalCounts {
+    /// A batch may change each group only once.
+    fn change<G, C>(&self, batch: &mut Batch, prefix: Prefix, group: &G, change: impl FnOnce(&mut C)) -> Result<()>
+    where
+        G: Serialize + DeserializeOwned,
+        C: Serialize + DeserializeOwned + Default + PartialEq,
+    {
+        let name = encode(group);
+        let mut counts = self.store.get::<(G, C)>(prefix, &name)?.map(|(_, counts)| counts).unwrap_or_default();
+        change(&mut counts);
+        match counts == C::default() {
+            true => self.store.delete(batch, prefix, &name),
+            false => self.store.put(batch, prefix, &name, &(group, counts)),
+        }
+        Ok(())
+    }
+
+    pub(crate) fn replace_study(
+        &self,
+        batch: &mut Batch,
+        before: Option<QualityMark>,
+        after: QualityMark,
+    ) -> Result<()> {
+        let (same, other): (Vec<_>, Vec<_>) = before.into_iter().partition(|before| before.group == after.group);
+        for before in other {
+            self.change(batch, Prefix::QualityCounts, &before.group, |it: &mut QualityCounts| it.count(&before, -1))?;
+        }
+        self.change(batch, Prefix::QualityCounts, &after.group, |counts: &mut QualityCounts| {
+            same.iter().for_each(|before| counts.count(before, -1));
+            counts.count(&after, 1);
+        })
+    }
+
+    pub fn add_steps(
+        &self,
+        batch: &mut Batch,
+        group: &PromptGroup,
+        steps: &[(PromptStep, Option<DecisionStatistics>)],
+    ) -> Result<()> {
+        self.change(batch, Prefix::PromptCounts, group, |counts: &mut PromptCounts| {
+            steps.iter().for_each(|(step, decision)| counts.count(*step, decision.as_ref()));
+        })
+    }
+
+    /// The figures of the sites that the caller may see. It may block.
+    pub fn indicators(&self, caller: &Caller) -> Result<Indicators> {
+        let prompts = self.store.all::<(PromptGroup, _)>(Prefix::PromptCounts, GROUPS_MAX)?.into_iter();
+        let quality = self.store.all::<(QualityGroup, _)>(Prefix::QualityCounts, GROUPS_MAX)?.into_iter();
+        Ok(Indicators {
+            prompts: prompts.filter(|(group, _)| caller.may_see(group.site.as_str())).collect(),
+            quality: quality.filter(|(group, _)| caller.may_see(group.site.as_str())).collect(),
+        })
+    }
+}

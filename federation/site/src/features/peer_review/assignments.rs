@@ -1,0 +1,108 @@
+//! The assignments of this node's sites, as holder and as reviewer. They are never deleted.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
+use tessera_consensus::SiteId;
+use tessera_federation::retrieve::wire::v1::RetrievalRequest;
+use tessera_federation::wire::v2::{AssignmentTerms, Finding, Rectified};
+use tessera_federation::{AssignmentId, ledger_site};
+use tessera_policy::Purpose;
+use tessera_storage::engine::Batch;
+
+use crate::clock::Clock;
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
+
+const LISTED_MAX: usize = 100_000;
+
+/// The order of variants is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum AssignmentState {
+    Open,
+    Expired,
+    Cancelled,
+    /// The reviewer's site has no such quality reviewer.
+    Declined,
+    Reviewed,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Assignment {
+    pub terms: AssignmentTerms,
+    /// This node's site reviews.
+    pub is_incoming: bool,
+    /// Never `Expired`; see [`Assignments::state`].
+    pub(super) state: AssignmentState,
+    pub finding: Option<Finding>,
+    pub rectified: Option<Rectified>,
+}
+
+impl Assignment {
+    pub(super) const fn new(terms: AssignmentTerms, is_incoming: bool) -> Self {
+        Self { terms, is_incoming, state: AssignmentState::Open, finding: None, rectified: None }
+    }
+
+    /// This node's party, and the other.
+    pub const fn parties(&self) -> (&SiteId, &SiteId) {
+        let (holder, reviewer) = (&self.terms.study.site, &self.terms.reviewer_site);
+        if self.is_incoming { (reviewer, holder) } else { (holder, reviewer) }
+    }
+
+    pub fn is_for(&self, site: &SiteId, user: &str) -> bool {
+        self.terms.reviewer_site == *site && self.terms.reviewer.as_str().to_lowercase() == user.to_lowercase()
+    }
+
+    pub fn awaits_rectification(&self) -> bool {
+        self.rectified.is_none() && self.finding.as_ref().is_some_and(|finding| finding.due.is_some())
+    }
+}
+
+pub struct Assignments {
+    pub(crate) store: Arc<Store>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) updating: Mutex<()>,
+}
+
+impl Assignments {
+    /// Held from reading an assignment until its change is submitted.
+    pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
+        lock(&self.updating)
+    }
+
+    pub fn get(&self, id: &AssignmentId) -> Result<Option<Assignment>> {
+        self.store.get(Prefix::Assignments, id.as_bytes())
+    }
+
+    pub fn all(&self) -> Result<Vec<Assignment>> {
+        self.store.all(Prefix::Assignments, LISTED_MAX)
+    }
+
+    pub(super) fn put(&self, batch: &mut Batch, assignment: &Assignment) {
+        self.store.put(batch, Prefix::Assignments, assignment.terms.id.as_bytes(), assignment);
+    }
+
+    pub fn state(&self, assignment: &Assignment) -> AssignmentState {
+        let has_expired = self.clock.wall().max(self.clock.lower_bound()) >= assignment.terms.expires;
+        if assignment.state == AssignmentState::Open && has_expired {
+            AssignmentState::Expired
+        } else {
+            assignment.state
+        }
+    }
+
+    pub(crate) fn open(&self, id: &AssignmentId) -> Result<Option<Assignment>> {
+        Ok(self.get(id)?.filter(|it| self.state(it) == AssignmentState::Open))
+    }
+
+    /// This holder's own open assignment with this ID, if it names exactly the request's study and user.
+    pub(crate) fn backing(&self, id: &AssignmentId, request: &RetrievalRequest) -> Result<Option<Assignment>> {
+        let (user, is_review) = (&request.user, request.purpose == Purpose::QualityReview);
+        let is_named = |it: &Assignment| {
+            it.terms.study == request.study && it.is_for(&ledger_site(user.site()), user.user().as_str())
+        };
+        Ok(self.open(id)?.filter(|it| is_review && !it.is_incoming && is_named(it)))
+    }
+}

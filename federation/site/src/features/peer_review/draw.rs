@@ -1,0 +1,178 @@
+//! The reproducible random draw.
+//!
+//! The eligible studies are ranked by BLAKE3 of the seed, a zero byte and the Study Instance UID, and the first ones
+//! are drawn. The reviewers, ranked the same way by `USER@SITE`, take them in turn.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tessera_clinical::Day;
+use tessera_consensus::SiteId;
+use tessera_federation::AssignmentId;
+use tessera_federation::deciding::Agreed;
+use tessera_federation::wire::v2::{AssignmentTerms, ReviewMessage};
+use tessera_policy::{Purpose, UserId, VisibilityClass};
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::{Assignment, AssignmentState, PeerReview, PeerReviewError};
+use crate::catalogue::{self, StudyRecord, holds};
+use crate::features::audit::{Action, Concerning};
+use crate::features::disclosure::DisclosureError;
+use crate::features::registration::modalities;
+use crate::{Caller, DAY_MS, Result};
+
+const DRAWN_MAX: u32 = 200;
+const REVIEWERS_MAX: usize = 100;
+const DAYS_MAX: u32 = 90;
+const SEED_CHARS_MAX: usize = 128;
+const POPULATION_MAX: usize = 500_000;
+
+#[derive(Clone, Debug)]
+pub struct DrawRequest {
+    pub from: Day,
+    pub until: Day,
+    pub count: u32,
+    pub reviewers: Vec<(UserId, SiteId)>,
+    pub modality: Option<String>,
+    /// By default, the root hash of the newest certified checkpoint.
+    pub seed: Option<String>,
+    /// How long the reviewers have access.
+    pub days: u32,
+    pub is_dry_run: bool,
+}
+
+pub struct Draw {
+    pub seed: String,
+    pub population: u64,
+    pub assignments: Vec<Assignment>,
+}
+
+fn rank(seed: &str, name: &str) -> [u8; 32] {
+    blake3::hash([seed, name].join("\0").as_bytes()).into()
+}
+
+impl DrawRequest {
+    fn fault(&self) -> Option<&'static str> {
+        let seed_chars = self.seed.as_ref().map_or(1, |seed| seed.trim().chars().count());
+        let faults = [
+            (self.from > self.until, "the period ends before it begins"),
+            (!(1..=DRAWN_MAX).contains(&self.count), "the count must be 1 to 200"),
+            (!(1..=REVIEWERS_MAX).contains(&self.reviewers.len()), "name 1 to 100 reviewers"),
+            (!(1..=DAYS_MAX).contains(&self.days), "the reviewers can have access for 1 to 90 days"),
+            (!(1..=SEED_CHARS_MAX).contains(&seed_chars), "the seed must have 1 to 128 characters"),
+        ];
+        faults.into_iter().find_map(|(is_so, fault)| is_so.then_some(fault))
+    }
+}
+
+impl PeerReview {
+    /// Draws from the caller's site. Repeating a draw with its seed returns the same assignments.
+    pub async fn draw(self: &Arc<Self>, caller: &Caller, request: DrawRequest) -> Result<Draw> {
+        let site = self.config.site_of(caller)?.clone();
+        if let Some(fault) = request.fault() {
+            return Err(PeerReviewError::InvalidDraw(fault).into());
+        }
+        for other in request.reviewers.iter().map(|(_, other)| other).collect::<BTreeSet<_>>() {
+            if self.config.is_own(other) {
+                return Err(PeerReviewError::InvalidDraw("the reviewers must be at other nodes").into());
+            }
+            self.ledger.require_site(other)?;
+            let contract =
+                Agreed::if_covered(self.ledger.replica(), &site, other, Purpose::QualityReview, self.clock.now())?;
+            contract.ok_or_else(|| PeerReviewError::NoContract(other.clone()))?;
+            self.messages.require_room(other)?;
+        }
+        let (this, is_dry_run) = (self.clone(), request.is_dry_run);
+        let mut draw = self.runtime.offload(move || this.select(&site, &request)).await?;
+        let ticket = self.assign(&mut draw, is_dry_run)?;
+        let verb = if is_dry_run { "previewed" } else { "assigned" };
+        let detail = format!("{verb} {} of {} studies, seed {}", draw.assignments.len(), draw.population, draw.seed);
+        self.audit.record_change(caller, Action::PeerReview, Concerning::Nobody, detail).await;
+        self.assignments.store.durable(ticket).await.map(|()| draw)
+    }
+
+    fn is_eligible(&self, study: &StudyRecord, site: &SiteId, modality: Option<&String>) -> Result<bool> {
+        let has_modality =
+            modality.is_none_or(|wanted| study.modalities.iter().any(|it| it.eq_ignore_ascii_case(wanted.trim())));
+        if study.site != site.as_str() || !has_modality {
+            return Ok(false);
+        }
+        let (uid, class) = (&study.description.study, self.classifier.classify(study)?.class);
+        Ok(class.visibility == VisibilityClass::Open
+            && class.marks.is_empty()
+            && self.registrations.certified(uid)?.is_some()
+            && !holds::is_paused(self.catalogue.view(), uid)?)
+    }
+
+    fn select(&self, site: &SiteId, request: &DrawRequest) -> Result<Draw> {
+        let checkpoint = || self.ledger.seen().map(|seen| hex::encode(seen.root.as_bytes()));
+        let seed = request
+            .seed
+            .as_ref()
+            .map(|it| it.trim().to_owned())
+            .or_else(checkpoint)
+            .ok_or(DisclosureError::NotCaughtUp)?;
+        let view = self.catalogue.view();
+        let mut dated =
+            catalogue::studies_by_date(view, &request.from.compact(), &request.until.compact(), POPULATION_MAX)?;
+        if dated.len() == POPULATION_MAX {
+            return Err(PeerReviewError::InvalidDraw("the period has too many studies; shorten it").into());
+        }
+        dated.sort_by_cached_key(|(_, uid)| rank(&seed, uid));
+        let (mut drawn, mut population) = (Vec::new(), 0);
+        for (_, uid) in &dated {
+            if let Some(study) = catalogue::study(view, uid)?
+                && self.is_eligible(&study, site, request.modality.as_ref())?
+            {
+                population += 1;
+                drawn.extend((population <= u64::from(request.count)).then_some(study));
+            }
+        }
+        if drawn.is_empty() {
+            return Err(PeerReviewError::NothingToDraw.into());
+        }
+        let mut reviewers = request.reviewers.clone();
+        reviewers.sort_by_cached_key(|(user, site)| rank(&seed, &format!("{user}@{site}")));
+        reviewers.dedup();
+        let (assigned, from, until) = (self.clock.now(), request.from.to_string(), request.until.to_string());
+        let assignment = |(study, (reviewer, reviewer_site)): (&StudyRecord, (UserId, SiteId))| {
+            let names = ["assignment", &seed, &study.description.study, reviewer.as_str(), reviewer_site.as_str()];
+            let (id, _) = self.registrations.local_record_id(names.join("\0").as_bytes());
+            let terms = AssignmentTerms {
+                id: AssignmentId::from_bytes(*id.as_bytes()),
+                study: self.registrations.reference_to(study)?,
+                study_date: study.description.study_date.chars().take(8).collect(),
+                modality: Vec::from_iter(
+                    modalities(study).iter().map(|it| it.as_str()).filter(|it| !["SR", "DOC"].contains(it)).take(8),
+                )
+                .join("+"),
+                reviewer_site,
+                reviewer,
+                assigned,
+                expires: assigned.plus_ms(u64::from(request.days) * DAY_MS),
+                seed: seed.clone(),
+                from: from.clone(),
+                until: until.clone(),
+                population,
+            };
+            Ok(Assignment::new(terms, false))
+        };
+        let assignments = drawn.iter().zip(reviewers.into_iter().cycle()).map(assignment).collect::<Result<_>>()?;
+        Ok(Draw { seed, population, assignments })
+    }
+
+    /// Stores and sends the new assignments. One that was declined is offered again.
+    fn assign(&self, draw: &mut Draw, is_dry_run: bool) -> Result<Ticket> {
+        let (_updating, mut batch) = (self.assignments.lock(), Batch::new());
+        for assignment in &mut draw.assignments {
+            match self.assignments.get(&assignment.terms.id)?.filter(|it| it.state != AssignmentState::Declined) {
+                Some(known) => *assignment = known,
+                None if is_dry_run => {}
+                None => {
+                    self.tell(&mut batch, assignment, &ReviewMessage::Assigned(Box::new(assignment.terms.clone())))?
+                }
+            }
+        }
+        self.messages.submit(batch)
+    }
+}

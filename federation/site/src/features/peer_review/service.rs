@@ -1,0 +1,232 @@
+//! The operations on an assignment, and the messages about it from the other site.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use tessera_clinical::Grade;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{Finding, Message, REVIEW_TEXT_CHARS_MAX, Rectified, ReviewMessage, Topic};
+use tessera_policy::Role;
+use tessera_storage::engine::Batch;
+
+use super::{Assignment, AssignmentState, Assignments, PeerReviewError};
+use crate::catalogue::{Catalogue, StudyGuard};
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::disclosure::{Fetched, Retrieval};
+use crate::features::messages::{MessageHandler, Messages};
+use crate::features::registration::Registrations;
+use crate::features::sensitivity::Classifier;
+use crate::ledger::{AccessChanges, Ledger};
+use crate::ports::{OnProgress, Runtime};
+use crate::{Caller, DAY_MS, InputError, Result, SiteConfig};
+
+const RECTIFICATION_DAYS_MAX: u32 = 365;
+/// Assignments that a site takes from one holder in a year.
+const FROM_HOLDER_MAX: usize = 5_000;
+
+pub struct PeerReview {
+    pub assignments: Arc<Assignments>,
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) messages: Arc<Messages>,
+    pub(crate) retrieval: Arc<Retrieval>,
+    pub(crate) registrations: Arc<Registrations>,
+    pub(crate) classifier: Arc<Classifier>,
+    pub(crate) accounts: Arc<Accounts>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+/// A signed-in reviewer sees the site's own studies' assignments, and of the others only their own.
+fn may_see(caller: &Caller, it: &Assignment) -> bool {
+    caller.may_see(it.parties().0.as_str())
+        && !(it.is_incoming && caller.is_confined && !it.is_for(&caller.site, &caller.user))
+}
+
+impl PeerReview {
+    /// Open work first, and then the newest. It may block.
+    pub fn list(&self, caller: &Caller) -> Result<Vec<Assignment>> {
+        let mut all = self.assignments.all()?;
+        all.retain(|it| may_see(caller, it));
+        let is_open =
+            |it: &Assignment| self.assignments.state(it) == AssignmentState::Open || it.awaits_rectification();
+        all.sort_by_cached_key(|it| (!is_open(it), Reverse(it.terms.assigned), it.terms.id));
+        Ok(all)
+    }
+
+    fn find(&self, caller: &Caller, id: &str, is_incoming: bool) -> Result<Assignment> {
+        let found = id.trim().parse().ok().map(|id| self.assignments.get(&id)).transpose()?.flatten();
+        let is_callers =
+            |it: &Assignment| !is_incoming || (caller.is_confined && it.is_for(&caller.site, &caller.user));
+        Ok(found
+            .filter(|it| it.is_incoming == is_incoming && may_see(caller, it) && is_callers(it))
+            .ok_or(PeerReviewError::NotFound)?)
+    }
+
+    fn require_open(&self, assignment: &Assignment) -> Result<()> {
+        if self.assignments.state(assignment) == AssignmentState::Open {
+            Ok(())
+        } else {
+            Err(PeerReviewError::Closed.into())
+        }
+    }
+
+    /// One of the open assignments to the caller.
+    pub fn to_review(&self, caller: &Caller, id: &str) -> Result<Assignment> {
+        let assignment = self.find(caller, id, true)?;
+        self.require_open(&assignment).map(|()| assignment)
+    }
+
+    /// Fetches the assignment's study, whose lock the caller holds.
+    pub async fn fetch(&self, caller: &Caller, id: &str, progress: OnProgress, lock: &StudyGuard) -> Result<Fetched> {
+        self.retrieval.fetch_for_review(caller, &self.to_review(caller, id)?.terms, progress, lock).await
+    }
+
+    pub async fn submit_finding(
+        &self,
+        caller: &Caller,
+        id: &str,
+        grade: Grade,
+        problem: &str,
+        days: u32,
+    ) -> Result<Assignment> {
+        let (problem, at) = (problem.trim().to_owned(), self.clock.now());
+        let is_described =
+            problem.chars().count() <= REVIEW_TEXT_CHARS_MAX && (grade < Grade::C || !problem.is_empty());
+        if !is_described || !(1..=RECTIFICATION_DAYS_MAX).contains(&days) {
+            return Err(PeerReviewError::InvalidFinding.into());
+        }
+        let due = (!problem.is_empty()).then(|| at.plus_ms(u64::from(days) * DAY_MS));
+        let finding = Finding { grade: grade as u8, problem, at, due };
+        self.change(caller, (id, true), "reviewed", |it| {
+            self.require_open(it)?;
+            (it.state, it.finding) = (AssignmentState::Reviewed, Some(finding.clone()));
+            Ok(ReviewMessage::Found(it.terms.id, finding))
+        })
+        .await
+    }
+
+    /// The reviewer's access ends at once.
+    pub async fn cancel(&self, caller: &Caller, id: &str) -> Result<Assignment> {
+        self.change(caller, (id, false), "cancelled", |it| {
+            self.require_open(it)?;
+            it.state = AssignmentState::Cancelled;
+            Ok(ReviewMessage::Cancelled(it.terms.id))
+        })
+        .await
+    }
+
+    pub async fn rectify(&self, caller: &Caller, id: &str, action: &str) -> Result<Assignment> {
+        let (action, by) = (action.trim().to_owned(), caller.user.trim().to_owned());
+        if by.is_empty() {
+            return Err(InputError::UserRequired.into());
+        }
+        if !(1..=REVIEW_TEXT_CHARS_MAX).contains(&action.chars().count()) {
+            return Err(PeerReviewError::InvalidAction.into());
+        }
+        let rectified = Rectified { action, by: by.chars().take(64).collect(), at: self.clock.now() };
+        self.change(caller, (id, false), "rectified", |it| {
+            if !it.awaits_rectification() {
+                return Err(PeerReviewError::NothingToRectify.into());
+            }
+            it.rectified = Some(rectified.clone());
+            Ok(ReviewMessage::Rectified(it.terms.id, rectified))
+        })
+        .await
+    }
+
+    async fn change(
+        &self,
+        caller: &Caller,
+        (id, is_incoming): (&str, bool),
+        verb: &str,
+        edit: impl FnOnce(&mut Assignment) -> Result<ReviewMessage>,
+    ) -> Result<Assignment> {
+        let (assignment, ticket) = {
+            let (_updating, mut batch) = (self.assignments.lock(), Batch::new());
+            let mut assignment = self.find(caller, id, is_incoming)?;
+            let message = edit(&mut assignment)?;
+            self.tell(&mut batch, &assignment, &message)?;
+            (assignment, self.messages.submit(batch)?)
+        };
+        self.changes.local_change();
+        let (terms, recorder) = (&assignment.terms, Caller { site: assignment.parties().0.clone(), ..caller.clone() });
+        let detail = format!("{verb} assignment {} of {} at {}", terms.id, terms.study.study_uid, terms.study.site);
+        self.audit.record_change(&recorder, Action::PeerReview, Concerning::Nobody, detail).await;
+        self.assignments.store.durable(ticket).await.map(|()| assignment)
+    }
+
+    /// Adds an assignment and a message about it to the batch.
+    pub(super) fn tell(&self, batch: &mut Batch, assignment: &Assignment, message: &ReviewMessage) -> Result<()> {
+        let (own, other) = assignment.parties();
+        self.assignments.put(batch, assignment);
+        self.messages.put(
+            batch,
+            (own.clone(), other.clone(), Topic::PEER_REVIEW),
+            *assignment.terms.id.as_bytes(),
+            message,
+        )
+    }
+
+    /// Returns whether the holder may assign this. Without such a reviewer here, the assignment is declined.
+    fn take(&self, mut new: Assignment, batch: &mut Batch) -> Result<bool> {
+        let since = self.clock.now().0.saturating_sub(365 * DAY_MS);
+        let is_recent =
+            |it: &&Assignment| it.is_incoming && it.parties().1 == new.parties().1 && it.terms.assigned.0 >= since;
+        if new.terms.assigned.0 < since || self.assignments.all()?.iter().filter(is_recent).count() >= FROM_HOLDER_MAX {
+            return Ok(false);
+        }
+        let account = self.accounts.enabled(new.terms.reviewer.as_str())?;
+        if account.is_some_and(|it| it.site == new.terms.reviewer_site && it.roles.contains(&Role::QualityReviewer)) {
+            self.assignments.put(batch, &new);
+        } else {
+            new.state = AssignmentState::Declined;
+            self.tell(batch, &new, &ReviewMessage::Declined(new.terms.id))?;
+        }
+        Ok(true)
+    }
+}
+
+impl MessageHandler for PeerReview {
+    fn receive(&self, message: &Message, mut batch: Batch) -> Result<bool> {
+        let Ok(body) = ReviewMessage::from_bytes(&message.body) else { return Ok(false) };
+        let (_updating, parties) = (self.assignments.lock(), (&message.to, &message.from));
+        let known = self.assignments.get(&body.assignment())?;
+        if known.as_ref().is_some_and(|known| known.parties() != parties) {
+            return Ok(false);
+        }
+        match (body, known) {
+            (ReviewMessage::Assigned(terms), known) => {
+                let new = Assignment::new(*terms, true);
+                let is_new = known.is_none_or(|it| it.is_incoming && it.state == AssignmentState::Declined);
+                if new.parties() != parties || (is_new && !self.take(new, &mut batch)?) {
+                    return Ok(false);
+                }
+            }
+            (_, None) => return Ok(false),
+            (body, Some(mut it)) => {
+                match (body, it.is_incoming, it.state) {
+                    (ReviewMessage::Cancelled(_), true, AssignmentState::Open) => it.state = AssignmentState::Cancelled,
+                    (ReviewMessage::Declined(_), false, AssignmentState::Open) => it.state = AssignmentState::Declined,
+                    // A finding that crossed a cancellation counts, so that the holder cannot suppress it.
+                    (ReviewMessage::Found(_, finding), false, _) if it.finding.is_none() => {
+                        (it.state, it.finding) = (AssignmentState::Reviewed, Some(finding));
+                    }
+                    (ReviewMessage::Rectified(_, done), true, _) if it.awaits_rectification() => {
+                        it.rectified = Some(done)
+                    }
+                    _ => {}
+                }
+                self.assignments.put(&mut batch, &it);
+            }
+        }
+        self.messages.submit(batch)?;
+        self.changes.local_change();
+        Ok(true)
+    }
+}

@@ -1,0 +1,272 @@
+//! Alerts a site when a study that it accepted is revised, reassessed, withdrawn or unlinked from its patient.
+//!
+//! The accepted records are watched in the replica, so the holder need not be reachable. All are checked at startup,
+//! and when a link or crosswalk row is removed; otherwise those which new entries name.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use futures::future;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::wire::v1::{CommandBody, Leaf};
+use tessera_consensus::{LedgerIndex, LedgerSize};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{self, AmendmentPublic, ErasurePublic, StudyPublic, Tag};
+use tessera_federation::wire::v2::{self, AssessmentPublic};
+use tessera_federation::{RecognitionId, history, machine};
+use tessera_storage::engine::Batch;
+
+use super::decisions::about;
+use super::{Alert, AlertKind, PriorStudy, Prompt, PromptBook, StudyChanges};
+use crate::clock::Clock;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::ledger::Ledger;
+use crate::patient_keys::{Caching, PatientKeys};
+use crate::ports::Runtime;
+use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
+use crate::store::{Prefix, Store};
+use crate::{Caller, InputError, Result, lock};
+
+const LISTED_MAX: usize = 1_000;
+/// Alerts that one prompt keeps; the oldest makes room.
+const OF_PROMPT_MAX: usize = 32;
+
+/// The acceptances that rest on a study record, or on a revision before it.
+#[derive(Serialize, Deserialize)]
+struct Watch {
+    tag: Tag,
+    /// Of a later revision it is known only once the patient's records have been read again.
+    salt: Option<[u8; 16]>,
+    prompts: Vec<RecognitionId>,
+}
+
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// The entries that were read; `None` if all records must be checked.
+    read: Option<LedgerSize>,
+    /// The removals of crosswalk rows that were taken into account.
+    row_removals: u64,
+    /// The records to check, by their tags' keys.
+    due: BTreeMap<Vec<u8>, Tag>,
+}
+
+pub struct Alerts {
+    pub(crate) book: Arc<PromptBook>,
+    pub(crate) changes: Arc<StudyChanges>,
+    pub(crate) keys: Arc<PatientKeys>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) progress: Mutex<Progress>,
+    pub(crate) added: Trigger,
+}
+
+/// The study record that an entry changes.
+fn record_named(body: &CommandBody) -> Option<Tag> {
+    match body.kind {
+        v1::STUDY => StudyPublic::from_bytes(&body.public).ok()?.supersedes,
+        v1::AMENDMENT => AmendmentPublic::from_bytes(&body.public).ok().map(|it| it.of),
+        v1::ERASURE => ErasurePublic::from_bytes(&body.public).ok().map(|it| it.tag),
+        v2::ASSESSMENT => AssessmentPublic::from_bytes(&body.public).ok().map(|it| it.of),
+        _ => None,
+    }
+}
+
+impl Alerts {
+    pub fn open_count(&self) -> Result<usize> {
+        Ok(self.store.all::<RecognitionId>(Prefix::OpenAlerts, LISTED_MAX)?.len())
+    }
+
+    /// The prompts with an unacknowledged alert, the newest alert first.
+    pub async fn open(&self, caller: &Caller) -> Result<Vec<Prompt>> {
+        let ids = self.store.all::<RecognitionId>(Prefix::OpenAlerts, LISTED_MAX)?;
+        let mut prompts = ids.iter().filter_map(|id| self.book.get(id).transpose()).collect::<Result<Vec<_>>>()?;
+        prompts.retain(|prompt| caller.may_see(prompt.site.as_str()));
+        prompts.sort_by_key(|prompt| std::cmp::Reverse(prompt.alerts.last().map(|alert| alert.at)));
+        if !prompts.is_empty() {
+            self.audit.record_access(caller, Action::AlertList, Concerning::Nobody, String::new()).await?;
+        }
+        Ok(prompts)
+    }
+
+    pub async fn acknowledge(&self, caller: &Caller, id: &str) -> Result<Prompt> {
+        if caller.user.trim().is_empty() {
+            return Err(InputError::UserRequired.into());
+        }
+        let (prompt, ticket) = {
+            let _updating = self.book.lock();
+            let mut prompt = self.book.find(caller, id)?;
+            prompt.alerts.iter_mut().for_each(|alert| _ = alert.acknowledged_by.get_or_insert(caller.user.clone()));
+            let ticket = self.book.submit(&prompt, &[], Batch::new())?;
+            (prompt, ticket)
+        };
+        self.audit.record_change(caller, Action::AlertAcknowledged, about(&prompt), prompt.id.to_string()).await;
+        self.store.durable(ticket).await.map(|()| prompt)
+    }
+
+    fn get(&self, tag: &Tag) -> Result<Option<Watch>> {
+        self.store.get(Prefix::AcceptedRecords, &tag.to_key())
+    }
+
+    /// Hold the book's lock until the batch is submitted.
+    pub(super) fn watch(&self, batch: &mut Batch, study: &PriorStudy, prompt: RecognitionId) -> Result<()> {
+        self.add(batch, Watch { tag: study.tag, salt: Some(study.salt), prompts: vec![prompt] })
+    }
+
+    fn add(&self, batch: &mut Batch, mut watch: Watch) -> Result<()> {
+        if let Some(known) = self.get(&watch.tag)? {
+            watch.prompts.extend(known.prompts);
+            watch.salt = watch.salt.or(known.salt);
+        }
+        self.store.put(batch, Prefix::AcceptedRecords, &watch.tag.to_key(), &watch);
+        self.make_due(watch.tag);
+        self.added.fire();
+        Ok(())
+    }
+
+    fn make_due(&self, tag: Tag) {
+        lock(&self.progress).due.insert(tag.to_key().to_vec(), tag);
+    }
+
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        self.ledger.caught_up().await;
+        loop {
+            let grew = future::select(self.ledger.on_growth(), self.changes.input.identities.on_row_removal());
+            let pause = match self.round().await {
+                Ok(true) => None,
+                Ok(false) => {
+                    self.added.fired().await;
+                    continue;
+                }
+                Err(error) if error.is_disk_failure() => return Err(error),
+                Err(error) => {
+                    tracing::debug!(%error, "failed to check an accepted study; will retry");
+                    Some(RETRY_PAUSE_MAX)
+                }
+            };
+            self.runtime.sleep(pause.unwrap_or(ROUND_PAUSE)).await;
+            if pause.is_none() {
+                future::select(grew, Box::pin(self.added.fired())).await;
+            }
+        }
+    }
+
+    /// Returns whether any record is watched.
+    pub(crate) async fn round(self: &Arc<Self>) -> Result<bool> {
+        let this = self.clone();
+        let (is_watching, unsalted) = self.runtime.offload(move || this.check_due()).await?;
+        for (at, watch) in unsalted.iter().enumerate() {
+            self.read_salt(watch).await.inspect_err(|_| unsalted[at..].iter().for_each(|it| self.make_due(it.tag)))?;
+        }
+        Ok(is_watching)
+    }
+
+    fn check_due(&self) -> Result<(bool, Vec<Watch>)> {
+        let is_watching = {
+            let _updating = self.book.lock();
+            !self.store.all::<Watch>(Prefix::AcceptedRecords, 1)?.is_empty()
+        };
+        if !is_watching {
+            *lock(&self.progress) = Progress::default();
+            return Ok((false, Vec::new()));
+        }
+        let (mut unsalted, restart) = (Vec::new(), |_: &_| lock(&self.progress).read = None);
+        self.read_entries().inspect_err(restart)?;
+        while let Some((_, tag)) = { lock(&self.progress).due.pop_first() } {
+            unsalted.extend(self.check(&tag).inspect_err(restart)?);
+        }
+        Ok((true, unsalted))
+    }
+
+    fn read_entries(&self) -> Result<()> {
+        let replica = self.ledger.replica();
+        let (until, read) = (replica.certified_size().min(replica.size()), lock(&self.progress).read);
+        let (mut from, mut needs_all) = (read.unwrap_or(until), read.is_none_or(|read| read < replica.kept().entries));
+        let removals = self.changes.input.identities.row_removals();
+        needs_all |= std::mem::replace(&mut lock(&self.progress).row_removals, removals) != removals;
+        while from < until && !needs_all {
+            let leaves = replica.leaves_here(from, until)?;
+            for body in leaves.iter().map(|(_, leaf)| &leaf.command.body) {
+                needs_all |= body.kind == v1::UNLINK;
+                record_named(body).into_iter().for_each(|tag| self.make_due(tag));
+            }
+            from = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
+        }
+        if needs_all {
+            let visit = |_, watch: Watch| self.make_due(watch.tag);
+            self.store.vault().for_each(&**self.store.engine(), Prefix::AcceptedRecords, visit)?;
+        }
+        lock(&self.progress).read = Some(until);
+        Ok(())
+    }
+
+    /// Raises a record's alerts, and follows it to its next revision. Returns its watch if that lacks the salt.
+    fn check(&self, tag: &Tag) -> Result<Option<Watch>> {
+        let (_updating, mut batch) = (self.book.lock(), Batch::new());
+        let Some(watch) = self.get(tag)? else { return Ok(None) };
+        let Some(record) = machine::tag(self.ledger.state(), tag)? else { return Ok(None) };
+        let end = record.withdrawn.or(record.ended);
+        if end.is_some_and(|index| !self.ledger.is_certified(index)) {
+            return Ok(None);
+        }
+        for mut prompt in
+            watch.prompts.iter().filter_map(|id| self.book.get(id).transpose()).collect::<Result<Vec<_>>>()?
+        {
+            if self.raise(&mut prompt, &watch)? {
+                self.book.put(&mut batch, &prompt);
+            }
+        }
+        if end.is_some() {
+            self.store.delete(&mut batch, Prefix::AcceptedRecords, &tag.to_key());
+        }
+        if let Some(next) =
+            record.ended.filter(|_| record.withdrawn.is_none()).map(|index| self.tag_at(index)).transpose()?.flatten()
+        {
+            self.add(&mut batch, Watch { tag: next, salt: None, prompts: watch.prompts.clone() })?;
+        }
+        if batch.operations().next().is_some() {
+            self.store.submit(batch)?;
+        }
+        Ok((end.is_none() && watch.salt.is_none()).then_some(watch))
+    }
+
+    /// Adds the alerts that the prompt lacks, and returns whether there were any.
+    fn raise(&self, prompt: &mut Prompt, watch: &Watch) -> Result<bool> {
+        let Some(decision) = &prompt.decision else { return Ok(false) };
+        let mut changes = self.changes.of(prompt, &decision.study, (&watch.tag, watch.salt.as_ref()))?;
+        // Each revision is seen once, and every other change for as long as it lasts.
+        changes.retain(|(kind, assessed)| {
+            let mut same = prompt.alerts.iter().filter(|it| (it.kind, &it.assessed) == (*kind, assessed));
+            !same.any(|it| it.acknowledged_by.is_none() || *kind != AlertKind::Revised)
+        });
+        let has_any = !changes.is_empty();
+        for (kind, assessed) in changes {
+            tracing::warn!(prompt = %prompt.id, ?kind, "a study that this hospital accepted has changed");
+            prompt.alerts.push(Alert { kind, at: self.clock.now(), acknowledged_by: None, assessed });
+        }
+        prompt.alerts.drain(..prompt.alerts.len().saturating_sub(OF_PROMPT_MAX));
+        Ok(has_any)
+    }
+
+    fn tag_at(&self, index: LedgerIndex) -> Result<Option<Tag>> {
+        let Some(entry) = self.ledger.replica().kept_entry(index)? else { return Ok(None) };
+        Ok(Some(StudyPublic::from_bytes(&Leaf::from_bytes(&entry.leaf)?.command.body.public)?.tag))
+    }
+
+    /// Finds a later revision's salt among the patient's records, so that its assessments can be read.
+    async fn read_salt(&self, watch: &Watch) -> Result<()> {
+        let prompt = watch.prompts.first().map(|id| self.book.get(id)).transpose()?.flatten();
+        for identifier in prompt.iter().flat_map(|prompt| &prompt.identifiers) {
+            let keys = self.keys.for_reading(identifier, Caching::Store).await?;
+            let studies = history::look_up(self.ledger.replica(), &keys)?.studies;
+            if let Some(found) = studies.iter().find(|found| found.place.tag == watch.tag) {
+                let (_updating, mut batch) = (self.book.lock(), Batch::new());
+                self.add(&mut batch, Watch { tag: watch.tag, salt: Some(found.details.salt), prompts: Vec::new() })?;
+                return self.store.submit(batch).map(drop);
+            }
+        }
+        Ok(())
+    }
+}

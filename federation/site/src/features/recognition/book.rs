@@ -1,0 +1,183 @@
+//! Stores prompts, and reports their steps to the hospital's counts and to the ledger.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use tessera_consensus::{Lane, SiteId, UnixMillis};
+use tessera_federation::RecognitionId;
+use tessera_federation::blind::StudyKey;
+use tessera_federation::history::FoundStudy;
+use tessera_federation::machine::recognition;
+use tessera_federation::outbox::Draft;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{self, DecisionDetails, DecisionStatistics, PromptStep, StepPublic, StepStatistics};
+use tessera_policy::{Identifier, Uid};
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::{Prompt, RecognitionError};
+use crate::features::assessment::{Published, two_part_body};
+use crate::features::indicators::{LocalCounts, PromptGroup};
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::{Prefix, Store};
+use crate::submission::{CommandContext, Commands};
+use crate::{Caller, Result, lock};
+
+/// The prompts that are listed under one identifier. Decisions on open studies remain in the ledger beyond that.
+const OF_PATIENT_MAX: usize = 256;
+
+pub(super) type Step = (PromptStep, Option<DecisionStatistics>);
+
+/// A decision in a patient's history.
+#[derive(Clone)]
+pub struct RecordedDecision {
+    pub id: RecognitionId,
+    pub site: SiteId,
+    pub at: UnixMillis,
+    pub item: String,
+    /// `None` for an acceptance.
+    pub reason: Option<String>,
+    pub holder: SiteId,
+    pub study: Uid,
+    pub is_certified: bool,
+    /// At the deciding site.
+    pub prompt: Option<Box<Prompt>>,
+}
+
+impl std::fmt::Debug for RecordedDecision {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "RecordedDecision({} at {}, …)", self.id, self.site)
+    }
+}
+
+pub struct PromptBook {
+    pub(crate) published: Arc<Published>,
+    pub(crate) counts: Arc<LocalCounts>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) updating: Mutex<()>,
+}
+
+impl PromptBook {
+    /// Held from reading a prompt until its change is submitted.
+    pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
+        lock(&self.updating)
+    }
+
+    pub(super) fn get(&self, id: &RecognitionId) -> Result<Option<Prompt>> {
+        self.store.get(Prefix::Prompts, id.as_bytes())
+    }
+
+    /// A prompt of the caller's site. The ID may have the hyphens of a UUID.
+    pub(super) fn find(&self, caller: &Caller, id: &str) -> Result<Prompt> {
+        let found =
+            id.trim().replace('-', "").to_lowercase().parse().ok().map(|id| self.get(&id)).transpose()?.flatten();
+        Ok(found.filter(|it| caller.may_see(it.site.as_str())).ok_or(RecognitionError::PromptNotFound)?)
+    }
+
+    fn ids_under(&self, identifier: &Identifier) -> Result<Vec<RecognitionId>> {
+        Ok(self.store.get(Prefix::PatientPrompts, &identifier.canonical_bytes())?.unwrap_or_default())
+    }
+
+    /// Newest first.
+    pub(super) fn of_patient(&self, identifiers: &[Identifier]) -> Result<Vec<Prompt>> {
+        let ids = identifiers.iter().map(|identifier| self.ids_under(identifier)).collect::<Result<Vec<_>>>()?;
+        let prompts = BTreeSet::from_iter(ids.concat()).into_iter().filter_map(|id| self.get(&id).transpose());
+        let mut prompts = prompts.collect::<Result<Vec<_>>>()?;
+        prompts.sort_by_key(|prompt| Reverse(prompt.at));
+        Ok(prompts)
+    }
+
+    pub(super) fn put(&self, batch: &mut Batch, prompt: &Prompt) {
+        self.store.put(batch, Prefix::Prompts, prompt.id.as_bytes(), prompt);
+        match prompt.has_open_alert() {
+            true => self.store.put(batch, Prefix::OpenAlerts, prompt.id.as_bytes(), &prompt.id),
+            false => self.store.delete(batch, Prefix::OpenAlerts, prompt.id.as_bytes()),
+        }
+    }
+
+    /// Stores a prompt that has taken these steps.
+    pub(super) fn submit(&self, prompt: &Prompt, steps: &[Step], mut batch: Batch) -> Result<Ticket> {
+        self.put(&mut batch, prompt);
+        if steps.is_empty() {
+            return self.store.submit(batch);
+        }
+        for identifier in prompt.identifiers.iter().filter(|_| steps[0].0 == PromptStep::Prompted) {
+            let ids: Vec<_> = [prompt.id].into_iter().chain(self.ids_under(identifier)?).take(OF_PATIENT_MAX).collect();
+            self.store.put(&mut batch, Prefix::PatientPrompts, &identifier.canonical_bytes(), &ids);
+        }
+        let group =
+            PromptGroup { month: prompt.month, site: prompt.site.clone(), modality: prompt.item.modality.clone() };
+        self.counts.add_steps(&mut batch, &group, steps)?;
+        self.commands.enqueue(steps.iter().map(|step| self.draft(prompt, step)).collect::<Result<_>>()?, batch)
+    }
+
+    fn draft(&self, prompt: &Prompt, (step, decision): &Step) -> Result<Draft> {
+        let (version, kind, mut rng) = (v2::VERSION, v2::RECOGNITION_STEP, self.runtime.rng());
+        let public = StepPublic { version, prompt: prompt.id, site: prompt.site.clone(), step: *step }.to_bytes();
+        let for_readers = prompt.decision.as_ref().filter(|_| decision.is_some()).map(|it| {
+            let details =
+                DecisionDetails { version, at: it.at, item: prompt.item.code.clone(), reason: it.reason.clone() };
+            StudyKey::new(&it.study.salt).seal(kind, &public, &details, &mut rng)
+        });
+        let (month, modality) = (prompt.month, prompt.item.modality.clone());
+        let statistics = StepStatistics { version, month, modality, decision: decision.clone() };
+        let sealed = two_part_body(&self.ledger, (kind, &public), for_readers, &statistics, &mut rng)?;
+        Ok(CommandContext::None.draft(Lane::Bulk, kind, public, Some(sealed)))
+    }
+
+    pub fn decision_of(&self, prompt: &Prompt) -> Result<Option<RecordedDecision>> {
+        let Some(decision) = &prompt.decision else { return Ok(None) };
+        let (id, site, step) = (prompt.id, prompt.site.clone(), PromptStep::Decided([0; 16]));
+        let entry =
+            recognition::step(self.ledger.state(), &StepPublic { version: v2::VERSION, prompt: id, site, step })?;
+        Ok(Some(RecordedDecision {
+            id,
+            site: prompt.site.clone(),
+            at: decision.at,
+            item: prompt.item.code.clone(),
+            reason: decision.reason.clone(),
+            holder: decision.study.site.clone(),
+            study: decision.study.uid.clone(),
+            is_certified: entry.is_some_and(|index| self.ledger.is_certified(index)),
+            prompt: Some(Box::new(prompt.clone())),
+        }))
+    }
+
+    /// This site's decisions for a patient, and all sites' decisions on the patient's studies, newest first.
+    pub(crate) fn decisions(
+        &self,
+        caller: &Caller,
+        patient: &[Identifier],
+        studies: &[FoundStudy],
+    ) -> Result<Vec<RecordedDecision>> {
+        let own = self.of_patient(patient)?.into_iter().filter(|prompt| caller.may_see(prompt.site.as_str()));
+        let mut all = own.filter_map(|prompt| self.decision_of(&prompt).transpose()).collect::<Result<Vec<_>>>()?;
+        for (details, shown) in studies.iter().filter_map(|it| Some((&it.details, it.details.shown.as_ref()?))) {
+            for (index, StepPublic { prompt: id, site, .. }, DecisionDetails { at, item, reason, .. }) in
+                self.published.decisions(&details.salt)?
+            {
+                if !all.iter().any(|known| (known.id, &known.site) == (id, &site)) {
+                    let (holder, study, is_certified) =
+                        (details.site.clone(), shown.study_uid.clone(), self.ledger.is_certified(index));
+                    all.push(RecordedDecision {
+                        id,
+                        site,
+                        at,
+                        item,
+                        reason,
+                        holder,
+                        study,
+                        is_certified,
+                        prompt: None,
+                    });
+                }
+            }
+        }
+        all.sort_by_key(|decision| Reverse(decision.at));
+        Ok(all)
+    }
+}

@@ -1,0 +1,303 @@
+//! Checks an order against a patient's studies at all sites. It says what it could not find out, and forbids nothing.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strum::IntoStaticStr;
+use tessera_clinical::Day;
+use tessera_clinical::catalogue::Item;
+use tessera_clinical::mapping::Mapping;
+use tessera_clinical::recognition::{Obstacle, Prior, Scheme};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::RecognitionId;
+use tessera_federation::history::{Cause, FoundStudy};
+use tessera_federation::wire::v2::PromptStep;
+use tessera_policy::{Identifier, VisibilityClass};
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::{AlertKind, OrderedItem, PriorStudy, Prompt, PromptBook, RecognitionError};
+use crate::clock::Clock;
+use crate::features::assessment::{Mappings, Standards};
+use crate::features::history::{Gap, Occasion, Person, Persons};
+use crate::features::identity::PatientInput;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError};
+
+pub(super) const ORDER_CHARS_MAX: usize = 256;
+/// How long a check waits for the patient's keys and for pruned entries.
+const LOOKUP_WAIT: Duration = Duration::from_secs(5);
+/// An order entry system asks at every keystroke and again at signing. Within this time that is one prompt.
+pub(super) const SAME_PROMPT_MS: u64 = DAY_MS;
+const CANDIDATES_MAX: usize = 50;
+const LINKS_MAX: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum CheckState {
+    Recognisable,
+    None,
+    Unknown,
+    UnknownItem,
+}
+
+/// Something that a check could not find out.
+#[derive(Clone, Debug)]
+pub enum CheckGap {
+    History(Gap),
+    /// The lookup failed, or a governed document cannot be loaded.
+    Failed(SiteError),
+    TimedOut,
+    /// The replica is older than the federation allows for decisions, or its age is unknown.
+    Stale,
+    /// This site has a study that it does not describe.
+    Restricted(SiteId),
+    /// The patient has only this hospital's own ID, under which no other site registers studies.
+    Unlinked,
+    /// Without protocol 2, no site publishes assessments.
+    NotActive,
+    /// The prompt could not be stored, so no decision can be recorded.
+    PromptNotStored(SiteError),
+}
+
+pub struct Candidate {
+    pub study: PriorStudy,
+    /// Empty if it is recognisable.
+    pub obstacles: Vec<Obstacle>,
+}
+
+pub struct OrderCheck {
+    pub patient: Identifier,
+    pub item: Option<OrderedItem>,
+    /// Catalogue codes, if the order is no single item.
+    pub suggestions: Vec<String>,
+    pub candidates: Vec<Candidate>,
+    pub gaps: Vec<CheckGap>,
+    pub as_of: Option<UnixMillis>,
+    pub prompt: Option<Prompt>,
+}
+
+impl OrderCheck {
+    pub fn state(&self) -> CheckState {
+        let any = |is_so: fn(&[Obstacle]) -> bool| self.candidates.iter().any(|it| is_so(&it.obstacles));
+        if any(<[_]>::is_empty) {
+            CheckState::Recognisable
+        } else if !self.gaps.is_empty() || any(|obstacles| obstacles.iter().all(|it| it.is_uncertainty())) {
+            CheckState::Unknown
+        } else if self.item.is_none() {
+            CheckState::UnknownItem
+        } else {
+            CheckState::None
+        }
+    }
+}
+
+pub struct OrderChecks {
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) standards: Arc<Standards>,
+    pub(crate) mappings: Arc<Mappings>,
+    pub(crate) book: Arc<PromptBook>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) persons: Arc<Persons>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+impl OrderChecks {
+    /// Whether an order's text is exactly one item for the caller's site.
+    pub fn resolves(&self, caller: &Caller, order: &str) -> bool {
+        let map = || self.mappings.map_order(&self.standards.catalogue()?.value, &caller.site, order.trim());
+        order.chars().count() <= ORDER_CHARS_MAX && matches!(map(), Ok(Mapping::Items(items)) if items.len() == 1)
+    }
+
+    /// Only a fault in the request, or a refusal of the lookup, is an error.
+    pub async fn check(self: &Arc<Self>, caller: &Caller, patient: &str, order: &str) -> Result<OrderCheck> {
+        let (site, order) = (self.config.site_of(caller)?, order.trim());
+        if !(1..=ORDER_CHARS_MAX).contains(&order.chars().count()) {
+            return Err(RecognitionError::InvalidItem.into());
+        }
+        let (patient, as_of) = (self.input.parse(patient)?, self.ledger.certified_at());
+        let (suggestions, candidates, gaps) = (Vec::new(), Vec::new(), Vec::new());
+        let mut check = OrderCheck { patient, item: None, suggestions, candidates, gaps, as_of, prompt: None };
+        match self.item(site, order, &mut check) {
+            Ok(Some(item)) => self.find_candidates(caller, item, &mut check).await?,
+            Ok(None) => {}
+            Err(error) => check.gaps.push(CheckGap::Failed(error)),
+        }
+        Ok(check)
+    }
+
+    fn item(&self, site: &SiteId, order: &str, check: &mut OrderCheck) -> Result<Option<Item>> {
+        let catalogue = self.standards.catalogue()?;
+        check.suggestions = match self.mappings.map_order(&catalogue.value, site, order)? {
+            Mapping::Items(codes) if codes.len() == 1 => return Ok(catalogue.value.item(&codes[0]).cloned()),
+            Mapping::Items(codes) => codes,
+            Mapping::Uncertain { doubt, suggestions } => {
+                self.mappings.list_order(site, order, doubt, suggestions.clone())?;
+                suggestions
+            }
+        };
+        Ok(None)
+    }
+
+    async fn find_candidates(self: &Arc<Self>, caller: &Caller, item: Item, check: &mut OrderCheck) -> Result<()> {
+        let (ordered, patient) = (OrderedItem::from(&item), check.patient.clone());
+        check.item = Some(ordered.clone());
+        let look_up = async {
+            let person = self.persons.look_up(caller, &patient, Occasion::History).await?;
+            self.book.published.restore(&person.found.studies).await?;
+            let this = self.clone();
+            let (site, mapped_to) = (caller.site.clone(), self.input.person_wide(&patient)?);
+            self.runtime
+                .offload(move || this.judge(&site, &item, &person, &mapped_to).map(|candidates| (person, candidates)))
+                .await
+        };
+        let gap = match self.runtime.timeout(LOOKUP_WAIT, look_up).await {
+            Some(Ok((person, candidates))) => {
+                (check.gaps, check.candidates) = (self.gaps(caller, &person)?, candidates);
+                match self.raise(caller, check, ordered, person.identifiers).await {
+                    Ok(prompt) => check.prompt = prompt,
+                    Err(error) => check.gaps.push(CheckGap::PromptNotStored(error)),
+                }
+                return Ok(());
+            }
+            Some(Err(error @ (SiteError::Input(_) | SiteError::Identity(_) | SiteError::Policy(_)))) => {
+                return Err(error);
+            }
+            Some(Err(error)) => CheckGap::Failed(error),
+            None => CheckGap::TimedOut,
+        };
+        check.gaps.push(gap);
+        // The doctor can still decide on what an earlier check found.
+        check.prompt = self.recent_prompt(caller, &self.input.aliases(&patient)?, &ordered)?;
+        Ok(())
+    }
+
+    fn judge(
+        &self,
+        ordering: &SiteId,
+        ordered: &Item,
+        person: &Person,
+        mapped_to: &[Identifier],
+    ) -> Result<Vec<Candidate>> {
+        let (catalogue, accreditation) = (self.standards.catalogue()?, self.standards.accreditation()?);
+        let scheme =
+            Scheme { catalogue: &catalogue.value, accreditation: &accreditation.value, today: self.standards.today()? };
+        let mut candidates = Vec::new();
+        for FoundStudy { place, details, .. } in person.found.current() {
+            let Some(shown) = &details.shown else { continue };
+            let assessed = self.book.published.assessment(&place.tag, &details.salt)?;
+            let date = shown.study_date.and_then(|date| Day::parse(&date.to_string()));
+            let modalities: Vec<String> = shown.modalities.iter().map(|it| it.as_str().to_owned()).collect();
+            let (site, region) = (details.site.as_str(), shown.body_region.as_str());
+            let (is_own, is_on_node) = (details.site == *ordering, self.config.is_own(&details.site));
+            let prior =
+                Prior { site, is_own, is_on_node, date, modalities: &modalities, region, assessed: assessed.as_ref() };
+            let Some(judged) = scheme.judge(ordered, &prior) else { continue };
+            let linking = person.sites_linking(&details.site, details.record);
+            let links =
+                person.found.links.iter().filter(|link| link.ended.is_none() && linking.contains(&link.details.site));
+            let study = PriorStudy {
+                links: links.map(|link| link.place.tag).take(LINKS_MAX).collect(),
+                mapped_to: if linking.is_empty() { Vec::new() } else { mapped_to.to_vec() },
+                site: details.site.clone(),
+                record: details.record,
+                revision: details.revision,
+                uid: shown.study_uid.clone(),
+                date,
+                modalities,
+                assessed,
+                valid_until: judged.valid_until,
+                tag: place.tag,
+                salt: details.salt,
+            };
+            candidates.push(Candidate { study, obstacles: judged.obstacles });
+        }
+        candidates.sort_by_key(|it| (!it.obstacles.is_empty(), Reverse(it.study.date)));
+        candidates.truncate(CANDIDATES_MAX);
+        Ok(candidates)
+    }
+
+    fn gaps(&self, caller: &Caller, person: &Person) -> Result<Vec<CheckGap>> {
+        // An erasure may have hidden a study, and what was erased cannot be recognised anyway.
+        let is_told = |gap: &&Gap| !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased);
+        let mut gaps: Vec<_> = person.gaps.iter().filter(is_told).cloned().map(CheckGap::History).collect();
+        let restricted = person.found.current().into_iter().map(|found| &found.details);
+        let restricted =
+            restricted.filter(|it| it.visibility == VisibilityClass::ExistenceOnly && it.site != caller.site);
+        gaps.extend(
+            std::collections::BTreeSet::from_iter(restricted.map(|it| it.site.clone()))
+                .into_iter()
+                .map(CheckGap::Restricted),
+        );
+        let is_shared = |it: &Identifier| {
+            it.kind().is_person_wide()
+                || self.config.shared_issuers.iter().any(|issuer| issuer.eq_ignore_ascii_case(it.issuer().as_str()))
+        };
+        gaps.extend((!person.identifiers.iter().any(is_shared)).then_some(CheckGap::Unlinked));
+        let is_fresh = self.clock.freshness_ms().is_some_and(|age| age <= self.ledger.domain().freshness_limit_ms);
+        gaps.extend((!is_fresh).then_some(CheckGap::Stale));
+        gaps.extend((!self.ledger.has_protocol_2()?).then_some(CheckGap::NotActive));
+        Ok(gaps)
+    }
+
+    /// The site's prompt for this patient and item within the last day, unless it may have been another person's.
+    fn recent_prompt(&self, caller: &Caller, patient: &[Identifier], item: &OrderedItem) -> Result<Option<Prompt>> {
+        let is_same = |it: &Prompt| it.site == caller.site && it.item.code == item.code;
+        let newest = self.book.of_patient(patient)?.into_iter().find(is_same);
+        Ok(newest.filter(|it| {
+            self.clock.now().since(it.at) < SAME_PROMPT_MS && it.alerts.iter().all(|it| it.kind != AlertKind::Unlinked)
+        }))
+    }
+
+    async fn raise(
+        &self,
+        caller: &Caller,
+        check: &OrderCheck,
+        item: OrderedItem,
+        identifiers: Vec<Identifier>,
+    ) -> Result<Option<Prompt>> {
+        let recognisable = check.candidates.iter().filter(|it| it.obstacles.is_empty()).map(|it| it.study.clone());
+        let (candidates, at) = (recognisable.collect(), self.clock.now());
+        let new = Prompt {
+            id: RecognitionId::from_bytes(self.runtime.random()),
+            site: caller.site.clone(),
+            user: caller.user.clone(),
+            patient: check.patient.clone(),
+            identifiers,
+            item,
+            at,
+            month: self.standards.settings()?.value.day_at(at.0).month(),
+            candidates,
+            is_outdated: false,
+            is_viewed: false,
+            decision: None,
+            alerts: Vec::new(),
+        };
+        let (prompt, ticket) = self.store_prompt(caller, new)?;
+        if let Some(ticket) = ticket {
+            self.book.store.durable(ticket).await?;
+        }
+        Ok(prompt)
+    }
+
+    fn store_prompt(&self, caller: &Caller, new: Prompt) -> Result<(Option<Prompt>, Option<Ticket>)> {
+        let (_updating, has_none) = (self.book.lock(), new.candidates.is_empty());
+        let (prompt, steps) = match self.recent_prompt(caller, &new.identifiers, &new.item)? {
+            Some(doubted) if doubted.is_in_doubt() && !has_none => (new, vec![(PromptStep::Prompted, None)]),
+            Some(decided) if decided.decision.is_some() => return Ok((Some(decided), None)),
+            Some(open) if has_none => (Prompt { is_outdated: true, ..open }, Vec::new()),
+            // An order entry system's feedback names no user, so it counts as that of whoever was prompted last.
+            Some(open) => (
+                Prompt { candidates: new.candidates, user: new.user, patient: new.patient, is_outdated: false, ..open },
+                Vec::new(),
+            ),
+            None if has_none => return Ok((None, None)),
+            None => (new, vec![(PromptStep::Prompted, None)]),
+        };
+        let ticket = self.book.submit(&prompt, &steps, Batch::new())?;
+        Ok(((!has_none).then_some(prompt), Some(ticket)))
+    }
+}

@@ -1,0 +1,212 @@
+//! Records what the doctor makes of a prompt. It needs neither the core nor the holder.
+
+use std::sync::Arc;
+
+use tessera_clinical::recognition::{Prior, Scheme};
+use tessera_federation::blind::StudyKey;
+use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
+use tessera_policy::Purpose;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::check::SAME_PROMPT_MS;
+use super::{Alerts, Decision, PriorStudy, Prompt, PromptBook, RecognitionError};
+use crate::catalogue::copies::{self, CopyRecord};
+use crate::catalogue::{Catalogue, ObjectRecord, evidence};
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::disclosure::WorkingCopies;
+use crate::{Caller, InputError, Result};
+
+pub(super) const NOTE_CHARS_MAX: usize = 500;
+/// The code under which a repeat is counted if an order entry system reports no reason.
+pub const REASON_NOT_STATED: &str = "none";
+/// How long after its prompt a study can be accepted without a new check.
+const ACCEPT_WITHIN_MS: u64 = 2 * SAME_PROMPT_MS;
+
+#[derive(Clone, Debug, Default)]
+pub struct Choice {
+    pub is_acceptance: bool,
+    /// A candidate's UID or record ID. By default, the first whose images are open, or else the first.
+    pub study: Option<String>,
+    pub reason: Option<String>,
+    pub note: String,
+    /// The doctor has already acted in the order entry system, so this only records it and cannot refuse it.
+    pub is_reported: bool,
+}
+
+pub struct Decisions {
+    pub(crate) book: Arc<PromptBook>,
+    pub(crate) alerts: Arc<Alerts>,
+    pub(crate) standards: Arc<Standards>,
+    pub(crate) copies: Arc<WorkingCopies>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) clock: Arc<Clock>,
+}
+
+pub(super) fn about(prompt: &Prompt) -> Concerning {
+    Concerning::Identifiers(prompt.identifiers.clone())
+}
+
+fn is_named(study: &PriorStudy, name: Option<&str>) -> bool {
+    name.map(str::trim)
+        .is_none_or(|name| study.uid.as_str() == name || study.record.to_string() == name.replace('-', ""))
+}
+
+impl Decisions {
+    pub async fn prompt(&self, caller: &Caller, id: &str) -> Result<Prompt> {
+        let prompt = self.book.find(caller, id)?;
+        self.audit.record_access(caller, Action::Search, about(&prompt), format!("prompt {}", prompt.id)).await?;
+        Ok(prompt)
+    }
+
+    /// Like [`Self::prompt`], for a gateway that shows it to nobody.
+    pub fn find(&self, caller: &Caller, id: &str) -> Result<Prompt> {
+        self.book.find(caller, id)
+    }
+
+    /// The copy of exactly this revision, if the caller may see it for the patient's care.
+    fn open_copy(&self, caller: &Caller, study: &PriorStudy) -> Result<Option<CopyRecord>> {
+        let Some(copy) = copies::copy(self.catalogue.view(), &study.copy())? else { return Ok(None) };
+        let is_open = |purpose: &Purpose| matches!(self.copies.why_closed_to(caller, &copy, Some(*purpose)), Ok(None));
+        Ok(Purpose::ALL.iter().filter(|purpose| purpose.is_care()).any(is_open).then_some(copy))
+    }
+
+    fn chosen(&self, caller: &Caller, prompt: &Prompt, name: Option<&str>) -> Result<(PriorStudy, Option<CopyRecord>)> {
+        let named = || prompt.candidates.iter().filter(|it| is_named(it, name));
+        for study in named() {
+            if let Some(copy) = self.open_copy(caller, study)? {
+                return Ok((study.clone(), Some(copy)));
+            }
+        }
+        Ok((named().next().ok_or(RecognitionError::StudyNotOffered)?.clone(), None))
+    }
+
+    /// Counts the prompt as viewed, once and only before its decision.
+    pub async fn record_view(&self, caller: &Caller, id: &str, study: &str) -> Result<Prompt> {
+        let (_, copy) = self.chosen(caller, &self.book.find(caller, id)?, Some(study))?;
+        copy.ok_or(RecognitionError::NotViewed)?;
+        let (prompt, ticket) = {
+            let _updating = self.book.lock();
+            let mut prompt = self.book.find(caller, id)?;
+            let is_first = prompt.decision.is_none() && !std::mem::replace(&mut prompt.is_viewed, true);
+            let steps = Vec::from_iter(is_first.then_some((PromptStep::Viewed, None)));
+            let ticket = self.book.submit(&prompt, &steps, Batch::new())?;
+            (prompt, ticket)
+        };
+        self.book.store.durable(ticket).await.map(|()| prompt)
+    }
+
+    /// Repeating a decision changes nothing.
+    pub async fn decide(&self, caller: &Caller, id: &str, choice: Choice) -> Result<Prompt> {
+        if caller.user.trim().is_empty() {
+            return Err(InputError::UserRequired.into());
+        }
+        let prompt = self.book.find(caller, id)?;
+        let statistics = self.statistics(&prompt, &choice)?;
+        let (study, _) = self.chosen(caller, &prompt, choice.study.as_deref())?;
+        // The copy must not be evicted while it becomes evidence.
+        let _study = match choice.is_acceptance && prompt.decision.is_none() {
+            true => Some(self.catalogue.lock_study(study.uid.as_str()).await),
+            false => None,
+        };
+        let Some((prompt, ticket)) = self.store_decision(caller, id, &choice, study, statistics)? else {
+            self.book.store.sync().await?;
+            return self.book.find(caller, id);
+        };
+        if let Some(decision) = &prompt.decision {
+            let verb =
+                decision.reason.as_ref().map_or("accepted".into(), |reason| format!("repeated (reason {reason})"));
+            let detail = format!("{} {verb}: {} of {}", prompt.item.code, decision.study.uid, decision.study.site);
+            let decider = Caller { site: prompt.site.clone(), ..caller.clone() };
+            self.audit.record_change(&decider, Action::RecognitionDecided, about(&prompt), detail).await;
+        }
+        self.book.store.durable(ticket).await.map(|()| prompt)
+    }
+
+    /// Validates a choice, and says how it counts.
+    fn statistics(&self, prompt: &Prompt, choice: &Choice) -> Result<DecisionStatistics> {
+        let (settings, note) = (self.standards.settings()?, choice.note.trim());
+        let reason = choice.reason.as_deref().and_then(|code| settings.value.reason(code));
+        let lacks_note = !choice.is_reported && note.is_empty() && reason.is_some_and(|it| it.needs_note);
+        if note.chars().count() > NOTE_CHARS_MAX || lacks_note {
+            return Err(RecognitionError::InvalidNote.into());
+        }
+        Ok(match (choice.is_acceptance, reason) {
+            (true, _) if choice.reason.is_none() => DecisionStatistics::Accepted { price_fen: prompt.item.price_fen },
+            (false, Some(it)) => DecisionStatistics::Repeated { reason: it.code.clone(), is_exempt: it.exempt },
+            (false, None) if choice.is_reported => {
+                DecisionStatistics::Repeated { reason: REASON_NOT_STATED.into(), is_exempt: false }
+            }
+            _ => {
+                let codes: Vec<&str> = settings.value.reasons.iter().map(|it| it.code.as_str()).collect();
+                return Err(RecognitionError::InvalidReason(codes.join(", ")).into());
+            }
+        })
+    }
+
+    /// `None` if the prompt has this decision already.
+    fn store_decision(
+        &self,
+        caller: &Caller,
+        id: &str,
+        choice: &Choice,
+        study: PriorStudy,
+        statistics: DecisionStatistics,
+    ) -> Result<Option<(Prompt, Ticket)>> {
+        let (_updating, mut batch) = (self.book.lock(), Batch::new());
+        let mut prompt = self.book.find(caller, id)?;
+        let reason = match &statistics {
+            DecisionStatistics::Accepted { .. } => None,
+            DecisionStatistics::Repeated { reason, .. } => Some(reason.clone()),
+        };
+        match prompt.decision {
+            Some(it) if it.reason == reason && is_named(&it.study, choice.study.as_deref()) => return Ok(None),
+            Some(it) => return Err(RecognitionError::AlreadyDecided(it.by).into()),
+            None => {}
+        }
+        let (mut steps, mut kept) = (Vec::new(), None);
+        if choice.is_acceptance {
+            let copy = self.open_copy(caller, &study)?;
+            if !choice.is_reported {
+                self.require_current(&prompt, &study)?;
+                copy.as_ref().ok_or(RecognitionError::NotViewed)?;
+            }
+            kept = copy.map(|copy| evidence::keep(self.catalogue.view(), &copy, &mut batch)).transpose()?;
+            if kept.is_some() && !std::mem::replace(&mut prompt.is_viewed, true) {
+                steps.push((PromptStep::Viewed, None));
+            }
+            self.alerts.watch(&mut batch, &study, prompt.id)?;
+        }
+        steps.push((PromptStep::Decided(StudyKey::new(&study.salt).subject()), Some(statistics)));
+        let (note, by, at) = (choice.note.trim().to_owned(), caller.user.trim().to_owned(), self.clock.now());
+        prompt.decision = Some(Decision { study, reason, note, by, at, evidence: kept });
+        let ticket = self.book.submit(&prompt, &steps, batch)?;
+        Ok(Some((prompt, ticket)))
+    }
+
+    fn require_current(&self, prompt: &Prompt, study: &PriorStudy) -> Result<()> {
+        let (catalogue, accreditation) = (self.standards.catalogue()?, self.standards.accreditation()?);
+        let scheme =
+            Scheme { catalogue: &catalogue.value, accreditation: &accreditation.value, today: self.standards.today()? };
+        let (site, assessed) = (study.site.as_str(), study.assessed.as_ref());
+        let prior =
+            Prior { site, is_own: false, is_on_node: false, date: study.date, modalities: &[], region: "", assessed };
+        let judged = catalogue.value.item(&prompt.item.code).and_then(|ordered| scheme.judge(ordered, &prior));
+        let is_current = self.clock.now().since(prompt.at) < ACCEPT_WITHIN_MS
+            && judged.is_some_and(|it| it.obstacles.is_empty())
+            && self.alerts.changes.unchanged(prompt)?.contains(study);
+        if is_current { Ok(()) } else { Err(RecognitionError::Outdated.into()) }
+    }
+
+    /// The objects that an acceptance rested on. They are part of the medical record, so no later revocation closes them.
+    pub async fn evidence(&self, caller: &Caller, id: &str) -> Result<Vec<ObjectRecord>> {
+        let prompt = self.book.find(caller, id)?;
+        let decision =
+            prompt.decision.as_ref().filter(|it| it.evidence.is_some()).ok_or(RecognitionError::EvidenceNotFound)?;
+        let detail = format!("evidence copy of {} for prompt {}", decision.study.uid, prompt.id);
+        self.audit.record_access(caller, Action::Export, about(&prompt), detail).await?;
+        Ok(evidence::objects(self.catalogue.view(), decision.study.uid.as_str(), &decision.study.copy())?)
+    }
+}

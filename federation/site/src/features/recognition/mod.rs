@@ -1,0 +1,46 @@
+//! Mutual recognition: before an examination is ordered, the doctor is shown the studies that can stand for it.
+//!
+//! 1. [`OrderChecks`] judges the patient's studies, from the replica alone. A recognisable one raises a [`Prompt`].
+//! 2. [`Decisions`] records that the doctor viewed it, and accepted or repeated it. That needs no other node.
+//! 3. [`Alerts`] watches the accepted records for corrections and withdrawals.
+//!
+//! [`PromptBook`] writes each step together with its count and its command, and the ledger takes each step once.
+
+mod alerts;
+mod book;
+mod changes;
+mod check;
+mod decisions;
+mod prompt;
+
+use strum::{IntoStaticStr, VariantNames};
+
+pub use alerts::Alerts;
+pub use book::{PromptBook, RecordedDecision};
+pub use changes::StudyChanges;
+pub use check::{Candidate, CheckGap, CheckState, OrderCheck, OrderChecks};
+pub use decisions::{Choice, Decisions, REASON_NOT_STATED};
+pub use prompt::{Alert, AlertKind, Decision, OrderedItem, PriorStudy, Prompt};
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "recognition.", serialize_all = "snake_case")]
+pub enum RecognitionError {
+    #[error("the ordered item must have 1 to {} characters", check::ORDER_CHARS_MAX)]
+    InvalidItem,
+    #[error("this hospital has no prompt with this ID")]
+    PromptNotFound,
+    #[error("the prompt did not offer this study; check the order again")]
+    StudyNotOffered,
+    #[error("open the study's current images before you accept it")]
+    NotViewed,
+    #[error("the prompt is out of date, or the study has changed since; check the order again")]
+    Outdated,
+    #[error("{0} has already decided otherwise, and a decision cannot be changed")]
+    AlreadyDecided(String),
+    #[error("a repeat needs one of the reason codes {0}, and an acceptance takes none")]
+    InvalidReason(String),
+    #[error("the note has at most {} characters, and this reason may require one", decisions::NOTE_CHARS_MAX)]
+    InvalidNote,
+    #[error("this decision has no evidence copy")]
+    EvidenceNotFound,
+}

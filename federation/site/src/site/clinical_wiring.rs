@@ -1,0 +1,152 @@
+//! Gives the services of recognition and quality control their handles.
+
+use std::sync::Arc;
+
+use tessera_federation::wire::v2::Topic;
+
+use super::{Base, DisclosureServices, IdentityServices, LookupServices, UserServices};
+use crate::Result;
+use crate::features::assessment::{Assessor, Mappings, Published, QualityReview, Standards};
+use crate::features::indicators::LocalCounts;
+use crate::features::messages::{Inbox, Messages};
+use crate::features::peer_review::PeerReview;
+use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, StudyChanges};
+use crate::features::registration::Registrations;
+
+pub struct QualityServices {
+    pub standards: Arc<Standards>,
+    pub counts: Arc<LocalCounts>,
+    pub assessor: Arc<Assessor>,
+    pub review: Arc<QualityReview>,
+}
+
+impl QualityServices {
+    pub(super) fn new(base: &Base, registrations: &Arc<Registrations>, users: &UserServices) -> Self {
+        let standards = Arc::new(Standards {
+            config: base.config.clone(),
+            documents: base.documents.clone(),
+            clock: base.clock.clone(),
+            loaded: Default::default(),
+        });
+        let counts = Arc::new(LocalCounts { store: base.store.clone() });
+        let mappings = Mappings { config: base.config.clone(), store: base.store.clone(), listing: Default::default() };
+        let assessor = Arc::new(Assessor {
+            standards: standards.clone(),
+            mappings: Arc::new(mappings),
+            published: Arc::new(Published { ledger: base.ledger.clone(), pruned: base.pruned.clone() }),
+            counts: counts.clone(),
+            registrations: registrations.clone(),
+            classifier: base.classifier.clone(),
+            commands: base.commands.clone(),
+            catalogue: base.catalogue.clone(),
+            store: base.store.clone(),
+            ledger: base.ledger.clone(),
+            clock: base.clock.clone(),
+            images: base.ports.images.clone(),
+            runtime: base.ports.runtime.clone(),
+            scan_restarted: Default::default(),
+        });
+        let review =
+            QualityReview { config: base.config.clone(), assessor: assessor.clone(), audit: users.audit.clone() };
+        Self { standards, counts, assessor, review: Arc::new(review) }
+    }
+}
+
+pub struct RecognitionServices {
+    pub book: Arc<PromptBook>,
+    pub changes: Arc<StudyChanges>,
+    pub checks: Arc<OrderChecks>,
+    pub decisions: Decisions,
+    pub alerts: Arc<Alerts>,
+}
+
+impl RecognitionServices {
+    pub(super) fn new(
+        base: &Base,
+        (identity, lookups): (&IdentityServices, &LookupServices),
+        disclosure: &DisclosureServices,
+        users: &UserServices,
+        quality: &QualityServices,
+    ) -> Self {
+        let book = Arc::new(PromptBook {
+            published: quality.assessor.published.clone(),
+            counts: quality.counts.clone(),
+            commands: base.commands.clone(),
+            store: base.store.clone(),
+            ledger: base.ledger.clone(),
+            runtime: base.ports.runtime.clone(),
+            updating: Default::default(),
+        });
+        let checks = Arc::new(OrderChecks {
+            config: base.config.clone(),
+            standards: quality.standards.clone(),
+            mappings: quality.assessor.mappings.clone(),
+            book: book.clone(),
+            input: identity.input.clone(),
+            persons: lookups.persons.clone(),
+            ledger: base.ledger.clone(),
+            clock: base.clock.clone(),
+            runtime: base.ports.runtime.clone(),
+        });
+        let (published, input) = (book.published.clone(), identity.input.clone());
+        let changes = Arc::new(StudyChanges { published, input, ledger: base.ledger.clone() });
+        let alerts = Arc::new(Alerts {
+            changes: changes.clone(),
+            book: book.clone(),
+            keys: base.keys.clone(),
+            audit: users.audit.clone(),
+            store: base.store.clone(),
+            ledger: base.ledger.clone(),
+            clock: base.clock.clone(),
+            runtime: base.ports.runtime.clone(),
+            progress: Default::default(),
+            added: Default::default(),
+        });
+        let decisions = Decisions {
+            book: book.clone(),
+            alerts: alerts.clone(),
+            standards: quality.standards.clone(),
+            copies: disclosure.copies.clone(),
+            audit: users.audit.clone(),
+            catalogue: base.catalogue.clone(),
+            clock: base.clock.clone(),
+        };
+        Self { book, changes, checks, decisions, alerts }
+    }
+}
+
+/// The workflows that run over site-to-site messages.
+pub struct ExchangeServices {
+    pub messages: Arc<Messages>,
+    pub inbox: Inbox,
+    pub peer_review: Arc<PeerReview>,
+}
+
+impl ExchangeServices {
+    pub(super) fn open(base: &Base, disclosure: &DisclosureServices, users: &UserServices) -> Result<Self> {
+        let messages = Arc::new(Messages::open(base)?);
+        let peer_review = Arc::new(PeerReview {
+            assignments: base.assignments.clone(),
+            config: base.config.clone(),
+            messages: messages.clone(),
+            retrieval: disclosure.retrieval.clone(),
+            registrations: disclosure.authoriser.registrations.clone(),
+            classifier: base.classifier.clone(),
+            accounts: users.accounts.clone(),
+            audit: users.audit.clone(),
+            catalogue: base.catalogue.clone(),
+            ledger: base.ledger.clone(),
+            changes: base.changes.clone(),
+            clock: base.clock.clone(),
+            runtime: base.ports.runtime.clone(),
+        });
+        let inbox = Inbox {
+            config: base.config.clone(),
+            handlers: vec![(Topic::PEER_REVIEW, peer_review.clone())],
+            store: base.store.clone(),
+            ledger: base.ledger.clone(),
+            receiving: Default::default(),
+        };
+        Ok(Self { messages, inbox, peer_review })
+    }
+}

@@ -1,0 +1,200 @@
+//! Hospital A has its studies reviewed at hospital B, over site-to-site messages.
+
+use tessera_clinical::{Day, Grade};
+use tessera_consensus::UnixMillis;
+use tessera_federation::retrieve::Ruling;
+use tessera_federation::retrieve::wire::v1::{self, Basis, Challenge, RefusalCode, RetrievalId, RetrievalRequest};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{Message, ReviewMessage, SiteReply, SiteRequest, Topic};
+use tessera_federation::{ContractId, MessageId};
+use tessera_policy::{Purpose, Role, UserId, VisibilityClass};
+
+use super::harness::{A, B, C, EXAMINED, World, error_code, examined, ok, ready};
+use crate::features::accounts::NewAccount;
+use crate::features::contracts::ProposeContract;
+use crate::features::peer_review::{Assignment, AssignmentState, Draw, DrawRequest};
+use crate::{Caller, DAY_MS, Result};
+
+const REVIEWER: &str = "q001";
+
+fn contract(world: &World, purpose: Purpose) -> ContractId {
+    let request = ProposeContract { with: vec![world[B].site_id()], purposes: vec![purpose], offline_ms: 0, days: 365 };
+    let id = world.while_committing(world[A].contracts.propose(&world[A].caller(), request)).unwrap().terms.contract;
+    world.while_committing(world[B].contracts.agree(&world[B].caller(), id)).unwrap();
+    id
+}
+
+fn add_reviewer(world: &World) {
+    let (password, roles) = ("长城 correct horse".to_owned().into(), [Role::QualityReviewer].into());
+    let account =
+        NewAccount { name: REVIEWER.into(), display_name: String::new(), site: None, roles, title: None, password };
+    ok(world[B].users.accounts.add(&world[B].caller(), account));
+}
+
+fn reviewer(world: &World) -> Caller {
+    world[B].signed_in(REVIEWER, Role::QualityReviewer)
+}
+
+fn draw(world: &World, seed: &str, count: u32, is_dry_run: bool) -> Result<Draw> {
+    let (from, until) = (Day::new(2026, 5, 1).unwrap(), Day::new(2026, 5, 31).unwrap());
+    let reviewers = vec![(UserId::parse(REVIEWER).unwrap(), world[B].site_id())];
+    let request =
+        DrawRequest { from, until, count, reviewers, modality: None, seed: Some(seed.into()), days: 30, is_dry_run };
+    ready(world[A].exchange.peer_review.draw(&world[A].caller(), request))
+}
+
+fn deliver(world: &World) {
+    for messages in [A, B].map(|at| &world[at].exchange.messages) {
+        messages.queued().unwrap().iter().for_each(|queued| assert!(ok(messages.deliver(queued))));
+    }
+}
+
+fn states(world: &World) -> [Vec<AssignmentState>; 2] {
+    [A, B]
+        .map(|at| &world[at].base.assignments)
+        .map(|book| book.all().unwrap().iter().map(|it| book.state(it)).collect())
+}
+
+/// Whether hospital A allows the reviewer's request, after `change` to it.
+fn is_allowed(world: &World, assignment: &Assignment, change: impl FnOnce(&mut RetrievalRequest)) -> bool {
+    let mut request = RetrievalRequest {
+        version: v1::VERSION,
+        id: RetrievalId::from_bytes([1; 16]),
+        federation: world[A].replica().federation(),
+        challenge: Challenge::from_bytes([1; 32]),
+        requester: world[B].id(),
+        requester_site: world[B].site_id(),
+        holder: world[A].id(),
+        user: reviewer(world).assertion().unwrap(),
+        study: assignment.terms.study.clone(),
+        purpose: Purpose::QualityReview,
+        basis: Basis { encounter: Some(format!("review:{}", assignment.terms.id)), ..Basis::default() },
+        break_glass: None,
+        created: UnixMillis(0),
+        seen: world[A].base.ledger.seen().unwrap(),
+    };
+    change(&mut request);
+    matches!(ok(world[A].disclosure.holder.rule(&request)), Ruling::Allow(_))
+}
+
+fn assigned() -> (World, ContractId, Assignment) {
+    let world = World::with_assessed_study();
+    let contract = contract(&world, Purpose::QualityReview);
+    add_reviewer(&world);
+    let assignment = draw(&world, "2026-Q2", 1, false).unwrap().assignments.remove(0);
+    (world, contract, assignment)
+}
+
+#[test]
+fn a_seed_gives_one_draw_of_the_open_studies_under_a_contract() {
+    let world = World::with_assessed_study();
+    (10..22).for_each(|number| world[A].store_quiet(examined(&format!("1.2.{number}"), 1, "")));
+    (0..4).for_each(|_| world.register(A));
+    world.conceal(EXAMINED, VisibilityClass::ExistenceOnly);
+    contract(&world, Purpose::Treatment);
+    assert_eq!(error_code(draw(&world, "a", 3, true)), Some("peer_review.no_contract"));
+    contract(&world, Purpose::QualityReview);
+    let drawn = |seed, is_dry_run| {
+        let draw = draw(&world, seed, 3, is_dry_run).unwrap();
+        assert_eq!(draw.population, 12);
+        Vec::from_iter(draw.assignments.iter().map(|it| it.terms.study.study_uid.to_string()))
+    };
+    let mut ranked = Vec::from_iter((10..22).map(|number| format!("1.2.{number}")));
+    ranked.sort_by_key(|uid| *blake3::hash(format!("a\0{uid}").as_bytes()).as_bytes());
+    assert_eq!([drawn("a", true), drawn("a", false), drawn("a", false)], [&ranked[..3]; 3]);
+    assert_ne!(drawn("b", true), ranked[..3]);
+    assert_eq!(world[A].exchange.messages.queued().unwrap().len(), 3);
+}
+
+#[test]
+fn only_the_assigned_study_opens_and_only_to_its_reviewer() {
+    let (world, _, assignment) = assigned();
+    let other_study = world[A]
+        .registration
+        .registrations
+        .reference_to(&world[A].quality.review.own_study(&world[A].caller(), "1.2.3").unwrap())
+        .unwrap();
+    let as_user = |user, role| world[B].signed_in(user, role).assertion().unwrap();
+    assert!(is_allowed(&world, &assignment, |_| {}));
+    assert!(!is_allowed(&world, &assignment, |it| it.basis = Basis::default()), "the contract alone");
+    assert!(!is_allowed(&world, &assignment, |it| it.study = other_study));
+    assert!(!is_allowed(&world, &assignment, |it| it.user = as_user("q002", Role::QualityReviewer)));
+    assert!(!is_allowed(&world, &assignment, |it| it.user = as_user(REVIEWER, Role::Physician)));
+    assert!(!is_allowed(&world, &assignment, |it| it.purpose = Purpose::Treatment));
+}
+
+#[test]
+fn access_ends_with_the_assignment_or_the_contract() {
+    let endings: [fn(&World, ContractId, &str); 5] = [
+        |world, _, id| _ = ok(world[A].exchange.peer_review.cancel(&world[A].caller(), id)),
+        |world, _, id| _ = ok(world[B].exchange.peer_review.submit_finding(&reviewer(world), id, Grade::A, "", 30)),
+        |world, _, _| world.executor.advance(31 * DAY_MS),
+        |world, contract, _| _ = world.while_committing(world[B].contracts.end(&world[B].caller(), contract)).unwrap(),
+        |world, _, _| world.conceal(EXAMINED, VisibilityClass::ExistenceOnly),
+    ];
+    for (number, end) in endings.into_iter().enumerate() {
+        let (world, contract, assignment) = assigned();
+        deliver(&world);
+        end(&world, contract, &assignment.terms.id.to_string());
+        deliver(&world);
+        world.commit();
+        assert!(!is_allowed(&world, &assignment, |_| {}), "ending {number}");
+    }
+}
+
+#[test]
+fn a_finding_survives_a_restart_and_leads_to_a_rectification() {
+    let (mut world, _, assignment) = assigned();
+    let id = assignment.terms.id.to_string();
+    world.restart(A);
+    deliver(&world);
+    let find = |caller: &Caller, problem| {
+        error_code(ready(world[B].exchange.peer_review.submit_finding(caller, &id, Grade::C, problem, 14)))
+    };
+    assert_eq!(find(&world[B].signed_in("q002", Role::QualityReviewer), "motion"), Some("peer_review.not_found"));
+    assert_eq!(
+        [find(&reviewer(&world), ""), find(&reviewer(&world), "motion")],
+        [Some("peer_review.invalid_finding"), None]
+    );
+    // The holder cancels before the finding arrives.
+    ok(world[A].exchange.peer_review.cancel(&world[A].caller(), &id));
+    world.restart(B);
+    deliver(&world);
+    assert_eq!(states(&world), [[AssignmentState::Reviewed]; 2]);
+    let is_open = || [A, B].map(|at| world[at].base.assignments.all().unwrap()[0].awaits_rectification());
+    assert_eq!(is_open(), [true; 2]);
+    ok(world[A].exchange.peer_review.rectify(&world[A].caller(), &id, "breath-hold training"));
+    deliver(&world);
+    assert_eq!(is_open(), [false; 2]);
+}
+
+#[test]
+fn a_repeated_message_has_one_effect_and_a_third_site_cannot_interfere() {
+    let world = World::with_assessed_study();
+    contract(&world, Purpose::QualityReview);
+    let terms = draw(&world, "a", 1, true).unwrap().assignments.remove(0).terms;
+    let send = |node: usize, from: usize, id, body: &ReviewMessage| {
+        let (from, to, topic) = (world[from].site_id(), world[B].site_id(), Topic::PEER_REVIEW);
+        let message = Message { id: MessageId::from_bytes([id; 16]), from, to, topic, body: body.to_bytes() };
+        match ready(world[B].answer(world[node].id(), SiteRequest::Deliver(message))) {
+            SiteReply::Refused { code, .. } => Some(code),
+            _ => None,
+        }
+    };
+    let (assign, cancel) = (ReviewMessage::Assigned(Box::new(terms.clone())), ReviewMessage::Cancelled(terms.id));
+    assert_eq!(
+        [send(C, A, 1, &assign), send(C, C, 1, &assign)],
+        [Some(RefusalCode::WRONG_PARTY), Some(RefusalCode::DENIED)]
+    );
+    assert_eq!([send(A, A, 1, &assign), send(A, A, 1, &assign)], [None; 2]);
+    assert_eq!(
+        world[B].exchange.messages.queued().unwrap().len(),
+        1,
+        "it is declined once, since there is no reviewer"
+    );
+    assert_eq!(send(C, C, 2, &cancel), Some(RefusalCode::DENIED));
+
+    add_reviewer(&world);
+    assert_eq!(send(A, A, 3, &assign), None);
+    assert_eq!(states(&world)[1], [AssignmentState::Open]);
+}

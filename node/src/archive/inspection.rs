@@ -1,0 +1,37 @@
+//! Reads a stored object for the quality checks and the mapping.
+
+use std::io;
+
+use tessera_clinical::facts::ImageFacts;
+use tessera_site::catalogue::ObjectRecord;
+use tessera_storage::pixels::{ObjectHash, StoreError};
+
+use super::Archive;
+use super::charsets::charset_policy;
+use crate::dicom::identifiers::Uid;
+use crate::dicom::inspection::inspect;
+use crate::dicom::syntax::TransferSyntax;
+
+impl Archive {
+    /// `None` if the object is lost or damaged. An error may pass, so it says nothing about the object. Blocks for the
+    /// disk.
+    pub fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> anyhow::Result<Option<ImageFacts>> {
+        let syntax = TransferSyntax::of(&Uid::parse(&object.receipt.transfer_syntax)?);
+        let (hash, policy) = (ObjectHash::blake3(object.hash), charset_policy(object.receipt.character_set.as_deref()));
+        let is_damage = |error: &StoreError| matches!(error, StoreError::NotFound { .. } | StoreError::Damaged { .. });
+        let reader = match self.pixels.reader(&hash) {
+            Err(error) if is_damage(&error) => return Ok(None),
+            reader => reader?,
+        };
+        match inspect(reader, object.size, &syntax, &policy, with_pixels) {
+            Ok(facts) => Ok(Some(facts)),
+            Err(error) if error.is_of_the_bytes() => Ok(None),
+            Err(error) => {
+                let error = anyhow::Error::from(error);
+                let mut causes =
+                    error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref());
+                if causes.any(is_damage) { Ok(None) } else { Err(error) }
+            }
+        }
+    }
+}

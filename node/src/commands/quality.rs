@@ -1,0 +1,175 @@
+//! `tessera quality`, `tessera report` and `tessera peer-review`: call the running node and print its answers.
+
+use std::fs::{DirBuilder, OpenOptions};
+use std::io::Write;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::Path;
+
+use anyhow::Context;
+use data_encoding::BASE64;
+use tessera_policy::Uid;
+
+use super::access::print_all;
+use super::recognition::{call_as, grade_text, items_text, print_one, read_base64};
+use crate::cli::{self, PeerReview, Quality};
+use crate::control::quality::{
+    Assignment, AttachedReport, Draw, NewDraw, NewGrade, NewReport, REPORT_BYTES_MAX, Report, ReportQuery, StudyQuality,
+};
+use crate::say::say;
+
+pub async fn quality(options: Quality) -> anyhow::Result<()> {
+    let (study, acting) = match options {
+        Quality::List { acting, date } => {
+            let studies = call_as(&acting, "/quality/list", date).await?;
+            return print_all(&acting.listing, &studies, "no checked study was found", print_study);
+        }
+        Quality::Show { acting, study } => (call_as(&acting, "/quality/show", (study, false)).await?, acting),
+        Quality::Check { acting, study } => (call_as(&acting, "/quality/show", (study, true)).await?, acting),
+        Quality::Grade { acting, study, grade, note } => {
+            (call_as(&acting, "/quality/grade", (study, NewGrade { grade, note })).await?, acting)
+        }
+    };
+    print_one(&acting.listing, &study, print_study)
+}
+
+fn print_study(it: &StudyQuality) {
+    let arriving = if it.receiving { " (still arriving)" } else { "" };
+    let result = it.result.as_deref().unwrap_or("unchecked");
+    say!(
+        "{result:<9} {} {} {}  {}  {} objects{arriving}",
+        it.study_date,
+        it.modality,
+        it.description,
+        it.patient_name,
+        it.objects
+    );
+    say!("          {}", it.study_uid);
+    match &it.doubt {
+        Some(doubt) => say!("          not mapped ({doubt}); see `tessera recognition unmapped`"),
+        None if it.items.is_empty() => say!("          no item of the catalogue"),
+        None => say!("          {}", items_text(&it.items)),
+    }
+    for finding in &it.findings {
+        let series = if finding.series.is_empty() { String::new() } else { format!(", series {}", finding.series) };
+        say!("          {}: {} ({} rule {}{series})", finding.severity, finding.message, finding.level, finding.rule);
+    }
+    for given in &it.grades {
+        let outdated = if given.outdated { " (the images have changed since)" } else { "" };
+        say!(
+            "          grade {} by {} at {}{outdated}  {}",
+            grade_text(&given.grade),
+            given.by,
+            given.time,
+            given.note
+        );
+    }
+}
+
+pub async fn report(options: cli::Report) -> anyhow::Result<()> {
+    match options {
+        cli::Report::Attach { acting, study, file, title, author } => {
+            let report =
+                NewReport { study, text: None, file: Some(read_base64(&file, REPORT_BYTES_MAX)?), title, author };
+            print_one(&acting.listing, &call_as(&acting, "/report/attach", report).await?, |it: &AttachedReport| {
+                match it.is_new {
+                    true => say!(
+                        "attached as {}; other hospitals can read it once the study is registered again",
+                        it.sop_instance_uid
+                    ),
+                    false => say!("the study has this report already, as {}", it.sop_instance_uid),
+                }
+            })
+        }
+        cli::Report::Show { acting, study, id, purpose, holder, to } => {
+            let query = ReportQuery { study, patient: id.unwrap_or_default(), purpose, holder };
+            let reports: Vec<Report> = call_as(&acting, "/report/show", query).await?;
+            if let Some(directory) = &to {
+                reports
+                    .iter()
+                    .try_for_each(|report| save_pdf(report, directory))
+                    .with_context(|| directory.display().to_string())?;
+            }
+            print_all(
+                &acting.listing,
+                &reports,
+                "the study has no report; a new one appears elsewhere once it is registered",
+                |it| print_report(it, to.as_deref()),
+            )
+        }
+    }
+}
+
+/// A file that is there already must have the same content.
+fn save_pdf(report: &Report, directory: &Path) -> anyhow::Result<()> {
+    let Some(pdf) = report.pdf.as_ref().map(|pdf| BASE64.decode(pdf.as_bytes())).transpose()? else { return Ok(()) };
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    let path = directory.join(format!("{}.pdf", Uid::parse(&report.sop_instance_uid)?));
+    if std::fs::read(&path).is_ok_and(|stored| stored == pdf) {
+        return Ok(());
+    }
+    Ok(OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?.write_all(&pdf)?)
+}
+
+fn print_report(it: &Report, directory: Option<&Path>) {
+    say!("{}  {}  {}", it.title, it.author, it.time);
+    match (&it.text, directory) {
+        (Some(why), _) if it.format == "unreadable" => say!("    {} cannot be read: {why}", it.sop_instance_uid),
+        (Some(text), _) => text.lines().for_each(|line| say!("    {}", line.replace('\t', "    "))),
+        (None, Some(directory)) => say!("    {}.pdf", directory.join(&it.sop_instance_uid).display()),
+        (None, None) => say!("    a PDF file; save it with --to DIR"),
+    }
+}
+
+pub async fn peer_review(options: PeerReview) -> anyhow::Result<()> {
+    match options {
+        PeerReview::Draw { acting, from, until, count, reviewers, modality, seed, days, dry_run } => {
+            let draw = NewDraw { from, until, count, reviewers, modality, seed, days, dry_run };
+            print_one(&acting.listing, &call_as(&acting, "/peer-review/draw", draw).await?, |draw: &Draw| {
+                let verb = if dry_run { "would be assigned" } else { "are assigned" };
+                say!("{} of {} studies {verb}, with the seed {}", draw.assignments.len(), draw.population, draw.seed);
+                draw.assignments
+                    .iter()
+                    .for_each(|it| say!("{}  {}  {}@{}", it.id, it.study_uid, it.reviewer, it.reviewer_site));
+            })
+        }
+        PeerReview::List(acting) => print_all(
+            &acting.listing,
+            &call_as(&acting, "/peer-review/list", ()).await?,
+            "there is no assignment",
+            print_assignment,
+        ),
+        PeerReview::Cancel { acting, assignment } => {
+            print_one(&acting.listing, &call_as(&acting, "/peer-review/cancel", assignment).await?, print_assignment)
+        }
+        PeerReview::Rectify { acting, assignment, action } => print_one(
+            &acting.listing,
+            &call_as(&acting, "/peer-review/rectify", (assignment, action)).await?,
+            print_assignment,
+        ),
+    }
+}
+
+fn print_assignment(it: &Assignment) {
+    let delivery = if it.undelivered { " (the other site has not been told yet)" } else { "" };
+    say!(
+        "{}  {} {} of {}, for {} at {}: {}{delivery}",
+        it.id,
+        it.study_date,
+        it.modality,
+        it.holder_name,
+        it.reviewer,
+        it.reviewer_site_name,
+        it.state
+    );
+    say!("    {}", it.study_uid);
+    if it.state == "declined" {
+        say!("    that site has no enabled quality reviewer of this name");
+    }
+    it.finding.iter().for_each(|finding| say!("    grade {}  {}", grade_text(&finding.grade), finding.problem));
+    if let Some(item) = &it.rectification {
+        match item.action.as_ref().zip(item.by.as_ref()) {
+            Some((action, by)) => say!("    rectified by {by}: {action}"),
+            None => say!("    rectification {} {}", if item.overdue { "was due" } else { "is due" }, item.due),
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! `tessera recognition`: calls the running node and prints its answers.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use data_encoding::BASE64;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tessera_clinical::Grade;
+
+use super::access::print_all;
+use super::policy::print_outcome;
+use super::{call_as_operator, ignore, json, own_name, socket};
+use crate::cli::{Acting, Deciding, Listing, Mapping, Recognition, TableFile};
+use crate::control::client::call;
+use crate::control::quality::TABLE_BYTES_MAX;
+use crate::control::recognition::{
+    Candidate, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery, Prompt,
+    RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment, TableImport,
+};
+use crate::operations::{quality_table, recognition_table};
+use crate::say::say;
+
+pub(super) async fn call_as<R: DeserializeOwned>(
+    acting: &Acting,
+    path: &str,
+    argument: impl Serialize,
+) -> anyhow::Result<R> {
+    let user = acting.user.clone().map_or_else(own_name, Ok)?;
+    call(&socket(&acting.listing.dir), path, &(user, argument), ignore).await
+}
+
+pub(super) fn print_one<T: Serialize>(listing: &Listing, value: &T, print: impl Fn(&T)) -> anyhow::Result<()> {
+    if listing.json {
+        return json(value);
+    }
+    print(value);
+    Ok(())
+}
+
+pub(super) fn read_base64(file: &Path, bytes_max: usize) -> anyhow::Result<String> {
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(file).and_then(|file| file.take(bytes_max as u64 + 1).read_to_end(&mut bytes));
+    ensure!(
+        read.with_context(|| file.display().to_string())? <= bytes_max,
+        "{} is larger than {} MiB",
+        file.display(),
+        bytes_max >> 20
+    );
+    Ok(BASE64.encode(&bytes))
+}
+
+pub async fn run(options: Recognition) -> anyhow::Result<()> {
+    match options {
+        Recognition::Check { acting, id, item } => {
+            let check =
+                call_as(&acting, "/recognition/check", OrderQuery { patient: id, item, clinician: None }).await?;
+            print_one(&acting.listing, &check, print_check)
+        }
+        Recognition::Show { acting, prompt } => {
+            print_one(&acting.listing, &call_as(&acting, "/recognition/show", prompt).await?, print_prompt)
+        }
+        Recognition::Accept(deciding) => decide(deciding, None).await,
+        Recognition::Repeat { deciding, reason } => decide(deciding, Some(reason)).await,
+        Recognition::Alerts(acting) => {
+            let prompts = call_as(&acting, "/recognition/alerts", ()).await?;
+            print_all(&acting.listing, &prompts, "no accepted study has an unacknowledged change", print_prompt)
+        }
+        Recognition::Acknowledge { acting, prompt } => {
+            print_one(&acting.listing, &call_as(&acting, "/recognition/acknowledge", prompt).await?, print_prompt)
+        }
+        Recognition::Evidence { acting, prompt, to } => {
+            let files: Vec<PathBuf> =
+                call_as(&acting, "/recognition/evidence", (prompt, std::path::absolute(&to)?)).await?;
+            print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))
+        }
+        Recognition::Catalogue(listing) => {
+            print_one(&listing, &call_as_operator(&listing.dir, "/recognition/catalogue", ()).await?, print_catalogue)
+        }
+        Recognition::Import { draft, document: name, table: TableFile { file, sheet } } => {
+            let import = TableImport {
+                name,
+                file: read_base64(&file, TABLE_BYTES_MAX)?,
+                sheet,
+                note: draft.note,
+                dry_run: draft.dry_run,
+            };
+            print_outcome(&call_as_operator(&draft.dir, "/recognition/import", import).await?)
+        }
+        Recognition::ImportCodes { acting, table: TableFile { file, sheet }, site } => {
+            let import = MappingImport { file: read_base64(&file, TABLE_BYTES_MAX)?, sheet, site };
+            let count: u64 = call_as(&acting, "/recognition/import-codes", import).await?;
+            print_one(&acting.listing, &count, |count| say!("{count} codes are mapped"))
+        }
+        Recognition::Unmapped(listing) => {
+            print_one(&listing, &call_as_operator(&listing.dir, "/recognition/unmapped", ()).await?, print_review)
+        }
+        Recognition::Map(Mapping { acting, text, modality, study, items, remove, site, .. }) => {
+            call_as::<()>(&acting, "/recognition/map", NewMapping { text, modality, study, items, remove, site })
+                .await?;
+            print_one(&acting.listing, &(), |()| say!("the mapping is {}", if remove { "removed" } else { "stored" }))
+        }
+        Recognition::Statistics { listing, csv } => statistics(&listing, csv.as_deref()).await,
+    }
+}
+
+async fn decide(Deciding { acting, prompt, study, note }: Deciding, reason: Option<String>) -> anyhow::Result<()> {
+    let decision = NewDecision { accept: reason.is_none(), study, reason, note };
+    let prompt: Prompt = call_as(&acting, "/recognition/decide", (prompt, decision)).await?;
+    print_one(&acting.listing, &prompt, |prompt| prompt.decision.iter().for_each(print_decision))
+}
+
+pub(super) fn items_text(items: &[ItemName]) -> String {
+    items.iter().map(|item| format!("{} {}", item.code, item.name)).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn grade_text(letter: &str) -> &str {
+    letter.parse::<Grade>().map_or(letter, |grade| grade.chinese())
+}
+
+pub(super) fn assessment_text(it: &StudyAssessment) -> String {
+    let items = if it.items.is_empty() { "not mapped".into() } else { items_text(&it.items) };
+    let grade = it.grade.as_deref().map(|grade| format!(", grade {}", grade_text(grade))).unwrap_or_default();
+    let report = if it.has_report { "with" } else { "no" };
+    format!("{items}; quality: {}{grade}; {report} report", it.result.as_deref().unwrap_or("not checked"))
+}
+
+fn print_candidate(it: &Candidate) {
+    let verdict = match (&it.hr_mark, &it.valid_until) {
+        (Some(mark), Some(last)) => format!("recognisable ({mark}) until {last}"),
+        _ => "not recognisable".into(),
+    };
+    say!("{:<10} {}: {verdict}", it.study_date, it.site_name);
+    say!("           {}", it.study_uid);
+    it.assessment.iter().for_each(|assessment| say!("           {}", assessment_text(assessment)));
+    it.explanations.iter().for_each(|why| say!("           - {why}"));
+}
+
+fn print_check(check: &OrderCheck) {
+    let verdict = match check.state.as_str() {
+        "recognisable" => "another hospital's study can be recognised",
+        "none" => "no recognisable study was found under this identifier",
+        "unknown-item" => "the order is not one item of the catalogue, so it was not checked",
+        _ => "cannot tell whether a recognisable study exists",
+    };
+    let item = check.item.as_ref().map(|item| format!(", {} {}", item.code, item.name)).unwrap_or_default();
+    say!("{}{item}: {verdict}", check.patient);
+    if !check.suggestions.is_empty() {
+        say!("check one of these instead: {}", items_text(&check.suggestions));
+    }
+    check.candidates.iter().for_each(print_candidate);
+    check.missing.iter().for_each(|missing| say!("missing: {missing}"));
+    match check.prompt.as_ref().map(|prompt| (&prompt.id, &prompt.decision)) {
+        Some((_, Some(decision))) => print_decision(decision),
+        Some((id, None)) => {
+            say!("prompt {id}: fetch the study, then run `tessera recognition accept` or `repeat` with this ID")
+        }
+        None => {}
+    }
+    if check.starter_catalogue && !check.candidates.is_empty() {
+        say!("note: the catalogue is the starter set, which the alliance has not confirmed");
+    }
+}
+
+pub(super) fn print_decision(it: &RecognitionDecision) {
+    let by = it.user.as_ref().map_or_else(|| it.site_name.clone(), |user| format!("{user} at {}", it.site_name));
+    match &it.reason {
+        None => say!("{}  {by} accepted the study of {} for {}", it.time, it.holder_name, it.item.name),
+        Some(code) => say!(
+            "{}  {by} repeated {}, reason {code} {}",
+            it.time,
+            it.item.name,
+            it.reason_name_en.as_deref().unwrap_or_default()
+        ),
+    }
+    [&it.note, &it.citation].into_iter().flatten().for_each(|text| say!("    {text}"));
+    it.evidence_objects.iter().for_each(|count| say!("    an evidence copy of {count} objects is kept"));
+    it.alert.iter().for_each(|kind| say!("    attention: the study has since been {kind}"));
+    if !it.certified {
+        say!("    the decision is stored here, and enters the ledger when the core has it");
+    }
+}
+
+fn print_prompt(prompt: &Prompt) {
+    say!(
+        "prompt {}  {}  {}, ordered by {} at {}",
+        prompt.id,
+        prompt.patient,
+        prompt.item.name,
+        prompt.user,
+        prompt.time
+    );
+    match &prompt.decision {
+        Some(decision) => print_decision(decision),
+        None => prompt.candidates.iter().for_each(print_candidate),
+    }
+    for alert in &prompt.alerts {
+        let seen =
+            alert.acknowledged_by.as_ref().map_or("not acknowledged".into(), |by| format!("acknowledged by {by}"));
+        say!("    alert: the study was {} at {}; {seen}", alert.kind, alert.time);
+    }
+}
+
+fn print_catalogue(catalogue: &RecognitionCatalogue) {
+    match catalogue.version {
+        0 => say!("Items (the starter set, for the alliance to confirm)"),
+        version => say!("Items (version {version})"),
+    }
+    for it in &catalogue.items {
+        let (mark, yuan) = (it.hr_mark.as_deref().unwrap_or("no HR"), it.price_fen as f64 / 100.0);
+        say!(
+            "  {:<20} {:>3} days  {}  {mark}  {yuan:>8.2}  {}",
+            it.code,
+            it.validity_days,
+            grade_text(&it.required_grade),
+            it.name
+        );
+    }
+    match catalogue.accreditation_version {
+        0 => say!("Accreditation: no list is published, so every member counts as accredited"),
+        version => {
+            say!("Accreditation (version {version})");
+            for it in &catalogue.accreditation {
+                let [from, until] = [&it.from, &it.until].map(|day| day.as_deref().unwrap_or("open"));
+                say!("  {:<20} {:<20} {from} to {until}", it.site, it.items);
+            }
+        }
+    }
+    say!("Reasons for repeating");
+    catalogue.reasons.iter().for_each(|it| say!("  {}  {}  {}", it.code, it.name, it.name_en));
+}
+
+fn print_review(review: &MappingReview) {
+    if review.unmapped.is_empty() {
+        say!("nothing awaits a mapping");
+    }
+    for it in &review.unmapped {
+        let what = if it.studies.is_empty() { "orders".into() } else { format!("{} studies", it.modality) };
+        say!("{:>6} {what}  \"{}\"  {}", it.count, it.text, it.doubt);
+        if !it.suggestions.is_empty() {
+            say!("       perhaps {}", items_text(&it.suggestions));
+        }
+        it.studies.iter().take(3).for_each(|uid| say!("       {uid}"));
+    }
+    if review.truncated || review.scanning {
+        say!("the list is not complete yet");
+    }
+    for it in &review.mappings {
+        let items = if it.items.is_empty() { "no item".into() } else { items_text(&it.items) };
+        say!("mapped by {}: {} \"{}\" is {items}", it.by, it.modality, it.text);
+    }
+}
+
+async fn statistics(listing: &Listing, csv: Option<&str>) -> anyhow::Result<()> {
+    let figures: RecognitionStatistics = call_as_operator(&listing.dir, "/recognition/statistics", ()).await?;
+    let (head, rows) = match csv {
+        None => return print_one(listing, &figures, print_statistics),
+        Some("recognition") => recognition_table(&figures),
+        Some("quality") => quality_table(&figures),
+        Some(other) => bail!("there is no table {other}; use recognition or quality"),
+    };
+    Ok(std::io::Write::write_all(&mut std::io::stdout(), &crate::api::csv::encode(&head, rows.iter())?)?)
+}
+
+fn print_statistics(figures: &RecognitionStatistics) {
+    if figures.recognition.is_empty() && figures.quality.is_empty() {
+        say!("nothing has been counted yet");
+    }
+    for it in &figures.recognition {
+        let (decided, yuan) = (it.accepted + it.repeated - it.exempt, it.cost_avoided_fen as f64 / 100.0);
+        let reasons: Vec<_> = it.reasons.iter().map(|(code, count)| format!(", {count} for reason {code}")).collect();
+        say!(
+            "{} {} {}  viewed {}/{} prompts, accepted {}/{decided} decisions, {} repeated{}, {yuan:.2} yuan avoided",
+            it.month,
+            it.site,
+            it.modality,
+            it.viewed,
+            it.prompted,
+            it.accepted,
+            it.repeated,
+            reasons.concat()
+        );
+    }
+    for it in &figures.quality {
+        let who = [it.device.as_str(), it.technologist.as_deref().unwrap_or_default()].join(" ");
+        say!(
+            "{} {} {} {}  passed {}/{}, {} with warnings, {} failed; grade 甲 {}/{}, 丁 {}",
+            it.month,
+            it.site,
+            it.modality,
+            who.trim(),
+            it.pass,
+            it.checked,
+            it.warning,
+            it.fail,
+            it.grade_a,
+            it.graded,
+            it.grade_d
+        );
+    }
+}

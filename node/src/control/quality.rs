@@ -1,0 +1,233 @@
+//! Quality checks, reports and peer review, as the control socket, `--json` and the API show them. Fields are added,
+//! never renamed.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::recognition::ItemName;
+
+pub const REPORT_BYTES_MAX: usize = 16 << 20;
+pub const TABLE_BYTES_MAX: usize = 4 << 20;
+/// A request with the largest file in base64.
+pub const FILE_BODY_BYTES_MAX: usize = 24 << 20;
+
+/// One of this site's studies, with its checks.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct StudyQuality {
+    pub study_uid: String,
+    pub site: String,
+    /// As DICOM has it.
+    pub patient_name: String,
+    pub patient_id: String,
+    pub accession: String,
+    /// YYYYMMDD.
+    pub study_date: String,
+    pub description: String,
+    pub modality: String,
+    pub device: String,
+    pub technologist: String,
+    pub objects: u32,
+    /// More images may still arrive.
+    pub receiving: bool,
+    /// Empty if the study is not mapped.
+    pub items: Vec<ItemName>,
+    /// Why the study is on the review list; see `Unmapped`.
+    pub doubt: Option<String>,
+    /// `pass`, `warning` or `fail`; null if the images were not checked.
+    pub result: Option<String>,
+    pub checked: Option<String>,
+    pub findings: Vec<QualityFinding>,
+    /// Oldest first. The last one counts, unless it is outdated.
+    pub grades: Vec<GivenGrade>,
+    /// The grade that counts: `A` to `D`, for 甲 to 丁.
+    pub grade: Option<String>,
+    pub reports: u32,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct QualityFinding {
+    /// The rule's ID.
+    pub rule: String,
+    /// `national`, `alliance` or `site`.
+    pub level: String,
+    /// `required-attributes`, `slice-thickness`, `slice-gaps`, `duplicates`, `laterality`, `protocol-name`,
+    /// `blank-pixels`, `saturated-pixels` or `readable`.
+    pub check: String,
+    /// `warning`, `fail` or `not-run`.
+    pub severity: String,
+    /// The series' number and description; empty if it concerns the whole study.
+    pub series: String,
+    /// How many images it concerns.
+    pub images: u32,
+    pub message: String,
+    pub message_zh: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct GivenGrade {
+    pub grade: String,
+    pub by: String,
+    pub time: String,
+    pub note: String,
+    /// Images have been added or removed since.
+    pub outdated: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewGrade {
+    /// 甲, 乙, 丙 or 丁, or `A` to `D`.
+    pub grade: String,
+    /// Required for 丁, for overriding a technical failure, and for changing a grade.
+    #[serde(default)]
+    pub note: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewReport {
+    /// The UID of one of this site's studies.
+    pub study: String,
+    /// The report as text. Give this or `file`.
+    pub text: Option<String>,
+    /// A text, PDF or DICOM SR file of at most 16 MiB, in base64.
+    pub file: Option<String>,
+    pub title: Option<String>,
+    /// Default: the caller.
+    pub author: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct AttachedReport {
+    pub sop_instance_uid: String,
+    /// False if the study had this very report already.
+    pub is_new: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportQuery {
+    /// Study Instance UID.
+    pub study: String,
+    /// The patient's identifier. It is needed for another site's study, unless its images are open here.
+    #[serde(default)]
+    pub patient: String,
+    /// Default: `treatment`.
+    pub purpose: Option<String>,
+    /// The site's ID, if several hold the study.
+    pub holder: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Report {
+    pub sop_instance_uid: String,
+    /// `text` for a structured report, `pdf`, or `unreadable`.
+    pub format: String,
+    pub title: String,
+    pub author: String,
+    /// YYYY-MM-DD HH:MM, as the document states it; empty if it does not.
+    pub time: String,
+    /// Plain text with line breaks. For `unreadable`, the cause.
+    pub text: Option<String>,
+    /// In base64.
+    pub pdf: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewDraw {
+    /// The first and last study date, as YYYY-MM-DD.
+    pub from: String,
+    pub until: String,
+    /// How many studies to draw, at most 200.
+    pub count: u32,
+    /// Each as `USER@SITE`. A contract for `quality-review` must be in force with each site.
+    pub reviewers: Vec<String>,
+    /// Only studies of this modality.
+    pub modality: Option<String>,
+    /// Any text that the alliance agreed on. Default: the newest certified checkpoint's hash.
+    pub seed: Option<String>,
+    /// How long the reviewers have access, at most 90. Default: 30.
+    pub days: Option<u32>,
+    /// Only show what would be drawn. With an earlier draw's values, this reproduces it.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Draw {
+    pub seed: String,
+    /// How many studies could have been drawn.
+    pub population: u64,
+    pub assignments: Vec<Assignment>,
+}
+
+/// One study that one reviewer at another site is to review.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Assignment {
+    pub id: String,
+    /// This site reviews; otherwise it holds the study.
+    pub incoming: bool,
+    pub holder: String,
+    pub holder_name: String,
+    pub reviewer: String,
+    pub reviewer_site: String,
+    pub reviewer_site_name: String,
+    pub study_uid: String,
+    /// YYYYMMDD.
+    pub study_date: String,
+    pub modality: String,
+    /// The draw's parameters.
+    pub seed: String,
+    pub from: String,
+    pub until: String,
+    pub population: u64,
+    pub assigned: String,
+    /// When the reviewer's access ends.
+    pub expires: String,
+    /// `open`, `expired`, `cancelled`, `reviewed`, or `declined` if the reviewer's site has no such quality reviewer.
+    pub state: String,
+    /// A message about it has not reached the other site yet.
+    pub undelivered: bool,
+    pub finding: Option<PeerFinding>,
+    pub rectification: Option<Rectification>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct PeerFinding {
+    /// `A` to `D`.
+    pub grade: String,
+    /// Empty if the reviewer found no problem.
+    pub problem: String,
+    pub time: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Rectification {
+    /// YYYY-MM-DD.
+    pub due: String,
+    pub overdue: bool,
+    /// What the holder did, who said so, and when. Null while the item is open.
+    pub action: Option<String>,
+    pub by: Option<String>,
+    pub time: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewFinding {
+    /// 甲, 乙, 丙 or 丁, or `A` to `D`.
+    pub grade: String,
+    /// What must be improved; required for 丙 and 丁. It opens a rectification item at the holder.
+    #[serde(default)]
+    pub problem: String,
+    /// Days until the rectification is due, at most 365. Default: 30.
+    pub days: Option<u32>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewRectification {
+    /// What was done.
+    pub action: String,
+}

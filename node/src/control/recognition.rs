@@ -1,0 +1,351 @@
+//! Mutual recognition, as the control socket, `--json` and the API show it. Fields are added, never renamed.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ItemName {
+    pub code: String,
+    pub name: String,
+    pub name_en: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct CatalogueItem {
+    pub code: String,
+    pub name: String,
+    pub name_en: String,
+    /// `CT`, `MR`, `DX`, `MG`, `US` or another DICOM modality.
+    pub modality: String,
+    pub body_part: String,
+    /// `none`, `left`, `right` or `both`.
+    pub laterality: String,
+    /// `plain`, `enhanced` or `both`.
+    pub contrast: String,
+    pub validity_days: u16,
+    /// `A`, `B` or `C`, for 甲, 乙 and 丙.
+    pub required_grade: String,
+    /// For example `本省HR`. An item without one is not recognised.
+    pub hr_mark: Option<String>,
+    /// In fen, which is 0.01 yuan.
+    pub price_fen: u64,
+    /// The codes of the items that a study of this item also stands for.
+    pub covers: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct AccreditationRow {
+    /// A site's ID, or `*`.
+    pub site: String,
+    /// An item's code, a modality, or `*`.
+    pub items: String,
+    /// YYYY-MM-DD, inclusive.
+    pub from: Option<String>,
+    pub until: Option<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct RepeatReason {
+    pub code: String,
+    pub name: String,
+    pub name_en: String,
+    pub needs_note: bool,
+    /// It does not count as a refusal.
+    pub exempt: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RecognitionCatalogue {
+    /// 0 is the starter set, which the alliance has yet to confirm.
+    pub version: u32,
+    pub items: Vec<CatalogueItem>,
+    /// With 0, no list is published, and every member counts as accredited.
+    pub accreditation_version: u32,
+    pub accreditation: Vec<AccreditationRow>,
+    pub reasons: Vec<RepeatReason>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TableImport {
+    /// `catalogue` or `accreditation`.
+    pub name: String,
+    /// A CSV or Excel file of at most 4 MiB, in base64.
+    pub file: String,
+    /// A sheet's name or number. Default: the first.
+    pub sheet: Option<String>,
+    #[serde(default)]
+    pub note: String,
+    /// Only validate the file and return its diff.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OrderQuery {
+    /// A resident ID number or a patient ID of this site as it is, or `KIND:NUMBER` as on the command line.
+    pub patient: String,
+    /// An item's code or name, a local order code, or a description such as `胸部CT平扫`.
+    pub item: String,
+    /// For programs: the user name of the ordering clinician.
+    pub clinician: Option<String>,
+}
+
+/// The answer to an order check. It never forbids an order.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct OrderCheck {
+    /// `recognisable` if a candidate is; `none` if none is; `unknown` if none is, and something could not be found out;
+    /// `unknown-item` if the order matches no single item.
+    pub state: String,
+    /// The identifier, masked.
+    pub patient: String,
+    pub item: Option<ItemName>,
+    /// With `unknown-item`: the items that may have been meant.
+    pub suggestions: Vec<ItemName>,
+    /// Related studies, the recognisable ones first and then the newest.
+    pub candidates: Vec<Candidate>,
+    /// What could not be found out.
+    pub missing: Vec<String>,
+    /// The time of the newest certified checkpoint.
+    pub as_of: Option<String>,
+    /// The catalogue is the starter set.
+    pub starter_catalogue: bool,
+    /// Set if a candidate is recognisable. The same patient and item get the same prompt for 24 hours.
+    pub prompt: Option<Prompt>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Candidate {
+    pub study_uid: String,
+    pub recognisable: bool,
+    /// Why not; empty if it is recognisable. The codes are `own-site`, `same-node`,
+    /// `not-assessed`, `not-mapped`, `other-side`,
+    /// `other-contrast`, `not-covered`, `no-hr-mark`, `date-unknown`, `expired`, `not-accredited`,
+    /// `accreditation-lapsed`, `quality-not-checked`, `quality-failed`, `grade-missing` and `grade-too-low`.
+    pub reasons: Vec<String>,
+    /// The reasons in words.
+    pub explanations: Vec<String>,
+    pub site: String,
+    pub site_name: String,
+    /// 32 hexadecimal digits.
+    pub record: String,
+    pub revision: u32,
+    /// YYYY-MM-DD; empty if unknown.
+    pub study_date: String,
+    pub modalities: Vec<String>,
+    /// The last day on which it is valid for this order.
+    pub valid_until: Option<String>,
+    pub hr_mark: Option<String>,
+    pub assessment: Option<StudyAssessment>,
+}
+
+/// What a holder has published about a study.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct StudyAssessment {
+    /// Empty if the study is not mapped.
+    pub items: Vec<ItemName>,
+    /// `pass`, `warning` or `fail`; null if the images were not checked.
+    pub result: Option<String>,
+    /// A reviewer's grade: `A` to `D`, for 甲 to 丁.
+    pub grade: Option<String>,
+    pub has_report: bool,
+}
+
+/// A check that found a recognisable study, and what the doctor made of it.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Prompt {
+    /// 32 hexadecimal digits.
+    pub id: String,
+    /// The identifier to pass to other routes.
+    pub patient: String,
+    pub item: ItemName,
+    pub time: String,
+    /// The clinician whose order raised it.
+    pub user: String,
+    /// The studies that were recognisable, and have not changed since.
+    pub candidates: Vec<Candidate>,
+    pub viewed: bool,
+    pub decision: Option<RecognitionDecision>,
+    /// What has happened to the accepted study since, oldest first.
+    pub alerts: Vec<RecognitionAlert>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RecognitionDecision {
+    /// The prompt's ID.
+    pub id: String,
+    /// The study was accepted, and not repeated.
+    pub accepted: bool,
+    pub time: String,
+    /// The deciding site.
+    pub site: String,
+    pub site_name: String,
+    /// Known only at the deciding site, like `note`, `citation` and `evidence_objects`.
+    pub user: Option<String>,
+    /// What had been ordered.
+    pub item: ItemName,
+    pub study_uid: String,
+    pub holder: String,
+    pub holder_name: String,
+    /// For a repeat: the reason's code.
+    pub reason: Option<String>,
+    pub reason_name: Option<String>,
+    pub reason_name_en: Option<String>,
+    pub note: Option<String>,
+    /// For an acceptance: the text for the medical record, in Chinese and in English.
+    pub citation: Option<String>,
+    pub citation_en: Option<String>,
+    /// The objects in the evidence copy; null if there is none.
+    pub evidence_objects: Option<u32>,
+    /// At the deciding site: the kind of the newest alert about the accepted study.
+    pub alert: Option<String>,
+    /// The decision is in the certified ledger. Until then it is stored here, and sent when the core is reachable.
+    pub certified: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewDecision {
+    /// True to accept the study, and false to repeat the examination.
+    pub accept: bool,
+    /// Study Instance UID. Default: the prompt's first candidate.
+    pub study: Option<String>,
+    /// For a repeat: a reason's code.
+    pub reason: Option<String>,
+    /// At most 500 characters. It stays at this site.
+    #[serde(default)]
+    pub note: String,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct RecognitionAlert {
+    /// `revised` (objects changed), `reassessed` (now another item, or below the required quality), `withdrawn` (also
+    /// after a correction of the patient's data) or `unlinked` (it may be another person's).
+    pub kind: String,
+    pub time: String,
+    pub acknowledged_by: Option<String>,
+}
+
+/// Studies or orders with one text, which the mapping does not guess.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Unmapped {
+    pub site: String,
+    /// Empty for an order.
+    pub modality: String,
+    /// The description or order code; empty if the studies have none.
+    pub text: String,
+    /// `no-description`, `no-match`, `ambiguous`, `side-missing` or `conflict`.
+    pub doubt: String,
+    pub suggestions: Vec<ItemName>,
+    /// How many studies, or how often it was ordered.
+    pub count: u64,
+    /// The UIDs of up to 20 of the studies.
+    pub studies: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MappingReview {
+    /// The most frequent first.
+    pub unmapped: Vec<Unmapped>,
+    /// There are more studies than were counted.
+    pub truncated: bool,
+    /// Stored studies are still being mapped.
+    pub scanning: bool,
+    pub mappings: Vec<LocalMapping>,
+}
+
+/// A site's own decision on what a text means.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct LocalMapping {
+    pub site: String,
+    pub modality: String,
+    pub text: String,
+    /// Empty if it is no item of the catalogue.
+    pub items: Vec<ItemName>,
+    pub by: String,
+    pub time: String,
+}
+
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewMapping {
+    /// A study description, procedure code or order code. Give this or `study`.
+    pub text: Option<String>,
+    /// Limits `text` to the studies of one modality. Leave it out for orders and procedure codes.
+    pub modality: Option<String>,
+    /// The UID of a single study.
+    pub study: Option<String>,
+    /// Codes or names of items. Empty says that it is no item of the catalogue.
+    #[serde(default)]
+    pub items: Vec<String>,
+    /// Remove the site's decision instead.
+    #[serde(default)]
+    pub remove: bool,
+    /// Default: the caller's site.
+    pub site: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MappingImport {
+    /// A CSV or Excel file of at most 4 MiB, in base64, with a local code and an item in each row.
+    pub file: String,
+    pub sheet: Option<String>,
+    pub site: Option<String>,
+}
+
+/// A hospital's own figures, or all hospitals' on a regulator's node. Rates are left to the reader, so that every
+/// numerator and denominator is visible.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RecognitionStatistics {
+    /// `hospital` or `federation`.
+    pub scope: String,
+    pub recognition: Vec<RecognitionCounts>,
+    pub quality: Vec<QualityCounts>,
+    pub reasons: Vec<RepeatReason>,
+    /// The legal names of the sites, by ID.
+    pub site_names: std::collections::BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RecognitionCounts {
+    /// YYYY-MM of the prompt.
+    pub month: String,
+    /// The ordering site.
+    pub site: String,
+    pub modality: String,
+    pub prompted: u64,
+    pub viewed: u64,
+    /// Also the number of examinations avoided.
+    pub accepted: u64,
+    pub repeated: u64,
+    /// Of the repeats, those whose reason does not count as a refusal.
+    pub exempt: u64,
+    /// Repeats by the reason's code.
+    pub reasons: std::collections::BTreeMap<String, u64>,
+    /// The catalogue prices of the accepted orders, in fen.
+    pub cost_avoided_fen: u64,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct QualityCounts {
+    /// YYYY-MM of the study.
+    pub month: String,
+    pub site: String,
+    pub modality: String,
+    pub device: String,
+    /// Null on a regulator's node.
+    pub technologist: Option<String>,
+    /// The sum of `pass`, `warning` and `fail`.
+    pub checked: u64,
+    pub pass: u64,
+    pub warning: u64,
+    pub fail: u64,
+    /// The sum of the four grades.
+    pub graded: u64,
+    pub grade_a: u64,
+    pub grade_b: u64,
+    pub grade_c: u64,
+    pub grade_d: u64,
+}

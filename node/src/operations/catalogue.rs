@@ -1,0 +1,185 @@
+//! `tessera recognition catalogue` and `import`.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use anyhow::{Context, bail, ensure};
+use data_encoding::BASE64;
+use tessera_clinical::accreditation::Accreditation;
+use tessera_clinical::catalogue::{Catalogue, Item};
+use tessera_clinical::recognition::Assessed;
+use tessera_clinical::settings::Settings;
+use tessera_clinical::{LineError, Row};
+use tessera_site::features::assessment::Versioned;
+use tessera_site::features::policy::PolicyDocument;
+use tessera_table::{CellKind, Options, Table};
+
+use super::{InvalidField, Operations};
+use crate::control::policy::{PolicyDraft, PolicyOutcome};
+use crate::control::quality::TABLE_BYTES_MAX;
+use crate::control::recognition::{
+    AccreditationRow, CatalogueItem, ItemName, RecognitionCatalogue, RepeatReason, StudyAssessment, TableImport,
+};
+
+const ROWS_MAX: usize = 25_000;
+const COLUMNS_MAX: usize = 100;
+
+/// Names items by the catalogue in force. A code that it lacks stands for itself.
+pub(super) struct ItemNames(Option<Arc<Versioned<Catalogue>>>);
+
+impl ItemNames {
+    pub fn of(&self, code: &str) -> ItemName {
+        let item = self.0.as_ref().and_then(|catalogue| catalogue.value.item(code));
+        let (name, name_en) = item.map_or((code, code), |it| (&it.name, &it.name_en));
+        item_name(code, name, name_en)
+    }
+
+    pub fn all(&self, codes: &[String]) -> Vec<ItemName> {
+        codes.iter().map(|code| self.of(code)).collect()
+    }
+
+    pub fn is_starter(&self) -> bool {
+        self.0.as_ref().is_some_and(|catalogue| catalogue.version == 0)
+    }
+
+    pub fn assessment(&self, it: &Assessed) -> StudyAssessment {
+        let (result, grade) = (it.result.map(|it| it.name().into()), it.grade.map(|it| it.letter().into()));
+        StudyAssessment { items: self.all(&it.items), result, grade, has_report: it.has_report }
+    }
+}
+
+pub(super) fn item_name(code: &str, name: &str, name_en: &str) -> ItemName {
+    ItemName { code: code.into(), name: name.into(), name_en: if name_en.is_empty() { name } else { name_en }.into() }
+}
+
+pub(super) fn reasons_shown(settings: &Settings) -> Vec<RepeatReason> {
+    let shown = settings.reasons.iter().cloned().map(|it| RepeatReason {
+        name_en: if it.name_en.is_empty() { it.name.clone() } else { it.name_en },
+        code: it.code,
+        name: it.name,
+        needs_note: it.needs_note,
+        exempt: it.exempt,
+    });
+    shown.collect()
+}
+
+fn item_shown(item: &Item) -> CatalogueItem {
+    let ItemName { code, name, name_en } = item_name(&item.code, &item.name, &item.name_en);
+    CatalogueItem {
+        code,
+        name,
+        name_en,
+        modality: item.modality.clone(),
+        body_part: item.body_part.clone(),
+        laterality: item.laterality.name().into(),
+        contrast: item.contrast.name().into(),
+        validity_days: item.validity_days,
+        required_grade: item.required_grade.letter().into(),
+        hr_mark: item.hr_mark.clone(),
+        price_fen: item.price_fen,
+        covers: item.covers.clone(),
+    }
+}
+
+pub(super) fn decode_file(base64: &str, bytes_max: usize) -> anyhow::Result<Vec<u8>> {
+    let text: Vec<u8> = base64.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
+    let bytes = BASE64.decode(&text).context("the file is not in base64")?;
+    ensure!(bytes.len() <= bytes_max, "the file is larger than {} MiB", bytes_max >> 20);
+    ensure!(!bytes.is_empty(), "the file is empty");
+    Ok(bytes)
+}
+
+fn row_of(row: &tessera_table::Row) -> Result<Row, LineError> {
+    let (line, cells) = (row.line as usize, &row.cells[..row.width().min(COLUMNS_MAX)]);
+    let fault = cells.iter().find_map(|cell| match cell.kind {
+        CellKind::Error => Some(format!("a cell holds the error {}", cell.text)),
+        CellKind::Undecodable => Some("it has invalid characters; save the file as UTF-8 or xlsx".into()),
+        _ => None,
+    });
+    match fault.or_else(|| row.has_unclosed_quote.then(|| "a quote is not closed".into())) {
+        Some(cause) => Err(LineError::new(line, cause)),
+        None => Ok(Row { line, cells: cells.iter().map(|cell| cell.text.clone()).collect() }),
+    }
+}
+
+/// Reads a CSV or Excel file. It may block.
+pub(super) fn read_rows(base64: &str, sheet: Option<&str>) -> anyhow::Result<Vec<Row>> {
+    let (mut table, mut rows) =
+        (Table::from_bytes(decode_file(base64, TABLE_BYTES_MAX)?, &Options::default())?, Vec::new());
+    sheet.map(|sheet| table.select_sheet(sheet)).transpose()?;
+    table.read(|row| {
+        rows.push(row_of(row));
+        if rows.len() > ROWS_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
+    ensure!(rows.len() <= ROWS_MAX, "the table has more than {ROWS_MAX} rows");
+    Ok(rows.into_iter().collect::<Result<_, _>>()?)
+}
+
+pub(super) fn invalid_file(error: anyhow::Error) -> InvalidField {
+    InvalidField::new("file", crate::say::whole(&error))
+}
+
+impl Operations {
+    pub(super) fn item_names(&self) -> ItemNames {
+        ItemNames(self.site.quality.standards.catalogue().ok())
+    }
+
+    pub fn recognition_catalogue(&self) -> anyhow::Result<RecognitionCatalogue> {
+        let standards = &self.site.quality.standards;
+        let (catalogue, accreditation) = (self.answer(standards.catalogue())?, self.answer(standards.accreditation())?);
+        let rows = accreditation.value.entries().iter().map(|it| AccreditationRow {
+            site: it.site.clone(),
+            items: it.items.clone(),
+            from: it.from.map(|day| day.to_string()),
+            until: it.until.map(|day| day.to_string()),
+        });
+        Ok(RecognitionCatalogue {
+            version: catalogue.version,
+            items: catalogue.value.items().iter().map(item_shown).collect(),
+            accreditation_version: accreditation.version,
+            accreditation: rows.collect(),
+            reasons: reasons_shown(&self.answer(standards.settings())?.value),
+        })
+    }
+
+    pub async fn import_table(self: &Arc<Self>, user: &str, import: TableImport) -> anyhow::Result<PolicyOutcome> {
+        let TableImport { name, file, sheet, note, dry_run } = import;
+        let Ok(document @ (PolicyDocument::Catalogue | PolicyDocument::Accreditation)) = name.trim().parse() else {
+            bail!(InvalidField::new("name", "only the catalogue and the accreditation list can be imported"));
+        };
+        let this = self.clone();
+        let convert = move || match (document, read_rows(&file, sheet.as_deref())?) {
+            (PolicyDocument::Catalogue, rows) => Ok(Catalogue::from_rows(&rows)?.to_text()),
+            (_, rows) => this.accreditation_text(rows),
+        };
+        let text = tokio::task::spawn_blocking(convert).await?.map_err(invalid_file)?;
+        self.propose_policy(user, PolicyDraft { name, site: None, text, note, replaces: None, dry_run }).await
+    }
+
+    /// Sites may be given by their legal names. A name or item that is unknown here would silently accredit nobody.
+    fn accreditation_text(&self, mut rows: Vec<Row>) -> anyhow::Result<String> {
+        let (sites, catalogue) = (self.site.base.ledger.hospitals()?, self.site.quality.standards.catalogue()?);
+        for cell in rows.iter_mut().flat_map(|row| &mut row.cells) {
+            if let [site] = sites.iter().filter(|site| site.legal_name == *cell).collect::<Vec<_>>()[..] {
+                *cell = site.id.to_string();
+            }
+        }
+        let (list, catalogue) = (Accreditation::from_rows(&rows)?, &catalogue.value);
+        for entry in list.entries() {
+            if entry.site != "*" && !sites.iter().any(|site| site.id.as_str() == entry.site) {
+                bail!(LineError::new(
+                    entry.line,
+                    format!("{} is not the ID or legal name of a member hospital", entry.site)
+                ));
+            }
+            let is_modality = || catalogue.items().iter().any(|item| item.has_modality(&entry.items));
+            if entry.items != "*" && catalogue.item(&entry.items).is_none() && !is_modality() {
+                bail!(LineError::new(
+                    entry.line,
+                    format!("{} is no item code or modality of the catalogue in force", entry.items)
+                ));
+            }
+        }
+        Ok(list.to_text())
+    }
+}

@@ -1,0 +1,118 @@
+//! `tessera recognition statistics`, and its tables.
+
+use std::collections::BTreeSet;
+
+use super::Operations;
+use super::catalogue::reasons_shown;
+use crate::control::recognition::{QualityCounts, RecognitionCounts, RecognitionStatistics};
+
+/// The column names and the rows.
+type Table = (Vec<String>, Vec<Vec<String>>);
+
+fn month_text(month: u32) -> String {
+    format!("{:04}-{:02}", month / 100, month % 100)
+}
+
+fn columns(names: &str) -> impl Iterator<Item = String> {
+    names.split_whitespace().map(str::to_owned)
+}
+
+/// The acceptance rate is `accepted` over `decided_not_exempt`.
+pub fn recognition_table(statistics: &RecognitionStatistics) -> Table {
+    let counted = statistics.recognition.iter().flat_map(|it| it.reasons.keys());
+    let reasons: BTreeSet<&String> = statistics.reasons.iter().map(|it| &it.code).chain(counted).collect();
+    let head = columns(
+        "month site site_name modality prompted viewed accepted repeated exempt decided_not_exempt unanswered cost_avoided_yuan",
+    );
+    let row = |it: &RecognitionCounts| {
+        let name = statistics.site_names.get(&it.site).unwrap_or(&it.site);
+        let decided = it.accepted + it.repeated;
+        let counts = [
+            it.prompted,
+            it.viewed,
+            it.accepted,
+            it.repeated,
+            it.exempt,
+            decided - it.exempt,
+            it.prompted.saturating_sub(decided),
+        ];
+        let cost = format!("{}.{:02}", it.cost_avoided_fen / 100, it.cost_avoided_fen % 100);
+        let by_reason = reasons.iter().map(|code| it.reasons.get(*code).unwrap_or(&0).to_string());
+        let labels = [&it.month, &it.site, name, &it.modality].map(String::clone).into_iter();
+        labels.chain(counts.map(|count| count.to_string())).chain([cost]).chain(by_reason).collect()
+    };
+    (
+        head.chain(reasons.iter().map(|code| format!("reason_{code}"))).collect(),
+        statistics.recognition.iter().map(row).collect(),
+    )
+}
+
+pub fn quality_table(statistics: &RecognitionStatistics) -> Table {
+    let head = columns(
+        "month site site_name modality device technologist checked pass warning fail graded grade_a grade_b grade_c grade_d",
+    );
+    let row = |it: &QualityCounts| {
+        let (name, technologist) =
+            (statistics.site_names.get(&it.site).unwrap_or(&it.site), it.technologist.clone().unwrap_or_default());
+        let counts =
+            [it.checked, it.pass, it.warning, it.fail, it.graded, it.grade_a, it.grade_b, it.grade_c, it.grade_d];
+        let labels = [&it.month, &it.site, name, &it.modality, &it.device, &technologist].map(String::clone);
+        labels.into_iter().chain(counts.map(|count| count.to_string())).collect()
+    };
+    (head.collect(), statistics.quality.iter().map(row).collect())
+}
+
+impl Operations {
+    /// It may block.
+    pub fn recognition_statistics(&self) -> anyhow::Result<RecognitionStatistics> {
+        let (scope, indicators) = match self.site.base.ledger.is_observer() {
+            true => ("federation", self.site.statistics.indicators()),
+            false => ("hospital", self.answer(self.site.quality.counts.indicators(&self.caller("")))?),
+        };
+        let recognition = indicators.prompts.into_iter().map(|(group, it)| RecognitionCounts {
+            month: month_text(group.month),
+            site: group.site.to_string(),
+            modality: group.modality,
+            prompted: it.prompted,
+            viewed: it.viewed,
+            accepted: it.accepted,
+            repeated: it.repeated,
+            exempt: it.exempt,
+            reasons: it.reasons,
+            cost_avoided_fen: it.cost_avoided_fen,
+        });
+        let quality = indicators.quality.into_iter().map(|(group, it)| {
+            let ([pass, warning, fail], [grade_a, grade_b, grade_c, grade_d]) = (it.results, it.grades);
+            QualityCounts {
+                month: month_text(group.month),
+                site: group.site.to_string(),
+                modality: group.modality,
+                device: group.device,
+                technologist: group.technologist,
+                checked: pass + warning + fail,
+                pass,
+                warning,
+                fail,
+                graded: it.grades.iter().sum(),
+                grade_a,
+                grade_b,
+                grade_c,
+                grade_d,
+            }
+        });
+        Ok(RecognitionStatistics {
+            scope: scope.into(),
+            recognition: recognition.collect(),
+            quality: quality.collect(),
+            reasons: reasons_shown(&self.answer(self.site.quality.standards.settings())?.value),
+            site_names: self
+                .site
+                .base
+                .ledger
+                .hospitals()?
+                .into_iter()
+                .map(|it| (it.id.to_string(), it.legal_name))
+                .collect(),
+        })
+    }
+}

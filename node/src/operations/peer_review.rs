@@ -1,0 +1,113 @@
+//! `tessera peer-review`, and the reviewer's operations.
+
+use std::collections::BTreeSet;
+
+use tessera_clinical::{Day, Grade};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::UserId;
+use tessera_site::features::peer_review::{self, DrawRequest};
+
+use super::quality::parse_day;
+use super::{InvalidField, Operations, parse_field};
+use crate::control::quality::{Assignment, Draw, NewDraw, NewFinding, PeerFinding, Rectification};
+use crate::member::rfc3339;
+
+const DEFAULT_DAYS: u32 = 30;
+
+fn parse_reviewer(text: &str) -> Result<(UserId, SiteId), InvalidField> {
+    let invalid = || InvalidField::new("reviewers", format!("write a reviewer as USER@SITE, not {text}"));
+    let (user, site) = text.trim().rsplit_once('@').ok_or_else(invalid)?;
+    Ok((UserId::parse(user).map_err(|_| invalid())?, site.parse().map_err(|_| invalid())?))
+}
+
+impl Operations {
+    fn local_day(&self, time: UnixMillis) -> Day {
+        Day::at(time.0, self.site.quality.standards.settings().map_or(0, |it| it.value.utc_offset_hours))
+    }
+
+    pub(super) fn is_overdue(&self, it: &peer_review::Assignment) -> bool {
+        let due = it.finding.as_ref().and_then(|finding| finding.due).filter(|_| it.awaits_rectification());
+        due.is_some_and(|due| self.local_day(due) < self.local_day(self.site.base.clock.now()))
+    }
+
+    fn assignments_shown(&self, assignments: Vec<peer_review::Assignment>) -> anyhow::Result<Vec<Assignment>> {
+        let undelivered: BTreeSet<_> = self.site.exchange.messages.queued()?.into_iter().map(|it| it.about).collect();
+        let shown = |it: peer_review::Assignment| Assignment {
+            state: <&str>::from(self.site.base.assignments.state(&it)).into(),
+            rectification: it.finding.as_ref().and_then(|finding| finding.due).map(|due| Rectification {
+                due: self.local_day(due).to_string(),
+                overdue: self.is_overdue(&it),
+                action: it.rectified.as_ref().map(|done| done.action.clone()),
+                by: it.rectified.as_ref().map(|done| done.by.clone()),
+                time: it.rectified.as_ref().map(|done| rfc3339(done.at.0)),
+            }),
+            finding: it.finding.map(|finding| PeerFinding {
+                grade: Grade::ALL.get(usize::from(finding.grade)).map_or("", |grade| grade.letter()).into(),
+                problem: finding.problem,
+                time: rfc3339(finding.at.0),
+            }),
+            id: it.terms.id.to_string(),
+            incoming: it.is_incoming,
+            holder: it.terms.study.site.to_string(),
+            holder_name: self.site_name(&it.terms.study.site),
+            reviewer: it.terms.reviewer.to_string(),
+            reviewer_site: it.terms.reviewer_site.to_string(),
+            reviewer_site_name: self.site_name(&it.terms.reviewer_site),
+            study_uid: it.terms.study.study_uid.to_string(),
+            study_date: it.terms.study_date,
+            modality: it.terms.modality,
+            seed: it.terms.seed,
+            from: it.terms.from,
+            until: it.terms.until,
+            population: it.terms.population,
+            assigned: rfc3339(it.terms.assigned.0),
+            expires: rfc3339(it.terms.expires.0),
+            undelivered: undelivered.contains(it.terms.id.as_bytes()),
+        };
+        Ok(assignments.into_iter().map(shown).collect())
+    }
+
+    fn assignment_shown(&self, changed: tessera_site::Result<peer_review::Assignment>) -> anyhow::Result<Assignment> {
+        Ok(self.assignments_shown(vec![self.answer(changed)?])?.remove(0))
+    }
+
+    pub async fn draw_studies(&self, user: &str, call: NewDraw) -> anyhow::Result<Draw> {
+        let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
+        let request = DrawRequest {
+            from: parse_day("from", &call.from)?,
+            until: parse_day("until", &call.until)?,
+            count: call.count,
+            reviewers: call.reviewers.iter().map(|text| parse_reviewer(text)).collect::<Result<_, _>>()?,
+            modality: given(call.modality),
+            seed: given(call.seed),
+            days: call.days.unwrap_or(DEFAULT_DAYS),
+            is_dry_run: call.dry_run,
+        };
+        let draw = self.answer(self.site.exchange.peer_review.draw(&self.caller(user), request).await)?;
+        Ok(Draw {
+            seed: draw.seed,
+            population: draw.population,
+            assignments: self.assignments_shown(draw.assignments)?,
+        })
+    }
+
+    /// It may block.
+    pub fn assignments(&self) -> anyhow::Result<Vec<Assignment>> {
+        self.assignments_shown(self.answer(self.site.exchange.peer_review.list(&self.caller("")))?)
+    }
+
+    pub async fn cancel_assignment(&self, user: &str, id: &str) -> anyhow::Result<Assignment> {
+        self.assignment_shown(self.site.exchange.peer_review.cancel(&self.caller(user), id).await)
+    }
+
+    pub async fn submit_finding(&self, id: &str, call: NewFinding) -> anyhow::Result<Assignment> {
+        let (grade, days) = (parse_field("grade", &call.grade)?, call.days.unwrap_or(DEFAULT_DAYS));
+        self.assignment_shown(
+            self.site.exchange.peer_review.submit_finding(&self.caller(""), id, grade, &call.problem, days).await,
+        )
+    }
+
+    pub async fn rectify(&self, user: &str, id: &str, action: &str) -> anyhow::Result<Assignment> {
+        self.assignment_shown(self.site.exchange.peer_review.rectify(&self.caller(user), id, action).await)
+    }
+}

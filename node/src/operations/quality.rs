@@ -1,0 +1,83 @@
+//! `tessera quality`.
+
+use tessera_clinical::Day;
+use tessera_clinical::mapping::Mapping;
+use tessera_site::catalogue::Phase;
+use tessera_site::features::assessment::{Inspection, Reviewed};
+
+use super::catalogue::ItemNames;
+use super::{InvalidField, Operations, parse_field};
+use crate::control::quality::{GivenGrade, NewGrade, QualityFinding, StudyQuality};
+use crate::member::rfc3339;
+
+pub(super) fn parse_day(field: &'static str, text: &str) -> Result<Day, InvalidField> {
+    Day::parse(text).ok_or_else(|| InvalidField::new(field, format!("{field}: write the date as YYYY-MM-DD")))
+}
+
+fn shown((study, assessment): Reviewed, names: &ItemNames) -> StudyQuality {
+    let summary = names.assessment(&assessment.summary());
+    let grades = assessment.grades.iter().map(|it| GivenGrade {
+        grade: it.grade.letter().into(),
+        by: it.by.clone(),
+        time: rfc3339(it.at.0),
+        note: it.note.clone(),
+        outdated: assessment.is_outdated(it),
+    });
+    let Inspection { examination, device, technologist, checked, .. } = assessment.inspection.clone();
+    let findings = checked.iter().flat_map(|it| &it.report.findings).map(|it| QualityFinding {
+        rule: it.rule.clone(),
+        level: it.level.name().into(),
+        check: it.check.name().into(),
+        severity: it.severity.name().into(),
+        series: it.series.clone(),
+        images: it.images,
+        message: it.message.clone(),
+        message_zh: it.message_zh.clone(),
+    });
+    let it = study.description;
+    StudyQuality {
+        study_uid: it.study,
+        site: study.site,
+        patient_name: it.patient_name,
+        patient_id: it.patient_id,
+        accession: it.accession,
+        study_date: it.study_date,
+        description: examination.label().into(),
+        modality: Some(examination.modality()).filter(|it| !it.is_empty()).map_or(it.modality, Into::into),
+        device,
+        technologist,
+        objects: study.objects,
+        receiving: matches!(study.phase, Phase::Receiving { .. }),
+        items: summary.items,
+        doubt: match assessment.mapping {
+            Mapping::Uncertain { doubt, .. } => Some(doubt.name().into()),
+            Mapping::Items(_) => None,
+        },
+        result: summary.result,
+        checked: checked.as_ref().map(|it| rfc3339(it.at.0)),
+        findings: findings.collect(),
+        grades: grades.collect(),
+        grade: summary.grade,
+        reports: assessment.reports,
+    }
+}
+
+impl Operations {
+    pub async fn quality_list(&self, user: &str, date: Option<&str>) -> anyhow::Result<Vec<StudyQuality>> {
+        let day = date.filter(|it| !it.trim().is_empty()).map(|date| parse_day("date", date)).transpose()?;
+        let (listed, names) =
+            (self.answer(self.site.quality.review.list(&self.caller(user), day).await)?, self.item_names());
+        Ok(listed.into_iter().map(|it| shown(it, &names)).collect())
+    }
+
+    pub async fn study_quality(&self, user: &str, study: &str, again: bool) -> anyhow::Result<StudyQuality> {
+        let reviewed = self.site.quality.review.study(&self.caller(user), study, again).await;
+        Ok(shown(self.answer(reviewed)?, &self.item_names()))
+    }
+
+    pub async fn grade_study(&self, user: &str, study: &str, call: NewGrade) -> anyhow::Result<StudyQuality> {
+        let (caller, grade) = (self.caller(user), parse_field("grade", &call.grade)?);
+        let graded = self.site.quality.review.grade(&caller, study, grade, &call.note).await;
+        Ok(shown(self.answer(graded)?, &self.item_names()))
+    }
+}

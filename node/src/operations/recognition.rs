@@ -1,0 +1,264 @@
+//! `tessera recognition`: order checks, decisions and alerts.
+
+use std::path::PathBuf;
+
+use tessera_clinical::recognition::Obstacle;
+use tessera_site::Caller;
+use tessera_site::features::recognition::{self, CheckGap, Choice, OrderedItem, PriorStudy, RecordedDecision};
+
+use super::catalogue::{ItemNames, item_name};
+use super::{Operations, joined, time_text};
+use crate::archive::export::export_objects;
+use crate::control::recognition::{
+    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionAlert, RecognitionDecision,
+};
+use crate::member::rfc3339;
+
+fn ordered_name(item: &OrderedItem) -> ItemName {
+    item_name(&item.code, &item.name, &item.name_en)
+}
+
+fn choice_of(call: NewDecision) -> Choice {
+    let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
+    Choice {
+        is_acceptance: call.accept,
+        study: given(call.study),
+        reason: given(call.reason),
+        note: call.note,
+        is_reported: false,
+    }
+}
+
+impl Operations {
+    /// A program acts for the ordering clinician. Without accounts, that name is the request's own claim.
+    async fn ordering_clinician(&self, user: &str, clinician: Option<&str>, patient: &str) -> anyhow::Result<Caller> {
+        match &self.signed_in {
+            Some(caller) => self.answer(self.site.access.encounters.act_for_order(caller, clinician, patient).await),
+            None => Ok(self.caller(clinician.unwrap_or(user))),
+        }
+    }
+
+    pub fn resolves_order(&self, text: &str) -> bool {
+        self.site.recognition.checks.resolves(&self.caller(""), text)
+    }
+
+    pub async fn check_order(&self, user: &str, query: OrderQuery) -> anyhow::Result<OrderCheck> {
+        let patient = self.patient(&query.patient);
+        let caller = self.ordering_clinician(user, query.clinician.as_deref(), &patient).await?;
+        let check = self.answer(self.site.recognition.checks.check(&caller, &patient, &query.item).await)?;
+        let names = self.item_names();
+        let candidate =
+            |it: &recognition::Candidate| self.candidate(&it.study, &it.obstacles, check.item.as_ref(), &names);
+        Ok(OrderCheck {
+            state: <&str>::from(check.state()).into(),
+            patient: check.patient.to_string(),
+            item: check.item.as_ref().map(ordered_name),
+            suggestions: names.all(&check.suggestions),
+            candidates: check.candidates.iter().map(candidate).collect(),
+            missing: check.gaps.iter().map(|gap| self.check_gap_text(gap)).collect(),
+            as_of: time_text(check.as_of),
+            starter_catalogue: names.is_starter(),
+            prompt: check.prompt.map(|prompt| self.prompt_shown(prompt)).transpose()?,
+        })
+    }
+
+    fn check_gap_text(&self, gap: &CheckGap) -> String {
+        match gap {
+            CheckGap::History(gap) => self.gap_text(gap),
+            CheckGap::Failed(error) => format!("the check could not be made: {}", self.describe(error)),
+            CheckGap::TimedOut => "the check could not be made: the core did not answer in time".into(),
+            CheckGap::Stale => {
+                "this node has not heard from the core recently, so it may miss new studies and withdrawals".into()
+            }
+            CheckGap::Restricted(site) => {
+                format!("{} has a restricted study, which is not described", self.site_name(site))
+            }
+            CheckGap::Unlinked => {
+                "other hospitals were not searched, because no resident ID number or similar is known for this patient ID".into()
+            }
+            CheckGap::NotActive => "hospitals publish assessments only once protocol 2 is active".into(),
+            CheckGap::PromptNotStored(error) => format!("no decision can be recorded: {}", self.describe(error)),
+        }
+    }
+
+    fn candidate(
+        &self,
+        study: &PriorStudy,
+        obstacles: &[Obstacle],
+        item: Option<&OrderedItem>,
+        names: &ItemNames,
+    ) -> Candidate {
+        Candidate {
+            study_uid: study.uid.to_string(),
+            recognisable: obstacles.is_empty(),
+            reasons: obstacles.iter().map(|it| it.name().into()).collect(),
+            explanations: obstacles.iter().map(|it| it.explanation().into()).collect(),
+            site: study.site.to_string(),
+            site_name: self.site_name(&study.site),
+            record: study.record.to_string(),
+            revision: study.revision,
+            study_date: study.date.map(|day| day.to_string()).unwrap_or_default(),
+            modalities: study.modalities.clone(),
+            valid_until: study.valid_until.map(|day| day.to_string()),
+            hr_mark: item.filter(|_| obstacles.is_empty()).and_then(|item| item.hr_mark.clone()),
+            assessment: study.assessed.as_ref().map(|assessed| names.assessment(assessed)),
+        }
+    }
+
+    fn prompt_shown(&self, prompt: recognition::Prompt) -> anyhow::Result<Prompt> {
+        let (names, decision) = (self.item_names(), self.site.recognition.book.decision_of(&prompt)?);
+        let unchanged = self.site.recognition.changes.unchanged(&prompt)?;
+        let alerts = prompt.alerts.into_iter().map(|it| RecognitionAlert {
+            kind: <&str>::from(it.kind).into(),
+            time: rfc3339(it.at.0),
+            acknowledged_by: it.acknowledged_by,
+        });
+        Ok(Prompt {
+            id: prompt.id.to_string(),
+            patient: prompt.patient.reveal_command_form(),
+            item: ordered_name(&prompt.item),
+            time: rfc3339(prompt.at.0),
+            user: prompt.user,
+            candidates: unchanged.iter().map(|it| self.candidate(it, &[], Some(&prompt.item), &names)).collect(),
+            viewed: prompt.is_viewed,
+            decision: decision.map(|decision| self.decision_shown(decision, &names)),
+            alerts: alerts.collect(),
+        })
+    }
+
+    pub(super) fn decision_shown(&self, it: RecordedDecision, names: &ItemNames) -> RecognitionDecision {
+        let settings = self.site.quality.standards.settings().ok();
+        let reason = settings.as_ref().zip(it.reason.as_ref()).and_then(|(settings, code)| settings.value.reason(code));
+        let mut shown = RecognitionDecision {
+            id: it.id.to_string(),
+            accepted: it.reason.is_none(),
+            time: rfc3339(it.at.0),
+            site: it.site.to_string(),
+            site_name: self.site_name(&it.site),
+            item: names.of(&it.item),
+            study_uid: it.study.to_string(),
+            holder: it.holder.to_string(),
+            holder_name: self.site_name(&it.holder),
+            reason_name: reason.map(|it| it.name.clone()),
+            reason_name_en: reason.map(|it| if it.name_en.is_empty() { &it.name } else { &it.name_en }.clone()),
+            reason: it.reason,
+            certified: it.is_certified,
+            ..RecognitionDecision::default()
+        };
+        if let Some((prompt, decision)) =
+            it.prompt.as_ref().and_then(|prompt| Some((prompt, prompt.decision.as_ref()?)))
+        {
+            shown.item = ordered_name(&prompt.item);
+            (shown.user, shown.note) =
+                (Some(decision.by.clone()), Some(decision.note.clone()).filter(|it| !it.is_empty()));
+            shown.evidence_objects = decision.evidence;
+            shown.alert = prompt.alerts.last().map(|alert| <&str>::from(alert.kind).into());
+            if shown.accepted {
+                let day = settings.map(|it| it.value.day_at(decision.at.0).to_string()).unwrap_or_default();
+                cite(&mut shown, &decision.study, &prompt.item, &day, names);
+            }
+        }
+        shown
+    }
+
+    pub async fn prompt(&self, user: &str, id: &str) -> anyhow::Result<Prompt> {
+        self.prompt_shown(self.answer(self.site.recognition.decisions.prompt(&self.caller(user), id).await)?)
+    }
+
+    pub async fn record_view(&self, user: &str, id: &str, study: &str) -> anyhow::Result<Prompt> {
+        self.prompt_shown(
+            self.answer(self.site.recognition.decisions.record_view(&self.caller(user), id, study).await)?,
+        )
+    }
+
+    pub async fn decide_order(&self, user: &str, id: &str, call: NewDecision) -> anyhow::Result<Prompt> {
+        self.prompt_shown(
+            self.answer(self.site.recognition.decisions.decide(&self.caller(user), id, choice_of(call)).await)?,
+        )
+    }
+
+    /// Records what a doctor has done in the order entry system. `record` selects the candidate.
+    pub async fn decide_for_program(
+        &self,
+        clinician: Option<&str>,
+        id: &str,
+        record: Option<&str>,
+        call: NewDecision,
+    ) -> anyhow::Result<Prompt> {
+        let decisions = &self.site.recognition.decisions;
+        let prompt = self.answer(decisions.find(&self.caller(""), id))?;
+        let clinician = Some(clinician.unwrap_or(&prompt.user));
+        let caller = self.ordering_clinician("", clinician, &prompt.patient.reveal_command_form()).await?;
+        let choice = choice_of(call);
+        let choice = Choice { study: record.map(str::to_owned).or(choice.study), is_reported: true, ..choice };
+        self.prompt_shown(self.answer(decisions.decide(&caller, id, choice).await)?)
+    }
+
+    pub async fn recognition_alerts(&self, user: &str) -> anyhow::Result<Vec<Prompt>> {
+        let prompts = self.answer(self.site.recognition.alerts.open(&self.caller(user)).await)?;
+        prompts.into_iter().map(|prompt| self.prompt_shown(prompt)).collect()
+    }
+
+    pub async fn acknowledge_alerts(&self, user: &str, id: &str) -> anyhow::Result<Prompt> {
+        self.prompt_shown(self.answer(self.site.recognition.alerts.acknowledge(&self.caller(user), id).await)?)
+    }
+
+    pub async fn export_evidence(&self, user: &str, id: &str, to: PathBuf) -> anyhow::Result<Vec<PathBuf>> {
+        let objects = self.answer(self.site.recognition.decisions.evidence(&self.caller(user), id).await)?;
+        let archive = self.archive.clone();
+        tokio::task::spawn_blocking(move || export_objects(&archive, objects, &to)).await?
+    }
+
+    /// The status warnings about recognition, quality control and messages.
+    pub fn recognition_warnings(&self) -> anyhow::Result<Vec<String>> {
+        const MESSAGE_DELAY_MS: u64 = 3_600_000;
+        let (site, now) = (&self.site, self.site.base.clock.now());
+        let mut warnings =
+            Vec::from_iter(site.quality.standards.fault().map(|it| format!("{it}; see `tessera policy list`")));
+        let alerts = site.recognition.alerts.open_count()?;
+        warnings.extend((alerts > 0).then(|| {
+            format!("{alerts} studies that this hospital accepted have changed since; see `tessera recognition alerts` or the console")
+        }));
+        let assignments =
+            site.base.assignments.all()?.into_iter().filter(|it| !it.is_incoming && it.awaits_rectification());
+        let overdue = assignments.filter(|it| self.is_overdue(it)).count();
+        warnings.extend(
+            (overdue > 0).then(|| format!("{overdue} rectification items are overdue; see `tessera peer-review list`")),
+        );
+        let late = site.exchange.messages.queued()?.into_iter().filter(|it| now.since(it.since) > MESSAGE_DELAY_MS);
+        let late: std::collections::BTreeSet<_> = late.map(|it| it.recipient().clone()).collect();
+        warnings.extend(
+            (!late.is_empty())
+                .then(|| format!("messages to {} have been undelivered for over an hour", joined(late, ", "))),
+        );
+        Ok(warnings)
+    }
+}
+
+/// Adds the text for the medical record. It names the examination, and leaves the diagnosis to the accepting doctor.
+fn cite(shown: &mut RecognitionDecision, study: &PriorStudy, item: &OrderedItem, day: &str, names: &ItemNames) {
+    let RecognitionDecision { id, site_name, holder_name, study_uid, .. } = &*shown;
+    let (assessed, by) = (study.assessed.clone().unwrap_or_default(), shown.user.as_deref().unwrap_or_default());
+    let (done, ordered) = (names.all(&assessed.items), ordered_name(item));
+    let (date, mark) =
+        (study.date.map(|it| it.to_string()).unwrap_or_default(), item.hr_mark.as_deref().unwrap_or("HR"));
+    let (grade, grade_en) = assessed
+        .grade
+        .map(|it| (format!("，影像质量{}级", it.chinese()), format!(", grade {}", it.letter())))
+        .unwrap_or_default();
+    let chinese = format!(
+        "【{mark}】互认{holder_name} {date} {}{grade}，不再重复{}。互认医师：{by}（{site_name}），{day}。\
+         检查号（Study Instance UID）：{study_uid}，第{}版。互认编号：{id}。",
+        joined(done.iter().map(|it| &it.name), "、"),
+        ordered.name,
+        study.revision,
+    );
+    let english = format!(
+        "[{mark}] {} at {holder_name} on {date}{grade_en}, accepted in place of {} by {by} ({site_name}) on {day}. \
+         Study Instance UID {study_uid}, revision {}. Recognition ID {id}.",
+        joined(done.iter().map(|it| &it.name_en), ", "),
+        ordered.name_en,
+        study.revision,
+    );
+    (shown.citation, shown.citation_en) = (Some(chinese), Some(english));
+}

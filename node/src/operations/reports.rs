@@ -1,0 +1,137 @@
+//! `tessera report`.
+
+use std::sync::Arc;
+
+use anyhow::{bail, ensure};
+use data_encoding::BASE64;
+use tessera_policy::Uid;
+use tessera_site::catalogue::{StudyRecord, copies};
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::disclosure::FetchStudy;
+use tokio::task::spawn_blocking;
+
+use super::catalogue::decode_file;
+use super::{InvalidField, Operations, parse_field};
+use crate::archive::access::{Access, AccessError, RequestContext};
+use crate::archive::ingest::now_ms;
+use crate::archive::reports::StoredReport;
+use crate::control::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportQuery};
+use crate::dicom::report::{Content, Document};
+use crate::member::rfc3339;
+
+const DEFAULT_TITLE: &str = "影像检查报告";
+const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+const COMPOUND_FILE_MAGIC: &[u8] = b"\xd0\xcf\x11\xe0";
+
+fn is_dicom(file: &[u8]) -> bool {
+    file.get(128..132) == Some(b"DICM") || file.starts_with(b"\x08\0") || file.starts_with(b"\x02\0\0\0")
+}
+
+/// A file's format is told from its content.
+fn content_of(file: Vec<u8>) -> anyhow::Result<Content> {
+    if file.trim_ascii_start().starts_with(b"%PDF-") {
+        return Ok(Content::Pdf(file));
+    }
+    let is_office = [ZIP_MAGIC, COMPOUND_FILE_MAGIC, b"{\\rtf"].iter().any(|magic| file.starts_with(magic));
+    ensure!(!is_office, "a word processor's file cannot be attached; export it as PDF");
+    match tessera_table::decode_text(&file) {
+        Ok(text) if !text.contains(['\0', '\u{fffd}']) => Ok(Content::Text(text)),
+        _ => bail!("the file is neither plain text, PDF nor a DICOM report"),
+    }
+}
+
+fn shown((sop_instance_uid, document): StoredReport) -> Report {
+    let (title, author, time) =
+        document.as_ref().map(|it| (it.title.clone(), it.author.clone(), it.time.clone())).unwrap_or_default();
+    let (format, text, pdf) = match document.map(|it| it.content) {
+        Ok(Content::Text(text)) => ("text", Some(text), None),
+        Ok(Content::Pdf(bytes)) => ("pdf", None, Some(BASE64.encode(&bytes))),
+        Err(error) => ("unreadable", Some(error.to_string()), None),
+    };
+    Report { sop_instance_uid, format: format.into(), title, author, time, text, pdf }
+}
+
+impl Operations {
+    pub async fn attach_report(&self, user: &str, call: NewReport) -> anyhow::Result<AttachedReport> {
+        let caller = self.caller(user);
+        let study = self.answer(self.site.quality.review.own_study(&caller, &call.study))?;
+        let field = if call.file.is_some() { "file" } else { "text" };
+        let stored = self.store_report(&study, &caller.user, call).await;
+        let (sop_instance_uid, is_new) = stored.map_err(|error| InvalidField::new(field, crate::say::whole(&error)))?;
+        if is_new {
+            self.record(
+                user,
+                Action::ReportAttached,
+                Concerning::Study(study.description.study),
+                sop_instance_uid.clone(),
+            )
+            .await;
+        }
+        Ok(AttachedReport { sop_instance_uid, is_new })
+    }
+
+    async fn store_report(&self, study: &StudyRecord, user: &str, call: NewReport) -> anyhow::Result<(String, bool)> {
+        let content = match (call.text, call.file.map(|file| decode_file(&file, REPORT_BYTES_MAX)).transpose()?) {
+            (Some(text), None) => Content::Text(text),
+            (None, Some(file)) if is_dicom(&file) => return self.archive.attach_file(study, &file).await,
+            (None, Some(file)) => content_of(file)?,
+            _ => bail!("give either a text or a file"),
+        };
+        let or = |text: Option<String>, default: &str| {
+            text.filter(|it| !it.trim().is_empty()).map_or(default.into(), |it| it.trim().into())
+        };
+        let offset_ms = i64::from(self.site.quality.standards.settings()?.value.utc_offset_hours) * 3_600_000;
+        let time = rfc3339(now_ms().saturating_add_signed(offset_ms)).replace('T', " ").chars().take(16).collect();
+        let document = Document { title: or(call.title, DEFAULT_TITLE), author: or(call.author, user), time, content };
+        self.archive.attach_document(study, &document).await
+    }
+
+    /// The reports of an own study or a current copy, and otherwise those that the holder sends now.
+    pub async fn reports(
+        &self,
+        access: &Arc<Access>,
+        user: &str,
+        query: ReportQuery,
+    ) -> Result<Vec<Report>, AccessError> {
+        let ReportQuery { study, patient, purpose, holder } = query;
+        let user = access.user(user.to_owned());
+        let context =
+            RequestContext { patient: patient.trim().into(), purpose: purpose.unwrap_or_default(), user, holder };
+        let reports = match access.open_current(study.trim(), &context).await? {
+            Some(proof) => {
+                let access = access.clone();
+                let read =
+                    move || access.objects(&proof, None, None).map(|objects| access.archive().read_reports(objects));
+                spawn_blocking(read).await.map_err(|error| AccessError::Internal(error.to_string()))??
+            }
+            None => self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)?,
+        };
+        Ok(reports.into_iter().map(shown).collect())
+    }
+
+    async fn fetch_reports(&self, study: &str, context: RequestContext) -> anyhow::Result<Vec<StoredReport>> {
+        if context.patient.is_empty() {
+            bail!(InvalidField::new(
+                "patient",
+                "the study is not open here; give the patient's identifier to ask its holder"
+            ));
+        }
+        let request = FetchStudy {
+            study: parse_field::<Uid>("study", study)?.to_string(),
+            patient: self.patient(&context.patient),
+            purpose: parse_field("purpose", if context.purpose.is_empty() { "treatment" } else { &context.purpose })?,
+            holder: context.holder,
+        };
+        let (caller, guard) = (self.caller(&context.user), self.archive.catalogue().lock_study(study).await);
+        let copy = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
+            Ok(fetched) => fetched.copy,
+            failed => self.audited(&caller.user, &request, failed).await?.copy,
+        };
+        let (about, detail) =
+            (Concerning::Patient(request.patient), format!("{study} from {} for {}", copy.holder, request.purpose));
+        self.answer(self.site.users.audit.record_access(&caller, Action::ReportRead, about, detail).await)?;
+        let archive = self.archive.clone();
+        spawn_blocking(move || Ok(archive.read_reports(copies::objects(archive.catalogue().view(), &copy, None)?)))
+            .await?
+    }
+}

@@ -1,0 +1,63 @@
+//! What must hold of site-to-site messages at the end of a run: each acknowledged one has taken effect, and only once.
+
+use tessera_federation::AssignmentId;
+use tessera_site::Result;
+use tessera_site::features::peer_review::{Assignment, AssignmentState};
+
+use super::Services;
+use super::casebook::{MessageKind, Review};
+use crate::journal::Promise;
+
+impl Services {
+    /// How many messages wait for a hospital that is still a member.
+    pub(super) fn undelivered(&self) -> Result<usize> {
+        let is_expelled =
+            |(holder, reviewer)| [holder, reviewer].into_iter().any(|it| self.world.truth.is_expelled(it));
+        Ok(if self.review_pair().is_some_and(is_expelled) { 0 } else { self.site.exchange.messages.queued()?.len() })
+    }
+
+    /// Both hospitals of a pair compare their assignments with what either has acknowledged.
+    pub(super) fn check_reviews(&self) -> Result<()> {
+        let (truth, Some((holder, reviewer))) = (&self.world.truth, self.review_pair()) else { return Ok(()) };
+        // A restore loses messages that were delivered, and nobody sends them again.
+        if [holder, reviewer].into_iter().any(|host| truth.has_forgotten(host) || truth.is_expelled(host)) {
+            return Ok(());
+        }
+        let acknowledged = self.witness.casebook().reviews(holder).clone();
+        for (id, review) in &acknowledged {
+            let stored = self.site.base.assignments.get(id)?;
+            if !stored.is_some_and(|stored| self.has_effects(&stored, review)) {
+                self.breach(Promise::NothingLost, format!("lacks assignment {id} as it was acknowledged: {review:?}"));
+            }
+            self.check_sent_once(*id);
+        }
+        Ok(())
+    }
+
+    fn has_effects(&self, stored: &Assignment, review: &Review) -> bool {
+        let state = self.site.base.assignments.state(stored);
+        let is_declined = self.witness.casebook().arrivals(stored.terms.id, MessageKind::Declined) > 0;
+        let (problem, action) =
+            (stored.finding.as_ref().map(|it| &it.problem), stored.rectified.as_ref().map(|it| &it.action));
+        match state {
+            AssignmentState::Reviewed if action.is_some() => self.note("finding rectified"),
+            AssignmentState::Declined => self.note("assignment declined"),
+            AssignmentState::Cancelled => self.note("assignment cancelled"),
+            _ => {}
+        }
+        (state != AssignmentState::Open || !(review.is_cancelled || is_declined))
+            && review.problem.as_ref().is_none_or(|acknowledged| problem == Some(acknowledged))
+            && review.action.as_ref().is_none_or(|acknowledged| action == Some(acknowledged))
+    }
+
+    /// An assignment that took effect twice would be declined twice, or reopened and closed again.
+    fn check_sent_once(&self, id: AssignmentId) {
+        use MessageKind::{Assigned, Cancelled, Declined, Found, Rectified};
+        for kind in [Assigned, Cancelled, Declined, Found, Rectified] {
+            let count = self.witness.casebook().arrivals(id, kind);
+            if count > 1 {
+                self.breach(Promise::OneHistory, format!("assignment {id} has {count} different {kind:?} messages"));
+            }
+        }
+    }
+}
