@@ -1,12 +1,14 @@
 //! Reads and writes reports: structured reports (PS3.3 A.35) and encapsulated PDF (PS3.3 A.45.1).
 
 mod reader;
+mod signed;
 #[cfg(test)]
 mod tests;
 mod tree;
 mod writer;
 
 pub use reader::read;
+pub use signed::{Signed, write_signed};
 pub use writer::write;
 
 use crate::walk::WalkError;

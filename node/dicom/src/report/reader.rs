@@ -136,6 +136,8 @@ fn plain_text(root: &Node<'_>, is_cut: bool) -> String {
 }
 
 fn render(parent: &Node<'_>, depth: usize, out: &mut String) {
+    // A section's only item does not repeat the section's heading.
+    let heading = (depth > 0 && parent.item.items(tags::CONTENT_SEQUENCE).len() == 1).then(|| parent.concept());
     for child in parent.children(tags::CONTENT_SEQUENCE) {
         let (concept, value) = (child.concept(), child.value());
         let is_container = child.text(tags::VALUE_TYPE) == "CONTAINER";
@@ -143,6 +145,7 @@ fn render(parent: &Node<'_>, depth: usize, out: &mut String) {
             (false, true) if is_container => concept,
             (_, true) => String::new(),
             (true, false) => value,
+            (false, false) if heading.as_ref() == Some(&concept) => value,
             (false, false) if value.contains('\n') => format!("{concept}:\n{value}"),
             (false, false) => format!("{concept}: {value}"),
         };

@@ -11,10 +11,10 @@ use crate::identifiers::Uid;
 use crate::values;
 
 /// Copied values are not shortened to their VR's limit, since they must equal the images'. This bounds them.
-const COPIED_CHARACTERS_MAX: usize = 1024;
+pub(super) const COPIED_CHARACTERS_MAX: usize = 1024;
 /// Viewers sort series by number, and a report belongs after the images.
 const SERIES_NUMBER: i64 = 9001;
-const DEFAULT_TITLE: &str = "Diagnostic Imaging Report";
+pub(super) const DEFAULT_TITLE: &str = "Diagnostic Imaging Report";
 
 /// Returns a data set in Explicit VR Little Endian and UTF-8, without file meta information.
 ///
@@ -26,9 +26,7 @@ pub fn write(
     sop_instance_uid: &str,
     document: &Document,
 ) -> Result<Vec<u8>, ReportError> {
-    for (field, uid) in [("series UID", series_uid), ("instance UID", sop_instance_uid)] {
-        Uid::parse(uid).map_err(|_| ReportError::InvalidUid { field })?;
-    }
+    let mut out = series(subject, series_uid, sop_instance_uid)?;
     let title = Some(checked_name("title", &document.title)?).filter(|it| !it.is_empty()).unwrap_or(DEFAULT_TITLE);
     let author = checked_name("author", &document.author)?;
     let (date, time) = match document.content {
@@ -38,14 +36,8 @@ pub fn write(
         }
         _ => date_and_time(&document.time).ok_or(ReportError::InvalidTime)?,
     };
-    let mut out = patient_and_study(subject)?;
     out.text(tags::SOP_CLASS_UID, document.content.sop_class())
-        .text(tags::SOP_INSTANCE_UID, sop_instance_uid)
-        .text(tags::SERIES_INSTANCE_UID, series_uid)
-        .integer(tags::SERIES_NUMBER, SERIES_NUMBER)
         .text(tags::SERIES_DESCRIPTION, title)
-        .integer(tags::INSTANCE_NUMBER, 1)
-        .text(tags::MANUFACTURER, "Tessera")
         .text(tags::CONTENT_DATE, date)
         .text(tags::CONTENT_TIME, time);
     match &document.content {
@@ -53,6 +45,20 @@ pub fn write(
         Content::Pdf(pdf) => encapsulated_pdf(&mut out, title, author, pdf)?,
     }
     Ok(out.write(true))
+}
+
+/// The patient, the study and a series of one instance.
+pub(super) fn series(subject: &Subject, series_uid: &str, sop_instance_uid: &str) -> Result<Elements, ReportError> {
+    for (field, uid) in [("series UID", series_uid), ("instance UID", sop_instance_uid)] {
+        Uid::parse(uid).map_err(|_| ReportError::InvalidUid { field })?;
+    }
+    let mut out = patient_and_study(subject)?;
+    out.text(tags::SOP_INSTANCE_UID, sop_instance_uid)
+        .text(tags::SERIES_INSTANCE_UID, series_uid)
+        .integer(tags::SERIES_NUMBER, SERIES_NUMBER)
+        .integer(tags::INSTANCE_NUMBER, 1)
+        .text(tags::MANUFACTURER, "Tessera");
+    Ok(out)
 }
 
 fn checked_name<'a>(field: &'static str, text: &'a str) -> Result<&'a str, ReportError> {
@@ -67,7 +73,7 @@ fn checked_name<'a>(field: &'static str, text: &'a str) -> Result<&'a str, Repor
 }
 
 /// Converts `YYYY-MM-DD HH:MM` to DA and TM values.
-fn date_and_time(text: &str) -> Option<(String, String)> {
+pub(super) fn date_and_time(text: &str) -> Option<(String, String)> {
     let shape = text.replace(|it: char| it.is_ascii_digit(), "0");
     if shape != "0000-00-00 00:00" {
         return None;
@@ -106,7 +112,7 @@ fn patient_and_study(subject: &Subject) -> Result<Elements, ReportError> {
     Ok(out)
 }
 
-fn concept_name(item: &mut Elements, value: &str, scheme: &str, meaning: &str) {
+pub(super) fn concept_name(item: &mut Elements, value: &str, scheme: &str, meaning: &str) {
     item.item(tags::CONCEPT_NAME_CODE_SEQUENCE, |code| {
         code.text(tags::CODE_VALUE, value)
             .text(tags::CODING_SCHEME_DESIGNATOR, scheme)
