@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -12,6 +12,7 @@ ohif_version=3.12.10
 # The newest that run on Debian 12's Node.js 18.
 playwright_version=1.61.1
 oidc_provider_version=8.8.1
+fhir_version=4.12.0
 mkdir -p "$cache/state" "$cache/logs"
 
 say() { printf 'bootstrap: %s\n' "$*"; }
@@ -141,6 +142,19 @@ have_npm() {
     install_packages npm && have npm
 }
 
+# npm's `fhir`, for tests/js/validate_fhir.mjs. The stamp holds the version that was installed.
+fhir_validator() {
+    local folder="$cache/fhir"
+    [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$fhir_version" ] && [ -d "$folder/node_modules/fhir" ] && return 0
+    have_npm || fail "the tests validate FHIR resources with a package from npm, which is missing. Install with: $advice"
+    say "installing fhir $fhir_version into $folder"
+    rm -rf "$folder"
+    mkdir -p "$folder"
+    logged fhir npm install --prefix "$folder" --no-audit --no-fund --loglevel=error --save-exact "fhir@$fhir_version" ||
+        fail "npm could not install fhir $fhir_version; see $cache/logs/fhir.log"
+    printf '%s\n' "$fhir_version" >"$folder/.stamp"
+}
+
 # The web console, which the program embeds. It is rebuilt only if its sources have changed.
 console() {
     local script="$here/../node/console/build.sh"
@@ -259,16 +273,17 @@ demo)
     compilers && console && { viewer || true; }
     { have storescu || install_packages dcmtk; } || say "the demo imports files instead of sending them: DCMTK is missing. Install with: $advice"
     ;;
+fhir) fhir_validator ;;
 bench) compilers && console && dcmtk ;;
 bench-ledger) compilers && console && etcd_server ;;
 bench-followers) compilers && console && socket_statistics ;;
 # All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
 test)
-    compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients || exit
+    compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients && fhir_validator || exit
     for group in browser network; do
         "$group" || say "without the $group tests: $why"
     done
     ;;
 browser | network) compilers && console && dcmtk && small_tools && python_clients && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
-*) fail "usage: tests/bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network" ;;
+*) fail "usage: tests/bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir" ;;
 esac
