@@ -31,7 +31,8 @@ DATA ?=
 
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
-	bench-followers bench-crosswalk bench-recognition bench-access test-upgrade lint style clippy doc simnet-alone fmt deny bootstrap
+	bench-followers bench-crosswalk bench-recognition bench-consultation bench-access test-upgrade \
+	lint style clippy doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -123,8 +124,9 @@ bench-failover: ## Write outage after the leader is killed
 bench-followers: ## Load on the core and propagation delay with 1,000 followers
 bench-crosswalk: ## Time and memory of loading a crosswalk of a million rows
 bench-recognition: ## Order check among a million records, quality check of a 500-slice CT, statistics of a million decisions
+bench-consultation: ## Request to worklist, routing among 5,000 experts, worklist pages and memory with 100,000 cases
 bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk \
-	bench-recognition:
+	bench-recognition bench-consultation:
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
@@ -136,7 +138,7 @@ bench-access: ## Policy decision, a history of 200 studies at 20 sites, and time
 	$(RELEASE) bench decision
 	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_access
 
-bench: bench-access bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition ## All benchmarks
+bench: bench-access bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

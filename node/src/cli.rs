@@ -5,6 +5,7 @@
 
 mod access;
 mod consent;
+mod consult;
 mod federation;
 mod help;
 mod identity;
@@ -24,6 +25,7 @@ use clap::{Args, FromArgMatches, Parser, Subcommand};
 
 pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
 pub use consent::{Consent, Contract};
+pub use consult::{Consult, Material, OnCase, Requesting};
 pub use federation::{Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
 pub use help::command;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
@@ -132,6 +134,9 @@ pub enum Command {
     /// Have reviewers at other hospitals grade a random sample of studies
     #[command(subcommand)]
     PeerReview(PeerReview),
+    /// Have an expert at another hospital read a study, and manage rosters and hosting
+    #[command(subcommand)]
+    Consult(Consult),
     /// Record, revoke and list a patient's consents
     #[command(subcommand)]
     Consent(Consent),

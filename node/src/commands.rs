@@ -4,6 +4,7 @@
 
 mod access;
 mod consent;
+mod consult;
 mod crosswalk;
 mod identity;
 mod ledger;
@@ -83,6 +84,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Quality(options) => quality::quality(options).await,
         Command::Report(options) => quality::report(options).await,
         Command::PeerReview(options) => quality::peer_review(options).await,
+        Command::Consult(options) => consult::run(options).await,
         Command::Consent(options) => consent::run(options).await,
         Command::Policy(options) => policy::run(options).await,
         Command::Sensitive(options) => access::sensitive(options).await,

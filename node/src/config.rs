@@ -7,6 +7,7 @@
 //! The doc comments of the fields are user documentation: `docs/reference/configuration.md` is generated from them.
 
 mod cds;
+mod consultation;
 mod oidc;
 
 use std::net::{IpAddr, SocketAddr};
@@ -21,6 +22,7 @@ use tessera_federation::net::proxy::{self, Proxy};
 use tessera_federation::net::{RELAYS_MAX, RelayBudget};
 
 pub use self::cds::{CdsClientConfig, CdsConfig};
+pub use self::consultation::ConsultationConfig;
 pub use self::oidc::{MappingConfig, OidcConfig};
 use crate::dicom::charset::{CharacterSet, CharacterSets};
 
@@ -76,6 +78,8 @@ pub struct Config {
     pub oidc: Option<OidcConfig>,
     /// CDS Hooks for the hospital information system (HIS). Without this section, it is served with these defaults.
     pub cds: Option<CdsConfig>,
+    /// Alerts about remote consultations. The section is optional.
+    pub consultation: Option<ConsultationConfig>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -439,6 +443,7 @@ impl Config {
         if self.dicom.associations_per_address_max == 0 {
             return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
+        self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
         self.cds.as_ref().map_or(Ok(()), |cds| cds.validate(self))?;
         self.oidc.as_ref().map_or(Ok(()), |oidc| oidc.validate(self))
     }

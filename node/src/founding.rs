@@ -88,6 +88,7 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         people: PeopleConfig { role: options.users_role.clone(), ..Default::default() },
         oidc: None,
         cds: None,
+        consultation: None,
     })
 }
 

@@ -27,9 +27,11 @@ mod node;
 mod oidc;
 mod operations;
 mod recovery;
+mod reporting;
 mod runtimes;
 mod say;
 mod sensitivity_copy;
+mod webhook;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;

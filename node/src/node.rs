@@ -35,7 +35,9 @@ use crate::founding;
 use crate::home::Home;
 use crate::member::rotation::{self, BeginAnew};
 use crate::member::{self, Member, core, following, membership, retention};
+use crate::operations;
 use crate::recovery;
+use crate::webhook::Webhook;
 
 /// How often it is looked whether a write has failed.
 const DISK_CHECK: Duration = Duration::from_secs(1);
@@ -137,7 +139,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(watch_disks(member.clone()));
     tasks.spawn(member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
-    start_workers(&member, stop.clone());
+    start_workers(&member, Webhook::new(&config, home.root())?, stop.clone());
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
     let gateway = start_dicom(&config, &archive, stop.clone()).await?;
@@ -150,9 +152,14 @@ async fn start(home: Home) -> anyhow::Result<Running> {
 
 /// Starts the tasks that are restarted if they panic. Those in [`Running::tasks`] end the process instead, because Raft
 /// and the follower cannot resume halfway.
-fn start_workers(member: &Arc<Member>, stop: CancellationToken) {
+fn start_workers(member: &Arc<Member>, webhook: Option<Webhook>, stop: CancellationToken) {
     let (supervisor, archive) = (&member.site.supervisor, &member.archive);
+    if let Some(webhook) = webhook {
+        member.site.exchange.consultations.writer.notices.enable();
+        supervisor.spawn("webhook", &member.operations, move |it| operations::send_notices(it, webhook.clone()));
+    }
     member.site.start();
+    supervisor.spawn("report filing", &member.operations, operations::file_reports);
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
     supervisor.spawn("protocol activation", member, member::activation::run);

@@ -61,9 +61,9 @@ pub struct Arguments {
     pub capacity: bool,
     /// Inject a deliberate bug that the checks must detect.
     #[arg(long, value_enum)]
-    mutation: Option<Mutation>,
-    /// Inject each mutation in turn and report how many seeds it takes to detect it.
-    #[arg(long, conflicts_with_all = ["seeds", "campaign", "scenario", "mutation"])]
+    pub mutation: Option<Mutation>,
+    /// Inject each mutation in turn, or only the one that --mutation names, and report how many seeds it takes to detect it.
+    #[arg(long, conflicts_with_all = ["seeds", "campaign", "scenario"])]
     pub trials: bool,
     /// Write a self-contained HTML report for a single seed.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "campaign"])]

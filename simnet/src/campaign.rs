@@ -46,7 +46,7 @@ const BRANCHES: [&str; 25] = [
 ];
 
 /// The same for the site services, which a capacity run does not have.
-pub const SERVICE_BRANCHES: [&str; 24] = [
+pub const SERVICE_BRANCHES: [&str; 33] = [
     "study corrected",
     "working copy closed",
     "fetch refused by the requester",
@@ -71,6 +71,15 @@ pub const SERVICE_BRANCHES: [&str; 24] = [
     "assignment declined",
     "assignment cancelled",
     "message delivered again",
+    "opened by an assignment",
+    "refused outside the assignment",
+    "refused after the assignment",
+    "reading declined",
+    "report audited",
+    "opinion given",
+    "critical finding acknowledged",
+    "signed report received",
+    "report received while cut off",
 ];
 
 /// Counters of faults begin with this.

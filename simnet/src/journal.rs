@@ -39,6 +39,14 @@ pub enum Promise {
     NobodyHoldsTheList,
     /// P8: what arrives is what was sent.
     WhatWasSent,
+    /// An acknowledged consultation stays, with all that its experts wrote.
+    NoCaseLost,
+    /// A reading has at most one valid assignee.
+    OneAssignee,
+    /// A consultation's missed deadline is announced.
+    NoneSilentlyLate,
+    /// A consultation's images open only under an assignment.
+    AccessByAssignment,
     /// Whatever others send, a node keeps no more than it has room for.
     Bounded,
     /// After the faults stop, all pending work finishes in bounded time.
@@ -49,7 +57,7 @@ pub enum Promise {
 
 impl Promise {
     /// All that are checked, in the order in which people read them.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 16] = [
         Self::NothingLost,
         Self::OneHistory,
         Self::OneOrder,
@@ -59,6 +67,10 @@ impl Promise {
         Self::CutOffNotShutDown,
         Self::NobodyHoldsTheList,
         Self::WhatWasSent,
+        Self::NoCaseLost,
+        Self::OneAssignee,
+        Self::NoneSilentlyLate,
+        Self::AccessByAssignment,
         Self::Bounded,
         Self::Liveness,
         Self::NoPanic,
@@ -75,6 +87,9 @@ impl Promise {
             ],
             Self::CutOffNotShutDown => &["read while others are cut off"],
             Self::WhatWasSent => &["object kept"],
+            Self::NoCaseLost | Self::OneAssignee => &["consultation requested"],
+            Self::NoneSilentlyLate => &["reading escalated", "consultation overdue", "critical finding escalated"],
+            Self::AccessByAssignment => &["opened by an assignment"],
             Self::Bounded => &["flood"],
             _ => return true,
         };
@@ -98,6 +113,12 @@ impl Promise {
             Self::CutOffNotShutDown => "A disconnected hospital continues to ingest images and to show those it has.",
             Self::NobodyHoldsTheList => "The replicated data identifies no patient and no study.",
             Self::WhatWasSent => "Images arrive unmodified, whoever sends them and wherever the connection breaks.",
+            Self::NoCaseLost => "An acknowledged consultation keeps its reports and findings, and enters the ledger.",
+            Self::OneAssignee => "A reading has at most one valid assignee, and only that expert's report counts.",
+            Self::NoneSilentlyLate => "Every missed deadline of a consultation is announced to the requester.",
+            Self::AccessByAssignment => {
+                "A consultation's images open only for its assignee, until the assignment ends."
+            }
             Self::Bounded => "A peer that floods a hospital with requests gets no more than its share of resources.",
             Self::Liveness => "Once all faults have ended, all pending work completes promptly.",
             Self::NoPanic => "No node panics on a state that it considers impossible.",
@@ -117,6 +138,10 @@ impl fmt::Display for Promise {
             Self::CutOffNotShutDown => "P6 offline operation",
             Self::NobodyHoldsTheList => "P7 no patient list",
             Self::WhatWasSent => "P8 transfer integrity",
+            Self::NoCaseLost => "no lost consultation",
+            Self::OneAssignee => "one assignee per reading",
+            Self::NoneSilentlyLate => "no silent delay",
+            Self::AccessByAssignment => "access follows the assignment",
             Self::Bounded => "bounded memory and queues",
             Self::Liveness => "liveness",
             Self::NoPanic => "no panic",

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use clap::{Parser, ValueEnum};
 use tessera_simnet::campaign::{Coverage, SEEDS_THAT_MEET_ALL, SERVICE_BRANCHES, in_order};
 use tessera_simnet::linear::export;
-use tessera_simnet::mutation::{SEEDS_MAX, TRIALS, find_breach};
+use tessera_simnet::mutation::{Mutation, SEEDS_MAX, TRIALS, find_breach};
 use tessera_simnet::page::Page;
 use tessera_simnet::shrink::shrink_with;
 use tessera_simnet::world::Report;
@@ -40,7 +40,7 @@ fn main() -> ExitCode {
             println!("{}", scenario.about.trim());
         }
         if arguments.trials {
-            return Ok(try_mutations());
+            return Ok(try_mutations(arguments.mutation));
         }
         let is_one = arguments.seeds == 1 && arguments.campaign().is_none();
         if is_one { run_one(&arguments, &plans) } else { Ok(run_many(&arguments, &plans)) }
@@ -69,8 +69,9 @@ fn memory_mb() -> u64 {
 }
 
 /// Whether the checks find every fault that is put into the world; an instrument that finds nothing proves nothing.
-fn try_mutations() -> bool {
-    let found = TRIALS.map(|(mutation, plan, promise)| {
+fn try_mutations(only: Option<Mutation>) -> bool {
+    let trials = TRIALS.into_iter().filter(|(mutation, ..)| only.is_none_or(|only| only == *mutation));
+    let found = trials.map(|(mutation, plan, promise)| {
         let name = mutation.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned());
         match find_breach(mutation, plan, promise) {
             Some(seed) => {
@@ -83,7 +84,7 @@ fn try_mutations() -> bool {
             }
         }
     });
-    found.into_iter().all(|found| found)
+    found.filter(|found| !found).count() == 0
 }
 
 /// Returns whether every promise held.

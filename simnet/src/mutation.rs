@@ -87,13 +87,21 @@ pub enum Mutation {
     CountsRetriedDecision,
     /// A restarted regulator keeps its figures, and counts the ledger again from the start.
     RegulatorRecounts,
+    /// A restarted node forgets its consultations.
+    ForgetsCases,
+    /// An expert's hospital does not learn that the reading went to somebody else.
+    KeepsReplacedExpert,
+    /// A node's timers of more than a minute take ten times as long.
+    OversleepsDeadlines,
+    /// Holders open a consultation's study to every user at the assignee's hospital.
+    OpensToColleagues,
 }
 
 /// A mutation, the plan in which it shows, and the promise that it breaks.
 pub type Trial = (Mutation, fn(u64) -> Plan, Promise);
 
 /// All of them.
-pub const TRIALS: [Trial; 37] = [
+pub const TRIALS: [Trial; 41] = [
     (Mutation::AcknowledgeBeforeFsync, Plan::first_page, Promise::NothingLost),
     (Mutation::SuccessBeforeFsync, Plan::member_without_power, Promise::NothingLost),
     (Mutation::IgnoreFailedSync, Plan::slow_failing_disk, Promise::NothingLost),
@@ -131,6 +139,10 @@ pub const TRIALS: [Trial; 37] = [
     (Mutation::AcknowledgesDecisionEarly, Plan::member_without_power, Promise::NothingLost),
     (Mutation::CountsRetriedDecision, Plan::first_page, Promise::OneHistory),
     (Mutation::RegulatorRecounts, Plan::member_without_power, Promise::OneHistory),
+    (Mutation::ForgetsCases, Plan::county_reads, Promise::NoCaseLost),
+    (Mutation::KeepsReplacedExpert, Plan::county_reads, Promise::OneAssignee),
+    (Mutation::OversleepsDeadlines, Plan::county_reads, Promise::NoneSilentlyLate),
+    (Mutation::OpensToColleagues, Plan::county_reads, Promise::AccessByAssignment),
 ];
 
 /// The first seed in which a mutation breaks `promise` first. In other seeds it may break another one sooner.

@@ -28,6 +28,10 @@ pub const FRESHNESS_LIMIT_MS: u64 = 600_000;
 const FIELD_MINUTES: u64 = 60;
 /// What a site of a province registers: 100,000 a day among 1,000 sites, by the time of day.
 const STUDIES_AN_HOUR: u32 = 4;
+/// The longest pause between two work items in a plan of a minute.
+const QUICK_PAUSE_MS_MAX: u64 = 15_000;
+/// However slow a plan is, whoever waits for something looks at most this many times less often.
+pub(crate) const LOOK_SLOWNESS_MAX: u32 = 60;
 /// One in so many cuts is long, milliseconds.
 const LONG_ONE_IN: u32 = 4;
 const LONG_MS: std::ops::Range<u64> = 20_000..60_000;
@@ -60,6 +64,8 @@ pub struct Plan {
     pub journeys: Vec<Journey>,
     /// What hospitals agree on at the beginning.
     pub contracts: Vec<Contract>,
+    /// Who requests consultations, and who reads.
+    pub ladder: Option<Ladder>,
     /// How old a holder's knowledge may be.
     pub freshness_limit_ms: u64,
     /// Before the first fault everybody must hold a state that was certified within this.
@@ -76,6 +82,32 @@ pub struct Plan {
 pub struct Contract {
     pub parties: Vec<Host>,
     pub stale_ms: u64,
+}
+
+/// The hospitals that take part in consultations. Each has one role.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ladder {
+    pub townships: Vec<Host>,
+    pub county: Host,
+    pub province: Host,
+    /// For how many of its first studies each township requests a reading.
+    pub cases: u32,
+    /// Their contract lets them go on with knowledge that is so old.
+    pub stale_ms: u64,
+}
+
+impl Ladder {
+    pub fn hosts(&self) -> impl Iterator<Item = Host> {
+        self.townships.iter().copied().chain([self.county, self.province])
+    }
+
+    /// One township with a few cases in each hour, if there are enough hospitals.
+    fn draw(size: Size, minutes: u64, rng: &mut ChaCha8Rng) -> Option<Self> {
+        let hosts = Vec::from_iter(size.hosts());
+        let [township, county, province] = hosts.choose_multiple_array(rng)?;
+        let cases = STUDIES_AN_HOUR * minutes.div_ceil(60) as u32;
+        Some(Self { townships: vec![township], county, province, cases, stale_ms: FRESHNESS_LIMIT_MS })
+    }
 }
 
 /// How many nodes there are. Hosts count from 1, the core first.
@@ -533,6 +565,7 @@ impl Plan {
             whole_from,
             journeys: journeys(size, minutes, &mut people),
             contracts: contracts(size, &mut stream(seed, "plan: contracts")),
+            ladder: Ladder::draw(size, minutes, &mut stream(seed, "plan: consultations")),
             freshness_limit_ms: [FRESHNESS_LIMIT_MS, 60_000, 15_000].choose(&mut people).copied().unwrap_or_default(),
             lag_ms_max: None,
             patience_ms: 180_000,
@@ -560,6 +593,11 @@ impl Plan {
         };
         let registered_ms = self.day_ms.unwrap_or(u64::from(self.commands) * self.pause_ms_max);
         self.journeys.iter().map(ends).max().unwrap_or(0).max(registered_ms)
+    }
+
+    /// How many times as far apart work items are as in a plan of a minute. Staff keep to the same pace.
+    pub(crate) fn slowness(&self) -> u32 {
+        u32::try_from(self.pause_ms_max / QUICK_PAUSE_MS_MAX).unwrap_or(u32::MAX).max(1)
     }
 
     /// The longest that a hospital has nothing to register before its last matter.

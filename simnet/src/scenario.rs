@@ -14,7 +14,7 @@ use tessera_consensus::raft::cluster::Timing;
 use crate::network::{Host, Line, Lines};
 use crate::origin::PAUSE_MS_MIN;
 use crate::people::{Attempt, Journey, Purpose};
-use crate::plan::{Contract, FRESHNESS_LIMIT_MS, Fault, Plan, Size, Timed, WIDE_AREA, Who};
+use crate::plan::{Contract, FRESHNESS_LIMIT_MS, Fault, Ladder, Plan, Size, Timed, WIDE_AREA, Who};
 use crate::truth::Door;
 
 /// Sizes for which there is a core that decides.
@@ -42,6 +42,8 @@ pub enum ScenarioError {
     NobodyNamed,
     #[error("patient {0} has no images at that hospital: each hospital has eight patients, shared with its neighbours")]
     NoPatient(u16),
+    #[error("[consultation] names a hospital twice; give each hospital one role")]
+    TwoRoles,
 }
 
 /// What a person wrote, as a plan that waits for its seed.
@@ -91,6 +93,18 @@ struct File {
     intruders: Vec<Intruder>,
     #[serde(rename = "contract", default)]
     contracts: Vec<Standing>,
+    consultation: Option<Consultation>,
+}
+
+/// Who requests consultations, and who reads.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct Consultation {
+    townships: Vec<Named>,
+    county: Named,
+    province: Named,
+    cases: u32,
+    stale_for: Span,
 }
 
 /// The line of one hospital, or of some.
@@ -298,6 +312,7 @@ impl Scenario {
             whole_from: file.whole_from,
             journeys: file.journeys()?,
             contracts: file.contracts()?,
+            ladder: file.consultation.as_ref().map(|it| file.ladder(it)).transpose()?,
             freshness_limit_ms: file.freshness.map_or(FRESHNESS_LIMIT_MS, |limit| limit.0),
             lag_ms_max: None,
             patience_ms: file.patience.0,
@@ -385,6 +400,14 @@ impl File {
         self.contracts.iter().map(contract).collect()
     }
 
+    fn ladder(&self, it: &Consultation) -> Result<Ladder, ScenarioError> {
+        let townships = it.townships.iter().map(|named| self.host(named)).collect::<Result<_, _>>()?;
+        let (county, province) = (self.host(&it.county)?, self.host(&it.province)?);
+        let ladder = Ladder { townships, county, province, cases: it.cases, stale_ms: it.stale_for.0 };
+        let is_distinct = BTreeSet::from_iter(ladder.hosts()).len() == ladder.hosts().count();
+        if is_distinct { Ok(ladder) } else { Err(ScenarioError::TwoRoles) }
+    }
+
     fn journeys(&self) -> Result<Vec<Journey>, ScenarioError> {
         let mut journeys = Vec::new();
         for Patient { at, number, images_of, treated_at, takes_back_after, takes_back_at } in &self.patients {
@@ -445,6 +468,9 @@ mod tests {
 
     const HEAD: &str = "about = \"x\"\ncore = 4\nmembers = 2\nmatters = 4\nover = \"20s\"\npatience = \"1m\"\n";
 
+    const TWO_ROLES: &str = "[consultation]\ntownships = [\"member 1\"]\ncounty = \"member 1\"\n\
+        province = \"core 1\"\ncases = 1\nstale-for = \"1h\"\n";
+
     fn event(lines: &str) -> Result<Plan, ScenarioError> {
         Scenario::parse(&format!("{HEAD}[[event]]\nat = \"3s\"\nlasts = \"1500ms\"\n{lines}"))
             .map(|scenario| scenario.plan(1))
@@ -497,6 +523,7 @@ mod tests {
             (HEAD.replace("members = 2", "members = 65535"), "65539 hospitals"),
             (HEAD.replace("matters = 4", "matters = 40000"), "too many for that duration"),
             (HEAD.replace("20s", "20"), "is not a duration"),
+            (format!("{HEAD}{TWO_ROLES}"), "names a hospital twice"),
             (format!("{HEAD}pace = 3\n"), "unknown field `pace`"),
         ] {
             let refused = Scenario::parse(&text).expect_err(why).to_string();

@@ -25,7 +25,7 @@ use crate::node::{Node, Surroundings};
 use crate::oracle::Oracle;
 use crate::pace::Measured;
 use crate::people::{Doors, People};
-use crate::plan::{Contract, Fault, Plan, Timed, Who};
+use crate::plan::{Contract, Fault, LOOK_SLOWNESS_MAX, Plan, Timed, Who};
 use crate::services::Witness;
 use crate::timeline::{Sample, Standing, Timeline, Trouble};
 use crate::truth::Truth;
@@ -306,7 +306,7 @@ impl World {
         }
         let deadline_ms = now_ms().max(self.plan.works_until_ms()) + self.plan.patience_ms;
         // After hours nobody minds a second, and looking reads much.
-        let look = LOOK * if self.plan.day_ms.is_some() { 10 } else { 1 };
+        let look = LOOK * if self.plan.day_ms.is_some() { 10 } else { self.plan.slowness().min(LOOK_SLOWNESS_MAX) };
         while !self.is_quiet() && now_ms() < deadline_ms && !self.journal.has_breaches() {
             self.sleep_until(now_us() + look.as_micros() as u64).await;
         }

@@ -7,18 +7,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use tessera_simnet::people::{Journey, Purpose};
-use tessera_simnet::plan::{Contract, Plan, Timed};
+use tessera_simnet::plan::{Contract, Ladder, Plan, Timed};
 use tessera_simnet::scenario::Scenario;
 use tessera_simnet::world::{Report, run};
 
 const SEED: u64 = 1;
 /// The library must have these at least, by what they are about.
-const NAMES: [&str; 28] = [
+const NAMES: [&str; 29] = [
     "address-translation",
     "bridge-partition",
     "changed-core",
     "clock-in-local-time",
     "core-node-from-backup",
+    "county-consultations",
     "county-cut-off",
     "decisions-cut-off",
     "flood",
@@ -46,7 +47,7 @@ const NAMES: [&str; 28] = [
 
 /// Days and weeks, which take minutes: here everything in them goes so many times as fast, what people wait for and how old
 /// knowledge may be included.
-const LONG: [(&str, u64); 2] = [("last-months-backup", 720), ("township-contract", 60)];
+const LONG: [(&str, u64); 3] = [("county-consultations", 2), ("last-months-backup", 720), ("township-contract", 60)];
 
 fn quickened(plan: Plan, times: u64) -> Plan {
     let journey = |journey: Journey| Journey {
@@ -66,6 +67,7 @@ fn quickened(plan: Plan, times: u64) -> Plan {
         faults: plan.faults.into_iter().map(timed).collect(),
         journeys: plan.journeys.into_iter().map(journey).collect(),
         contracts: plan.contracts.into_iter().map(contract).collect(),
+        ladder: plan.ladder.map(|it| Ladder { stale_ms: it.stale_ms / times, ..it }),
         freshness_limit_ms: plan.freshness_limit_ms / times,
         ..plan
     }

@@ -19,6 +19,7 @@ use crate::features::accounts::AccountError;
 use crate::features::assessment::AssessmentError;
 use crate::features::break_glass::BreakGlassError;
 use crate::features::consent::ConsentError;
+use crate::features::consultation::ConsultationError;
 use crate::features::contracts::ContractError;
 use crate::features::disclosure::DisclosureError;
 use crate::features::encounters::EncounterError;
@@ -77,6 +78,8 @@ pub enum SiteError {
     PeerReview(#[from] PeerReviewError),
     #[error(transparent)]
     Message(#[from] MessageError),
+    #[error(transparent)]
+    Consultation(#[from] ConsultationError),
 }
 
 /// A value in a request is invalid.
@@ -158,6 +161,7 @@ impl SiteError {
             Self::Recognition(error) => error.into(),
             Self::PeerReview(error) => error.into(),
             Self::Message(error) => error.into(),
+            Self::Consultation(error) => error.into(),
         }
     }
 
@@ -183,6 +187,7 @@ impl SiteError {
             RecognitionError::VARIANTS,
             PeerReviewError::VARIANTS,
             MessageError::VARIANTS,
+            ConsultationError::VARIANTS,
         ]
         .concat()
     }

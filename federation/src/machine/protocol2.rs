@@ -1,4 +1,4 @@
-//! Dispatches the kinds of protocol 2. Only the last two have a sealed body.
+//! Dispatches the kinds of protocol 2. Only assessments and recognition steps have a sealed body.
 //!
 //! | kind | rule |
 //! | --- | --- |
@@ -7,6 +7,7 @@
 //! | break-glass review | this node speaks for the reviewing party; once for each party |
 //! | assessment | it names a study record of its own that stands; its number is the next one |
 //! | recognition step | this node speaks for the site; once for each step of a prompt |
+//! | consultation step | this node speaks for the requester; once for each entry of a case |
 
 use tessera_consensus::kernel::{Rejection, StateRead};
 use tessera_consensus::wire::encode;
@@ -17,7 +18,8 @@ use tessera_storage::engine::EngineError;
 use super::{Done, Step, disclosure, documents, key, recognition, rejections, speaks_for};
 use crate::wire::Format;
 use crate::wire::v2::{
-    self, AssessmentPublic, BreakGlassReviewPublic, DisclosureBasisPublic, DocumentPart, DocumentVote, StepPublic,
+    self, AssessmentPublic, BreakGlassReviewPublic, CaseStepPublic, DisclosureBasisPublic, DocumentPart, DocumentVote,
+    StepPublic,
 };
 
 fn basis_key(public: &DisclosureBasisPublic) -> Vec<u8> {
@@ -26,6 +28,10 @@ fn basis_key(public: &DisclosureBasisPublic) -> Vec<u8> {
 
 fn review_key(public: &BreakGlassReviewPublic) -> Vec<u8> {
     key(b'R', &[public.break_glass.as_bytes(), public.reviewer().as_str().as_bytes()].concat())
+}
+
+fn case_step_key(it: &CaseStepPublic) -> Vec<u8> {
+    key(b'C', &[&it.case.as_bytes()[..], &it.entry.to_be_bytes(), it.requester.as_str().as_bytes()].concat())
 }
 
 /// [`super::applied_at`] for these kinds.
@@ -44,6 +50,7 @@ pub(super) fn applied_at(
             AssessmentPublic::from_bytes(public).map(|it| recognition::assessment(state, &it.of, it.number))
         }
         v2::RECOGNITION_STEP => StepPublic::from_bytes(public).map(|it| recognition::step(state, &it)),
+        v2::CONSULTATION_STEP => CaseStepPublic::from_bytes(public).map(|it| state.value(&case_step_key(&it))),
         _ => return Ok(None),
     };
     found.unwrap_or(Ok(None))
@@ -67,6 +74,9 @@ impl Step<'_, '_, '_> {
             }
             v2::ASSESSMENT => self.parsed(Self::assessment)?,
             v2::RECOGNITION_STEP => self.parsed(Self::recognition_step)?,
+            v2::CONSULTATION_STEP => {
+                self.parsed(|step, public: CaseStepPublic| step.once(&public.requester, case_step_key(&public)))?
+            }
             _ => Err(Rejection::UNKNOWN_KIND),
         };
         if done.is_ok() {

@@ -10,7 +10,7 @@ use tessera_federation::machine::rejections::*;
 use tessera_federation::machine::{applied_at, documents, recognition};
 use tessera_federation::wire::v2::*;
 use tessera_federation::wire::{Format, v1};
-use tessera_federation::{BreakGlassId, RecognitionId};
+use tessera_federation::{BreakGlassId, ConsultationId, RecognitionId};
 
 use crate::machine::disclosure;
 use crate::world::{B, B2, C, CORE, World, engine, site};
@@ -155,8 +155,8 @@ fn the_formats_have_these_bytes() {
     assert_eq!(parts(Scope::Federation, 5, b"ab")[0].to_bytes(), part);
     assert_eq!(review(true).to_bytes(), [&[2][..], &[3; 16], b"\x0ahospital-c\x0ahospital-b\x01\x01\x01"].concat());
     let (prompt, step) = (RecognitionId::from_bytes([5; 16]), PromptStep::Decided([6; 16]));
-    let step = StepPublic { version: VERSION, prompt, site: site("b"), step };
-    assert_eq!(step.to_bytes(), [&[2][..], &[5; 16], b"\x01b\x02", &[6; 16]].concat());
+    let step = StepPublic { version: VERSION, prompt, site: site("hospital-b"), step };
+    assert_eq!(step.to_bytes(), [&[2][..], &[5; 16], b"\x0ahospital-b\x02", &[6; 16]].concat());
     let details = AssessmentDetails {
         version: VERSION,
         items: vec!["CT".into()],
@@ -203,4 +203,26 @@ fn only_the_holder_assesses_a_study_and_in_order() {
     assert_eq!(apply(B, v1::STUDY, study(2, Some(tag(1)))), Outcome::Applied);
     assert_eq!(apply(B, ASSESSMENT, assessment(3)), Outcome::Rejected(ENDED_BEFORE));
     assert_eq!(recognition::newest_assessment(ledger.1.view(), &tag(1)).unwrap().map(|(number, _)| number), Some(2));
+}
+
+#[test]
+fn only_the_requester_records_a_consultation_step_and_only_once() {
+    let (ledger, document) = (Ledger::activated(), tessera_consensus::Hash::blake3(&[b"entry"]));
+    let step = |entry| CaseStepPublic {
+        version: VERSION,
+        case: ConsultationId::from_bytes([5; 16]),
+        entry,
+        requester: site("hospital-b"),
+        provider: Some(site("hospital-c")),
+        service: 2,
+        month: 7,
+        at: UnixMillis(8),
+        step: CaseStep::Read { fee_fen: 9 },
+        document,
+    };
+    let fields = b"\x01\x0ahospital-b\x01\x0ahospital-c\x02\x07\x08\x06\x09";
+    assert_eq!(step(1).to_bytes(), [&[2][..], &[5; 16], fields, &tessera_consensus::wire::encode(&document)].concat());
+    let outcomes = [(C, 1), (B, 1), (B, 1), (B, 2)]
+        .map(|(node, entry)| ledger.apply(node, CONSULTATION_STEP, step(entry).to_bytes()));
+    assert_eq!(outcomes, [Err(NOT_YOURS), APPLIED, Err(ID_TAKEN), APPLIED]);
 }

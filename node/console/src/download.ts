@@ -8,7 +8,7 @@ export function download(name: string, content: Blob) {
 
 /** An apostrophe keeps a spreadsheet from running text as a formula. */
 function csvCell(value: string | number): string {
-  if (typeof value === 'number') return String(value);
+  if (typeof value === 'number') return Number.isNaN(value) ? '' : String(value);
   const text = /^\s*[=+\-@＝＋－＠]|^[\t\r\n]/.test(value) ? `'${value}` : value;
   return `"${text.replaceAll('"', '""')}"`;
 }

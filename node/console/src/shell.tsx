@@ -17,10 +17,15 @@ import { Audit } from './pages/audit';
 import { Reviews, UnreviewedCount } from './pages/break_glass/reviews';
 import { Mapping } from './pages/catalogue/mapping';
 import { Catalogue } from './pages/catalogue/page';
+import { CriticalBanner, RequestedCount, WorklistCount } from './pages/consultation/banner';
+import { useDraftGuard } from './pages/consultation/draft';
+import { Requested, Worklist } from './pages/consultation/lists';
+import { CasePage } from './pages/consultation/page';
 import { Consents } from './pages/desk/consents';
 import { Encounters } from './pages/desk/encounters';
 import { Crosswalk } from './pages/desk/crosswalk';
 import { Identity } from './pages/desk/identity';
+import { Experts } from './pages/experts/page';
 import { Indicators } from './pages/indicators/page';
 import { Patients } from './pages/patients/search';
 import { PeerReview } from './pages/peer_review/page';
@@ -48,8 +53,12 @@ interface Page {
 const ACCOUNT: Page = { id: 'account', permission: 'own-account', View: Account };
 /** Reached by `recognition/ID`. A user who may not decide is told so there. */
 const PROMPT: Page = { id: 'recognition', permission: 'decisions', View: PromptPage, showsPatients: true };
+/** Reached by `consultation/ID`. */
+const CASE: Page = { id: 'consultation', permission: 'consultations', View: CasePage, showsPatients: true };
 const PAGES: Page[] = [
   { id: 'patients', permission: 'patients', View: Patients, showsPatients: true },
+  { id: 'worklist', permission: 'readings', View: Worklist, Count: WorklistCount, showsPatients: true, needsHospital: true },
+  { id: 'consultations', permission: 'consultations', View: Requested, Count: RequestedCount, showsPatients: true, needsHospital: true },
   { id: 'alerts', permission: 'decisions', View: Alerts, Count: AlertCount, showsPatients: true, needsHospital: true },
   { id: 'consents', permission: 'consents', View: Consents, showsPatients: true },
   { id: 'encounters', permission: 'encounters', View: Encounters, showsPatients: true },
@@ -70,6 +79,7 @@ const PAGES: Page[] = [
   { id: 'policies', permission: 'policies', View: Policies },
   { id: 'mapping', permission: 'mapping', View: Mapping, needsHospital: true },
   { id: 'catalogue', permission: 'catalogue', View: Catalogue },
+  { id: 'experts', permission: 'catalogue', View: Experts },
 ];
 /** More pages than this get a row of their own. */
 const INLINE_PAGES_MAX = 5;
@@ -78,9 +88,10 @@ export function Shell() {
   const { t } = useText();
   const { session, site_name, is_shared, is_observer } = useSession();
   const route = useRoute();
+  useDraftGuard();
   const suitsNode = (page: Page) => !(is_shared && page.needsSingleSite) && !(is_observer && page.needsHospital);
   const pages = PAGES.filter(page => session.permissions.includes(page.permission) && suitsNode(page));
-  const named = /^recognition\/\w+$/.test(route) ? PROMPT : [...pages, ACCOUNT].find(({ id }) => id === route);
+  const named = /^\w+\/\w+$/.test(route) ? [PROMPT, CASE].find(({ id }) => route.startsWith(`${id}/`)) : [...pages, ACCOUNT].find(({ id }) => id === route);
   const page = named ?? pages[0] ?? ACCOUNT;
   const link = ({ id, Count }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}{Count && <Count />}</a> });
   // Loading the page again discards everything that it holds.
@@ -100,6 +111,7 @@ export function Shell() {
           <Button aria-haspopup="menu">{session.user.display_name || session.user.name}</Button>
         </Dropdown>
       </header>
+      <CriticalBanner hasWatermark={page.showsPatients} />
       <main className="stack">
         <Failure error={signOut.error} />
         <h1>{t(page.id)}</h1>

@@ -6,6 +6,7 @@ mod administration;
 mod audit;
 mod break_glass;
 mod consents;
+mod consultations;
 mod context;
 mod crosswalk;
 pub mod csv;
@@ -149,12 +150,38 @@ fn recognition_table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
     ]
 }
 
+fn consultation_table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
+    use Permission::{Administration, Catalogue, Consultations, Indicators, Readings};
+    vec![
+        (Consultations, routes!(consultations::request_consultation, consultations::list_consultations)),
+        (Consultations, routes!(consultations::consultation_changes)),
+        (Consultations, routes!(consultations::consultation)),
+        (Consultations, routes!(consultations::act_on_case)),
+        (Consultations, routes!(consultations::supplement_case)),
+        (Consultations, routes!(consultations::case_attachment)),
+        (Consultations, routes!(consultations::report_page)),
+        (Consultations, routes!(consultations::report_fhir)),
+        (Consultations, routes!(consultations::report_dicom)),
+        (Readings, routes!(consultations::fetch_for_case)),
+        (Readings, routes!(consultations::save_draft)),
+        (Readings, routes!(consultations::submit_report)),
+        (Catalogue, routes!(consultations::consultation_settings)),
+        (Catalogue, routes!(consultations::rosters)),
+        (Administration, routes!(consultations::import_roster)),
+        (Administration, routes!(consultations::hosting, consultations::set_hosting)),
+        (Indicators, routes!(consultations::consultation_statistics)),
+        (Indicators, routes!(consultations::export_settlement)),
+    ]
+}
+
 /// The handlers, each behind `guard`, and their description.
 fn build(
     guard: impl Fn(Permission, axum::routing::MethodRouter<Backend>) -> axum::routing::MethodRouter<Backend>,
 ) -> (Router<Backend>, utoipa::openapi::OpenApi) {
     let mut api = OpenApiRouter::with_openapi(description::base());
-    for (permission, (schemas, mut paths, handler)) in table().into_iter().chain(recognition_table()) {
+    for (permission, (schemas, mut paths, handler)) in
+        [table(), recognition_table(), consultation_table()].into_iter().flatten()
+    {
         description::annotate(&mut paths, permission);
         api = api.routes((schemas, paths, guard(permission, handler)));
     }

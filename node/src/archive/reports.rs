@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use tessera_clinical::facts::is_report;
+use tessera_federation::ConsultationId;
 use tessera_site::catalogue::{self, Disposition, ObjectRecord, StudyRecord, summary};
 use tessera_storage::pixels::ObjectHash;
 
@@ -14,8 +15,8 @@ use super::{Archive, describe};
 use crate::dicom::charset::CharsetPolicy;
 use crate::dicom::facts::ObjectFacts;
 use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::Part10;
-use crate::dicom::report::{self, Content, Document, Subject};
+use crate::dicom::part10::{Part10, file_head};
+use crate::dicom::report::{self, Content, Document, Signed, Subject};
 use crate::dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
 
 /// The reports of one study that are read for one answer, together.
@@ -33,6 +34,12 @@ fn derived_uid(parts: &[&[u8]]) -> String {
     // Version 8, variant 1.
     (uuid[6], uuid[8]) = (uuid[6] & 0x0f | 0x80, uuid[8] & 0x3f | 0x80);
     format!("2.25.{}", u128::from_be_bytes(uuid))
+}
+
+/// The series and SOP instance UIDs of one version of a consultation's report.
+pub fn consultation_report_uids(case: ConsultationId, version: u32) -> (String, String) {
+    let sop = derived_uid(&[b"consultation", case.as_bytes(), &version.to_be_bytes()]);
+    (derived_uid(&[sop.as_bytes()]), sop)
 }
 
 fn subject_of(study: &StudyRecord) -> Subject {
@@ -93,6 +100,31 @@ impl Archive {
             "this report names another patient than the study"
         );
         Ok((found.sop_instance, self.take_report(transfer_syntax, data_set.to_vec()).await?))
+    }
+
+    /// Stores a signed report with its study, unless it is there.
+    pub async fn file_signed(
+        self: &Arc<Self>,
+        study: &StudyRecord,
+        (series, sop): (String, String),
+        signed: &Signed,
+    ) -> anyhow::Result<()> {
+        if catalogue::object(self.catalogue.view(), &sop)?.is_none() {
+            self.take_report(
+                Uid::parse(EXPLICIT_LITTLE)?,
+                report::write_signed(&subject_of(study), &series, &sop, signed)?,
+            )
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// A stored report as a DICOM file. Blocks for the disk.
+    pub fn report_file(&self, object: &ObjectRecord) -> anyhow::Result<Vec<u8>> {
+        let (it, syntax) = (&object.description, Uid::parse(&object.receipt.transfer_syntax)?);
+        let mut file = file_head(&it.sop_class, &it.sop_instance, &syntax, None);
+        self.pixels.reader(&ObjectHash::blake3(object.hash))?.read_to_end(&mut file)?;
+        Ok(file)
     }
 
     async fn take_report(self: &Arc<Self>, syntax: Uid, data_set: Vec<u8>) -> anyhow::Result<bool> {

@@ -6,6 +6,7 @@
 //! Not here: tests. A figure is never an assertion, for machines are noisy.
 
 mod alone;
+mod consultation;
 mod crosswalk;
 mod decision;
 mod etcd;
@@ -50,6 +51,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Recognition { records, decisions, slices, patients } => {
             recognition::run(records, decisions, slices, patients).await
         }
+        Bench::Consultation { cases, requests, experts } => consultation::run(cases, requests, experts).await,
         Bench::Join { records } => join::run(records).await,
         Bench::Parts { records } => parts::run(records).await,
         Bench::Failover { kills } => failover::run(kills).await,

@@ -53,7 +53,7 @@ pub async fn run(records: u64, decisions: u64, slices: u32, patients: u64) -> an
     ensure!((1..=PATIENTS_MAX).contains(&patients), "--patients must be between 1 and {PATIENTS_MAX}");
     let root = scratch()?;
     let mut federation = found(root.path(), records, decisions).await?;
-    let seeds: Vec<u64> = (FIRST_PATIENT_SEED..).take(2 * patients as usize).collect();
+    let seeds = patient_seeds(2 * patients);
     let (known, new) = seeds.split_at(patients as usize);
     let large = Scan { number: 1, days_ago: 1, thickness_mm: 1, slices };
     store(&federation, root.path(), ORDERER, known, &[OWN]).await?;
@@ -77,6 +77,12 @@ pub async fn run(records: u64, decisions: u64, slices: u32, patients: u64) -> an
     );
     federation.stop().await;
     Ok(())
+}
+
+/// Leaves out the patients whose numbers end in 000, which the crosswalk takes for a spreadsheet's rounding.
+pub(super) fn patient_seeds(count: u64) -> Vec<u64> {
+    let is_accepted = |seed: &u64| !Patient::new(*seed, PLAN[HOLDER].2).identifier().ends_with("000");
+    (FIRST_PATIENT_SEED..).filter(is_accepted).take(count as usize).collect()
 }
 
 /// A running federation whose ledger has the records and the decisions.
@@ -121,7 +127,13 @@ async fn catch_up(federation: &mut Federation, decisions: u64) -> anyhow::Result
 }
 
 /// Imports the scans of each patient, and waits until they are registered and their assessments are published.
-async fn store(federation: &Federation, root: &Path, node: usize, seeds: &[u64], scans: &[Scan]) -> anyhow::Result<()> {
+pub(super) async fn store(
+    federation: &Federation,
+    root: &Path,
+    node: usize,
+    seeds: &[u64],
+    scans: &[Scan],
+) -> anyhow::Result<()> {
     let (directory, mut csv) = (tempfile::tempdir_in(root)?, String::new());
     for patient in seeds.iter().map(|seed| Patient::new(*seed, federation.members[node].issuer)) {
         csv += &patient.crosswalk_row();

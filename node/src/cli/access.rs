@@ -7,8 +7,8 @@ use clap::{ArgGroup, Args, Subcommand};
 use super::{Dir, PATIENT, PURPOSE};
 
 const DOCUMENT: &str = "national-rules, provincial-rules, federation-rules, site-rules, access-settings, catalogue, \
-                        accreditation, recognition-settings, national-quality-rules, alliance-quality-rules or \
-                        site-quality-rules";
+                        accreditation, recognition-settings, national-quality-rules, alliance-quality-rules, \
+                        site-quality-rules, expert-roster, consultation-settings or hosting";
 const SITE: &str = "Site ID, on a node with several sites [default: the first]";
 const VISIBILITY: &str =
     "What other sites find in the ledger: open, existence-only (that this site has a study) or hidden";
@@ -62,7 +62,7 @@ pub enum Policy {
         draft: Drafting,
         #[arg(help = DOCUMENT)]
         document: String,
-        /// Cedar for access rules, CSV for the catalogue and the accreditation list, TOML for the others
+        /// Cedar for access rules, CSV for the catalogue, the accreditation list and a roster, TOML for the others
         file: PathBuf,
         #[arg(long, help = SITE)]
         site: Option<String>,

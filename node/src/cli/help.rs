@@ -10,7 +10,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 9] = [
     ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
     ("Users", &["user", "token"]),
     ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
-    ("Recognition and quality", &["recognition", "quality", "report", "peer-review"]),
+    ("Recognition, quality and consultation", &["recognition", "quality", "report", "peer-review", "consult"]),
     ("Consent and access", &["consent", "encounter", "sensitive", "break-glass", "policy", "contract"]),
     (
         "Federation",

@@ -9,8 +9,12 @@ use super::help::GROUPS;
 use crate::config::Config;
 
 /// The doc comments of the configuration's fields are the only description of its keys.
-const CONFIG_SOURCE: &str =
-    concat!(include_str!("../config.rs"), include_str!("../config/oidc.rs"), include_str!("../config/cds.rs"));
+const CONFIG_SOURCE: &str = concat!(
+    include_str!("../config.rs"),
+    include_str!("../config/oidc.rs"),
+    include_str!("../config/cds.rs"),
+    include_str!("../config/consultation.rs")
+);
 /// Sets only the required keys, with one element in each array of tables, so that all other values are defaults.
 const CONFIG_EXAMPLE: &str = r#"name = "county-a"
 
@@ -25,7 +29,7 @@ address = "10.0.0.5"
 "#;
 /// The required keys of the optional sections.
 const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
-    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n";
+    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]

@@ -78,6 +78,18 @@ pub enum Bench {
         #[arg(long, default_value_t = 50)]
         patients: u64,
     },
+    /// Measure a consultation's way to the expert, routing, worklist pages and memory
+    Consultation {
+        /// Closed cases at each node
+        #[arg(long, default_value_t = 100_000)]
+        cases: u64,
+        /// Requests that are timed, up to 200
+        #[arg(long, default_value_t = 100)]
+        requests: u64,
+        /// Experts that routing chooses among
+        #[arg(long, default_value_t = 5_000)]
+        experts: u32,
+    },
     /// Measure how long a new, empty node takes to catch up
     Join {
         /// Study records in the ledger

@@ -124,7 +124,8 @@ async fn list(options: &Listing) -> anyhow::Result<()> {
         say!("the rules in the file that [policy] site_rules names apply as well");
     }
     for it in &overview.proposals {
-        say!("proposal {}  {} version {}, by {}  {}", it.id, it.name, it.replaces + 1, it.proposed_by, it.note);
+        let name = it.site.as_ref().map_or_else(|| it.name.clone(), |site| format!("{} of {site}", it.name));
+        say!("proposal {}  {name} version {}, by {}  {}", it.id, it.replaces + 1, it.proposed_by, it.note);
         say!("    needs {} more of the core nodes; see `tessera policy diff {}`", it.approvals_missing, it.id);
         it.fault.iter().for_each(|fault| say!("    invalid: {fault}"));
     }

@@ -30,6 +30,7 @@ pub fn router(member: &Arc<Member>) -> Router {
         }
     };
     recognition_routes()
+        .merge(super::consultation_routes::routes())
         .route(
             "/quality/list",
             route(|o: O, (by, date): By<Option<String>>, _| async move { o.quality_list(&by, date.as_deref()).await }),

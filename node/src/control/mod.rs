@@ -7,6 +7,8 @@
 pub mod access;
 pub mod client;
 mod clinical_routes;
+pub mod consultation;
+mod consultation_routes;
 pub mod identity;
 pub mod policy;
 pub mod quality;

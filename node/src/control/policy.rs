@@ -45,6 +45,8 @@ pub struct PolicyVersion {
 pub struct PolicyProposal {
     pub id: String,
     pub name: String,
+    /// Of a roster.
+    pub site: Option<String>,
     /// The version that it replaces.
     pub replaces: u32,
     pub proposed: String,

@@ -7,6 +7,9 @@
 //! However the demo ends, its nodes end with it. Their directories go unless somebody wants to see them: `--keep`, or a
 //! step that failed. Only `kill -9` of the demo leaves its temporary directory behind.
 
+pub(crate) mod account;
+pub(crate) mod agreements;
+mod consultation;
 pub(crate) mod federation;
 mod recognition;
 pub(crate) mod scans;
@@ -91,8 +94,8 @@ pub async fn run(options: cli::Demo) -> anyhow::Result<()> {
 async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>, once: bool, ending: &mut Ending) -> Told {
     let story = async {
         federation.found(root, &[]).await?;
-        story::tell(federation, root, data).await?;
-        if once { Ok(()) } else { sign_ins::prepare(federation, root).await }
+        let experts = story::tell(federation, root, data).await?;
+        if once { Ok(()) } else { sign_ins::prepare(federation, root, experts).await }
     };
     let told = tokio::select! {
         told = story => told,

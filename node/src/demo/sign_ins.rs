@@ -4,15 +4,15 @@ use std::path::Path;
 
 use tessera_site::features::policy::AccessSettings;
 
+use super::account::Account;
+use super::agreements::{await_replication, contract};
+use super::consultation::leave_unread;
 use super::federation::Federation;
 use super::recognition::{ORDER, leave_undecided};
 use super::story::{A, B, C, REGULATOR};
-use crate::commands::random_password;
 use crate::control::policy::{PolicyDraft, PolicyOutcome};
-use crate::control::users::{NewUser, User};
 use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, ContractCall,
-    ContractShown, IdCall, ProposeCall,
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
 
 /// Node, user name and role.
@@ -32,24 +32,22 @@ const ACCOUNTS: [(usize, &str, &str); 13] = [
     (REGULATOR, "regulator", "regulator"),
 ];
 
-pub async fn prepare(federation: &mut Federation, root: &Path) -> anyhow::Result<()> {
+/// `accounts` are those that the story has created.
+pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec<Account>) -> anyhow::Result<()> {
     let patient = std::fs::read_to_string(root.join("phantom/shared_patient"))?.trim().to_owned();
     consent_again(federation, &patient).await?;
     approve_encounter_access(federation).await?;
-    agree_on_peer_review(federation).await?;
+    contract(federation, [B, A], "quality-review").await?;
     let undecided = leave_undecided(federation, root).await?;
+    let unread = leave_unread(federation, root).await?;
+    for account @ (_, _, role) in ACCOUNTS {
+        let title = (role == "physician").then_some("attending");
+        accounts.push(Account::add(federation, account, format!("Sample {role}"), title).await?);
+    }
+    accounts.sort_by_key(|it| it.node);
     println!("\nSign-ins:");
-    for (index, name, role) in ACCOUNTS {
-        let (member, password) = (&federation.members[index], random_password());
-        let user = NewUser {
-            name: name.into(),
-            display_name: format!("Sample {role}"),
-            site: None,
-            roles: vec![role.into()],
-            title: (role == "physician").then(|| "attending".into()),
-            password: password.clone(),
-        };
-        federation.call::<_, User>(index, "/user/add", &user).await?;
+    for Account { node, name, role, password } in accounts {
+        let member = &federation.members[node];
         println!("  http://{}/  {:<11} {role:<16} {name:<12} {password}", member.http, member.name);
     }
     println!("\nA generated patient with studies at Hospitals A and B: {}", patient.trim_start_matches("resident:"));
@@ -72,22 +70,12 @@ pub async fn prepare(federation: &mut Federation, root: &Path) -> anyhow::Result
     println!(
         " 10. As reviewer at hospital-a, draw studies for reviewer@hospital-b, who opens them and sends a finding."
     );
-    Ok(())
-}
-
-async fn agree_on_peer_review(federation: &Federation) -> anyhow::Result<()> {
-    let (with, purposes) = (vec![federation.members[A].name.into()], vec!["quality-review".into()]);
-    let call = ProposeCall { with, purposes, hours: 24, days: 30 };
-    let proposed: ContractShown = federation.call(B, "/contract/propose", &call).await?;
-    await_replication(federation, B, A).await?;
-    let call = ContractCall { contract: proposed.contract };
-    federation.call::<_, ContractShown>(A, "/contract/agree", &call).await.map(drop)
-}
-
-/// Waits until what is certified at one node has reached another.
-async fn await_replication(federation: &Federation, from: usize, to: usize) -> anyhow::Result<()> {
-    let size = federation.status(from).await?.certified_size;
-    while federation.call::<_, u64>(to, "/certified", &(size - 1)).await? < size {}
+    println!("\nA generated patient with a new chest CT at Hospital C: {}", unread.trim_start_matches("resident:"));
+    println!(" 11. As doctor at hospital-c, enter that ID and request hosted reading of the CT.");
+    println!(" 12. As resident at hospital-a, accept the case, raise a critical finding, and write the report.");
+    println!(" 13. As senior at hospital-a, audit and sign it. A difficult case goes to chief at hospital-b instead.");
+    println!(" 14. As doctor at hospital-c, acknowledge the finding and print the report.");
+    println!(" 15. As regulator, see the turnaround, and export the settlement.");
     Ok(())
 }
 

@@ -8,6 +8,7 @@ use std::time::Instant;
 use anyhow::{Context, bail, ensure};
 use tokio::process::Command;
 
+use super::account::Account;
 use super::federation::{Federation, path};
 use crate::control::wire::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, CrosswalkCall, CrosswalkDone,
@@ -33,8 +34,9 @@ pub fn say(text: impl AsRef<str>) {
     println!("    {}", text.as_ref());
 }
 
-/// Tells the whole story; the first thing that is not as it should be ends it with an error.
-pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>) -> anyhow::Result<()> {
+/// Tells the whole story; the first thing that is not as it should be ends it with an error. Returns the
+/// accounts that it has created.
+pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>) -> anyhow::Result<Vec<Account>> {
     let mut steps = Steps(0);
     steps.title("Three hospitals agree on a ledger; a regulator follows it");
     introduce(federation).await?;
@@ -62,7 +64,8 @@ pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>)
     outage(federation, &patient, &study, &phantom).await?;
     steps.title("The regulator sees volumes, but no patients");
     regulator(federation, &patient).await?;
-    super::recognition::tell(federation, root, &mut steps).await
+    super::recognition::tell(federation, root, &mut steps).await?;
+    super::consultation::tell(federation, root, &mut steps).await
 }
 
 async fn introduce(federation: &Federation) -> anyhow::Result<()> {

@@ -6,6 +6,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_site::SiteError;
+use tessera_site::features::consultation::ConsultationError;
 use utoipa::ToSchema;
 
 use super::error::HttpError;
@@ -55,6 +56,11 @@ fn status_of(code: &str) -> StatusCode {
         | ("break_glass", "already_reviewed")
         | ("recognition", "already_decided" | "outdated" | "not_viewed")
         | ("peer_review", "closed")
+        | (
+            "consultation",
+            "not_active" | "not_allowed" | "already_open" | "attachment_pending" | "not_viewed" | "draft_changed"
+            | "case_full",
+        )
         | ("assessment", "still_changing") => StatusCode::CONFLICT,
         ("policy", "lookup_denied")
         | ("document", "observer" | "not_core" | "not_proposer" | "shared_node")
@@ -64,6 +70,7 @@ fn status_of(code: &str) -> StatusCode {
             StatusCode::SERVICE_UNAVAILABLE
         }
         (_, name) if name.ends_with("not_found") => StatusCode::NOT_FOUND,
+        ("consultation", "attachment_too_large") => StatusCode::PAYLOAD_TOO_LARGE,
         ("keys", "observer") => StatusCode::FORBIDDEN,
         ("storage", "disk_full" | "outbox_full") | ("keys", _) => StatusCode::SERVICE_UNAVAILABLE,
         ("storage" | "lookup", _) => StatusCode::INTERNAL_SERVER_ERROR,
@@ -104,6 +111,9 @@ fn field_of(code: &str) -> Option<&'static str> {
         "peer_review.invalid_finding" => "problem",
         "peer_review.invalid_action" => "action",
         "peer_review.no_contract" => "reviewers",
+        "consultation.needs_signed_form" => "agreement",
+        "consultation.attachment_too_large" => "attachments",
+        "consultation.no_contract" => "provider",
         "sensitivity.invalid_name" => "name",
         "sensitivity.invalid_condition" => "description",
         "sensitivity.no_effect" => "visibility",
@@ -142,7 +152,14 @@ impl Problem {
 
 impl From<SiteError> for Problem {
     fn from(error: SiteError) -> Self {
-        Self::of_code(error.code(), error.to_string())
+        let problem = Self::of_code(error.code(), error.to_string());
+        match error {
+            SiteError::Consultation(ConsultationError::Invalid { field, .. }) => problem.with_field(field),
+            SiteError::Consultation(ConsultationError::Incomplete(fields)) => {
+                Self { field: fields.first().copied(), ..problem }
+            }
+            _ => problem,
+        }
     }
 }
 

@@ -29,7 +29,10 @@ use crate::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;
 /// Routes that take a file. They receive it themselves, after authentication and within their own bounds.
-const UPLOAD_PATHS: [&str; 6] = [
+const UPLOAD_PATHS: [&str; 9] = [
+    "/api/v1/consultations",
+    "/api/v1/consultations/material",
+    "/api/v1/consultations/roster",
     "/api/v1/policy-proposals",
     "/api/v1/crosswalk",
     "/api/v1/crosswalk/preview",

@@ -20,10 +20,11 @@ const DEPTH_MAX: usize = 8;
 const FILE_BYTES_MAX: u64 = 128 << 20;
 
 /// What the viewer's own code needs, and no other host. `unsafe-eval`: its libraries compile shaders and WebAssembly.
+/// The console frames it beside the report editor; browsers prefer `frame-ancestors` to `X-Frame-Options`.
 const POLICY: &str = "default-src 'self'; script-src 'self' 'unsafe-inline' 'unsafe-eval' 'wasm-unsafe-eval' blob:; \
     worker-src 'self' blob:; connect-src 'self' blob: data:; img-src 'self' blob: data:; media-src 'self' blob:; \
     style-src 'self' 'unsafe-inline'; font-src 'self' data:; object-src 'self' blob:; frame-src 'self' blob:; base-uri 'self'; \
-    form-action 'self'; frame-ancestors 'none'";
+    form-action 'self'; frame-ancestors 'self'";
 
 /// Shared memory for the decoders needs both (cross-origin isolation).
 const ISOLATION: [(HeaderName, &str); 3] = [

@@ -90,7 +90,12 @@ window.config = {
     createLogoComponentFn: React =>
       React.createElement(
         'a',
-        { href: '/', title: 'Back to the console', style: { color: '#fff', fontSize: '15px', fontWeight: 600 } },
+        {
+          href: '/',
+          target: '_top',
+          title: 'Back to the console',
+          style: { color: '#fff', fontSize: '15px', fontWeight: 600 },
+        },
         '{{title}}'
       ),
   },

@@ -104,6 +104,7 @@ impl Member {
         warnings.extend(self.operations.identity_warning()?);
         warnings.extend(self.operations.access_warnings()?);
         warnings.extend(self.operations.recognition_warnings()?);
+        warnings.extend(self.operations.consultation_warnings());
         warnings.extend(missed::warnings(&**self.archive.engine())?);
         warnings.extend(flags::warnings(&**self.archive.engine(), &self.config.dicom, now_ms())?);
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);

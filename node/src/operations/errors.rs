@@ -5,6 +5,7 @@ use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Defect;
 use tessera_site::features::assessment::AssessmentError;
 use tessera_site::features::consent::{BlockingDenial, ConsentError};
+use tessera_site::features::consultation::ConsultationError;
 use tessera_site::features::contracts::ContractError;
 use tessera_site::features::disclosure::DisclosureError;
 use tessera_site::features::encounters::EncounterError;
@@ -69,6 +70,12 @@ fn remedy(error: &SiteError) -> &'static str {
         SiteError::Assessment(AssessmentError::UnknownItem(_)) => "; `tessera recognition catalogue` lists them",
         SiteError::PeerReview(PeerReviewError::NoContract(_)) => {
             "; see `tessera contract propose --purpose quality-review`"
+        }
+        SiteError::Consultation(ConsultationError::NoContract(_)) => {
+            "; see `tessera contract propose --purpose consultation`"
+        }
+        SiteError::Consultation(ConsultationError::NotEligible { .. }) => {
+            "; `tessera consult experts` shows the rosters"
         }
         _ => "",
     }

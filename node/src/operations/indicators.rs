@@ -9,7 +9,7 @@ use crate::control::recognition::{QualityCounts, RecognitionCounts, RecognitionS
 /// The column names and the rows.
 type Table = (Vec<String>, Vec<Vec<String>>);
 
-fn month_text(month: u32) -> String {
+pub(super) fn month_text(month: u32) -> String {
     format!("{:04}-{:02}", month / 100, month % 100)
 }
 

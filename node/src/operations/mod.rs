@@ -7,6 +7,7 @@ mod archive;
 mod break_glass;
 mod catalogue;
 mod consent;
+mod consultation;
 mod contracts;
 mod crosswalk;
 mod encounters;
@@ -45,6 +46,7 @@ use crate::config::Config;
 use crate::control::wire::Progress;
 use crate::member::rfc3339;
 
+pub use consultation::{file_reports, send_notices, settlement_table};
 pub use errors::{Failure, InvalidField};
 pub use indicators::{quality_table, recognition_table};
 pub use policy::policies_used;

@@ -3,7 +3,7 @@
 use similar::TextDiff;
 use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::machine::documents::Document;
-use tessera_federation::wire::v2::DocumentVersion;
+use tessera_federation::wire::v2::{DocumentVersion, Scope};
 use tessera_policy::{Decision, Purpose, Role};
 use tessera_site::features::disclosure::SupposedUser;
 use tessera_site::features::governance::{Standing, short_id};
@@ -139,6 +139,10 @@ impl Operations {
         Ok(Some(PolicyProposal {
             id: short_id(&proposal.id),
             name: change.document.name().into(),
+            site: match &change.subject.scope {
+                Scope::SiteApproved(site) => Some(site.to_string()),
+                _ => None,
+            },
             replaces: change.replaces,
             proposed: rfc3339(proposal.time.0),
             proposed_by: ledger.node_name(&proposal.proposer),
@@ -167,7 +171,9 @@ impl Operations {
         let draft =
             Draft { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
         // A failed export leaves an empty file, which must not reset the settings.
-        if draft.document == PolicyDocument::AccessSettings && draft.text.trim().is_empty() {
+        if matches!(draft.document, PolicyDocument::AccessSettings | PolicyDocument::ConsultationSettings)
+            && draft.text.trim().is_empty()
+        {
             return Err(
                 InvalidField::new("text", "the settings are empty; write at least one `key = value` line").into()
             );

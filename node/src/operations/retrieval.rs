@@ -134,6 +134,13 @@ impl Operations {
         self.audited(&caller.user, &request, fetched).await.map(drop)
     }
 
+    /// Fetches a study of a consultation that is assigned to the signed-in caller.
+    pub async fn fetch_for_case(&self, case: &str, study: &str) -> anyhow::Result<()> {
+        let running = Running { table: self.fetching.clone(), study: study.trim().to_owned() };
+        let progress = self.report_to(running.observer(Reporter::silent()));
+        self.answer(self.consultations().fetch(&self.caller(""), case, study, progress).await)
+    }
+
     pub async fn restricted_studies(&self, user: &str, query: RestrictedQuery) -> anyhow::Result<Vec<OfferedStudy>> {
         let (holder, purpose) = (parse_field("holder", &query.holder)?, parse_field("purpose", &query.purpose)?);
         let (caller, patient) = (self.caller(user), self.patient(&query.patient));

@@ -158,7 +158,7 @@ fn items(record: &Record) -> Result<Vec<String>, LineError> {
     }
 }
 
-fn date(record: &Record, column: &str) -> Result<Option<Day>, LineError> {
+pub(crate) fn date(record: &Record, column: &str) -> Result<Option<Day>, LineError> {
     let text = record.narrow(column);
     if is_blank(&text) || ["长期", "长期有效", "永久", "不限", "无", ANY].contains(&text.as_str()) {
         return Ok(None);

@@ -1,12 +1,14 @@
-//! The clinical rules of mutual recognition and quality control, as pure functions.
+//! The clinical rules of mutual recognition, quality control and consultation, as pure functions.
 //!
 //! - [`catalogue`] and [`accreditation`]: the examination items, and which sites may be recognised for them
 //! - [`mapping`]: from studies and orders to items
 //! - [`quality`]: technical checks of a study's images
 //! - [`recognition`]: whether an earlier study can stand for an order
+//! - [`consultation`]: rosters, routing and report checks
 
 pub mod accreditation;
 pub mod catalogue;
+pub mod consultation;
 mod day;
 pub mod facts;
 mod grade;

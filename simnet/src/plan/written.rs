@@ -9,7 +9,7 @@ use std::ops::Range;
 use rand::Rng;
 use tessera_consensus::raft::cluster::Timing;
 
-use super::{CALM_MS, FRESHNESS_LIMIT_MS, Fault, Plan, Size, Timed, Who, core, stream};
+use super::{CALM_MS, FRESHNESS_LIMIT_MS, Fault, Ladder, Plan, Size, Timed, WIDE_AREA, Who, core, stream};
 use crate::images::LARGE_FIRST;
 use crate::matter::study_number;
 use crate::network::{Host, Line, Lines};
@@ -57,6 +57,7 @@ impl Plan {
             whole_from: None,
             journeys: Vec::new(),
             contracts: Vec::new(),
+            ladder: None,
             freshness_limit_ms: FRESHNESS_LIMIT_MS,
             lag_ms_max: None,
             patience_ms: 60_000,
@@ -280,6 +281,19 @@ impl Plan {
     pub fn member_without_power(seed: u64) -> Self {
         let cut = |at_ms| Timed { at_ms, lasts_ms: 500, fault: Fault::PowerCutInWrite { who: Who::Host(Host(4)) } };
         Self { faults: (5_000..15_000).step_by(2_000).map(cut).collect(), ..Self::first_page(seed) }
+    }
+
+    /// A county reads for a township. Both are cut off from the province for a while, and the township loses power.
+    pub fn county_reads(seed: u64) -> Self {
+        let (province, county, township) = (Host(1), Host(2), Host(3));
+        let cut = Fault::Partition { side: vec![Who::Host(province)] };
+        let faults = vec![
+            Timed { at_ms: 300_000, lasts_ms: 1_200_000, fault: cut },
+            Timed { at_ms: 1_440_000, lasts_ms: 10_000, fault: Fault::PowerCut { who: Who::Host(township) } },
+        ];
+        let ladder = Some(Ladder { townships: vec![township], county, province, cases: 20, stale_ms: 3_600_000 });
+        let (size, timing) = (Size { core: 1, members: 2 }, WIDE_AREA);
+        Self { size, timing, commands: 20, pause_ms_max: 480_000, faults, ladder, ..Self::first_page(seed) }
     }
 
     /// A hospital loses its line in the midst of its work.

@@ -38,8 +38,8 @@ pub(super) const NO_RADIOLOGISTS: &str = "@id(\"rest\") permit (principal, actio
 impl Services {
     /// Runs until the hospital's workload is done.
     pub(super) async fn run_staff(self: Arc<Self>, mut rng: ChaCha8Rng) {
-        while self.steps_done().is_ok_and(|steps| steps < self.world.plan.commands) {
-            NodeRuntime::sleep(Duration::from_millis(rng.random_range(PAUSE_MS))).await;
+        while self.is_at_work() {
+            NodeRuntime::sleep(Duration::from_millis(rng.random_range(PAUSE_MS)) * self.slowness()).await;
             let size = self.world.plan.size;
             let holder = size.hosts().nth(rng.random_range(0..size.hosts().count())).unwrap_or(self.host);
             let study = Examination { host: holder, number: rng.random_range(0..STUDIES_WANTED) };
@@ -77,10 +77,16 @@ impl Services {
             }
             return Ok(());
         }
-        if let Some(open) = base.documents.proposals()?.first() {
-            if let Some((_, Standing::InForce)) = editor.approve(&caller, &short_id(&open.id)).await?.proposal {
-                self.note("policy approved");
+        let proposals = base.documents.proposals()?;
+        for open in &proposals {
+            match editor.approve(&caller, &short_id(&open.id)).await.map(|change| change.proposal) {
+                Ok(Some((_, Standing::InForce))) => self.note("policy approved"),
+                Ok(_) => {}
+                Err(error) => self.judge(&error),
             }
+        }
+        let subject = PolicyDocument::AccessSettings.subject(&caller.site);
+        if proposals.iter().any(|open| open.header.subject == subject) {
             return Ok(());
         }
         let encounter_access = !base.policy.in_force(&caller.site)?.settings.encounter_access;
@@ -92,7 +98,7 @@ impl Services {
         Ok(())
     }
 
-    async fn propose(&self, document: PolicyDocument, text: String) -> Result<()> {
+    pub(super) async fn propose(&self, document: PolicyDocument, text: String) -> Result<()> {
         let draft = Draft { document, site: None, text, note: String::new(), replaces: None };
         self.site.access.policies.propose(&self.caller(), &draft).await.map(drop)
     }

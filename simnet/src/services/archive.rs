@@ -1,15 +1,18 @@
 //! The site's image and transfer ports. Pixels are generated when needed ([`crate::images`]), so only their catalogue
 //! records are stored.
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::retrieve::{Failure, Summary};
+use tessera_federation::retrieve::wire::v1::{RetrievalId, StudyRef};
+use tessera_federation::retrieve::{Failure, Intent, Summary};
 use tessera_federation::wire::v1::Manifest;
+use tessera_policy::{Purpose, Uid};
 use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::{self, Catalogue, CatalogueError, Description, ObjectRecord, Receipt, StudyRecord};
@@ -21,6 +24,7 @@ use super::witness::local_id;
 use super::{DAY_MS, Mailbox, Request};
 use crate::clock::MachineClock;
 use crate::images::Examination;
+use crate::runtime::lock;
 
 const CT_IMAGE: &str = "1.2.840.10008.5.1.4.1.1.2";
 const EXPLICIT_LITTLE_ENDIAN: &str = "1.2.840.10008.1.2.1";
@@ -111,11 +115,27 @@ pub(super) struct SimulatedArchive {
     mailbox: Arc<Mailbox>,
     clock: MachineClock,
     access_changes: AtomicU64,
+    /// The last fetch of each study for a consultation, and those that were repeated.
+    case_fetches: Mutex<BTreeMap<Uid, Intent>>,
+    repeated: Mutex<BTreeSet<RetrievalId>>,
 }
 
 impl SimulatedArchive {
     pub fn new(catalogue: Arc<Catalogue>, mailbox: Arc<Mailbox>, clock: MachineClock) -> Self {
-        Self { catalogue, mailbox, clock, access_changes: AtomicU64::new(0) }
+        let (access_changes, case_fetches, repeated) = Default::default();
+        Self { catalogue, mailbox, clock, access_changes, case_fetches, repeated }
+    }
+
+    /// The last fetch of a study for a consultation, and the other studies that were fetched from its holder.
+    pub fn case_fetch(&self, study: &Uid) -> Option<(Intent, Vec<StudyRef>)> {
+        let fetches = lock(&self.case_fetches);
+        let last = fetches.get(study)?;
+        let others = fetches.values().filter(|it| it.holder == last.holder && it.id != last.id);
+        Some((last.clone(), others.map(|it| it.study.clone()).collect()))
+    }
+
+    pub fn is_first_repeat(&self, fetch: RetrievalId) -> bool {
+        lock(&self.repeated).insert(fetch)
     }
 
     fn replace(&self, study: &StudyRecord, correction: &StudyCorrection) -> Result<Corrected, CatalogueError> {
@@ -167,8 +187,11 @@ impl Images for SimulatedArchive {
 
 impl Transfers for SimulatedArchive {
     fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
-        let (done, result) = oneshot::channel();
-        self.mailbox.post(Request::Transfer { intent: Box::new((transfer.next_intent)()), done });
+        let (intent, (done, result)) = ((transfer.next_intent)(), oneshot::channel());
+        if intent.purpose == Purpose::Consultation {
+            lock(&self.case_fetches).insert(intent.study.study_uid.clone(), intent.clone());
+        }
+        self.mailbox.post(Request::Transfer { intent: Box::new(intent), done });
         Box::pin(async move { result.await.unwrap_or(Err(Failure::Cancelled)) })
     }
 

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v2::{Message, ReviewMessage};
+use tessera_federation::wire::v2::{Message, ReviewMessage, Topic};
 use tessera_federation::{AssignmentId, MessageId, RecognitionId};
 
+use super::readings::CaseRecord;
 use crate::images::Examination;
 use crate::network::Host;
 
@@ -56,6 +57,7 @@ pub(super) enum MessageKind {
 
 #[derive(Default)]
 pub(super) struct Casebook {
+    pub cases: CaseRecord,
     orders: BTreeMap<Host, Orders>,
     /// By holder.
     reviews: BTreeMap<Host, BTreeMap<AssignmentId, Review>>,
@@ -77,8 +79,11 @@ impl Casebook {
         orders.acknowledged.clear();
     }
 
-    /// Returns whether the message is new.
+    /// Returns `false` for a peer review message that has arrived before.
     pub fn arrive(&mut self, message: &Message) -> bool {
+        if message.topic != Topic::PEER_REVIEW {
+            return true;
+        }
         let body = ReviewMessage::from_bytes(&message.body).expect("the site's own message");
         let kind = match body {
             ReviewMessage::Assigned(_) => MessageKind::Assigned,

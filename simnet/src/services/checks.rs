@@ -119,6 +119,7 @@ impl Services {
             let left = [
                 ("unassessed studies", self.unassessed()?),
                 ("changed acceptances without an alert", self.unalerted()?),
+                ("open consultations", self.unreported()),
                 ("undelivered messages", self.undelivered()?),
                 ("regulator still counting", self.regulator.iter().filter(|it| it.is_counting()).count()),
             ];
@@ -178,6 +179,7 @@ impl Services {
         self.check_policy()?;
         self.check_orders()?;
         self.check_reviews()?;
+        self.check_consultations()?;
         self.check_copies()
     }
 

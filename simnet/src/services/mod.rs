@@ -6,6 +6,7 @@
 //! - `access`, `access_checks`: policy changes, encounters and break-glass, and what must hold of them
 //! - `orders`, `order_checks`, `recorded`: doctors' order checks and decisions, and that each is counted once
 //! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
+//! - `consultations`, `consultation_checks`, `readings`: consultations, and their four invariants
 //! - `regulator`: an observer that counts what hospitals seal to it
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
 //! - `checks`: what must hold of a site while it runs and at the end
@@ -18,12 +19,15 @@ mod access_checks;
 mod archive;
 mod casebook;
 mod checks;
+mod consultation_checks;
+mod consultations;
 mod desk;
 mod fetch;
 mod operator;
 mod order_checks;
 mod orders;
 mod peers;
+mod readings;
 mod recorded;
 mod regulator;
 mod review_checks;
@@ -35,13 +39,14 @@ mod workload;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures::channel::{mpsc, oneshot};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use tessera_consensus::Lane;
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Kind;
+use tessera_consensus::{Lane, UnixMillis};
 use tessera_federation::outbox::Outbox;
 use tessera_federation::retrieve::{Failure, HolderInput, Intent, Summary};
 use tessera_policy::Role;
@@ -57,7 +62,7 @@ pub(crate) use peers::SITE_METHOD;
 pub(crate) use witness::{Promised, Witness, patient_of};
 pub(crate) use workload::steps_done;
 
-use crate::clock::MachineClock;
+use crate::clock::{MachineClock, now_us, true_time};
 use crate::driver::Event;
 use crate::fetching::{Fetched, Order};
 use crate::founding::Identity;
@@ -65,7 +70,7 @@ use crate::journal::Promise;
 use crate::mutation::Mutation;
 use crate::network::Host;
 use crate::node::{DiskHealth, SimCore, Surroundings};
-use crate::plan::stream;
+use crate::plan::{LOOK_SLOWNESS_MAX, stream};
 use crate::runtime::{Life, lock};
 use crate::serving::AccessState;
 
@@ -77,6 +82,8 @@ pub(crate) const TABLES: [Table; 4] =
 
 const QUIET_PERIOD_MS: u64 = 200;
 const DAY_MS: u64 = 86_400_000;
+/// For this long everybody is quick, so that contracts and policies are soon in force in a slow plan too.
+const SETUP_US: u64 = 60_000_000;
 
 /// What a site's task needs from the driver.
 pub(crate) enum Request {
@@ -161,11 +168,14 @@ pub(crate) struct Services {
     pub mailbox: Arc<Mailbox>,
     pub witness: Arc<Witness>,
     pub peers: Arc<peers::SimulatedPeers>,
+    archive: Arc<archive::SimulatedArchive>,
     regulator: Option<regulator::Regulator>,
     runtime: Arc<runtime::SimulatedRuntime>,
     world: Arc<Surroundings>,
     health: Arc<DiskHealth>,
     is_staff_at_work: AtomicBool,
+    /// In true time.
+    started: UnixMillis,
 }
 
 fn site_config(identity: &Identity) -> SiteConfig {
@@ -180,6 +190,14 @@ fn site_config(identity: &Identity) -> SiteConfig {
     }
 }
 
+const fn forgotten_at_start(mutation: Option<Mutation>) -> &'static [Prefix] {
+    match mutation {
+        Some(Mutation::ForgetsBudgets) => &[Prefix::Budgets],
+        Some(Mutation::ForgetsCases) => &[Prefix::Consultations, Prefix::ActiveConsultations],
+        _ => &[],
+    }
+}
+
 impl Services {
     /// Opens the site, and starts its workers and the hospital's workload.
     pub fn start(process: Process<'_>, storage: Storage, clock: SharedClock) -> Result<Arc<Self>, SiteError> {
@@ -189,9 +207,9 @@ impl Services {
         let mut rng = stream(world.plan.seed, &format!("site of {host}, run {run}"));
         let config = site_config(identity);
         catalogue.upgrade(&[(identity.site.clone(), config.default_site().issuer.clone())])?;
-        if mutation == Some(Mutation::ForgetsBudgets) {
-            let (budgets, mut batch) = (Prefix::Budgets as u8, Batch::new());
-            batch.delete_range(VAULT, [budgets], [budgets + 1]);
+        for prefix in forgotten_at_start(mutation) {
+            let mut batch = Batch::new();
+            batch.delete_range(VAULT, [*prefix as u8], [*prefix as u8 + 1]);
             store.submit(batch)?;
         }
         let entropy = if mutation == Some(Mutation::ReuseSequence) { 0 } else { rng.random() };
@@ -220,7 +238,7 @@ impl Services {
                 runtime: runtime.clone(),
                 peers: peers.clone(),
                 images: archive.clone(),
-                transfers: archive,
+                transfers: archive.clone(),
             },
             outcome_handler: Some(outcomes.clone()),
         })?);
@@ -233,10 +251,12 @@ impl Services {
             mailbox,
             witness: witness.clone(),
             peers,
+            archive,
             runtime,
             world,
             health: health.clone(),
             is_staff_at_work: AtomicBool::new(true),
+            started: true_time(),
         });
         services.start_tasks(rng, run);
         Ok(services)
@@ -244,12 +264,15 @@ impl Services {
 
     fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng, run: u32) {
         self.site.ledger_advanced();
+        self.consultations().writer.notices.enable();
         self.site.start();
         self.spawn(|this| async move {
             let failure = this.site.supervisor.failure().await;
             this.mailbox.post(Request::Failed(Promise::NothingLost, failure.to_string()));
         });
         self.spawn(|this| this.run_workload(rng));
+        let consultants = stream(self.world.plan.seed, &format!("consultants of {}, run {run}", self.host));
+        self.spawn(|this| this.run_consultations(consultants));
         self.spawn(|this| async move {
             if !this.site.base.ledger.is_observer() {
                 let rng = |who: &str| stream(this.world.plan.seed, &format!("{who} of {}, run {run}", this.host));
@@ -268,6 +291,20 @@ impl Services {
     /// The process has ended by itself: none of the site's tasks runs again.
     pub fn stop(&self) {
         self.runtime.stop();
+    }
+
+    fn is_at_work(&self) -> bool {
+        self.steps_done().is_ok_and(|steps| steps < self.world.plan.commands)
+    }
+
+    /// How many times as long people pause now as in a plan of a minute.
+    fn slowness(&self) -> u32 {
+        if now_us() < SETUP_US { 1 } else { self.world.plan.slowness() }
+    }
+
+    /// A pause before somebody looks or tries again.
+    fn paced(&self, pause: Duration) -> Duration {
+        pause * self.slowness().min(LOOK_SLOWNESS_MAX)
     }
 
     fn caller(&self) -> Caller {

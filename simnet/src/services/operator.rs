@@ -56,7 +56,7 @@ impl Services {
         self.spawn(|this| async move {
             while let Err(error) = this.run_task(task).await {
                 this.judge(&error);
-                NodeRuntime::sleep(RETRY_PAUSE).await;
+                NodeRuntime::sleep(this.paced(RETRY_PAUSE)).await;
             }
         });
     }
@@ -65,7 +65,7 @@ impl Services {
         match task {
             Task::Row { patient, remove, .. } => {
                 while self.open_tasks()?.iter().any(|other| *other < task) {
-                    NodeRuntime::sleep(QUEUE_PAUSE).await;
+                    NodeRuntime::sleep(self.paced(QUEUE_PAUSE)).await;
                 }
                 self.change_row(patient, remove).await?;
             }

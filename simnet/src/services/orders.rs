@@ -63,7 +63,7 @@ impl Services {
         loop {
             let done = match self.with_orders(|orders| orders.pending.clone()) {
                 Some(attempt) => {
-                    NodeRuntime::sleep(RETRY_PAUSE).await;
+                    NodeRuntime::sleep(self.paced(RETRY_PAUSE)).await;
                     self.submit_decision(attempt, &mut rng).await
                 }
                 None if self.pause_at_work(&mut rng).await => self.order(&mut rng).await,
@@ -75,7 +75,7 @@ impl Services {
 
     /// Waits for the next errand. Returns `false` at once if the hospital's workload is done.
     pub(super) async fn pause_at_work(&self, rng: &mut ChaCha8Rng) -> bool {
-        let is_at_work = self.steps_done().is_ok_and(|steps| steps < self.world.plan.commands);
+        let is_at_work = self.is_at_work();
         if is_at_work {
             let longest = self.world.plan.pause_ms_max.max(LONGEST_PAUSE_MS_MIN);
             NodeRuntime::sleep(Duration::from_millis(rng.random_range(longest / 8..longest))).await;
@@ -88,7 +88,7 @@ impl Services {
     }
 
     /// A radiologist, so that an encounter opens the images.
-    fn doctor(&self) -> Caller {
+    pub(super) fn doctor(&self) -> Caller {
         Caller { user: "radiologist-3".into(), ..self.radiologist() }
     }
 

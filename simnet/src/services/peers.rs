@@ -20,9 +20,11 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::Site;
+use tessera_site::features::consultation::wire::{Body, CaseMessage, Event};
 use tessera_site::ports::{PeerError, PeerReply, Peers};
 use tessera_site::submission::CommandContext;
 
+use super::readings::case_message;
 use super::{Process, Services, Witness};
 use crate::driver::answers;
 use crate::founding::YEAR;
@@ -58,6 +60,15 @@ fn unsupported<T: Send + 'static>() -> PeerReply<'static, T> {
     Box::pin(future::ready(Err(PeerError(
         "simulated nodes prune nothing, and the core is founded with its keys".into(),
     ))))
+}
+
+/// The message with a note in place of each entry that takes an assignment away.
+fn without_endings(mut message: CaseMessage) -> CaseMessage {
+    if let Body::Entries { entries, .. } = &mut message.body {
+        let endings = entries.iter_mut().filter(|it| matches!(it.event, Event::Ended(..)));
+        endings.for_each(|it| it.event = Event::Note { text: String::new(), key_image: None });
+    }
+    message
 }
 
 impl SimulatedPeers {
@@ -205,16 +216,24 @@ impl Peers for SimulatedPeers {
         unsupported()
     }
 
-    fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply> {
+    fn ask_site(&self, node: NodeId, mut request: SiteRequest) -> PeerReply<'_, SiteReply> {
         Box::pin(async move {
+            let (to, sent) = (self.host_of(&node), case_message(&mut request));
+            let sent = sent.map(|(message, body)| {
+                self.witness.casebook().cases.observe(to, &body, false);
+                if self.world.plan.mutation == Some(Mutation::KeepsReplacedExpert) {
+                    message.body = without_endings(body.clone()).to_bytes();
+                }
+                body
+            });
             let call =
                 |number| Message::Call { call: number | BLIND_ANSWER, method: SITE_METHOD, body: request.to_bytes() };
-            match self.request(self.host_of(&node), call).await? {
-                Message::Answer { result: Ok(bytes), .. } => {
-                    SiteReply::from_bytes(&bytes).map_err(|error| PeerError(error.to_string()))
-                }
-                _ => Err(PeerError("the connection broke".into())),
-            }
+            let Message::Answer { result: Ok(bytes), .. } = self.request(to, call).await? else {
+                return Err(PeerError("the connection broke".into()));
+            };
+            let reply = SiteReply::from_bytes(&bytes).map_err(|error| PeerError(error.to_string()))?;
+            sent.inspect(|body| self.witness.casebook().cases.observe(to, body, reply == SiteReply::Delivered));
+            Ok(reply)
         })
     }
 

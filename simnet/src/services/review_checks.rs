@@ -1,5 +1,6 @@
 //! What must hold of site-to-site messages at the end of a run: each acknowledged one has taken effect, and only once.
 
+use tessera_consensus::SiteId;
 use tessera_federation::AssignmentId;
 use tessera_site::Result;
 use tessera_site::features::peer_review::{Assignment, AssignmentState};
@@ -11,9 +12,10 @@ use crate::journal::Promise;
 impl Services {
     /// How many messages wait for a hospital that is still a member.
     pub(super) fn undelivered(&self) -> Result<usize> {
-        let is_expelled =
-            |(holder, reviewer)| [holder, reviewer].into_iter().any(|it| self.world.truth.is_expelled(it));
-        Ok(if self.review_pair().is_some_and(is_expelled) { 0 } else { self.site.exchange.messages.queued()?.len() })
+        let is_expelled = |site: &SiteId| {
+            self.world.founding.identities.iter().any(|it| it.site == *site && self.world.truth.is_expelled(it.host))
+        };
+        Ok(self.site.exchange.messages.queued()?.iter().filter(|it| !is_expelled(it.recipient())).count())
     }
 
     /// Both hospitals of a pair compare their assignments with what either has acknowledged.

@@ -60,7 +60,7 @@ impl Services {
         let (contracts, caller) = (&self.site.contracts, self.caller());
         let signed = match (proposed, self.host == reviewer) {
             (Some(proposed), true) => {
-                self.sign_in_reviewer().await?;
+                self.sign_in(REVIEWER, Role::QualityReviewer).await?;
                 contracts.agree(&caller, proposed.terms.contract).await
             }
             (None, false) => {
@@ -76,18 +76,14 @@ impl Services {
         }
     }
 
-    /// Creates the reviewer's account through an identity provider, which needs no password hash.
-    async fn sign_in_reviewer(&self) -> Result<()> {
+    /// Creates an account through an identity provider, which needs no password hash.
+    pub(super) async fn sign_in(&self, name: &str, role: Role) -> Result<()> {
         let user = ExternalUser {
             issuer: "simulated".into(),
-            subject: REVIEWER.into(),
-            name: REVIEWER.into(),
+            subject: name.into(),
+            name: name.into(),
             display_name: String::new(),
-            grant: Some(Grant {
-                site: self.caller().site,
-                roles: BTreeSet::from([Role::QualityReviewer]),
-                title: None,
-            }),
+            grant: Some(Grant { site: self.caller().site, roles: BTreeSet::from([role]), title: None }),
             authenticated_ago_ms: None,
         };
         self.site.users.sign_in.sign_in_external(&user, "simulated").await.map(drop)

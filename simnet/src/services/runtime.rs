@@ -75,7 +75,8 @@ impl Runtime for SimulatedRuntime {
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        Box::pin(NodeRuntime::sleep(duration))
+        let oversleeps = self.mutation == Some(Mutation::OversleepsDeadlines) && duration > Duration::from_secs(60);
+        Box::pin(NodeRuntime::sleep(if oversleeps { duration * 10 } else { duration }))
     }
 
     fn spawn(&self, mut task: BoxFuture<'static, ()>) {

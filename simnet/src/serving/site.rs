@@ -11,7 +11,7 @@ use tessera_federation::retrieve::wire::v1::{RetrievalRequest, Seen, SignedRecei
 use tessera_federation::retrieve::{Allowed, Facts, HolderInput, HolderView, NewDisclosure, RequesterRecord, Ruling};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::Manifest;
-use tessera_policy::Role;
+use tessera_policy::{Purpose, Role};
 use tessera_site::features::disclosure::Holder;
 use tessera_site::store::{Prefix, VAULT};
 
@@ -130,11 +130,16 @@ impl Driver {
         served.is_staff = is_staff;
         let door = Door { patient: patient_of(self.founding.size, study), holder: self.host, requester: served.peer };
         self.ask_site(session, served, Some(before), move |services| async move {
-            let ruling = services.site.disclosure.holder.rule(&request).await.unwrap_or_else(|error| {
+            let is_case = request.purpose == Purpose::Consultation;
+            let ruling = match is_case {
+                true => services.rule_on_case(&request).await,
+                false => services.site.disclosure.holder.rule(&request).await,
+            };
+            let ruling = ruling.unwrap_or_else(|error| {
                 services.judge(&error);
                 Holder::undecided()
             });
-            if is_staff && matches!(ruling, Ruling::Allow(_)) {
+            if is_staff && !is_case && matches!(ruling, Ruling::Allow(_)) {
                 services.check_allowed(&request, door, before.certified).unwrap_or_else(|error| services.judge(&error));
             }
             let mutated =

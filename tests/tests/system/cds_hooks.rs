@@ -129,6 +129,7 @@ fn alliance() -> (Federation, Signer) {
     let (holder, yesterday) = (&federation.nodes[A], output("date", &["--date=yesterday", "+%Y%m%d"]));
     let study = |number: usize| {
         json!({"StudyInstanceUID": format!("2.25.330{number}"), "PatientID": format!("M70{number}"), "Modality": "CT",
+            "SOPClassUID": "1.2.840.10008.5.1.4.1.1.2",
             "PatientName": format!("Ceshi^Huanzhe0{number}"), "StudyDate": yesterday, "StudyDescription": CHEST_CT})
     };
     let rows = [0, 1].map(|number| format!("SITEA,M70{number},resident,{}\n", RESIDENTS[number])).concat();

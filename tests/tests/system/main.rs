@@ -9,6 +9,7 @@ mod clients;
 mod clocks;
 mod compatibility;
 mod consent_messages;
+mod consultation;
 mod core_log;
 mod corrections;
 mod crashes;

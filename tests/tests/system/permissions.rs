@@ -16,7 +16,7 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 21] = [
+const API: [(&str, &str); 23] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (IMAGES, "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search"),
@@ -42,7 +42,7 @@ const API: [(&str, &str); 21] = [
         "GET /status, GET /members, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
          POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
-         POST /recognition/imports",
+         POST /recognition/imports, POST /consultations/roster, GET /consultations/hosting, PUT /consultations/hosting",
     ),
     (
         AUDIT,
@@ -51,7 +51,7 @@ const API: [(&str, &str); 21] = [
          DELETE /sensitivity-rules/{name}, GET /break-glass-reviews, POST /break-glass-reviews/{id}",
     ),
     ("regulator administrator", "GET /statistics"),
-    ("token *", "GET /recognition/catalogue"),
+    ("token *", "GET /recognition/catalogue, GET /consultations/settings, GET /consultations/experts"),
     ("physician radiologist token", "POST /recognition/checks, POST /reports"),
     (
         "physician radiologist",
@@ -76,7 +76,18 @@ const API: [(&str, &str); 21] = [
     (
         "regulator administrator quality-reviewer",
         "GET /recognition/statistics, GET /recognition/statistics/recognition.csv, \
-         GET /recognition/statistics/quality.csv",
+         GET /recognition/statistics/quality.csv, GET /consultations/statistics, GET /consultations/settlement",
+    ),
+    (
+        "physician radiologist technologist nurse token",
+        "POST /consultations, GET /consultations, GET /consultations/changes, GET /consultations/{id}, \
+         POST /consultations/{id}/actions, POST /consultations/material, \
+         GET /consultations/{id}/attachments/{attachment}, GET /consultations/{id}/reports/{version}/page, \
+         GET /consultations/{id}/reports/{version}/fhir, GET /consultations/{id}/reports/{version}/dicom",
+    ),
+    (
+        "physician radiologist",
+        "POST /consultations/{id}/fetches, PUT /consultations/{id}/draft, POST /consultations/{id}/reports",
     ),
     (
         ANY_PERSON,

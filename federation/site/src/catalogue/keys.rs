@@ -13,6 +13,7 @@
 //! | `p<issuer>\0<id>\0<study>`, `d<date>\0<study>` | Indexes of studies by patient and by date |
 //! | `w<study>` | Study that is still receiving |
 //! | `A<study>` | Study that has changed since it was assessed |
+//! | `K<study>` | Study that has changed since the consultations last looked at it |
 //! | `n`, `u` | Totals, quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |

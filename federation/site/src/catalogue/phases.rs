@@ -27,9 +27,25 @@ fn changed_key(study: &str) -> Vec<u8> {
     key(b'A', &[study.as_bytes()])
 }
 
-/// Queues a study for assessment. Hold the writer lock, as for [`clear_changed`].
+fn unwatched_key(study: &str) -> Vec<u8> {
+    key(b'K', &[study.as_bytes()])
+}
+
+/// Queues a study for assessment, and for the consultations that have it or would. Hold the writer lock, as for
+/// [`clear_changed`].
 pub fn mark_changed(batch: &mut Batch, study: &str) {
     batch.put(CATALOGUE, changed_key(study), []);
+    batch.put(CATALOGUE, unwatched_key(study), []);
+}
+
+pub fn clear_unwatched(batch: &mut Batch, study: &str) {
+    batch.delete(CATALOGUE, unwatched_key(study));
+}
+
+/// Like [`changed_after`], for the queue of consultations.
+pub fn unwatched_after(view: &dyn View, after: &str, limit: usize) -> Result<Vec<String>, CatalogueError> {
+    let pairs = view.scan(CATALOGUE, &[unwatched_key(after), vec![0]].concat(), Some(b"L"), limit)?;
+    Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
 }
 
 pub fn clear_changed(batch: &mut Batch, study: &str) {

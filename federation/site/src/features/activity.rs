@@ -1,4 +1,4 @@
-//! A regulator's counts of disclosures and break-glass cases, from the public parts of certified entries.
+//! A regulator's counts of disclosures, break-glass cases and consultations, from the public parts of certified entries.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -9,8 +9,9 @@ use tessera_consensus::{LedgerIndex, LedgerSize, SiteId, UnixMillis};
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, BreakGlassPublic, DisclosurePublic};
-use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, DisclosureBasisPublic};
+use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseStepPublic, DisclosureBasisPublic};
 
+use crate::features::consultation::{Figures, Group, count_step};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
@@ -20,7 +21,7 @@ use crate::{Result, lock};
 const SAVE_INTERVAL_ENTRIES: u64 = 10_000;
 /// Later groups are not counted, so that no member can exhaust a regulator's memory with invented times.
 const GROUPS_MAX: usize = 250_000;
-const TOTALS: &[u8] = b"activity";
+const TOTALS: &[u8] = b"activity and consultations";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Flow {
@@ -51,6 +52,7 @@ pub struct ActivityTotals {
     counted: LedgerSize,
     pub disclosures: BTreeMap<DisclosureGroup, u64>,
     pub break_glass: BTreeMap<Flow, CaseCounts>,
+    pub consultations: Figures,
 }
 
 /// What one entry adds.
@@ -60,6 +62,7 @@ enum Counted {
     Basis(DisclosureGroup),
     Case(Flow),
     Review(Flow, bool),
+    Consultation(Group, CaseStep),
 }
 
 fn flow(time: UnixMillis, holder: SiteId, requester: SiteId) -> Flow {
@@ -88,6 +91,7 @@ impl ActivityTotals {
                 *slot(&mut self.disclosures, group)? += 1;
             }
             Counted::Case(flow) => slot(&mut self.break_glass, flow)?.cases += 1,
+            Counted::Consultation(group, step) => count_step(slot(&mut self.consultations, group)?, step),
             Counted::Review(flow, is_justified) => {
                 let counts = slot(&mut self.break_glass, flow)?;
                 counts.reviewed += 1;
@@ -150,7 +154,8 @@ impl Activity {
     fn read(&self, index: LedgerIndex, body: &CommandBody) -> Result<Option<Counted>> {
         let (state, public) = (self.ledger.state(), &body.public);
         let is_counted =
-            [v1::DISCLOSURE, v1::BREAK_GLASS, v2::DISCLOSURE_BASIS, v2::BREAK_GLASS_REVIEW].contains(&body.kind);
+            [v1::DISCLOSURE, v1::BREAK_GLASS, v2::DISCLOSURE_BASIS, v2::BREAK_GLASS_REVIEW, v2::CONSULTATION_STEP]
+                .contains(&body.kind);
         if !is_counted || machine::applied_at(state, &body.stream.node, body.kind, public)? != Some(index) {
             return Ok(None);
         }
@@ -163,6 +168,10 @@ impl Activity {
             v2::BREAK_GLASS_REVIEW => {
                 let it = BreakGlassReviewPublic::from_bytes(public)?;
                 it.is_by_holder.then(|| Counted::Review(flow(it.opened, it.holder, it.requester), it.is_justified))
+            }
+            v2::CONSULTATION_STEP => {
+                let it = CaseStepPublic::from_bytes(public)?;
+                Group::of(&it).map(|group| Counted::Consultation(group, it.step))
             }
             _ => self.basis(&DisclosureBasisPublic::from_bytes(public)?)?,
         })

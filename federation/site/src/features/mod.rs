@@ -6,6 +6,7 @@ pub mod assessment;
 pub mod audit;
 pub mod break_glass;
 pub mod consent;
+pub mod consultation;
 pub mod contracts;
 pub mod disclosure;
 pub mod encounters;

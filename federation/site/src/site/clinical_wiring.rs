@@ -1,4 +1,4 @@
-//! Gives the services of recognition and quality control their handles.
+//! Gives the services of recognition, quality control and consultation their handles.
 
 use std::sync::Arc;
 
@@ -7,11 +7,13 @@ use tessera_federation::wire::v2::Topic;
 use super::{Base, DisclosureServices, IdentityServices, LookupServices, UserServices};
 use crate::Result;
 use crate::features::assessment::{Assessor, Mappings, Published, QualityReview, Standards};
+use crate::features::consultation::{Backlog, CaseWriter, Consultations};
 use crate::features::indicators::LocalCounts;
 use crate::features::messages::{Inbox, Messages};
 use crate::features::peer_review::PeerReview;
 use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, StudyChanges};
 use crate::features::registration::Registrations;
+use crate::store::Prefix;
 
 pub struct QualityServices {
     pub standards: Arc<Standards>,
@@ -120,10 +122,16 @@ pub struct ExchangeServices {
     pub messages: Arc<Messages>,
     pub inbox: Inbox,
     pub peer_review: Arc<PeerReview>,
+    pub consultations: Arc<Consultations>,
 }
 
 impl ExchangeServices {
-    pub(super) fn open(base: &Base, disclosure: &DisclosureServices, users: &UserServices) -> Result<Self> {
+    pub(super) fn open(
+        base: &Base,
+        disclosure: &DisclosureServices,
+        users: &UserServices,
+        quality: &QualityServices,
+    ) -> Result<Self> {
         let messages = Arc::new(Messages::open(base)?);
         let peer_review = Arc::new(PeerReview {
             assignments: base.assignments.clone(),
@@ -140,13 +148,45 @@ impl ExchangeServices {
             clock: base.clock.clone(),
             runtime: base.ports.runtime.clone(),
         });
+        let writer = CaseWriter {
+            notices: Backlog::new(base.store.clone(), Prefix::Notices, false),
+            filings: Backlog::new(base.store.clone(), Prefix::Filings, true),
+            book: base.consultations.clone(),
+            config: base.config.clone(),
+            messages: messages.clone(),
+            commands: base.commands.clone(),
+            changes: base.changes.clone(),
+            store: base.store.clone(),
+            clock: base.clock.clone(),
+            runtime: base.ports.runtime.clone(),
+        };
+        let consultations = Arc::new(Consultations {
+            book: base.consultations.clone(),
+            writer,
+            config: base.config.clone(),
+            standards: quality.standards.clone(),
+            messages: messages.clone(),
+            holder: disclosure.holder.clone(),
+            retrieval: disclosure.retrieval.clone(),
+            accounts: users.accounts.clone(),
+            audit: users.audit.clone(),
+            catalogue: base.catalogue.clone(),
+            store: base.store.clone(),
+            ledger: base.ledger.clone(),
+            clock: base.clock.clone(),
+            runtime: base.ports.runtime.clone(),
+        });
         let inbox = Inbox {
             config: base.config.clone(),
-            handlers: vec![(Topic::PEER_REVIEW, peer_review.clone())],
+            handlers: vec![
+                (Topic::PEER_REVIEW, peer_review.clone()),
+                (Topic::CONSULTATION, consultations.clone()),
+                (Topic::ATTACHMENT, consultations.clone()),
+            ],
             store: base.store.clone(),
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, peer_review })
+        Ok(Self { messages, inbox, peer_review, consultations })
     }
 }

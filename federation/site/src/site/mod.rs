@@ -23,6 +23,7 @@ use crate::catalogue::Catalogue;
 use crate::clock::{Clock, SharedClock};
 use crate::features::activity::Activity;
 use crate::features::assessment::Assessor;
+use crate::features::consultation::Consultations;
 use crate::features::contracts::Contracts;
 use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
@@ -105,7 +106,7 @@ impl Site {
         let access = AccessServices::new(&base, &identity, &disclosure, &users);
         let quality = QualityServices::new(&base, &registrations, &users);
         let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);
-        let exchange = ExchangeServices::open(&base, &disclosure, &users)?;
+        let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality)?;
         let activity = Arc::new(Activity::open(store.clone(), ledger.clone(), ports.runtime.clone())?);
         let history = Arc::new(History {
             classifier: base.classifier.clone(),
@@ -184,6 +185,11 @@ impl Site {
             supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
+            let consultations = &self.exchange.consultations;
+            supervisor.spawn("consultation deadline", consultations, Consultations::run_deadlines);
+            supervisor.spawn("consultation routing", consultations, Consultations::run_routing);
+            supervisor.spawn("consultation prefetch", consultations, Consultations::run_prefetch);
+            supervisor.spawn("consultation study watch", consultations, Consultations::run_studies);
         }
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
         supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);

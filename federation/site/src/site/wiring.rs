@@ -9,6 +9,7 @@ use crate::features::accounts::{Accounts, SignIn, Tokens};
 use crate::features::audit::Audit;
 use crate::features::break_glass::Cases;
 use crate::features::consent::{Codes, ConsentRecords, Consents, Deadlines, Recorder};
+use crate::features::consultation::CaseBook;
 use crate::features::encounters::EncounterBook;
 use crate::features::governance::Documents;
 use crate::features::history::{LookupLog, Persons, UnreadableRecords};
@@ -41,6 +42,7 @@ pub struct Base {
     pub encounters: Arc<EncounterBook>,
     pub cases: Arc<Cases>,
     pub assignments: Arc<Assignments>,
+    pub consultations: Arc<CaseBook>,
     pub ports: Ports,
 }
 
@@ -97,6 +99,7 @@ impl Base {
                 clock: clock.clone(),
                 updating: Default::default(),
             }),
+            consultations: Arc::new(CaseBook::open(store.clone(), clock.wall().0 as u32)?),
             config,
             catalogue,
             store,

@@ -135,6 +135,24 @@ pub enum Prefix {
     ReceivedMessages = 95,
     /// Peer review assignment: itself, with its finding.
     Assignments = 96,
+    /// Consultation: its log, and what this node has done about it.
+    Consultations = 97,
+    /// Consultation: its ID, while it is open or needs attention.
+    ActiveConsultations = 98,
+    /// Site, user and slot: a consultation in that list. Without a slot: the list's length.
+    ConsultationLists = 99,
+    /// Study UID: the consultations that have it.
+    StudyConsultations = 100,
+    /// Consultation, hash and part: the bytes.
+    Attachments = 101,
+    /// Consultation and user: the draft.
+    ReportDrafts = 102,
+    /// Group: itself, with its counts.
+    ConsultationCounts = 103,
+    /// Notice for the webhook: itself.
+    Notices = 104,
+    /// Report to file with its study: itself.
+    Filings = 105,
 }
 
 impl Prefix {
@@ -206,6 +224,15 @@ impl Prefix {
             | Self::OpenAlerts
             | Self::ReceivedMessages
             | Self::Assignments
+            | Self::Consultations
+            | Self::ActiveConsultations
+            | Self::ConsultationLists
+            | Self::StudyConsultations
+            | Self::Attachments
+            | Self::ReportDrafts
+            | Self::ConsultationCounts
+            | Self::Notices
+            | Self::Filings
             | Self::Tokens => false,
         }
     }

@@ -7,6 +7,7 @@ mod authorship;
 mod break_glass;
 mod clock;
 mod consents;
+mod consultations;
 mod crosswalk;
 mod deadlines;
 mod denials;

@@ -36,6 +36,10 @@ pub struct Topic(pub u16);
 impl Topic {
     /// A [`super::ReviewMessage`].
     pub const PEER_REVIEW: Self = Self(1);
+    /// The logs of consultations.
+    pub const CONSULTATION: Self = Self(2);
+    /// Their attachments, which must not hold up the logs.
+    pub const ATTACHMENT: Self = Self(3);
 }
 
 /// A message that its sender repeats until the recipient has stored it.

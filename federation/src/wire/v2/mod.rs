@@ -1,5 +1,6 @@
 //! The formats that protocol 2 adds. Under protocol 1 the machine rejects its kinds as unknown.
 
+mod consultation;
 mod documents;
 mod messages;
 mod oversight;
@@ -8,6 +9,7 @@ mod recognition;
 
 use tessera_consensus::wire::v1::Kind;
 
+pub use consultation::{CaseStep, CaseStepPublic};
 pub use documents::{
     DOCUMENT_BYTES_MAX, DocumentHeader, DocumentPart, DocumentVote, NOTE_BYTES_MAX, PART_BYTES_MAX, Scope, Subject,
 };
@@ -41,6 +43,8 @@ pub const BREAK_GLASS_REVIEW: Kind = Kind(277);
 pub const ASSESSMENT: Kind = Kind(278);
 /// One step of a recognition prompt.
 pub const RECOGNITION_STEP: Kind = Kind(279);
+/// One step of a consultation.
+pub const CONSULTATION_STEP: Kind = Kind(280);
 
 pub const KINDS: &[(Kind, &str)] = &[
     (DOCUMENT, "document"),
@@ -49,6 +53,7 @@ pub const KINDS: &[(Kind, &str)] = &[
     (BREAK_GLASS_REVIEW, "break-glass review"),
     (ASSESSMENT, "assessment"),
     (RECOGNITION_STEP, "recognition step"),
+    (CONSULTATION_STEP, "consultation step"),
 ];
 
 /// The name of a kind of protocol 1 or 2.

@@ -22,6 +22,14 @@ interface Props {
 
 export const TABLE_FILES = { accept: '.csv,.tsv,.txt,.xlsx,.xls', mebibytesMax: 4 };
 
+export const readBase64 = (file: File) =>
+  new Promise<string>((resolve, reject) => {
+    const reader = new FileReader();
+    reader.onload = () => resolve(String(reader.result).split('base64,')[1] ?? '');
+    reader.onerror = () => reject(new ApiError({ code: 'console.unreadable_file', message: String(reader.error) }));
+    reader.readAsDataURL(file);
+  });
+
 export function FilePicker({ accept, mebibytesMax, id, value, onChange }: Props) {
   const { t } = useText();
   const input = useRef<HTMLInputElement>(null);
@@ -33,11 +41,7 @@ export function FilePicker({ accept, mebibytesMax, id, value, onChange }: Props)
     setError(undefined);
     setTooLarge(isTooLarge ? file.name : undefined);
     if (value) onChange?.(undefined);
-    if (isTooLarge) return;
-    const reader = new FileReader();
-    reader.onload = () => onChange?.({ name: file.name, base64: String(reader.result).split('base64,')[1] ?? '' });
-    reader.onerror = () => setError(new ApiError({ code: 'console.unreadable_file', message: String(reader.error) }));
-    reader.readAsDataURL(file);
+    if (!isTooLarge) readBase64(file).then(base64 => onChange?.({ name: file.name, base64 }), setError);
   }
 
   function chosen(element: HTMLInputElement) {

@@ -1,6 +1,6 @@
 // Forms that call the API. An error appears at its field, and what was typed stays.
 import { useMutation } from '@tanstack/react-query';
-import { Button, Form, type FormItemProps, Modal } from 'antd';
+import { Button, Form, type FormItemProps, Input, Modal } from 'antd';
 import { createContext, type ReactNode, useContext, useEffect, useId } from 'react';
 import { problemOf, type Schema } from '../api/client';
 import { type TextKey, useText } from '../i18n';
@@ -71,6 +71,13 @@ export function Field({ label, caption, required, ...item }: FieldProps) {
     failed && failed.field === item.name ? { validateStatus: 'error', help: <Explanation error={failed.error} /> } : {};
   const rules = [...(required ? [{ required }] : []), ...(item.rules ?? [])];
   return <Form.Item {...item} {...status} label={label ? t(label) : caption} rules={rules} />;
+}
+
+/** Several lines of text. Pasted text that is too long is refused rather than cut. */
+export function TextField({ charsMax, ...field }: FieldProps & { charsMax: number }) {
+  const { t } = useText();
+  const rules = [{ whitespace: field.required }, { max: charsMax, message: t('textTooLong', { max: charsMax }) }];
+  return <Field {...field} rules={rules}><Input.TextArea rows={3} /></Field>;
 }
 
 interface DialogProps {

@@ -1,6 +1,7 @@
 // Sentences for the API's error codes. `area.*` covers the rest of an area; other codes show the server's message.
 import type { Entry } from '.';
 import { ACCESS_ERRORS } from './access_errors';
+import { CONSULTATION_ERRORS } from './consultation_errors';
 import { CROSSWALK_ERRORS } from './crosswalk';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 
@@ -164,4 +165,5 @@ export const ERRORS = {
   'storage.*': ["The server's storage failed. Tell an administrator.", '服务器存储出现故障，请联系管理员。'],
   ...ACCESS_ERRORS,
   ...RECOGNITION_ERRORS,
+  ...CONSULTATION_ERRORS,
 } satisfies Record<string, Entry>;

@@ -14,6 +14,9 @@ export const POLICY_TERMS = {
     'national-quality-rules': ['National quality rules', '国家级质控规则'],
     'alliance-quality-rules': ['Alliance quality rules', '联盟质控规则'],
     'site-quality-rules': ['Hospital quality rules', '医院质控规则'],
+    'expert-roster': ['Expert roster', '会诊专家名单'],
+    'consultation-settings': ['Consultation settings', '会诊设置'],
+    hosting: ['Hosting', '托管设置'],
   },
   level: {
     national: ['National', '国家级'],

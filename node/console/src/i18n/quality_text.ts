@@ -79,7 +79,7 @@ export const QUALITY_TEXT = {
   actionHelp: ["It is sent to the reviewer's hospital.", '整改措施将反馈给评审人所在医院。'],
 
   // Figures
-  indicators: ['Indicators', '互认与质控指标'],
+  indicators: ['Indicators', '业务指标'],
   hospitalFigures: ["This hospital's figures.", '本院数据。'],
   federationFigures: ['The figures of all hospitals. They name no patient and no staff.', '全联盟数据，不含患者和医务人员身份信息。'],
   orderingSite: ['Ordering hospital', '开单医院'],

@@ -143,7 +143,7 @@ export const RECOGNITION_TEXT = {
   showProposals: ['Show the policies', '查看审批进度'],
 
   // Governed documents
-  clinicalDocuments: ['Recognition and quality', '互认与质控'],
+  clinicalDocuments: ['Recognition, quality and consultation', '互认、质控与会诊'],
   clinicalFault: ['{name}: this node cannot load it', '{name}：本节点无法加载'],
   emptyDocument: ['This document is empty.', '暂无内容。'],
   csvText: ['Table (CSV)', '表格（CSV 格式）'],

@@ -1,5 +1,6 @@
 // Names for the server's codes, by group.
 import type { Entry } from '.';
+import { CONSULTATION_TERMS } from './consultation_terms';
 import { POLICY_TERMS } from './policy_terms';
 import { CROSSWALK_TERMS } from './crosswalk';
 import { RECOGNITION_TERMS } from './recognition_terms';
@@ -159,6 +160,9 @@ export const TERMS = {
     peer_review: ['Peer review', '同行评审'],
     quality_list: ['Quality list read', '查看质控列表'],
     alert_list: ['Alerts read', '查看互认提醒'],
+    consultation: ['Consultation step', '会诊操作'],
+    consultation_read: ['Consultation read', '查看会诊'],
+    consultation_list: ['Consultation list read', '查看会诊列表'],
   },
   reason: {
     'no-basis': [
@@ -231,4 +235,5 @@ export const TERMS = {
   },
   ...POLICY_TERMS,
   ...RECOGNITION_TERMS,
+  ...CONSULTATION_TERMS,
 } satisfies Record<string, Record<string, Entry>>;

@@ -1,6 +1,7 @@
 // The pages' labels and sentences.
 import type { Entry } from '.';
 import { ACCESS_TEXT } from './access_text';
+import { CONSULTATION_TEXT } from './consultation_text';
 import { POLICY_TEXT } from './policy_text';
 import { CROSSWALK_TEXT } from './crosswalk';
 import { QUALITY_TEXT } from './quality_text';
@@ -289,4 +290,5 @@ export const TEXT = {
   ...POLICY_TEXT,
   ...RECOGNITION_TEXT,
   ...QUALITY_TEXT,
+  ...CONSULTATION_TEXT,
 } satisfies Record<string, Entry>;

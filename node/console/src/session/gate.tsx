@@ -4,6 +4,7 @@ import { ConfigProvider } from 'antd';
 import { useEffect, useRef, useState } from 'react';
 import { newQueryClient } from '../api/client';
 import { Loaded } from '../components/feedback';
+import { CaseChanges } from '../pages/consultation/changes';
 import { useRoute } from '../route';
 import { Shell } from '../shell';
 import { OidcFailure, SIGNED_IN_ROUTE, SignedInNotice } from './oidc';
@@ -43,7 +44,7 @@ function Workspace({ state, isLocked }: { state: SignedIn; isLocked: boolean }) 
       <ConfigProvider getPopupContainer={() => container.current ?? document.body}>
         <QueryClientProvider client={queries}>
           <SessionContext value={{ ...state, isLocked }}>
-            <Shell />
+            <CaseChanges><Shell /></CaseChanges>
           </SessionContext>
         </QueryClientProvider>
       </ConfigProvider>

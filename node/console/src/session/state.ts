@@ -45,7 +45,7 @@ export function useNode() {
   return { query, node, signedIn: isLive ? (node as SignedIn) : undefined };
 }
 
-export function useActivityReports(isEnabled: boolean) {
+export function useActivityReports(isEnabled: boolean, target: EventTarget = window) {
   useEffect(() => {
     if (!isEnabled) return;
     let reportedAt = Date.now();
@@ -54,7 +54,7 @@ export function useActivityReports(isEnabled: boolean) {
       reportedAt = Date.now();
       call(api.POST('/session/activity')).catch(refreshSession);
     };
-    INPUT_EVENTS.forEach(name => window.addEventListener(name, report, { capture: true, passive: true }));
-    return () => INPUT_EVENTS.forEach(name => window.removeEventListener(name, report, { capture: true }));
-  }, [isEnabled]);
+    INPUT_EVENTS.forEach(name => target.addEventListener(name, report, { capture: true, passive: true }));
+    return () => INPUT_EVENTS.forEach(name => target.removeEventListener(name, report, { capture: true }));
+  }, [isEnabled, target]);
 }

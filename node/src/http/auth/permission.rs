@@ -31,7 +31,7 @@ pub enum Permission {
     Sensitivity,
     /// Read the access rules and settings.
     Policies,
-    /// Read the examination catalogue.
+    /// Read the examination catalogue, the rosters and the report templates.
     Catalogue,
     /// Check an order for recognisable studies.
     OrderChecks,
@@ -45,14 +45,18 @@ pub enum Permission {
     /// Attach a report to one of this site's studies.
     Reports,
     PeerReview,
-    /// Read the recognition and quality figures.
+    /// Read the figures of recognition, quality and consultations.
     Indicators,
+    /// Request consultations, and follow those of this site or assigned to the user.
+    Consultations,
+    /// Fetch an assigned case, and write its report.
+    Readings,
 }
 
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 24] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
@@ -75,6 +79,8 @@ impl Permission {
         Self::Reports,
         Self::PeerReview,
         Self::Indicators,
+        Self::Consultations,
+        Self::Readings,
     ];
 
     fn is_held_by(self, role: Role) -> bool {
@@ -93,7 +99,8 @@ impl Permission {
             Self::Sensitivity => matches!(role, Role::Registrar | Role::LegalOfficer | Role::Administrator),
             Self::Policies => matches!(role, Role::Administrator | Role::LegalOfficer | Role::Regulator),
             Self::OrderChecks | Self::Reports => matches!(role, Role::Physician | Role::Radiologist | Role::Service),
-            Self::Decisions => matches!(role, Role::Physician | Role::Radiologist),
+            Self::Consultations => is_clinician || role == Role::Service,
+            Self::Decisions | Self::Readings => matches!(role, Role::Physician | Role::Radiologist),
             Self::Mapping => matches!(role, Role::Radiologist | Role::QualityReviewer | Role::Administrator),
             Self::Quality => matches!(role, Role::Technologist | Role::Radiologist | Role::QualityReviewer),
             Self::Grading => matches!(role, Role::Radiologist | Role::QualityReviewer),
@@ -104,9 +111,10 @@ impl Permission {
 
     /// The first of a principal's roles that has this permission.
     pub fn role_of(self, principal: &Principal) -> Option<Role> {
-        let is_excluded =
-            matches!(self, Self::OwnAccount | Self::BreakGlass | Self::Decisions | Self::Grading | Self::PeerReview)
-                && principal.is_program;
+        let is_excluded = matches!(
+            self,
+            Self::OwnAccount | Self::BreakGlass | Self::Decisions | Self::Grading | Self::PeerReview | Self::Readings
+        ) && principal.is_program;
         principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
     }
 

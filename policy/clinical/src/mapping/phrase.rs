@@ -29,7 +29,7 @@ pub(super) enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Term {
     pub(super) kind: Kind,
-    pub(super) name: Cow<'static, str>,
+    pub(crate) name: Cow<'static, str>,
 }
 
 impl Term {

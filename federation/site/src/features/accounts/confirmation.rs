@@ -26,6 +26,10 @@ impl Accounts {
     pub(crate) fn enabled(&self, name: &str) -> Result<Option<Principal>> {
         Ok(self.get(&key_of(name))?.filter(|it| self.is_usable(it)).map(|stored| self.account(stored).principal))
     }
+
+    pub(crate) fn display_name(&self, name: &str) -> Result<Option<String>> {
+        Ok(self.get(&key_of(name))?.map(|stored| stored.display_name))
+    }
 }
 
 impl SignIn {

@@ -1,4 +1,4 @@
-//! Loads the governed documents of recognition and quality control, and keeps them parsed.
+//! Loads the governed documents of recognition, quality control and consultation, and keeps them parsed.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -6,6 +6,9 @@ use std::sync::{Arc, Mutex};
 
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::consultation::hosting::Hosting;
+use tessera_clinical::consultation::roster::Roster;
+use tessera_clinical::consultation::settings::Settings as ConsultationSettings;
 use tessera_clinical::quality::{Level, Rules};
 use tessera_clinical::settings::Settings;
 use tessera_clinical::{Day, LineError};
@@ -59,6 +62,18 @@ impl Standards {
         levels.into_iter().map(|(level, name)| Ok((level, self.load(name, site, Rules::parse)?))).collect()
     }
 
+    pub fn roster(&self, site: &SiteId) -> Result<Arc<Versioned<Roster>>> {
+        self.load(PolicyDocument::ExpertRoster, site, Roster::parse)
+    }
+
+    pub fn hosting(&self, site: &SiteId) -> Result<Arc<Versioned<Hosting>>> {
+        self.load(PolicyDocument::Hosting, site, Hosting::parse)
+    }
+
+    pub fn consultation_settings(&self) -> Result<Arc<Versioned<ConsultationSettings>>> {
+        self.load(PolicyDocument::ConsultationSettings, &self.config.default_site().id, ConsultationSettings::parse)
+    }
+
     /// In the federation's time zone.
     pub fn today(&self) -> Result<Day> {
         Ok(self.settings()?.value.day_at(self.clock.now().0))
@@ -66,7 +81,8 @@ impl Standards {
 
     /// The first of the documents that this node cannot load.
     pub fn fault(&self) -> Option<SiteError> {
-        let rules = || self.config.sites.iter().find_map(|site| self.quality_rules(&site.id).err());
+        let of_site = |id| self.quality_rules(id).err().or(self.roster(id).err()).or(self.hosting(id).err());
+        let rules = || self.consultation_settings().err().or(self.config.sites.iter().find_map(|it| of_site(&it.id)));
         self.catalogue().err().or(self.accreditation().err()).or(self.settings().err()).or_else(rules)
     }
 

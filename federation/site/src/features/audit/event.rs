@@ -62,6 +62,9 @@ pub enum Action {
     PeerReview,
     QualityList,
     AlertList,
+    Consultation,
+    ConsultationRead,
+    ConsultationList,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

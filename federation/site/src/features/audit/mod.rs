@@ -65,7 +65,10 @@ impl Audit {
     ) -> Result<()> {
         let (key, now) = ((caller.user.clone(), action, about), self.runtime.monotonic());
         let is_repetitive = matches!(key.2, Concerning::Study(_) | Concerning::Copy(..))
-            || matches!(action, Action::BreakGlassQueue | Action::QualityList | Action::AlertList);
+            || matches!(
+                action,
+                Action::BreakGlassQueue | Action::QualityList | Action::AlertList | Action::ConsultationList
+            );
         if is_repetitive && lock(&self.recent).get(&key).is_some_and(|at| now.since(*at) < REPEAT_MS) {
             return Ok(());
         }

@@ -6,17 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::blind::IdentifierKey;
 use tessera_federation::deciding::{Agreed, Inquiry, Present, Wanted, Witness, question};
 use tessera_federation::history::{self, FoundConsent};
 use tessera_federation::policy_site;
 use tessera_federation::wire::v1::ConsentDetails;
 use tessera_federation::wire::v2::DocumentVersion;
 use tessera_policy::{
-    Action, BreakGlass, ConsentDecision, Decision, Defect, Duty, Ground, GroundStanding, Identifier, KnownConsent,
-    Modality, Purpose, ReleaseState, Standing, StudyFacts, Uid, UserAssertion,
+    Action, BreakGlass, ConsentDecision, ConsentId, ConsentTerms, Decision, Defect, Duty, EvidenceClass, Grantee,
+    Ground, GroundStanding, Identifier, KnownConsent, Modality, Purpose, PurposeScope, ReleaseState, Standing,
+    StudyFacts, StudyScope, Uid, UserAssertion,
 };
 
-use super::DisclosureError;
+use super::{CaseClaim, DisclosureError};
 use crate::catalogue::{self, Catalogue, StudyRecord, holds};
 use crate::clock::Clock;
 use crate::features::consent::{Codes, ConsentRecords};
@@ -32,6 +34,10 @@ use crate::{Result, SiteConfig};
 
 /// How long an emergency waits for the patient's keys before it is decided without the consents.
 const EMERGENCY_KEY_WAIT: Duration = Duration::from_secs(2);
+/// The same wait for a consultation, once the certified state is older than the federation allows.
+const CUT_OFF_KEY_WAIT: Duration = Duration::from_millis(300);
+/// A consultation goes on without keys only if no certificate has come for this long, or if it is an emergency.
+const CUT_OFF_MS: u64 = 30_000;
 
 /// One of this node's studies.
 #[derive(Clone, Debug)]
@@ -57,6 +63,8 @@ pub enum Claim {
     BreakGlass(BreakGlass),
     /// One of this holder's open peer review assignments names the study and the user.
     Assignment,
+    /// An assignment in one of this holder's open consultations names the study and the user.
+    Consultation(CaseClaim),
 }
 
 /// Who asks, and why.
@@ -95,6 +103,11 @@ pub(super) enum Need {
     Emergency,
     /// Nothing is changed.
     Explanation,
+    /// A decision that goes on with the cached keys if the core is unreachable, so that new patients can be read in a
+    /// partition.
+    Consultation { is_emergency: bool },
+    /// Only cached keys are used.
+    Cached,
 }
 
 #[derive(Default)]
@@ -133,7 +146,11 @@ pub struct Authoriser {
 
 impl AccessRequest {
     pub(super) const fn need(&self) -> Need {
-        if matches!(self.claim, Claim::BreakGlass(_)) { Need::Emergency } else { Need::Decision }
+        match self.claim {
+            Claim::BreakGlass(_) => Need::Emergency,
+            Claim::Consultation(CaseClaim { is_emergency, .. }) => Need::Consultation { is_emergency },
+            _ => Need::Decision,
+        }
     }
 }
 
@@ -141,6 +158,16 @@ impl AccessRequest {
 fn pending_denial(details: ConsentDetails) -> KnownConsent {
     let (id, author, terms) = (details.consent, policy_site(&details.author), details.terms);
     KnownConsent { id, author, evidence: None, terms, standing: Standing::Recorded, revocation: None }
+}
+
+/// The form on which the patient agreed to a consultation, as a consent. It has no ledger record, and so no ID.
+fn signed_form(study: &StudyFacts, requester: &SiteId) -> Result<KnownConsent> {
+    let (studies, purposes) = (StudyScope::Studies([study.study.clone()].into()), [Purpose::Consultation].into());
+    let grantee = Grantee::Site(policy_site(requester));
+    let terms = ConsentTerms::new(ConsentDecision::Grant, grantee, studies, PurposeScope::Only(purposes), None)?;
+    let (id, author, evidence) =
+        (ConsentId::from_bytes([0; 16]), study.holder.clone(), Some(EvidenceClass::SignedForm));
+    Ok(KnownConsent { id, author, evidence, terms, standing: Standing::Certified, revocation: None })
 }
 
 impl Authoriser {
@@ -177,7 +204,7 @@ impl Authoriser {
             let read = self.consents_of(identifiers, &held.under, need);
             let consents = match need {
                 Need::Emergency => self.runtime.timeout(EMERGENCY_KEY_WAIT, read).await.and_then(Result::ok),
-                Need::Decision | Need::Explanation => Some(read.await?),
+                _ => Some(read.await?),
             };
             cache.insert(key.clone(), Arc::new(consents.unwrap_or_default()));
         }
@@ -212,7 +239,7 @@ impl Authoriser {
             study: evidence.facts.clone(),
         };
         // A contract counts only together with an assignment, because alone it would open the whole archive.
-        let has_contract = matches!(claim, Claim::Assignment)
+        let has_contract = matches!(claim, Claim::Assignment | Claim::Consultation(_))
             && Agreed::if_covered(self.ledger.replica(), &evidence.site, requester, *purpose, now)?.is_some();
         let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);
@@ -225,9 +252,16 @@ impl Authoriser {
             Claim::None => (None, None),
             Claim::Encounter => (self.encounter_ground(request, evidence, policy.settings.encounter_access)?, None),
             Claim::Assignment => (Some(Ground { duty: Duty::Order, standing: GroundStanding::Accepted }), None),
+            Claim::Consultation(_) => {
+                (Some(Ground { duty: Duty::Consultation, standing: GroundStanding::Accepted }), None)
+            }
             Claim::BreakGlass(break_glass) => (None, Some(break_glass.clone())),
         };
-        let verdict = decide(evidence.consents.judged.clone(), ground, break_glass, None);
+        let mut consents = evidence.consents.judged.clone();
+        if has_contract && matches!(claim, Claim::Consultation(CaseClaim { has_signed_form: true, .. })) {
+            consents.push(signed_form(&evidence.facts, requester)?);
+        }
+        let verdict = decide(consents, ground, break_glass, None);
         let Some(review) = evidence.review.filter(|_| verdict.decision.is_allowed()) else { return Ok(verdict) };
         // The study may be another person's, so only a consent that names it counts, and no encounter or emergency.
         let counts = |known: &&KnownConsent| {
@@ -266,6 +300,23 @@ impl Authoriser {
         Ok((std::iter::once(resolution.local).chain(resolution.linked).collect(), is_in_doubt))
     }
 
+    async fn keys_for(&self, identifier: &Identifier, need: Need) -> Result<Vec<IdentifierKey>> {
+        let (all, age_ms) = (self.keys.for_reading(identifier, Caching::Store), self.clock.freshness_ms());
+        let is_older = |limit_ms| age_ms.is_none_or(|age_ms| age_ms > limit_ms);
+        match need {
+            Need::Cached => {}
+            Need::Consultation { is_emergency } if is_emergency || is_older(CUT_OFF_MS) => {
+                let is_stale = is_older(self.ledger.domain().freshness_limit_ms);
+                let wait = if is_stale { CUT_OFF_KEY_WAIT } else { EMERGENCY_KEY_WAIT };
+                if let Some(Ok(keys)) = self.runtime.timeout(wait, all).await {
+                    return Ok(keys);
+                }
+            }
+            _ => return all.await,
+        }
+        self.keys.years().filter_map(|year| self.keys.cached(identifier, year).transpose()).collect()
+    }
+
     /// Every consent that concerns the patient with these identifiers, judged by this site's evidence. The study is
     /// registered `under` one.
     async fn consents_of(&self, own: Vec<Identifier>, under: &Identifier, need: Need) -> Result<PatientConsents> {
@@ -273,7 +324,7 @@ impl Authoriser {
         let mut visited: BTreeSet<Identifier> = own.iter().cloned().collect();
         let (mut inquiry, mut pending) = (Inquiry::new(&sites, own, under), Vec::new());
         while let Some(identifier) = inquiry.next() {
-            let keys = self.keys.for_reading(&identifier, Caching::Store).await?;
+            let keys = self.keys_for(&identifier, need).await?;
             // Before the ledger is read, because a denial stops being pending once the ledger has it.
             pending.extend(self.consents.pending_denials(|under| *under == identifier)?);
             let mut history = history::look_up(self.ledger.replica(), &keys)?;
@@ -289,7 +340,7 @@ impl Authoriser {
         let certified = self.ledger.replica().certified_size();
         let confirmed = match need {
             Need::Explanation => self.codes.would_confirm(&identifiers, &found)?,
-            Need::Decision | Need::Emergency => self.codes.redeem(&identifiers, &found).await?,
+            _ => self.codes.redeem(&identifiers, &found).await?,
         };
         let mut revoked_here = BTreeSet::new();
         for consent in found.iter().map(|found| found.details.consent) {

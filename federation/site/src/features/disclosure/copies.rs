@@ -39,7 +39,7 @@ const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
 const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
 /// The lifetime of a copy that no ledger record names. The holder's withdrawal cannot close it.
 const UNREGISTERED_LIFETIME_MS: u64 = 24 * 3_600_000;
-/// In place of a ledger size: the copy was fetched in an emergency or for peer review, so no consent entry closes it.
+/// In place of a ledger size: the copy was fetched in an emergency or under an assignment, so no consent entry closes it.
 const WITHOUT_CONSENTS: u64 = u64::MAX;
 /// Copies whose consents are cached; beyond this the cache is cleared.
 const CACHED_MAX: usize = 10_000;
@@ -191,13 +191,19 @@ impl WorkingCopies {
         self.complete(copy, authorisation).await.map(drop)
     }
 
-    /// The same for peer review. The patient is not known here, so the holder must soon decide again.
-    pub(super) async fn authorise_for_review(&self, copy: &CopyId, disclosure: DisclosureId) -> Result<()> {
+    /// The same under an assignment, where the patient's keys are not known here. A consultation's owner tells this site
+    /// when access ends; for peer review, the holder must soon decide again.
+    pub(super) async fn authorise_assigned(
+        &self,
+        copy: &CopyId,
+        purpose: Purpose,
+        disclosure: DisclosureId,
+    ) -> Result<()> {
         if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
             self.store_keys(copy, &[])?;
         }
-        let (purpose, fetched_ms) = (Purpose::QualityReview, self.clock.now().0);
-        let expires_ms = fetched_ms + PARTIAL_LOOKUP_LIFETIME_MS;
+        let (fetched_ms, is_review) = (self.clock.now().0, purpose == Purpose::QualityReview);
+        let expires_ms = fetched_ms + if is_review { PARTIAL_LOOKUP_LIFETIME_MS } else { UNREGISTERED_LIFETIME_MS };
         self.complete(copy, Authorisation { purpose, disclosure, seen: WITHOUT_CONSENTS, fetched_ms, expires_ms })
             .await
             .map(drop)

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tessera_federation::retrieve::wire::v1::Basis;
 use tessera_federation::wire::v2::DocumentVersion;
-use tessera_federation::{AssignmentId, BreakGlassId};
+use tessera_federation::{AssignmentId, BreakGlassId, ConsultationId};
 use tessera_policy::{BasisKind, Level};
 
 use crate::features::encounters::EncounterId;
@@ -11,6 +11,7 @@ use crate::features::encounters::EncounterId;
 const ENCOUNTER: &str = "encounter:";
 const CASE: &str = "break-glass:";
 const ASSIGNMENT: &str = "review:";
+const CONSULTATION: &str = "consultation:";
 
 pub(super) fn in_encounter(id: EncounterId) -> Basis {
     Basis { encounter: Some(format!("{ENCOUNTER}{id}")), ..Basis::default() }
@@ -26,6 +27,14 @@ pub(super) fn in_assignment(id: AssignmentId) -> Basis {
 
 pub(super) fn named_assignment(basis: &Basis) -> Option<AssignmentId> {
     basis.encounter.as_ref()?.strip_prefix(ASSIGNMENT)?.parse().ok()
+}
+
+pub(super) fn in_consultation(id: ConsultationId) -> Basis {
+    Basis { encounter: Some(format!("{CONSULTATION}{id}")), ..Basis::default() }
+}
+
+pub(super) fn named_consultation(basis: &Basis) -> Option<ConsultationId> {
+    basis.encounter.as_ref()?.strip_prefix(CONSULTATION)?.parse().ok()
 }
 
 pub(super) fn names_encounter(basis: &Basis) -> bool {

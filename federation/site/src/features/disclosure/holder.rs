@@ -19,12 +19,13 @@ use tessera_federation::wire::v2::{self, DisclosureBasisPublic, UNREGISTERED};
 use tessera_policy::{Action, Decision, Reason, ReasonCode};
 use tessera_storage::engine::Batch;
 
-use super::grounds::{named_assignment, named_case, names_encounter};
+use super::grounds::{named_assignment, named_case, named_consultation, names_encounter};
 use super::offers::break_glass_of;
 use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, Review, Verdict};
 use crate::catalogue::{self, Catalogue};
 use crate::clock::Clock;
 use crate::features::break_glass::Cases;
+use crate::features::consultation::CaseBook;
 use crate::features::peer_review::Assignments;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
@@ -47,6 +48,7 @@ pub struct Holder {
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) cases: Arc<Cases>,
     pub(crate) assignments: Arc<Assignments>,
+    pub(crate) consultations: Arc<CaseBook>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
@@ -82,7 +84,9 @@ impl Holder {
         // Only a permitted requester learns whether a study is here.
         let no_basis = || Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));
         let Some((claim, case_ends)) = self.claim(request)? else {
-            return Ok(denial(&[Reason::of(ReasonCode::BreakGlassUnconfirmed)]));
+            let code =
+                if request.break_glass.is_some() { ReasonCode::BreakGlassUnconfirmed } else { ReasonCode::NoBasis };
+            return Ok(denial(&[Reason::of(code)]));
         };
         let Some(held) = self.held(wanted)? else { return no_basis() };
         let (user, requester) = (request.user.clone(), request.requester_site.clone());
@@ -111,6 +115,11 @@ impl Holder {
         Ok(Ruling::Allow(Box::new(Allowed { manifest, salt, readings, until })))
     }
 
+    /// Whether a reference still names a study and a manifest here.
+    pub(crate) fn can_serve(&self, study: &StudyRef) -> Result<bool> {
+        Ok(self.held(study)?.is_some() && self.registrations.manifest_for(study)?.is_some())
+    }
+
     fn held(&self, wanted: &StudyRef) -> Result<Option<HeldStudy>> {
         let uid = wanted.study_uid.as_str();
         let held = match wanted.revision {
@@ -123,14 +132,19 @@ impl Holder {
         Ok(held.filter(|held| held.site == wanted.site))
     }
 
-    /// The request's claim, and when its break-glass case or assignment ends. `None` unless an emergency names an active case of
-    /// this user in which this holder offered the study.
+    /// The request's claim, and when its break-glass case or assignment ends. `None` if it names a consultation or
+    /// an emergency in which this holder has not offered the study to this user.
     fn claim(&self, request: &RetrievalRequest) -> Result<Option<(Claim, Option<UnixMillis>)>> {
         if request.break_glass.is_none() {
             if let Some(id) = named_assignment(&request.basis)
                 && let Some(assignment) = self.assignments.backing(&id, request)?
             {
                 return Ok(Some((Claim::Assignment, Some(assignment.terms.expires))));
+            }
+            // A fetch for a consultation rests on its assignment, or on nothing: the copy is not closed by consents.
+            if let Some(id) = named_consultation(&request.basis) {
+                let until = Some(self.now().plus_ms(crate::DAY_MS));
+                return Ok(self.consultations.backing(&id, request)?.map(|it| (Claim::Consultation(it), until)));
             }
             return Ok(Some((if names_encounter(&request.basis) { Claim::Encounter } else { Claim::None }, None)));
         }

@@ -8,6 +8,7 @@
 //! - [`Receipts`] brings both sides' receipts into the ledger
 
 mod authoriser;
+mod case_access;
 mod copies;
 mod direct;
 mod explanation;
@@ -29,6 +30,8 @@ use tessera_federation::retrieve::{Absent, Failure};
 use tessera_policy::ConsentId;
 
 pub use authoriser::{AccessRequest, Authoriser, Claim, HeldStudy, Review, Verdict};
+pub use case_access::CaseClaim;
+pub(crate) use case_access::CaseEvidence;
 pub use copies::WorkingCopies;
 pub use direct::DirectLookups;
 pub(crate) use direct::Question;

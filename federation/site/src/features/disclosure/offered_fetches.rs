@@ -1,12 +1,13 @@
-//! Fetches a study that its holder has named to one user, in a break-glass case or a peer review assignment. No patient
+//! Fetches a study that its holder has named to one user, in a break-glass case or an assignment. No patient
 //! is looked up, and only that user sees the copy.
 
+use tessera_federation::ConsultationId;
 use tessera_federation::retrieve::Intent;
-use tessera_federation::retrieve::wire::v1::{BreakGlass, Confirmation, REASON_BYTES_MAX};
+use tessera_federation::retrieve::wire::v1::{BreakGlass, Confirmation, REASON_BYTES_MAX, StudyRef};
 use tessera_federation::wire::v2::AssignmentTerms;
 use tessera_policy::{Purpose, UserAssertion};
 
-use super::grounds::{in_assignment, in_case};
+use super::grounds::{in_assignment, in_case, in_consultation};
 use super::origins::Limit;
 use super::{Fetched, Retrieval};
 use crate::catalogue::StudyGuard;
@@ -72,6 +73,28 @@ impl Retrieval {
             caller,
             Some(Limit::Assignment(terms.id)),
         )?;
-        self.copies.authorise_for_review(&fetched.copy, fetched.disclosure).await.map(|()| fetched)
+        self.copies
+            .authorise_assigned(&fetched.copy, Purpose::QualityReview, fetched.disclosure)
+            .await
+            .map(|()| fetched)
+    }
+
+    /// Fetches the locked study of a consultation that is assigned to the caller.
+    pub(crate) async fn fetch_for_case(
+        &self,
+        caller: &Caller,
+        case: ConsultationId,
+        study: &StudyRef,
+        progress: OnProgress,
+        lock: &StudyGuard,
+    ) -> Result<Fetched> {
+        if lock.uid() != study.study_uid.as_str() {
+            return Err(SiteError::inconsistent("a fetch holds the lock of another study"));
+        }
+        let purpose = Purpose::Consultation;
+        let intent = Intent { basis: in_consultation(case), ..self.intent(caller, study, purpose)? };
+        let fetched = self.download(intent, Vec::new(), progress, false).await?;
+        self.copies.origins.put(&fetched.copy, &[], purpose, caller, Some(Limit::Consultation(case)))?;
+        self.copies.authorise_assigned(&fetched.copy, purpose, fetched.disclosure).await.map(|()| fetched)
     }
 }

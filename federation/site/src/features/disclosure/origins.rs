@@ -1,6 +1,6 @@
 //! For whom each working copy was fetched: the patient, for the audit log, and the site, whose users alone may see it.
 //!
-//! A copy that was fetched in an encounter, in an emergency or for peer review is shown only to the users that the holder
+//! A copy that was fetched in an encounter, in an emergency or under an assignment is shown only to the users that the holder
 //! decided for, and only while their encounter, case or assignment lasts.
 
 use std::collections::BTreeMap;
@@ -9,12 +9,13 @@ use std::sync::{Arc, Mutex};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::UNREGISTERED;
-use tessera_federation::{AssignmentId, BreakGlassId};
+use tessera_federation::{AssignmentId, BreakGlassId, ConsultationId};
 use tessera_policy::{Identifier, Purpose, Role};
 use tessera_storage::engine::Batch;
 
 use crate::catalogue::copies::{CopyId, CopyRecord};
 use crate::features::break_glass::Cases;
+use crate::features::consultation::CaseBook;
 use crate::features::encounters::{EncounterBook, EncounterId};
 use crate::features::peer_review::Assignments;
 use crate::features::policy::Policy;
@@ -41,6 +42,7 @@ pub(super) enum Limit {
     },
     Case(BreakGlassId),
     Assignment(AssignmentId),
+    Consultation(ConsultationId),
 }
 
 /// For each limited purpose, its users.
@@ -51,6 +53,7 @@ pub struct CopyOrigins {
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) cases: Arc<Cases>,
     pub(crate) assignments: Arc<Assignments>,
+    pub(crate) consultations: Arc<CaseBook>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) store: Arc<Store>,
     /// Held while a patient's list of unregistered copies is replaced.
@@ -78,7 +81,7 @@ impl CopyOrigins {
         let (_listing, mut batch, mut origin) = (lock(&self.listing), Batch::new(), self.get(copy)?);
         origin.sites.insert(purpose, caller.site.clone());
         // An emergency knows only some of the patient's identifiers, and a reviewer none.
-        if origin.identifiers.is_empty() || !matches!(limit, Some(Limit::Case(_) | Limit::Assignment(_))) {
+        if origin.identifiers.is_empty() || matches!(limit, None | Some(Limit::Encounter { .. })) {
             origin.identifiers = identifiers.to_vec();
         }
         self.store.put(&mut batch, Prefix::CopyOrigins, &copy.bytes(), &origin);
@@ -145,21 +148,22 @@ impl CopyOrigins {
         }
         for (purpose, users) in viewers {
             let limit = users.get(&caller.user).filter(|_| caller.is_confined);
-            if !limit.map_or(Ok(false), |limit| self.lasts(limit, &caller.site))? {
+            if !limit.map_or(Ok(false), |limit| self.lasts(limit, caller, &copy.id))? {
                 copy.authorisations.retain(|it| it.purpose != purpose);
             }
         }
         Ok(copy)
     }
 
-    fn lasts(&self, limit: &Limit, site: &SiteId) -> Result<bool> {
+    fn lasts(&self, limit: &Limit, caller: &Caller, copy: &CopyId) -> Result<bool> {
         Ok(match limit {
             Limit::Encounter { id, is_approved } => {
                 self.encounters.get(id).is_some()
-                    && (!is_approved || self.policy.in_force(site)?.settings.encounter_access)
+                    && (!is_approved || self.policy.in_force(&caller.site)?.settings.encounter_access)
             }
             Limit::Case(id) => self.cases.get(id)?.is_some_and(|case| self.cases.is_active(&case)),
             Limit::Assignment(id) => self.assignments.open(id)?.is_some(),
+            Limit::Consultation(id) => self.consultations.opens(id, (&caller.site, &caller.user), copy),
         })
     }
 }

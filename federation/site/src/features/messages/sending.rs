@@ -1,9 +1,9 @@
 //! Queues messages durably, and delivers them. An unreachable site holds up no other.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -19,12 +19,12 @@ use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest, Topic};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::MessageError;
-use crate::Result;
 use crate::clock::Clock;
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
 use crate::retry::{Backoff, Trigger};
 use crate::store::{Prefix, Store};
+use crate::{Result, lock};
 
 /// Undelivered messages to one site.
 pub(super) const QUEUED_MAX: usize = 2_000;
@@ -58,6 +58,8 @@ pub struct Messages {
     runtime: Arc<dyn Runtime>,
     next_order: AtomicU64,
     added: Trigger,
+    /// The sites whose last delivery failed, with the monotonic time of the first failure.
+    failing: Mutex<BTreeMap<SiteId, UnixMillis>>,
 }
 
 impl Messages {
@@ -70,6 +72,7 @@ impl Messages {
             runtime: base.ports.runtime.clone(),
             next_order: AtomicU64::new(0),
             added: Trigger::default(),
+            failing: Mutex::default(),
         };
         this.next_order.store(this.queued()?.last().map_or(0, |last| last.order + 1), Ordering::Relaxed);
         Ok(this)
@@ -89,7 +92,7 @@ impl Messages {
         if waiting < QUEUED_MAX { Ok(()) } else { Err(MessageError::QueueFull.into()) }
     }
 
-    /// Adds a message to a batch, which must then go to [`Self::submit`].
+    /// Adds a message to a batch, which must then go to [`Self::submit`], or be followed by [`Self::wake`].
     pub(crate) fn put(&self, batch: &mut Batch, lane: Lane, about: [u8; 16], body: &impl Format) -> Result<()> {
         body.validate()?;
         let (id, order) =
@@ -106,6 +109,15 @@ impl Messages {
 
     pub(crate) fn submit(&self, batch: Batch) -> Result<Ticket> {
         self.store.submit(batch).inspect(|_| self.added.fire())
+    }
+
+    pub(crate) fn wake(&self) {
+        self.added.fire();
+    }
+
+    /// How long deliveries to a site have been failing; `None` if the last one succeeded, or there was none.
+    pub fn failing_for_ms(&self, site: &SiteId) -> Option<u64> {
+        lock(&self.failing).get(site).map(|since| self.runtime.monotonic().since(*since))
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
@@ -147,14 +159,19 @@ impl Messages {
         let Some(node) = self.ledger.node_of(&to)? else { return Ok(false) };
         // A message must not tell of a change that a power failure could still undo.
         self.store.sync().await?;
+        let started = self.runtime.monotonic();
         let request = SiteRequest::Deliver(Message { id, from, to, topic, body: body.into_vec() });
         match self.peers.ask_site(node.join.node_id(), request).await {
             Ok(SiteReply::Delivered) => {}
             Ok(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => {
                 tracing::warn!(to = %queued.recipient(), %id, "a site rejected a message, which is not sent again");
             }
-            _ => return Ok(false),
+            _ => {
+                lock(&self.failing).entry(queued.recipient().clone()).or_insert(started);
+                return Ok(false);
+            }
         }
+        lock(&self.failing).remove(queued.recipient());
         let mut batch = Batch::new();
         self.store.delete(&mut batch, Prefix::QueuedMessages, id.as_bytes());
         self.store.delete(&mut batch, Prefix::MessageBodies, id.as_bytes());

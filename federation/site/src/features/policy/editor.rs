@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::Catalogue;
 use tessera_clinical::settings::Settings;
-use tessera_clinical::{LineError, quality};
+use tessera_clinical::{LineError, consultation, quality};
 use tessera_consensus::{Hash, SiteId};
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::Subject;
@@ -70,6 +70,9 @@ impl PolicyDocument {
             (Self::Catalogue, _) => return worded(Catalogue::parse(text).map(drop)),
             (Self::Accreditation, _) => return worded(Accreditation::parse(text).map(drop)),
             (Self::RecognitionSettings, _) => return worded(Settings::parse(text).map(drop)),
+            (Self::ExpertRoster, _) => return worded(consultation::roster::Roster::parse(text).map(drop)),
+            (Self::ConsultationSettings, _) => return worded(consultation::settings::Settings::parse(text).map(drop)),
+            (Self::Hosting, _) => return worded(consultation::hosting::Hosting::parse(text).map(drop)),
             _ => return worded(quality::Rules::parse(text).map(drop)),
         };
         let rules =
@@ -132,7 +135,7 @@ impl PolicyEditor {
     /// What an open proposal would change. `None` for a proposal of another feature's document.
     pub fn change_of(&self, proposal: &Document) -> Option<Change> {
         let (subject, replaces) = (proposal.header.subject.clone(), proposal.header.replaces);
-        let document = PolicyDocument::federation_wide(&subject)?;
+        let document = PolicyDocument::needing_approval(&subject)?;
         let before = self.text(document, &subject, replaces).unwrap_or_default();
         let after = self.documents.text(proposal).unwrap_or_default();
         Some(Change { document, subject, replaces, before, after, proposal: None })

@@ -11,7 +11,7 @@ mod lookup_gate;
 mod settings;
 
 use strum::{EnumIter, EnumString, FromRepr, IntoStaticStr, VariantNames};
-use tessera_clinical::{accreditation, catalogue, quality, settings as recognition};
+use tessera_clinical::{accreditation, catalogue, consultation, quality, settings as recognition};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::{Scope, Subject};
 use tessera_policy::{FEDERATION_DEFAULT, Level, NEUTRAL_LEVEL, Reason};
@@ -51,6 +51,9 @@ pub enum PolicyDocument {
     NationalQualityRules = 9,
     AllianceQualityRules = 10,
     SiteQualityRules = 11,
+    ExpertRoster = 12,
+    ConsultationSettings = 13,
+    Hosting = 14,
 }
 
 impl PolicyDocument {
@@ -63,9 +66,9 @@ impl PolicyDocument {
         self.level().is_some() || self == Self::AccessSettings
     }
 
-    /// Whether each site has its own, which needs no approval.
+    /// Whether each site has its own. Of these, only the roster needs approval.
     pub const fn is_per_site(self) -> bool {
-        matches!(self, Self::SiteRules | Self::SiteQualityRules)
+        matches!(self, Self::SiteRules | Self::SiteQualityRules | Self::ExpertRoster | Self::Hosting)
     }
 
     pub fn name(self) -> &'static str {
@@ -74,13 +77,21 @@ impl PolicyDocument {
 
     /// The document of this type that applies to a site.
     pub fn subject(self, site: &SiteId) -> Subject {
-        let scope = if self.is_per_site() { Scope::Site(site.clone()) } else { Scope::Federation };
+        let scope = match self {
+            Self::ExpertRoster => Scope::SiteApproved(site.clone()),
+            _ if self.is_per_site() => Scope::Site(site.clone()),
+            _ => Scope::Federation,
+        };
         Subject { document_type: self as u8, scope }
     }
 
-    /// The federation-wide document that a subject names, if it is one of these.
-    pub fn federation_wide(subject: &Subject) -> Option<Self> {
-        Self::from_repr(subject.document_type).filter(|it| !it.is_per_site() && subject.scope == Scope::Federation)
+    /// The document that a subject names, if it is one of these and the core approves it.
+    pub fn needing_approval(subject: &Subject) -> Option<Self> {
+        Self::from_repr(subject.document_type).filter(|it| match &subject.scope {
+            Scope::Federation => !it.is_per_site(),
+            Scope::SiteApproved(_) => *it == Self::ExpertRoster,
+            Scope::Site(_) => false,
+        })
     }
 
     const fn level(self) -> Option<Level> {
@@ -105,6 +116,9 @@ impl PolicyDocument {
             Self::NationalQualityRules => quality::Level::National.default_text().to_owned(),
             Self::AllianceQualityRules => quality::Level::Alliance.default_text().to_owned(),
             Self::SiteQualityRules => quality::Level::Site.default_text().to_owned(),
+            Self::ExpertRoster => consultation::roster::EMPTY.to_owned(),
+            Self::ConsultationSettings => consultation::settings::DEFAULT.to_owned(),
+            Self::Hosting => consultation::hosting::DEFAULT.to_owned(),
         }
     }
 }

@@ -64,7 +64,13 @@ impl Erasure {
         }
         let known = self.registrations.get(&study)?.ok_or_else(|| RegistrationError::NotRegistered(study.clone()))?;
         let decision = ErasureDecision { by: caller.user.clone(), reason, at: self.clock.now() };
-        self.store.durable(self.store.write(Prefix::Erasures, study.as_bytes(), &decision)?).await?;
+        let ticket = {
+            let (_writing, mut batch) = (self.registrations.catalogue.lock(), Batch::new());
+            self.store.put(&mut batch, Prefix::Erasures, study.as_bytes(), &decision);
+            crate::catalogue::mark_changed(&mut batch, &study);
+            self.store.submit(batch)?
+        };
+        self.store.durable(ticket).await?;
         self.changes.local_change();
         let mut records = self.registrations.withdrawals(&study)?.earlier;
         records.push((known.identifier, known.record));

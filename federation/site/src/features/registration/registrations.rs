@@ -180,6 +180,19 @@ impl Registrations {
         Ok(machine::tag(self.ledger.state(), &known.tag)?.is_some_and(|record| record.withdrawn.is_some()))
     }
 
+    /// Whether a study's record is being withdrawn only so that the study can be registered again.
+    pub(crate) fn is_being_replaced(&self, study: &str) -> Result<bool> {
+        let is_outdated =
+            catalogue::holds::is_corrected(self.catalogue.view(), study)? || self.withdrawals(study)?.pending.is_some();
+        Ok(is_outdated && !self.has_erasure_decision(study)?)
+    }
+
+    /// Whether a study is withdrawn for good.
+    pub(crate) fn is_retracted(&self, study: &str) -> Result<bool> {
+        // Asked twice, because a replacement may end between the first two answers.
+        Ok(self.is_withdrawn(study)? && !self.is_being_replaced(study)? && self.is_withdrawn(study)?)
+    }
+
     /// Whether an operator erased a study, by a decision here or by the ledger. A withdrawal alone is no erasure.
     pub(super) fn is_erased(&self, known: &Registration) -> Result<bool> {
         if self.has_erasure_decision(&known.study)? {

@@ -12,6 +12,7 @@ mod fixtures;
 mod founding;
 mod node;
 mod ports;
+mod transfers;
 
 use std::mem::take;
 use std::ops::Index;

@@ -17,7 +17,8 @@ use tessera_storage::memory::MemoryEngine;
 
 use super::executor::TestRuntime;
 use super::founding::Credentials;
-use super::ports::{Network, NoImages, TestPeers, TestTransfers};
+use super::ports::{Network, NoImages, TestPeers};
+use super::transfers::TestTransfers;
 use super::{QUIET_PERIOD_MS, ok};
 use crate::catalogue::copies::COPIES;
 use crate::catalogue::{CATALOGUE, Catalogue};
@@ -120,7 +121,11 @@ impl Deref for Node {
 
 impl Node {
     pub(super) fn open(host: Host) -> Self {
-        let transfers = Arc::new(TestTransfers::default());
+        let transfers = Arc::new(TestTransfers {
+            network: host.network.clone(),
+            own: host.credentials.clone(),
+            changes: Default::default(),
+        });
         let site = Arc::new(Site::open(host.setup(transfers.clone())).expect("a site"));
         lock(&host.network.sites).insert(host.credentials.node, Arc::downgrade(&site));
         site.ledger_advanced();

@@ -1,6 +1,6 @@
 //! The ports of a test node, apart from its runtime.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -12,15 +12,13 @@ use tessera_consensus::kernel::Outcome;
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{LedgerIndex, NodeId, UnixMillis};
 use tessera_federation::outbox::SubmitOutcome;
-use tessera_federation::retrieve::{Failure, Summary};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
 use crate::catalogue::{ObjectRecord, StudyRecord};
-use crate::ledger::Changes;
-use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, StudyCorrection, Transfer, Transfers};
+use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, StudyCorrection};
 use crate::{Site, lock};
 
 /// Answers every request at once. In place of Raft, it collects the submitted commands for the next batch.
@@ -28,6 +26,8 @@ use crate::{Site, lock};
 pub struct Network {
     pub(super) sites: Mutex<BTreeMap<NodeId, Weak<Site>>>,
     pub(super) submitted: Mutex<Vec<Submission>>,
+    /// Nodes that no other site reaches.
+    pub cut_off: Mutex<BTreeSet<NodeId>>,
     is_down: AtomicBool,
     evaluation_panics: AtomicBool,
 }
@@ -48,8 +48,9 @@ impl Network {
     }
 
     /// Holders stay reachable while the network to the core is down.
-    fn reach_holder(&self, node: NodeId) -> Result<Arc<Site>, PeerError> {
-        lock(&self.sites).get(&node).and_then(Weak::upgrade).ok_or_else(|| PeerError("unreachable".into()))
+    pub(super) fn reach_holder(&self, node: NodeId) -> Result<Arc<Site>, PeerError> {
+        let site = lock(&self.sites).get(&node).and_then(Weak::upgrade);
+        site.filter(|_| !lock(&self.cut_off).contains(&node)).ok_or_else(|| PeerError("unreachable".into()))
     }
 
     /// The submitter reads real outcomes from the ledger, so these only say that the commands were accepted.
@@ -124,25 +125,5 @@ impl Images for NoImages {
 
     fn evict_expired_copies(&self, _: UnixMillis) -> Result<Vec<CopyId>, ImageError> {
         Ok(Vec::new())
-    }
-}
-
-/// Transfers nothing, and remembers what running transfers would have been told.
-#[derive(Default)]
-pub struct TestTransfers(Mutex<Changes>);
-
-impl TestTransfers {
-    pub fn last_changes(&self) -> Changes {
-        *lock(&self.0)
-    }
-}
-
-impl Transfers for TestTransfers {
-    fn fetch(&self, _: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
-        panic!("a test node transfers no images");
-    }
-
-    fn access_changed(&self, changes: Changes) {
-        *lock(&self.0) = changes;
     }
 }

@@ -1,4 +1,4 @@
-// Uploads a catalogue or an accreditation list. The file is checked, and its diff shown, before it can be proposed.
+// Uploads a catalogue, an accreditation list or a roster. The file is checked, and its diff shown, before it can be proposed.
 import { useMutation } from '@tanstack/react-query';
 import { Button, Input } from 'antd';
 import { useState } from 'react';
@@ -10,7 +10,9 @@ import { download } from '../../download';
 import { useText } from '../../i18n';
 import { Diff } from '../policies/diff';
 
-export type TableName = 'catalogue' | 'accreditation';
+const TITLES = { catalogue: 'uploadCatalogue', accreditation: 'uploadAccreditation', 'expert-roster': 'uploadRoster' } as const;
+
+export type TableName = keyof typeof TITLES;
 type Outcome = Schema['PolicyOutcome'];
 
 interface Values {
@@ -29,15 +31,15 @@ export function UploadDialog({ name, onProposed, onClose }: { name: TableName; o
   });
 
   async function submit({ file, sheet, note = '' }: Values) {
-    const body = { name, file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim(), dry_run: !isReady };
-    const outcome = await call(api.POST('/recognition/imports', { body }));
+    const body = { file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim(), dry_run: !isReady };
+    const outcome = await call(name === 'expert-roster' ? api.POST('/consultations/roster', { body }) : api.POST('/recognition/imports', { body: { name, ...body } }));
     if (isReady) onProposed(outcome);
     else setChecked(outcome);
   }
 
   return (
     <FormDialog<Values>
-      title={t(name === 'catalogue' ? 'uploadCatalogue' : 'uploadAccreditation')}
+      title={t(TITLES[name])}
       width={1000}
       submit={isReady ? 'propose' : 'checkDraft'}
       action={submit}

@@ -16,7 +16,7 @@ const CHART_GROUPS_MAX = 36;
 export const COLOURS = { good: '#0b6a86', caution: '#e0a030', bad: '#c8452f', neutral: '#b6c0c8' };
 
 export type Rate = [numerator: number, denominator: number];
-/** A count, a rate or an amount, computed over some rows. */
+/** A count, a rate or an amount, computed over some rows. The mean of nothing is NaN. */
 export type Measure<Row> = [title: TextKey, valueOf: (rows: Row[]) => number | Rate];
 export type Bar<Row> = [title: TextKey, valueOf: (rows: Row[]) => number, color: string];
 
@@ -25,6 +25,7 @@ export const sum = <Row,>(amountOf: (row: Row) => number) => (rows: Row[]) => ro
 const percentOf = ([numerator, denominator]: Rate) => (denominator ? `${((100 * numerator) / denominator).toFixed(1)}%` : '—');
 
 export function Figure({ value }: { value: number | Rate }) {
+  if (Number.isNaN(value)) return '—';
   if (typeof value === 'number') return value.toLocaleString('en', { minimumFractionDigits: Number.isInteger(value) ? 0 : 2 });
   return <>{percentOf(value)} <span className="muted terms">{value.map(term => term.toLocaleString('en')).join(' / ')}</span></>;
 }

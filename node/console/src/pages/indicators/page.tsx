@@ -1,14 +1,16 @@
-// The recognition and quality figures of this hospital, or of all hospitals on a regulator's node.
-import { useQuery } from '@tanstack/react-query';
+// The recognition, quality and consultation figures of this hospital, or of all hospitals on a regulator's node.
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Button, Tabs } from 'antd';
 import { api, call } from '../../api/client';
 import { Loaded } from '../../components/feedback';
 import { useText } from '../../i18n';
+import { ConsultationFigures } from './consultation';
 import { QualityFigures } from './quality';
 import { RecognitionFigures } from './recognition';
 
 export function Indicators() {
   const { t } = useText();
+  const client = useQueryClient();
   const query = useQuery({ queryKey: ['indicators'], queryFn: () => call(api.GET('/recognition/statistics')) });
   return (
     <Loaded query={query}>
@@ -16,13 +18,14 @@ export function Indicators() {
         <>
           <div className="row spread">
             <p className="muted">{t(statistics.scope === 'federation' ? 'federationFigures' : 'hospitalFigures')}</p>
-            <Button loading={query.isFetching} onClick={() => query.refetch()}>{t('refresh')}</Button>
+            <Button loading={query.isFetching} onClick={() => client.refetchQueries({ queryKey: ['indicators'] })}>{t('refresh')}</Button>
           </div>
           <Tabs
             destroyOnHidden
             items={[
               { key: 'recognition', label: t('recognition'), children: <RecognitionFigures {...statistics} /> },
               { key: 'quality', label: t('quality'), children: <QualityFigures {...statistics} /> },
+              { key: 'consultation', label: t('consultation'), children: <ConsultationFigures /> },
             ]}
           />
         </>

@@ -12,6 +12,7 @@ import { CARE_PURPOSES } from '../../components/consent_fields';
 import { Notice } from '../../components/feedback';
 import { formatDate, formatName } from '../../format';
 import { type TextKey, useText } from '../../i18n';
+import { isUsable, RequestDialog } from '../consultation/request';
 import { AttachDialog } from '../reports/attaching';
 import { useCare } from './care';
 import { Opening, type Target } from './opening';
@@ -46,7 +47,9 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const { t, options } = useText();
   const targetOf = useTargets();
   const { patient, purpose, setPurpose } = useCare();
-  const mayOpen = useAbilities().may('images');
+  const { may } = useAbilities();
+  const mayOpen = may('images');
+  const [consulting, setConsulting] = useState<Study>();
   const [current, setCurrent] = useState<Study>();
   const [opening, setOpening] = useState<Study[]>();
   const [asking, setAsking] = useState<{ holder?: string }>();
@@ -63,6 +66,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
     if (current) return action('compareWith', () => setOpening([current, study]), true);
     return (
       <>
+        {may('consultations') && study.here && isUsable(study) && action('requestConsultation', () => setConsulting(study))}
         <ReportActions study={study} />
         {action('open', () => setOpening([study]), true)}
         {openable.size > 1 && action('compare', () => setCurrent(study))}
@@ -103,6 +107,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       )}
       {mayOpen && <div><Button type="link" size="small" onClick={() => setAsking({})}>{t('askDirectly')}</Button></div>}
       {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
+      {consulting && <RequestDialog study={consulting} history={studies} onClose={() => setConsulting(undefined)} />}
       {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}
     </>
   );

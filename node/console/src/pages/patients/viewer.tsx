@@ -9,12 +9,15 @@ import { useSession } from '../../session/state';
 const PROGRESS_INTERVAL_MS = 500;
 const SIDE_BY_SIDE = '&hangingProtocolId=@ohif/hpCompare';
 
+export const viewerAddress = (uids: string[]) =>
+  `/viewer?StudyInstanceUIDs=${uids.map(encodeURIComponent).join(',')}${uids.length > 1 ? SIDE_BY_SIDE : ''}`;
+
 /**
  * A new tab keeps the timeline. After a long fetch the browser blocks it, and this tab is used instead; going back
  * then leads to `returnRoute`.
  */
 export function openViewer(uids: string[], returnRoute?: string) {
-  const address = `/viewer?StudyInstanceUIDs=${uids.map(encodeURIComponent).join(',')}${uids.length > 1 ? SIDE_BY_SIDE : ''}`;
+  const address = viewerAddress(uids);
   if (window.open(address)) return;
   if (returnRoute) window.history.replaceState(null, '', `#/${returnRoute}`);
   window.location.assign(address);

@@ -38,6 +38,7 @@ function Draft({ document, original, onProposed, onClose }: Props & { original: 
   const [replaces, setReplaces] = useState(original.version);
   const [checked, setChecked] = useState<Outcome>();
   const isSettings = name === SETTINGS;
+  const needsApproval = !site || name === 'expert-roster';
   const isReady = !!checked?.diff.trim();
 
   async function submit({ note = '', ...values }: Values) {
@@ -54,7 +55,7 @@ function Draft({ document, original, onProposed, onClose }: Props & { original: 
 
   return (
     <ActionForm<Values>
-      submit={!isReady ? 'checkDraft' : site ? 'publish' : 'propose'}
+      submit={!isReady ? 'checkDraft' : needsApproval ? 'propose' : 'publish'}
       action={submit}
       initial={isSettings ? parseSettings(original.text) : { text: original.text }}
       onChange={changed => 'note' in changed || setChecked(undefined)}
@@ -70,7 +71,7 @@ function Draft({ document, original, onProposed, onClose }: Props & { original: 
       )}
       {checked && (
         <div className="stack form-note">
-          {isReady && <Notice type="success" title={t(site ? 'validAtOnce' : 'validNeedsApproval', { version: checked.version })} />}
+          {isReady && <Notice type="success" title={t(needsApproval ? 'validNeedsApproval' : 'validAtOnce', { version: checked.version })} />}
           <Diff text={checked.diff} />
         </div>
       )}

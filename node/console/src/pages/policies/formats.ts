@@ -1,4 +1,4 @@
-// The documents of mutual recognition and quality control, which are not Cedar rules.
+// The documents of mutual recognition, quality control and consultation, which are not Cedar rules.
 import type { TextKey } from '../../i18n';
 
 interface Format {
@@ -14,6 +14,9 @@ const CLINICAL = new Map<string, Format>([
   ['national-quality-rules', QUALITY_RULES],
   ['alliance-quality-rules', QUALITY_RULES],
   ['site-quality-rules', QUALITY_RULES],
+  ['expert-roster', { label: 'csvText', help: 'rosterTextHelp' }],
+  ['consultation-settings', { label: 'tomlText', help: 'consultationSettingsHelp' }],
+  ['hosting', { label: 'tomlText', help: 'hostingHelp' }],
 ]);
 
 export const isClinical = (name: string) => CLINICAL.has(name);

@@ -115,7 +115,7 @@ function Proposal({ proposal, isCore, onChanged }: { proposal: Schema['PolicyPro
   const withdraw = useMutation({ mutationFn: () => call(api.DELETE('/policy-proposals/{id}', { params })), onSuccess: onChanged });
   const origin = { node: proposal.proposed_by, time: formatMinute(proposal.proposed), replaces: versionName(proposal.replaces) };
   return (
-    <Card size="small" title={term('document', proposal.name)} extra={<Tag color="gold">{t('approvalsMissing', { count: proposal.approvals_missing })}</Tag>}>
+    <Card size="small" title={[term('document', proposal.name), proposal.site].filter(Boolean).join(' · ')} extra={<Tag color="gold">{t('approvalsMissing', { count: proposal.approvals_missing })}</Tag>}>
       <div className="stack">
         <div className="messages">
           <p>{proposal.note}</p>

@@ -1,0 +1,218 @@
+//! Stores the cases. Only the active ones are held in memory: those that are open, or that need somebody's attention.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use event_listener::{Event as Signal, EventListener};
+use serde::{Deserialize, Serialize};
+use tessera_clinical::consultation::routing::Load;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::retrieve::wire::v1::RetrievalRequest;
+use tessera_federation::{ConsultationId, ledger_site};
+use tessera_policy::Purpose;
+use tessera_storage::engine::Batch;
+
+use super::wire::{Agreement, Digest, Entry, EntryId};
+use super::{Alert, CaseState};
+use crate::catalogue::copies::CopyId;
+use crate::features::disclosure::CaseClaim;
+use crate::store::{Prefix, Store};
+use crate::{Result, SiteError, lock};
+
+/// A site, and a user's name in lower case.
+pub(super) type ExpertKey = (SiteId, String);
+
+pub(super) fn expert_key(site: &SiteId, user: &str) -> ExpertKey {
+    (site.clone(), user.trim().to_lowercase())
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub id: ConsultationId,
+    pub is_own: bool,
+    pub log: Vec<Entry>,
+    /// At an expert's site: its steps that have not come back in the log.
+    pub pending: Vec<Entry>,
+    /// At the owner: how many entries each site was sent.
+    pub sent: BTreeMap<SiteId, u32>,
+    /// At the owner: the position of the first entry that a site was sent without its content.
+    pub withheld: BTreeMap<SiteId, u32>,
+    /// The attachments that each site has asked for.
+    pub wanted: BTreeSet<(SiteId, Digest)>,
+    /// How many entries the figures, the ledger and the notices have had.
+    pub counted: u32,
+    /// What nobody here has seen yet, and since when.
+    pub news: BTreeMap<Alert, UnixMillis>,
+    /// At an expert's site: the critical findings that it has escalated by itself.
+    pub escalated: BTreeSet<EntryId>,
+    /// The studies of which an evidence copy is kept.
+    pub evidence: BTreeSet<(String, CopyId)>,
+}
+
+impl Record {
+    pub fn new(id: ConsultationId, is_own: bool) -> Self {
+        let (log, pending, sent, withheld, wanted, news, escalated, evidence) = Default::default();
+        Self { id, is_own, log, pending, sent, withheld, wanted, counted: 0, news, escalated, evidence }
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.log.iter().chain(&self.pending)
+    }
+}
+
+pub struct Case {
+    pub state: CaseState,
+    pub(super) record: Record,
+}
+
+impl Case {
+    pub const fn id(&self) -> ConsultationId {
+        self.record.id
+    }
+
+    /// One of this node's sites requested it.
+    pub const fn is_own(&self) -> bool {
+        self.record.is_own
+    }
+
+    /// Oldest first, with this site's steps that the owner has not confirmed.
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.record.entries()
+    }
+
+    pub(super) fn claim(&self) -> CaseClaim {
+        let request = &self.state.request;
+        CaseClaim {
+            has_signed_form: request.agreement == Agreement::SignedForm,
+            is_emergency: request.urgency == tessera_clinical::consultation::Urgency::Emergency,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Active {
+    cases: BTreeMap<ConsultationId, Arc<Case>>,
+    /// The cases in which each expert has an open assignment.
+    loads: BTreeMap<ExpertKey, BTreeSet<ConsultationId>>,
+    revision: u32,
+}
+
+impl Active {
+    fn replace(&mut self, case: &Arc<Case>, is_active: bool) {
+        let experts = |case: &Case| -> Vec<ExpertKey> {
+            let open = case.state.assignments.iter().filter(|it| it.is_open());
+            open.map(|it| expert_key(&it.offer.expert.site, &it.offer.expert.user)).collect()
+        };
+        for key in self.cases.remove(&case.id()).iter().flat_map(|before| experts(before)) {
+            if self.loads.get_mut(&key).is_some_and(|cases| cases.remove(&case.id()) && cases.is_empty()) {
+                self.loads.remove(&key);
+            }
+        }
+        if is_active {
+            experts(case).into_iter().for_each(|key| _ = self.loads.entry(key).or_default().insert(case.id()));
+            self.cases.insert(case.id(), case.clone());
+        }
+        self.revision = self.revision.wrapping_add(1);
+    }
+}
+
+pub struct CaseBook {
+    store: Arc<Store>,
+    active: Mutex<Active>,
+    updating: Mutex<()>,
+    changed: Signal,
+}
+
+impl CaseBook {
+    /// `revision` should differ from run to run, so that a client notices a restart.
+    pub(crate) fn open(store: Arc<Store>, revision: u32) -> Result<Self> {
+        let active = Mutex::new(Active { revision, ..Active::default() });
+        let (this, mut ids) = (Self { store, active, updating: Mutex::default(), changed: Signal::new() }, Vec::new());
+        this.store.vault().for_each(&**this.store.engine(), Prefix::ActiveConsultations, |_, id| ids.push(id))?;
+        for id in &ids {
+            this.get(id)?.inspect(|case| lock(&this.active).replace(case, true));
+        }
+        Ok(this)
+    }
+
+    /// Held from reading a case until its change is submitted.
+    pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
+        lock(&self.updating)
+    }
+
+    pub fn get(&self, id: &ConsultationId) -> Result<Option<Arc<Case>>> {
+        if let Some(case) = lock(&self.active).cases.get(id) {
+            return Ok(Some(case.clone()));
+        }
+        let Some(record) = self.store.get::<Record>(Prefix::Consultations, id.as_bytes())? else { return Ok(None) };
+        let state = CaseState::of(record.entries(), |_, _, _| {});
+        let state = state.ok_or_else(|| SiteError::inconsistent("a stored consultation has no request"))?;
+        Ok(Some(Arc::new(Case { state, record })))
+    }
+
+    /// In the order of their claim on capacity, and then of their deadlines.
+    pub fn active(&self) -> Vec<Arc<Case>> {
+        let mut cases = Vec::from_iter(lock(&self.active).cases.values().cloned());
+        cases.sort_by_key(|it| (it.state.request.urgency, it.state.request.service, it.state.due));
+        cases
+    }
+
+    /// The experts' open assignments as far as this node knows them, apart from those in one case.
+    pub(super) fn loads(&self, apart_from: &ConsultationId) -> BTreeMap<ExpertKey, Load> {
+        let active = lock(&self.active);
+        let load = |cases: &BTreeSet<ConsultationId>| {
+            let mut load = Load::default();
+            let others = cases.iter().filter(|id| *id != apart_from).filter_map(|id| active.cases.get(id));
+            others.for_each(|case| load.add(case.state.request.service));
+            load
+        };
+        active.loads.iter().map(|(key, cases)| (key.clone(), load(cases))).collect()
+    }
+
+    pub fn revision(&self) -> u32 {
+        lock(&self.active).revision
+    }
+
+    /// Completes after the next change of any case.
+    pub fn on_change(&self) -> EventListener {
+        self.changed.listen()
+    }
+
+    /// Adds a case to a batch. Call [`Self::publish`] once that is submitted.
+    pub(super) fn put(&self, batch: &mut Batch, case: &Case, is_active: bool) {
+        let id = case.id();
+        self.store.put(batch, Prefix::Consultations, id.as_bytes(), &case.record);
+        match is_active {
+            true => self.store.put(batch, Prefix::ActiveConsultations, id.as_bytes(), &id),
+            false => self.store.delete(batch, Prefix::ActiveConsultations, id.as_bytes()),
+        }
+    }
+
+    pub(super) fn publish(&self, case: &Arc<Case>, is_active: bool) {
+        lock(&self.active).replace(case, is_active);
+        self.changed.notify(usize::MAX);
+    }
+
+    /// This owner's case with this ID, if an assignment in it names the request's user and exactly its study.
+    pub(crate) fn backing(&self, id: &ConsultationId, request: &RetrievalRequest) -> Result<Option<CaseClaim>> {
+        let (site, user) = (ledger_site(request.user.site()), request.user.user().as_str());
+        let is_backed = |case: &Arc<Case>| {
+            case.is_own()
+                && request.purpose == Purpose::Consultation
+                && case.state.assignment_of(&site, user).is_some_and(|it| it.has_access)
+                && case.state.studies.iter().any(|it| it.reference() == Some(&request.study))
+        };
+        Ok(self.get(id)?.filter(is_backed).map(|case| case.claim()))
+    }
+
+    /// Whether a user may still see a working copy that was fetched for a case. Another of their cases may have it too.
+    pub(crate) fn opens(&self, id: &ConsultationId, (site, user): (&SiteId, &str), copy: &CopyId) -> bool {
+        let opens = |case: &Arc<Case>| {
+            case.state.assignment_of(site, user).is_some_and(|it| it.has_access)
+                && case.state.studies.iter().any(|it| it.copy().as_ref() == Some(copy))
+        };
+        let active = lock(&self.active);
+        let others = active.loads.get(&expert_key(site, user)).into_iter().flatten();
+        [id].into_iter().chain(others).filter_map(|id| active.cases.get(id)).any(opens)
+    }
+}

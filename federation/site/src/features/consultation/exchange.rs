@@ -1,0 +1,155 @@
+//! Receives the messages of consultations: the log at an expert's site, and the experts' steps at the owner.
+
+use std::sync::Arc;
+
+use tessera_clinical::consultation::routing::Obstacle;
+use tessera_consensus::SiteId;
+use tessera_consensus::wire::encode;
+use tessera_federation::ConsultationId;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Message;
+use tessera_storage::engine::Batch;
+
+use super::book::expert_key;
+use super::wire::{Body, CaseMessage, Entry, Event, Offer};
+use super::writer::Change;
+use super::{Case, CaseState, Consultations, MINUTE_MS};
+use crate::Result;
+use crate::features::messages::MessageHandler;
+
+const ENTRY_BYTES_MAX: usize = 96 * 1024;
+/// Far above what honest sites write, whose users are stopped at [`super::actions::ENTRIES_MAX`].
+const LOG_BYTES_MAX: usize = 24 << 20;
+const LOG_ENTRIES_MAX: usize = 5_000;
+
+impl MessageHandler for Consultations {
+    fn receive(&self, message: &Message, mut batch: Batch) -> Result<bool> {
+        let Ok(CaseMessage { case: id, body }) = CaseMessage::from_bytes(&message.body) else { return Ok(false) };
+        let (_updating, (from, to)) = (self.book.lock(), (&message.from, &message.to));
+        let known = self.book.get(&id)?;
+        let is_from_owner = matches!(body, Body::Entries { .. } | Body::AttachmentPart { .. });
+        let has_parties = |it: &Arc<Case>| match is_from_owner {
+            true => !it.is_own() && it.state.owner() == from,
+            false => it.is_own() && it.state.owner() == to && it.record.sent.contains_key(from),
+        };
+        let mut change = match (&known, &body) {
+            (Some(case), _) if !has_parties(case) => return Ok(false),
+            (Some(case), Body::AttachmentPart { hash, part, bytes }) => {
+                return Ok(
+                    self.put_part(&mut batch, case, (*hash, *part), bytes) && self.store.submit(batch).map(|_| true)?
+                );
+            }
+            (Some(case), _) => Change::of(case),
+            (None, Body::Entries { .. }) => Change::new(id, false),
+            (None, _) => return Ok(false),
+        };
+        change.batch = batch;
+        let is_valid = match (body, &known) {
+            (Body::Entries { from: position, .. }, _) if position as usize > change.record.log.len() => {
+                let body = Body::Resend(change.record.log.len() as u32);
+                self.writer.send(&mut change.batch, (to, from), id, body)?;
+                return self.messages.submit(change.batch).map(|_| true);
+            }
+            (Body::Entries { from: position, entries }, _) => {
+                self.take_entries(&mut change, message, position, entries)?
+            }
+            (Body::Step(entry), Some(case)) => self.take_step(&mut change, &case.state, from, *entry)?,
+            (Body::Resend(position), _) => {
+                change.record.sent.entry(from.clone()).and_modify(|sent| *sent = position.min(*sent));
+                change.record.wanted.retain(|(site, _)| site != from);
+                true
+            }
+            (Body::WantAttachment(hash), Some(case)) => {
+                self.send_attachment(&mut change, &case.state, from, hash).map(|()| true)?
+            }
+            _ => false,
+        };
+        let log = &change.record.log;
+        Ok(is_valid
+            && log.len() <= LOG_ENTRIES_MAX
+            && encode(log).len() <= LOG_BYTES_MAX
+            && self.writer.commit(change).map(|_| true)?)
+    }
+}
+
+impl Consultations {
+    fn take_entries(&self, change: &mut Change, message: &Message, position: u32, entries: Vec<Entry>) -> Result<bool> {
+        let (mut offers, mut lost) = (Vec::new(), Vec::new());
+        for (position, entry) in (position as usize..).zip(entries) {
+            let is_whole = entry.event != Event::Withheld;
+            change.record.pending.retain(|it| it.id != entry.id || !is_whole);
+            if let Some(known) = change.record.log.get_mut(position).filter(|known| known.id == entry.id) {
+                // A site that takes part again gets what was withheld.
+                if known.event == Event::Withheld {
+                    *known = entry;
+                }
+                continue;
+            }
+            // The owner was restored from a backup if it has another entry here. It then lacks this site's later steps.
+            lost.extend(change.record.log.drain(position..));
+            offers.extend(matches!(entry.event, Event::Assigned(_)).then_some(entry.id));
+            change.record.log.push(entry);
+        }
+        let Some(state) = change.state().filter(|it| *it.owner() == message.from) else { return Ok(false) };
+        for entry in lost.into_iter().filter(|it| it.by.as_ref().is_some_and(|by| self.config.is_own(&by.site))) {
+            self.writer.forward(change, entry)?;
+        }
+        let offered = state.assignments.iter().filter(|it| it.is_open() && offers.contains(&it.id));
+        for it in offered.filter(|it| self.config.is_own(&it.offer.expert.site)) {
+            if let obstacle @ Some(_) = self.local_obstacle(change.record.id, &state, &it.offer)? {
+                let declined = Event::Declined { assignment: it.id, obstacle, reason: String::new() };
+                self.writer.append(change, Some(it.offer.expert.clone()), declined)?;
+            }
+        }
+        self.want_attachments(change, &change.state().unwrap_or(state), &message.to).map(|()| true)
+    }
+
+    /// Why the expert's own site turns an offer down. Only it knows the expert's account and whole load.
+    fn local_obstacle(&self, case: ConsultationId, state: &CaseState, offer: &Offer) -> Result<Option<Obstacle>> {
+        let (site, user) = (&offer.expert.site, &offer.expert.user);
+        if !self.partners(site)?.contains(state.owner()) {
+            return Ok(Some(Obstacle::NoContract));
+        }
+        if let obstacle @ Some(_) = self.disqualification(state, offer)? {
+            return Ok(obstacle);
+        }
+        let capacity = self.standards.roster(site)?.value.expert(user).map_or(0, |it| it.capacity);
+        let load = self.book.loads(&case).remove(&expert_key(site, user)).unwrap_or_default();
+        Ok(load.obstacle(capacity, state.request.service, state.request.urgency))
+    }
+
+    /// Appends an expert's step, if it is that expert's to take.
+    fn take_step(&self, change: &mut Change, state: &CaseState, from: &SiteId, mut entry: Entry) -> Result<bool> {
+        if change.record.log.iter().any(|it| it.id == entry.id) {
+            return Ok(true);
+        }
+        let Some(by) = entry.by.as_ref().filter(|by| by.site == *from) else { return Ok(false) };
+        let own = match &entry.event {
+            Event::Accepted(assignment)
+            | Event::Declined { assignment, .. }
+            | Event::MaterialRequested { assignment, .. } => state.assignment(*assignment),
+            Event::Reported(report) => state.assignment(report.assignment),
+            Event::Reopened { .. } => state
+                .reports
+                .iter()
+                .rfind(|it| it.signer.as_ref().is_some_and(|it| it.is(from, &by.user)))
+                .and_then(|it| state.assignment(it.report.assignment)),
+            Event::Note { .. } | Event::Critical { .. } | Event::Phoned { .. } => state.assignment_of(from, &by.user),
+            _ => None,
+        };
+        let own = own.filter(|it| it.offer.expert.is(from, &by.user) && encode(&entry).len() <= ENTRY_BYTES_MAX);
+        let Some(own) = own else { return Ok(false) };
+        // The expert's clock must not postpone a deadline, nor date a step before the assignment.
+        let (now, settings) = (self.clock.now(), self.standards.consultation_settings()?);
+        (entry.by, entry.at, entry.logged) = (Some(own.offer.expert.clone()), entry.at.max(own.at).min(now), now);
+        match &mut entry.event {
+            Event::Critical { due, .. } => {
+                *due = entry.at.plus_ms(u64::from(settings.value.critical_minutes) * MINUTE_MS)
+            }
+            Event::Reopened { due, .. } => *due = now.plus_ms(self.time_allowed_ms(&state.request)?),
+            _ => {}
+        }
+        change.record.log.push(entry);
+        Ok(true)
+    }
+}

@@ -1,0 +1,199 @@
+//! The requester's list of cases, the expert's worklist, and their alerts.
+//!
+//! What is active is listed from memory. All cases are listed from an index with one numbered slot for each, so that a
+//! page costs the same however many there are.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use strum::{EnumString, IntoStaticStr};
+use tessera_consensus::wire::encode;
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::book::{ExpertKey, Record, expert_key};
+use super::party_view::PartyView;
+use super::wire::Person;
+use super::{Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations};
+use crate::features::audit::{Action, Concerning};
+use crate::features::messages::Queued;
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result, SiteConfig};
+
+const PAGE: usize = 50;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum List {
+    /// What the caller's site has requested.
+    Requested,
+    /// What was assigned to the caller.
+    Worklist,
+}
+
+/// The most pressing first. The order is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Alert {
+    CriticalEscalated,
+    Critical,
+    Corrected,
+    StudyChanged,
+    Overdue,
+    Unassigned,
+    Material,
+    Cancelled,
+    Report,
+}
+
+pub struct CasePage {
+    pub cases: Vec<Arc<Case>>,
+    pub next: Option<u64>,
+}
+
+/// The lists at this node that a case is in. A site's own has an empty user.
+pub(super) fn keys(config: &SiteConfig, case: &Case) -> BTreeSet<ExpertKey> {
+    let offered = case.state.assignments.iter().filter(|it| it.obstacle.is_none()).map(|it| &it.offer.expert);
+    let experts = offered.filter(|it| config.is_own(&it.site)).map(|it| expert_key(&it.site, &it.user));
+    experts.chain(case.is_own().then(|| expert_key(case.state.owner(), ""))).collect()
+}
+
+fn length(store: &Store, key: &ExpertKey) -> Result<u64> {
+    Ok(store.get(Prefix::ConsultationLists, &encode(&(key, None::<u64>)))?.unwrap_or(0))
+}
+
+pub(super) fn append(store: &Store, batch: &mut Batch, key: &ExpertKey, case: ConsultationId) -> Result<()> {
+    let slot = length(store, key)?;
+    store.put(batch, Prefix::ConsultationLists, &encode(&(key, Some(slot))), &case);
+    store.put(batch, Prefix::ConsultationLists, &encode(&(key, None::<u64>)), &(slot + 1));
+    Ok(())
+}
+
+impl Case {
+    /// Whether the caller acts for the requesting site.
+    pub fn is_requested_by(&self, caller: &Caller) -> bool {
+        self.is_own() && caller.may_see(self.state.owner().as_str())
+    }
+
+    /// The caller's newest assignment. Only somebody who has signed in is an expert.
+    pub fn assignment_to(&self, caller: &Caller) -> Option<&Assignment> {
+        let mut own = self.state.assignments.iter().filter(|it| it.offer.expert.is(&caller.site, &caller.user));
+        own.rfind(|it| caller.is_confined && it.obstacle.is_none())
+    }
+
+    /// The case without what came after the caller's part in it. The caller's colleagues may still be taking part.
+    pub(super) fn shown_to(self: Arc<Self>, caller: &Caller) -> Arc<Self> {
+        let view = PartyView::of(&self.state, |person: &Person| person.is(&caller.site, &caller.user));
+        if !caller.is_confined || self.is_requested_by(caller) || view.whole >= self.entries().count() {
+            return self.clone();
+        }
+        let log = Vec::from_iter(self.entries().enumerate().map(|(position, entry)| view.entry(position, entry)));
+        let state = CaseState::of(log.iter(), |_, _, _| {}).unwrap_or_else(|| self.state.clone());
+        Arc::new(Self { state, record: Record { log, pending: Vec::new(), ..self.record.clone() } })
+    }
+
+    pub(super) fn subject(&self) -> Concerning {
+        let (study, uid) = (self.state.study(), self.state.study().uid.to_string());
+        study
+            .copy()
+            .filter(|_| !self.is_own())
+            .map_or(Concerning::Study(uid.clone()), |copy| Concerning::Copy(copy, uid))
+    }
+}
+
+impl Consultations {
+    /// A case that the caller may see: its own site's, or one that was assigned to it.
+    pub fn find(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
+        let found = id.trim().parse().ok().map(|id| self.book.get(&id)).transpose()?.flatten();
+        let may_see =
+            |it: &Arc<Case>| !caller.is_confined || it.is_requested_by(caller) || it.assignment_to(caller).is_some();
+        Ok(found.filter(may_see).ok_or(ConsultationError::NotFound)?)
+    }
+
+    /// Like [`Self::find`], for showing the case to the caller.
+    pub async fn read(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
+        let case = self.find(caller, id)?;
+        let detail = format!("consultation {}", case.id());
+        self.audit
+            .record_access(caller, Action::ConsultationRead, case.subject(), detail)
+            .await
+            .map(|()| case.shown_to(caller))
+    }
+
+    /// Whether a message about the case waits for a site that cannot be reached.
+    pub fn is_undelivered(&self, case: &Case) -> Result<bool> {
+        let is_failing = |site| self.messages.failing_for_ms(site).is_some();
+        let mut sites = case.state.assignments.iter().map(|it| &it.offer.expert.site).chain([case.state.owner()]);
+        let is_stuck =
+            |it: &Queued| it.about == *case.id().as_bytes() && self.messages.failing_for_ms(it.recipient()).is_some();
+        Ok(sites.any(is_failing) && self.messages.queued()?.iter().any(is_stuck))
+    }
+
+    pub fn alerts(&self, caller: &Caller, case: &Case) -> BTreeSet<Alert> {
+        let (state, now, own) = (&case.state, self.clock.now(), case.assignment_to(caller));
+        let is_requester = case.is_requested_by(caller);
+        if !is_requester && own.is_none() {
+            return BTreeSet::new();
+        }
+        let untold = state
+            .critical
+            .iter()
+            .filter(|it| it.told.is_none() && (is_requester || it.by.is(&caller.site, &caller.user)));
+        let critical = untold.map(|it| if now >= it.due { Alert::CriticalEscalated } else { Alert::Critical });
+        let derived = [
+            (is_requester && state.is_open && now >= state.due, Alert::Overdue),
+            (own.is_some_and(|it| it.is_open() && now >= it.offer.due), Alert::Overdue),
+            (is_requester && !state.vacancies.is_empty(), Alert::Unassigned),
+            (
+                is_requester && state.assignments.iter().any(|it| it.state == AssignmentState::AwaitingMaterial),
+                Alert::Material,
+            ),
+        ];
+        let derived = derived.into_iter().filter_map(|(is_so, alert)| is_so.then_some(alert));
+        critical.chain(derived).chain(case.record.news.keys().copied()).collect()
+    }
+
+    /// The caller's active cases that have alerts, the most pressing first.
+    pub fn alerting(&self, caller: &Caller) -> Vec<Arc<Case>> {
+        let first = |case: Arc<Case>| Some((*self.alerts(caller, &case).first()?, case));
+        let mut cases = Vec::from_iter(self.book.active().into_iter().filter_map(first));
+        cases.sort_by_key(|(alert, _)| *alert);
+        cases.into_iter().map(|(_, case)| case).take(PAGE).collect()
+    }
+
+    /// The cases of a list that are open or need attention: critical findings, and then the earliest deadline first.
+    pub fn pressing(&self, caller: &Caller, list: List) -> Vec<Arc<Case>> {
+        let mut cases = self.book.active();
+        cases.retain(|it| match list {
+            List::Requested => it.is_requested_by(caller),
+            List::Worklist => it
+                .assignment_to(caller)
+                .is_some_and(|own| own.is_open() || (!it.is_own() && !self.alerts(caller, it).is_empty())),
+        });
+        cases.sort_by_cached_key(|it| {
+            let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
+            (!is_critical, !it.state.is_open, it.state.request.urgency, it.state.request.service, it.state.due)
+        });
+        cases
+    }
+
+    /// One page of a list: of what is pressing, or of everything with the newest first. It may block.
+    pub fn page(&self, caller: &Caller, list: List, is_all: bool, cursor: Option<u64>) -> Result<CasePage> {
+        if !is_all {
+            let (cases, from) = (self.pressing(caller, list), cursor.unwrap_or(0) as usize);
+            let next = (cases.len().saturating_sub(from) > PAGE).then(|| (from + PAGE) as u64);
+            return Ok(CasePage { cases: cases.into_iter().skip(from).take(PAGE).collect(), next });
+        }
+        let key = expert_key(&caller.site, if list == List::Requested { "" } else { &caller.user });
+        let until = length(&self.store, &key)?.min(cursor.unwrap_or(u64::MAX));
+        let (from, mut cases) = (until.saturating_sub(PAGE as u64), Vec::<Arc<Case>>::new());
+        for slot in (from..until).rev() {
+            let id = self.store.get(Prefix::ConsultationLists, &encode(&(&key, Some(slot))))?;
+            let case = id.map(|id| self.book.get(&id)).transpose()?.flatten();
+            let is_callers = |it: &Arc<Case>| list == List::Requested || it.assignment_to(caller).is_some();
+            cases.extend(case.filter(|it| is_callers(it) && cases.iter().all(|other| other.id() != it.id())));
+        }
+        Ok(CasePage { cases, next: (from > 0).then_some(from) })
+    }
+}

@@ -1,0 +1,133 @@
+//! Consultations: an expert at another site reads a study, and a signed report comes back.
+//!
+//! A case is a log of entries with one writer, the requesting site, and its state is a fold over that log. The owner
+//! routes, keeps the deadlines, and sends the log to the sites that take part. An expert's step travels to the owner,
+//! which appends it; until then it counts at the expert's site as pending. Nothing waits for the ledger, which only
+//! records the steps afterwards.
+//!
+//! Invariants:
+//! 1. A seat of a case has at most one open assignment.
+//! 2. A change of a case, its messages, its ledger commands and its figures are one write.
+//! 3. The owner's access rules allow a site before anything of the case is sent there.
+
+mod actions;
+mod attachments;
+mod backlog;
+mod book;
+mod candidates;
+mod dispatch;
+mod exchange;
+mod figures;
+mod lists;
+mod party_view;
+mod prefetch;
+mod reports;
+mod request;
+mod state;
+mod studies;
+pub mod wire;
+mod writer;
+
+use std::sync::Arc;
+
+use strum::{IntoStaticStr, VariantNames};
+use tessera_clinical::consultation::routing::Obstacle;
+use tessera_consensus::SiteId;
+use tessera_federation::ConsultationId;
+
+pub use actions::Step;
+pub use attachments::{ATTACHMENT_BYTES_MAX, File};
+pub use backlog::{Backlog, Filing, Notice, NoticeKind};
+pub use book::{Case, CaseBook};
+pub(crate) use figures::count_step;
+pub use figures::{Counts, Figures, Group};
+pub use lists::{Alert, CasePage, List};
+pub use reports::{Draft, Submission, Warning};
+pub use request::{NewCase, NewMaterial};
+pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
+pub use writer::CaseWriter;
+
+use crate::catalogue::Catalogue;
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::assessment::Standards;
+use crate::features::audit::Audit;
+use crate::features::disclosure::{Holder, Retrieval};
+use crate::features::messages::Messages;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::{SiteConfig, SiteError};
+
+const MINUTE_MS: u64 = 60_000;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "consultation.", serialize_all = "snake_case")]
+pub enum ConsultationError {
+    #[error("the federation has not activated protocol 2, which consultations need")]
+    NotActive,
+    #[error("required fields are missing: {}", .0.join(", "))]
+    Incomplete(Vec<&'static str>),
+    #[error("{field}: {why}")]
+    Invalid { field: &'static str, why: String },
+    #[error("no such consultation, or no such part of it")]
+    NotFound,
+    #[error("you cannot {0} in this consultation now; it may have been closed or reassigned")]
+    NotAllowed(&'static str),
+    #[error("consultation {0} is already open for this study and service")]
+    AlreadyOpen(ConsultationId),
+    #[error("{expert} is not eligible: {}", .obstacle.explanation())]
+    NotEligible { expert: String, obstacle: Obstacle },
+    #[error("a study of this case is sensitive, so the patient must agree on a signed form")]
+    NeedsSignedForm,
+    #[error("a case takes at most 10 attachments of up to 5 MiB each, and 16 MiB together")]
+    AttachmentTooLarge,
+    #[error("the attachment has not arrived from the requesting site yet; try again later")]
+    AttachmentPending,
+    #[error("the present version of the study is not open here; open the images before you submit the report")]
+    NotViewed,
+    #[error("the draft was changed in another window; reload it before you save")]
+    DraftChanged,
+    #[error("the case has reached its limit of entries; request a new consultation")]
+    CaseFull,
+    #[error("no contract for consultation with {0} is in force")]
+    NoContract(SiteId),
+}
+
+fn invalid(field: &'static str, why: impl Into<String>) -> SiteError {
+    ConsultationError::Invalid { field, why: why.into() }.into()
+}
+
+/// The text with `\n` as its line break, and without surrounding blanks or other control characters.
+fn checked(field: &'static str, text: &str, chars_max: usize) -> crate::Result<String> {
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let text = text.replace(|c: char| c.is_control() && !matches!(c, '\n' | '\t'), " ");
+    match text.trim() {
+        text if text.chars().count() > chars_max => {
+            Err(invalid(field, format!("write at most {chars_max} characters")))
+        }
+        text => Ok(text.to_owned()),
+    }
+}
+
+fn required(field: &'static str, text: &str, chars_max: usize) -> crate::Result<String> {
+    let text = checked(field, text, chars_max)?;
+    if text.is_empty() { Err(ConsultationError::Incomplete(vec![field]).into()) } else { Ok(text) }
+}
+
+pub struct Consultations {
+    pub book: Arc<CaseBook>,
+    pub writer: CaseWriter,
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) standards: Arc<Standards>,
+    pub(crate) messages: Arc<Messages>,
+    pub(crate) holder: Arc<Holder>,
+    pub(crate) retrieval: Arc<Retrieval>,
+    pub(crate) accounts: Arc<Accounts>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}

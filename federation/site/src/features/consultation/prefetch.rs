@@ -1,0 +1,144 @@
+//! Fetches a case's studies in the assignee's name: by itself when the offer arrives, and on request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::future::{self, Either};
+use futures::stream::FuturesUnordered;
+use tessera_clinical::consultation::Urgency;
+use tessera_federation::ConsultationId;
+use tessera_policy::Purpose;
+
+use super::wire::{EntryId, Source, Study};
+use super::{Case, ConsultationError, Consultations};
+use crate::catalogue::copies::{self, CopyId, CopyRecord};
+use crate::features::audit::{Action, Concerning};
+use crate::features::disclosure::FetchStudy;
+use crate::ports::OnProgress;
+use crate::retry::ROUND_PAUSE;
+use crate::{Caller, Result};
+
+/// Transfers at a time. An emergency's study does not wait for a place.
+const RUNNING_MAX: usize = 2;
+const RETRY_MS_MIN: u64 = 1_000;
+const RETRY_MS_MAX: u64 = 120_000;
+
+/// One version of one study, for one assignment.
+type Job = (ConsultationId, EntryId, String, Option<CopyId>);
+
+impl Consultations {
+    /// The working copy of a case's study that the caller may see.
+    pub(super) fn open_copy(&self, caller: &Caller, study: &Study) -> Result<Option<CopyRecord>> {
+        let is_version = |it: &CopyRecord| match &study.source {
+            Source::Owner { .. } => study.copy().as_ref() == Some(&it.id),
+            Source::Elsewhere { .. } => it.id.holder == study.holder,
+            Source::Withdrawn => false,
+        };
+        let is_open = |it: &CopyRecord| matches!(self.retrieval.copies.why_closed_to(caller, it, None), Ok(None));
+        Ok(copies::of_study(self.catalogue.view(), study.uid.as_str())?
+            .into_iter()
+            .find(|it| is_version(it) && is_open(it)))
+    }
+
+    /// Whether the caller can view a case's study without a fetch.
+    pub fn is_here(&self, caller: &Caller, study: &Study) -> Result<bool> {
+        let is_own = self.config.is_own(&study.holder) && caller.may_see(study.holder.as_str());
+        Ok(study.source != Source::Withdrawn && (is_own || self.open_copy(caller, study)?.is_some()))
+    }
+
+    /// Makes one of a case's studies viewable to its assignee.
+    pub async fn fetch(&self, caller: &Caller, id: &str, uid: &str, progress: OnProgress) -> Result<()> {
+        let listed = |case: &Case| case.state.studies.iter().find(|it| it.uid.as_str() == uid.trim()).cloned();
+        let study = listed(&*self.find(caller, id)?).ok_or(ConsultationError::NotFound)?;
+        let lock = self.catalogue.lock_study(study.uid.as_str()).await;
+        // The case may have changed while another fetch held the lock.
+        let case = self.find(caller, id)?;
+        let study = listed(&case).ok_or(ConsultationError::NotFound)?;
+        if self.is_here(caller, &study)? {
+            return Ok(());
+        }
+        let has_access = case.assignment_to(caller).is_some_and(|it| it.has_access);
+        let fetched = match &study.source {
+            Source::Owner { reference, .. } if has_access => {
+                self.retrieval.fetch_for_case(caller, case.id(), reference, progress, &lock).await
+            }
+            Source::Elsewhere { patient } if has_access || case.is_requested_by(caller) => {
+                let (patient, holder) = (patient.clone(), Some(study.holder.to_string()));
+                let request =
+                    FetchStudy { patient, study: study.uid.to_string(), purpose: Purpose::Consultation, holder };
+                self.retrieval.fetch(caller, &request, progress, &lock).await
+            }
+            _ => Err(ConsultationError::NotAllowed("fetch this study").into()),
+        }?;
+        let detail = format!("from {} for consultation {}", study.holder, case.id());
+        self.audit.record_change(caller, Action::Fetch, Concerning::Copy(fetched.copy, study.uid.into()), detail).await;
+        Ok(())
+    }
+
+    /// What this node's experts will want, the most pressing first; with whether it is an emergency's main study.
+    fn jobs(&self) -> Vec<(Job, bool)> {
+        let mut jobs = Vec::new();
+        for case in self.book.active() {
+            let open =
+                case.state.assignments.iter().filter(|it| it.is_open() && self.config.is_own(&it.offer.expert.site));
+            for assignment in open {
+                let wanted = case.state.studies.iter().enumerate();
+                for (at, it) in
+                    wanted.filter(|(_, it)| it.source != Source::Withdrawn && !self.config.is_own(&it.holder))
+                {
+                    let job = (case.id(), assignment.id, it.uid.to_string(), it.copy());
+                    jobs.push((at > 0, job, at == 0 && case.state.request.urgency == Urgency::Emergency));
+                }
+            }
+        }
+        jobs.sort_by_key(|(is_prior, ..)| *is_prior);
+        jobs.into_iter().map(|(_, job, is_urgent)| (job, is_urgent)).collect()
+    }
+
+    async fn prefetch(&self, (id, assignment, uid, _): &Job) -> Result<()> {
+        let case = self.book.get(id)?.ok_or(ConsultationError::NotFound)?;
+        let expert = &case.state.assignment(*assignment).ok_or(ConsultationError::NotFound)?.offer.expert;
+        let (account, role) = (self.accounts.enabled(&expert.user)?, self.reading_role(&expert.site, &expert.user)?);
+        let (account, role) = account.zip(role).ok_or(ConsultationError::NotAllowed("fetch this study"))?;
+        self.fetch(&account.acting_as(role), &id.to_string(), uid, Arc::new(drop)).await
+    }
+
+    pub(crate) async fn run_prefetch(self: Arc<Self>) -> Result<()> {
+        // For each job that has run: its failures, and when it runs again.
+        let (mut tried, mut busy) = (BTreeMap::<Job, (u32, Option<u64>)>::new(), BTreeSet::new());
+        let (mut running, this) = (FuturesUnordered::new(), &*self);
+        loop {
+            let (changed, jobs, now) = (self.book.on_change(), self.jobs(), self.runtime.monotonic().0);
+            let wanted = BTreeSet::from_iter(jobs.iter().map(|(job, _)| job));
+            tried.retain(|job, _| wanted.contains(job));
+            for (job, is_urgent) in jobs.iter().cloned() {
+                let is_due = tried.get(&job).is_none_or(|(_, again)| again.is_some_and(|at| at <= now));
+                if is_due && (is_urgent || busy.len() < RUNNING_MAX) && busy.insert(job.clone()) {
+                    running.push(async move { (this.prefetch(&job).await, job) });
+                }
+            }
+            let retry = tried.values().filter_map(|(_, again)| again.filter(|at| *at > now)).min();
+            let woken = pin!(async {
+                match retry {
+                    Some(at) => drop(self.runtime.timeout(Duration::from_millis(at - now), changed).await),
+                    None => changed.await,
+                }
+                self.runtime.sleep(ROUND_PAUSE).await;
+            });
+            if running.is_empty() {
+                woken.await;
+            } else if let Either::Left((Some((result, job)), _)) = future::select(running.next(), woken).await {
+                busy.remove(&job);
+                let failures = tried.get(&job).map_or(0, |(failures, _)| *failures) + u32::from(result.is_err());
+                // A third site is asked again only when the expert opens the study.
+                let retries = result.is_err() && job.3.is_some();
+                let again = self.runtime.monotonic().0 + (RETRY_MS_MIN << failures.min(10)).min(RETRY_MS_MAX);
+                tried.insert(job, (failures, retries.then_some(again)));
+                crate::retry::retry_on_error(result, "a prefetch")?;
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Drafts, and the submission of reports and opinions. Every submitted text stays in the case's log.
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::consultation::Duty;
+use tessera_clinical::consultation::report::{self, Subject};
+use tessera_consensus::wire::encode;
+
+use super::book::expert_key;
+use super::wire::{Entry, Event, Report, StudyChange, Text};
+use super::{Case, ConsultationError, Consultations, checked, required};
+use crate::catalogue::{ObjectRecord, copies, evidence};
+use crate::features::audit::Action;
+use crate::store::Prefix;
+use crate::{Caller, Result};
+
+const FINDINGS_CHARS_MAX: usize = 6_000;
+const SECTION_CHARS_MAX: usize = 2_000;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Draft {
+    pub text: Text,
+    pub revision: u32,
+}
+
+#[derive(Clone, Default)]
+pub struct Submission {
+    pub text: Text,
+    /// Of a correction.
+    pub reason: String,
+    /// The author has seen the warnings.
+    pub is_confirmed: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Warning {
+    pub kind: &'static str,
+    pub message: String,
+    pub message_zh: String,
+}
+
+fn draft_name(caller: &Caller, case: &Case) -> Vec<u8> {
+    encode(&(case.id(), expert_key(&caller.site, &caller.user)))
+}
+
+fn checked_text(text: &Text) -> Result<Text> {
+    Ok(Text {
+        findings: checked("findings", &text.findings, FINDINGS_CHARS_MAX)?,
+        impression: checked("impression", &text.impression, SECTION_CHARS_MAX)?,
+        advice: checked("advice", &text.advice, SECTION_CHARS_MAX)?,
+    })
+}
+
+impl Consultations {
+    /// A draft never leaves its author's node, and only the author sees it.
+    pub fn draft(&self, caller: &Caller, case: &Case) -> Result<Option<Draft>> {
+        case.assignment_to(caller).map_or(Ok(None), |_| self.store.get(Prefix::ReportDrafts, &draft_name(caller, case)))
+    }
+
+    /// `report` or `correct`.
+    fn writing_step(&self, caller: &Caller, case: &Case) -> &'static str {
+        if self.steps_open_to(caller, case).contains(&"correct") { "correct" } else { "report" }
+    }
+
+    /// Replaces the draft whose revision is given.
+    pub async fn save_draft(&self, caller: &Caller, id: &str, edited: Draft) -> Result<Draft> {
+        // The text is stored as it was typed, so that saving does not move the cursor.
+        let parts = [
+            ("findings", &edited.text.findings),
+            ("impression", &edited.text.impression),
+            ("advice", &edited.text.advice),
+        ];
+        if let Some((field, _)) = parts.iter().find(|(_, text)| text.chars().count() > 2 * FINDINGS_CHARS_MAX) {
+            return Err(super::invalid(field, "a draft's section has at most 12000 characters"));
+        }
+        let draft = Draft { revision: edited.revision.wrapping_add(1), ..edited };
+        let ticket = {
+            let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
+            self.require(caller, &case, self.writing_step(caller, &case))?;
+            // The same text again is a retry whose first answer was lost.
+            if self.draft(caller, &case)?.is_some_and(|it| it.revision != edited.revision && it.text != draft.text) {
+                return Err(ConsultationError::DraftChanged.into());
+            }
+            self.store.write(Prefix::ReportDrafts, &draft_name(caller, &case), &draft)?
+        };
+        self.store.durable(ticket).await.map(|()| draft)
+    }
+
+    fn warnings(&self, caller: &Caller, case: &Case, text: &Text) -> Result<Vec<Warning>> {
+        let (state, settings) = (&case.state, self.standards.consultation_settings()?);
+        let written = report::Text { findings: &text.findings, impression: &text.impression, advice: &text.advice };
+        let subject = Subject { sex: &state.patient.sex, description: &state.study().description };
+        let mut unraised = settings.value.critical.clone();
+        unraised.retain(|listed| state.critical.iter().all(|raised| raised.code != listed.code));
+        let found = report::check(&written, &subject, &unraised).into_iter();
+        let found = found.map(|it| Warning { kind: it.kind.into(), message: it.message, message_zh: it.message_zh });
+        let awaited = state.seats().iter().filter(|(_, duty)| *duty == Duty::Advise).count();
+        let panel =
+            (awaited > 0 && case.assignment_to(caller).is_some_and(|it| it.offer.signs && it.is_open())).then(|| {
+                Warning {
+                    kind: "panel",
+                    message: format!(
+                        "{awaited} of the panel's opinions have not arrived; signing closes the case without them"
+                    ),
+                    message_zh: format!("还有 {awaited} 位专家的意见未到，签发后会诊即结束"),
+                }
+            });
+        let own = case.assignment_to(caller).filter(|it| it.is_open()).map(|it| it.id);
+        let is_change = |it: &Entry| matches!(&it.event, Event::StudyChanged { change, study, .. } if *change != StudyChange::Renamed && study.uid == state.study().uid);
+        let changed = case.entries().skip_while(|it| Some(it.id) != own).any(is_change).then(|| Warning {
+            kind: "study",
+            message: format!(
+                "the study has changed since it was assigned, and now has {} images; open it again",
+                state.study().objects
+            ),
+            message_zh: format!("分派后检查有变动，现有 {} 幅图像，请重新打开核对", state.study().objects),
+        });
+        Ok(changed.into_iter().chain(found).chain(panel).collect())
+    }
+
+    /// Submits the caller's report, opinion or correction, unless it has warnings that are not confirmed. Returns whether
+    /// it was submitted, and the warnings.
+    pub async fn submit(&self, caller: &Caller, id: &str, submission: Submission) -> Result<(bool, Vec<Warning>)> {
+        let (seen, text) = (self.find(caller, id)?, checked_text(&submission.text)?);
+        let step = self.writing_step(caller, &seen);
+        self.require(caller, &seen, step)?;
+        let is_opinion = seen.assignment_to(caller).is_some_and(|it| it.offer.duty == Duty::Advise);
+        let missing =
+            [("findings", text.findings.is_empty() && !is_opinion), ("impression", text.impression.is_empty())];
+        if let missing @ [_, ..] = &Vec::from_iter(missing.into_iter().filter(|it| it.1).map(|it| it.0))[..] {
+            return Err(ConsultationError::Incomplete(missing.to_vec()).into());
+        }
+        let check = if step == "correct" { required } else { checked };
+        let (reason, warnings) =
+            (check("reason", &submission.reason, SECTION_CHARS_MAX)?, self.warnings(caller, &seen, &text)?);
+        if !warnings.is_empty() && !submission.is_confirmed {
+            return Ok((false, warnings));
+        }
+        // An eviction must not delete the objects that become evidence. A prior that is still arriving was not read.
+        let mut locks = vec![self.catalogue.lock_study(seen.state.study().uid.as_str()).await];
+        locks.extend(seen.state.studies[1..].iter().filter_map(|it| self.catalogue.try_lock_study(it.uid.as_str())));
+        let make = |case: &Case, change: &mut super::writer::Change| {
+            let corrected = case.state.signed().filter(|_| step == "correct");
+            let own = corrected.map_or(case.assignment_to(caller), |it| case.state.assignment(it.report.assignment));
+            let own = own.ok_or(ConsultationError::NotAllowed(step))?;
+            if let Some(obstacle) = self.disqualification(&case.state, &own.offer)? {
+                return Err(ConsultationError::NotEligible { expert: own.offer.expert.name.clone(), obstacle }.into());
+            }
+            if own.is_open() && !self.is_here(caller, case.state.study())? {
+                return Err(ConsultationError::NotViewed.into());
+            }
+            for study in case.state.studies.iter().filter(|it| locks.iter().any(|lock| lock.uid() == it.uid.as_str())) {
+                let copy = match study.copy().filter(|_| !own.has_access) {
+                    Some(id) => {
+                        copies::copy(self.catalogue.view(), &id)?.filter(|it| it.state == copies::CopyState::Complete)
+                    }
+                    None => self.open_copy(caller, study)?,
+                };
+                if let Some(copy) =
+                    copy.filter(|it| change.record.evidence.insert((study.uid.to_string(), it.id.clone())))
+                {
+                    evidence::keep(self.catalogue.view(), &copy, &mut change.batch)?;
+                }
+            }
+            // A correction without a new reading rests on the same images as the report.
+            let read = corrected.map_or_else(|| case.state.study().content(), |it| it.report.read);
+            self.store.delete(&mut change.batch, Prefix::ReportDrafts, &draft_name(caller, case));
+            Ok(Some(Event::Reported(Box::new(Report { assignment: own.id, text, reason, read }))))
+        };
+        self.change(caller, id, step, make).await.map(|_| (true, warnings))
+    }
+
+    /// The objects that this site's reports on a case rested on, for each version of a study that was read.
+    pub async fn evidence_copies(&self, caller: &Caller, id: &str) -> Result<Vec<Vec<ObjectRecord>>> {
+        let case = self.find(caller, id)?;
+        let detail = format!("evidence copies of consultation {}", case.id());
+        self.audit.record_access(caller, Action::Export, case.subject(), detail).await?;
+        case.record
+            .evidence
+            .iter()
+            .map(|(uid, copy)| Ok(evidence::objects(self.catalogue.view(), uid, copy)?))
+            .collect()
+    }
+}

@@ -1,0 +1,283 @@
+//! Opens a case, and adds material to it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tessera_clinical::consultation::hosting::Mode;
+use tessera_clinical::consultation::{Duty, Service, Urgency, specialty};
+use tessera_consensus::SiteId;
+use tessera_federation::ConsultationId;
+use tessera_policy::{Uid, VisibilityClass};
+use tessera_storage::engine::Ticket;
+
+use super::candidates::Seat;
+use super::studies::patient_of;
+use super::wire::{Agreement, Event, Material, Person, Request, Source, Study};
+use super::writer::Change;
+use super::{Case, CaseState, ConsultationError, Consultations, File, attachments, checked, invalid};
+use crate::catalogue::{self, StudyRecord};
+use crate::features::audit::Action;
+use crate::features::history::Occasion;
+use crate::retry::retry_on_error;
+use crate::{Caller, InputError, Result, SiteError};
+
+const QUESTION_CHARS_MAX: usize = 2_000;
+const HISTORY_CHARS_MAX: usize = 4_000;
+const LABEL_CHARS_MAX: usize = 64;
+const PRIORS_MAX: usize = 15;
+const PANEL_MAX: usize = 5;
+
+#[derive(Clone, Default)]
+pub struct NewMaterial {
+    /// In a request, the history.
+    pub text: String,
+    /// Study Instance UIDs.
+    pub priors: Vec<String>,
+    pub files: Vec<File>,
+}
+
+#[derive(Clone, Default)]
+pub struct NewCase {
+    pub study: String,
+    pub service: Option<Service>,
+    pub urgency: Option<Urgency>,
+    pub specialty: String,
+    pub question: String,
+    pub material: NewMaterial,
+    pub agreement: Option<Agreement>,
+    pub department: String,
+    /// The requesting physician's name, if it is not the caller's.
+    pub physician: String,
+    pub phone: String,
+    pub named: Vec<(SiteId, String)>,
+    pub panel: u8,
+    pub accepts_associate: bool,
+}
+
+impl NewCase {
+    fn missing(&self) -> Vec<&'static str> {
+        let fields = [
+            ("study", self.study.trim().is_empty()),
+            ("service", self.service.is_none()),
+            ("question", self.question.trim().is_empty()),
+            ("history", self.material.text.trim().is_empty()),
+            ("agreement", self.agreement.is_none_or(|it| it == Agreement::Notice)),
+        ];
+        fields.into_iter().filter_map(|(field, is_missing)| is_missing.then_some(field)).collect()
+    }
+
+    fn seats(&self) -> Result<u8> {
+        let distinct = BTreeSet::from_iter(self.named.iter().map(|(site, user)| (site, user.to_lowercase())));
+        match self.named.len().max(self.panel.into()) {
+            _ if distinct.len() < self.named.len() => Err(invalid("experts", "an expert is named twice")),
+            seats if seats > PANEL_MAX => Err(invalid("panel", "a panel has at most 5 experts")),
+            seats => Ok(seats.max(1) as u8),
+        }
+    }
+}
+
+impl Consultations {
+    /// The caller as a case's log names them.
+    pub(super) fn person(&self, caller: &Caller, site: &SiteId) -> Result<Person> {
+        let user = caller.assertion()?.user().to_string();
+        let name = self.accounts.display_name(&user)?.filter(|it| !it.is_empty()).unwrap_or_else(|| user.clone());
+        Ok(Person { site: site.clone(), user, name, title: caller.title.and_then(|it| it.to_string().parse().ok()) })
+    }
+
+    fn own_study(&self, caller: &Caller, uid: &str) -> Result<Option<StudyRecord>> {
+        let study = catalogue::study(self.catalogue.view(), uid.trim())?;
+        Ok(study.filter(|it| it.fetched_from.is_none() && caller.may_see(&it.site)))
+    }
+
+    /// Opens a case and routes it. If nobody is eligible, the case says why, and waits.
+    pub async fn request(&self, caller: &Caller, new: NewCase) -> Result<Arc<Case>> {
+        if let missing @ [_, ..] = &new.missing()[..] {
+            return Err(ConsultationError::Incomplete(missing.to_vec()).into());
+        }
+        let study = self.own_study(caller, &new.study)?;
+        let study = study.ok_or_else(|| invalid("study", "this hospital has no study with this UID"))?;
+        let mut request = self.request_for(&study, self.person(caller, &study.site.parse()?)?, &new)?;
+        request.material = self.material(caller, &study, (&request, None), &new.material).await?;
+        self.check_sensitivity(&study, request.agreement)?;
+        let (case, ticket) = self.open(request, &new.material.files)?;
+        self.audit
+            .record_change(caller, Action::Consultation, case.subject(), format!("requested {}", case.id()))
+            .await;
+        retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
+        self.store.durable(ticket).await?;
+        Ok(self.book.get(&case.id())?.unwrap_or(case))
+    }
+
+    /// A request without material.
+    pub(super) fn request_for(&self, study: &StudyRecord, requester: Person, new: &NewCase) -> Result<Request> {
+        if !self.ledger.has_protocol_2()? {
+            return Err(ConsultationError::NotActive.into());
+        }
+        let (service, described) = (new.service.unwrap_or(Service::Hosted), self.describe(study)?);
+        let urgency =
+            if service == Service::Emergency { Urgency::Emergency } else { new.urgency.unwrap_or(Urgency::Routine) };
+        if (service, urgency) == (Service::Special, Urgency::Emergency) {
+            return Err(invalid("urgency", "a special request waits for spare capacity; use the emergency service"));
+        }
+        if described.source == Source::Withdrawn || described.objects == 0 {
+            return Err(invalid("study", "the study is withdrawn, or has no images"));
+        }
+        let texts = Vec::from_iter(study.body_parts.iter().chain([&described.description]).map(String::as_str));
+        let specialty = match new.specialty.trim() {
+            "" => specialty::infer(&described.modalities, &texts).unwrap_or_default().to_owned(),
+            text => specialty::canonical(text).ok_or_else(|| invalid("specialty", "write at most 32 characters"))?,
+        };
+        if specialty.is_empty() && matches!(service, Service::Difficult | Service::Special) && new.named.is_empty() {
+            return Err(ConsultationError::Incomplete(vec!["specialty"]).into());
+        }
+        let name = Some(checked("physician", &new.physician, LABEL_CHARS_MAX)?).filter(|it| !it.is_empty());
+        let mut request = Request {
+            salt: self.runtime.random(),
+            requester: Person { name: name.unwrap_or(requester.name), ..requester },
+            month: self.standards.today()?.month(),
+            service,
+            urgency,
+            specialty,
+            patient: patient_of(study),
+            study: described,
+            question: checked("question", &new.question, QUESTION_CHARS_MAX)?,
+            material: Material::default(),
+            agreement: new.agreement.unwrap_or(Agreement::Notice),
+            department: checked("department", &new.department, LABEL_CHARS_MAX)?,
+            phone: checked("phone", &new.phone, LABEL_CHARS_MAX)?,
+            named: new.named.clone(),
+            panel: new.seats()?,
+            accepts_associate: new.accepts_associate,
+            hosting: None::<(SiteId, Mode)>,
+            due: self.clock.now(),
+        };
+        request.due = request.due.plus_ms(self.time_allowed_ms(&request)?);
+        Ok(request)
+    }
+
+    pub(super) fn open(&self, request: Request, files: &[File]) -> Result<(Arc<Case>, Ticket)> {
+        let (_updating, id) = (self.book.lock(), ConsultationId::from_bytes(self.runtime.random()));
+        let is_same =
+            |it: &CaseState| it.is_open && it.study().uid == request.study.uid && it.request.service == request.service;
+        if let Some(open) = self.cases_of(request.study.uid.as_str())?.iter().find(|it| is_same(&it.state)) {
+            return Err(ConsultationError::AlreadyOpen(open.id()).into());
+        }
+        let (mut change, by) = (Change::new(id, true), Some(request.requester.clone()));
+        self.writer.append(&mut change, by, Event::Requested(Box::new(request)))?;
+        let state = change.state().ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
+        for (number, (site, user)) in (0..).zip(&state.request.named) {
+            self.ledger.require_site(site)?;
+            let duty = if number == 0 { Duty::Write } else { Duty::Advise };
+            let seat = Seat { case: id, state: &state, number, duty, refused: &BTreeSet::new() };
+            let obstacle = self.obstacle_of_named(&seat, (site, user))?;
+            if let Some(obstacle) =
+                obstacle.filter(|it| !it.is_temporary() || state.request.urgency == Urgency::Emergency)
+            {
+                return Err(ConsultationError::NotEligible { expert: format!("{user}@{site}"), obstacle }.into());
+            }
+        }
+        self.watch(&mut change, &state.studies)?;
+        self.put_files(&mut change, files);
+        self.writer.commit(change)
+    }
+
+    fn check_sensitivity(&self, study: &StudyRecord, agreement: Agreement) -> Result<()> {
+        let class = self.holder.authoriser.classifier.classify(study)?.class;
+        let is_sensitive = !class.marks.is_empty() || class.visibility == VisibilityClass::Hidden;
+        if is_sensitive && agreement != Agreement::SignedForm {
+            Err(ConsultationError::NeedsSignedForm.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks new material for a request, or for a case that has the state `known`.
+    async fn material(
+        &self,
+        caller: &Caller,
+        study: &StudyRecord,
+        (request, known): (&Request, Option<&CaseState>),
+        new: &NewMaterial,
+    ) -> Result<Material> {
+        let text = checked(if known.is_some() { "text" } else { "history" }, &new.text, HISTORY_CHARS_MAX)?;
+        let attachments = attachments::describe(known.map_or(&[], |it| &it.attachments), &new.files)?;
+        let had = known.map_or(std::slice::from_ref(&request.study), |it| &it.studies);
+        let mut wanted = BTreeSet::from_iter(new.priors.iter().map(|uid| uid.trim()).filter(|uid| !uid.is_empty()));
+        wanted.retain(|uid| had.iter().all(|it| it.uid.as_str() != *uid));
+        if had.len() + wanted.len() > 1 + PRIORS_MAX {
+            return Err(invalid("priors", "a case has at most 15 priors"));
+        }
+        let (identities, mut priors) = (&self.holder.authoriser.identities, Vec::new());
+        let patient = identities.resolve(study)?;
+        let identifiers = Vec::from_iter(patient.linked.iter().chain([&patient.local]).cloned());
+        for uid in wanted {
+            let uid = Uid::parse(uid).map_err(|error| invalid("priors", error.to_string()))?;
+            let prior = match self.own_study(caller, uid.as_str())?.filter(|it| it.site == study.site) {
+                Some(own) if own.patient == study.patient || identities.belongs_to(&own, &identifiers) => {
+                    self.check_sensitivity(&own, request.agreement)?;
+                    Some(self.describe(&own)?).filter(|it| it.source != Source::Withdrawn)
+                }
+                _ => self.outside_prior(caller, &identifiers[0], &uid).await?,
+            };
+            priors.push(prior.ok_or_else(|| invalid("priors", format!("{uid} is not a study of this patient")))?);
+        }
+        Ok(Material { text, priors, attachments })
+    }
+
+    async fn outside_prior(
+        &self,
+        caller: &Caller,
+        patient: &tessera_policy::Identifier,
+        uid: &Uid,
+    ) -> Result<Option<Study>> {
+        let person = self.retrieval.persons.look_up(caller, patient, Occasion::History).await?;
+        let elsewhere = person.found.current().into_iter().filter(|it| !self.config.is_own(&it.details.site));
+        let mut shown = elsewhere.filter_map(|it| Some((&it.details.site, it.details.shown.as_ref()?)));
+        Ok(shown.find(|(_, it)| it.study_uid == *uid).map(|(holder, it)| Study {
+            uid: uid.clone(),
+            holder: holder.clone(),
+            date: it.study_date.as_ref().map(|date| date.to_string().replace('-', "")).unwrap_or_default(),
+            description: String::new(),
+            accession: String::new(),
+            modalities: it.modalities.iter().map(ToString::to_string).collect(),
+            objects: it.objects,
+            source: Source::Elsewhere { patient: patient.reveal_command_form() },
+        }))
+    }
+
+    /// Adds to an open case of the caller's site. The readings that waited for material go on.
+    pub async fn supplement(&self, caller: &Caller, id: &str, new: NewMaterial) -> Result<Arc<Case>> {
+        let seen = self.find(caller, id)?;
+        self.require(caller, &seen, "supplement")?;
+        let study = self
+            .own_study(caller, seen.state.study().uid.as_str())?
+            .ok_or(InputError::ForeignCaller(caller.site.clone()))?;
+        let material = self.material(caller, &study, (&seen.state.request, Some(&seen.state)), &new).await?;
+        if material == Material::default() {
+            return Err(invalid("text", "add a text, or a prior or attachment that the case does not have"));
+        }
+        // A prior must not reach experts that the rules would not show it to.
+        let own = Vec::from_iter(material.priors.iter().filter(|it| it.reference().is_some()).map(|it| it.uid.clone()));
+        let evidence = self.holder.authoriser.case_evidence(&own, seen.claim(), true).await?;
+        for it in
+            seen.state.assignments.iter().filter(|it| it.has_access && it.offer.expert.site != *seen.state.owner())
+        {
+            let user = super::dispatch::assertion(&it.offer.expert, tessera_policy::Role::Radiologist)?;
+            if let Some(refusal) = self.holder.authoriser.case_refusal(&evidence, &user)? {
+                return Err(invalid("priors", refusal.text));
+            }
+        }
+        self.change(caller, id, "supplement", |case, change| {
+            if (case.state.studies.len(), &case.state.attachments)
+                != (seen.state.studies.len(), &seen.state.attachments)
+            {
+                return Err(ConsultationError::NotAllowed("supplement").into());
+            }
+            self.watch(change, &material.priors)?;
+            self.put_files(change, &new.files);
+            let due = self.clock.now().plus_ms(self.time_allowed_ms(&case.state.request)? / 2);
+            Ok(Some(Event::Supplemented(material, due)))
+        })
+        .await
+    }
+}

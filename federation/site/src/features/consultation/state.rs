@@ -1,0 +1,463 @@
+//! The state of a case, as a fold over its log. Every site computes the same state from the same entries. An entry that
+//! comes too late, such as the acceptance of a superseded assignment, stays in the log without effect.
+
+use std::collections::BTreeMap;
+
+use strum::IntoStaticStr;
+use tessera_clinical::consultation::Duty;
+use tessera_clinical::consultation::routing::Obstacle;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::wire::v2::CaseStep;
+
+use super::wire::{
+    Attachment, Ending, Entry, EntryId, Event, Material, Offer, Patient, Person, Report, Request, Study, StudyChange,
+    Vacancy,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Phase {
+    Unassigned,
+    Offered,
+    Reading,
+    AwaitingMaterial,
+    Auditing,
+    Reported,
+    Cancelled,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum AssignmentState {
+    Offered,
+    Reading,
+    AwaitingMaterial,
+    Done,
+    Declined,
+    Unanswered,
+    Late,
+    Unreachable,
+    AccessEnded,
+    /// The case was closed without it.
+    Closed,
+}
+
+#[derive(Clone)]
+pub struct Assignment {
+    pub id: EntryId,
+    pub offer: Offer,
+    pub at: UnixMillis,
+    pub state: AssignmentState,
+    /// The expert may fetch and view the case's studies.
+    pub has_access: bool,
+    /// The last deadline that it missed.
+    pub escalated: Option<Ending>,
+    pub(super) round: u32,
+    /// Why and when the expert's node declined.
+    pub(super) obstacle: Option<(Obstacle, UnixMillis)>,
+    /// The position of the last entry that it takes part in.
+    pub(super) ended: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum ReportStatus {
+    Preliminary,
+    Final,
+    Corrected,
+    Opinion,
+    /// A reply to a superseded assignment.
+    Late,
+}
+
+#[derive(Clone)]
+pub struct IssuedReport {
+    pub id: EntryId,
+    pub version: Option<u32>,
+    pub status: ReportStatus,
+    pub report: Report,
+    pub author: Person,
+    pub signer: Option<Person>,
+    pub at: UnixMillis,
+    round: u32,
+    pub(super) position: usize,
+}
+
+#[derive(Clone)]
+pub struct Critical {
+    pub id: EntryId,
+    pub code: String,
+    pub name: String,
+    pub text: String,
+    pub by: Person,
+    pub at: UnixMillis,
+    pub due: UnixMillis,
+    pub is_escalated: bool,
+    /// Who was told first, when, and whether by telephone.
+    pub told: Option<(String, UnixMillis, bool)>,
+    /// Of the last entry about it.
+    pub(super) position: usize,
+}
+
+#[derive(Clone)]
+pub struct CaseState {
+    pub request: Request,
+    pub requested: UnixMillis,
+    pub patient: Patient,
+    /// The study to report on, and then the priors.
+    pub studies: Vec<Study>,
+    pub attachments: Vec<Attachment>,
+    pub assignments: Vec<Assignment>,
+    pub reports: Vec<IssuedReport>,
+    pub critical: Vec<Critical>,
+    /// By seat.
+    pub vacancies: BTreeMap<u8, Vacancy>,
+    pub is_open: bool,
+    pub is_overdue: bool,
+    /// Of the present round. Reopening a case begins a new one.
+    pub began: UnixMillis,
+    pub due: UnixMillis,
+    /// The newest version that the requester has seen.
+    pub received: u32,
+    pub(super) round: u32,
+    reopened_for: String,
+    /// The position of the last entry that everybody who holds a report must get.
+    pub(super) last_notice: usize,
+    pub(super) entries: usize,
+}
+
+/// What an entry means for the ledger and the figures, and the expert that it is about.
+pub(super) type Effect = (CaseStep, Option<Person>);
+
+fn seconds(from: UnixMillis, until: UnixMillis) -> u32 {
+    u32::try_from(until.since(from) / 1000).unwrap_or(u32::MAX)
+}
+
+impl Assignment {
+    pub const fn is_open(&self) -> bool {
+        matches!(self.state, AssignmentState::Offered | AssignmentState::Reading | AssignmentState::AwaitingMaterial)
+    }
+
+    /// It was taken from its expert, who may have been working on it.
+    pub const fn is_superseded(&self) -> bool {
+        matches!(self.state, AssignmentState::Unanswered | AssignmentState::Late | AssignmentState::Unreachable)
+    }
+
+    fn end(&mut self, state: AssignmentState, position: usize) {
+        self.has_access = false;
+        if self.is_open() {
+            (self.state, self.ended) = (state, Some(position));
+        }
+    }
+
+    fn effect(&self, step: CaseStep) -> Option<Effect> {
+        Some((step, Some(self.offer.expert.clone())))
+    }
+}
+
+impl CaseState {
+    /// `None` unless the log begins with a request. `observe` gets each entry's position and effect.
+    pub(super) fn of<'a>(
+        mut log: impl Iterator<Item = &'a Entry>,
+        mut observe: impl FnMut(usize, &'a Entry, Option<Effect>),
+    ) -> Option<Self> {
+        let first = log.next()?;
+        let Event::Requested(request) = &first.event else { return None };
+        let mut state = Self {
+            request: (**request).clone(),
+            requested: first.at,
+            patient: request.patient.clone(),
+            studies: vec![request.study.clone()],
+            attachments: Vec::new(),
+            assignments: Vec::new(),
+            reports: Vec::new(),
+            critical: Vec::new(),
+            vacancies: BTreeMap::new(),
+            is_open: true,
+            is_overdue: false,
+            began: first.at,
+            due: request.due,
+            received: 0,
+            round: 0,
+            reopened_for: String::new(),
+            last_notice: 0,
+            entries: 1,
+        };
+        state.add(&request.material);
+        observe(0, first, Some((CaseStep::Requested { due: request.due }, None)));
+        for entry in log {
+            observe(state.entries, entry, state.apply(entry));
+            state.entries += 1;
+        }
+        Some(state)
+    }
+
+    pub const fn owner(&self) -> &SiteId {
+        &self.request.requester.site
+    }
+
+    pub fn study(&self) -> &Study {
+        &self.studies[0]
+    }
+
+    pub fn assignment(&self, id: EntryId) -> Option<&Assignment> {
+        self.assignments.iter().find(|it| it.id == id)
+    }
+
+    /// A user's newest assignment.
+    pub fn assignment_of(&self, site: &SiteId, user: &str) -> Option<&Assignment> {
+        self.assignments.iter().rfind(|it| it.offer.expert.is(site, user))
+    }
+
+    pub fn in_seat(&self, seat: u8) -> Option<&Assignment> {
+        self.assignments.iter().find(|it| it.offer.seat == seat && it.is_open())
+    }
+
+    /// The newest signed report.
+    pub fn signed(&self) -> Option<&IssuedReport> {
+        self.reports.iter().rfind(|it| it.signer.is_some())
+    }
+
+    /// The report that this round's audit is for.
+    pub fn preliminary(&self) -> Option<&IssuedReport> {
+        self.reports.iter().rfind(|it| it.status == ReportStatus::Preliminary && it.round == self.round)
+    }
+
+    pub fn version(&self, version: u32) -> Option<&IssuedReport> {
+        self.reports.iter().find(|it| it.version == Some(version))
+    }
+
+    pub fn is_superseded(&self, report: &IssuedReport) -> bool {
+        // A preliminary report replaces no signed one.
+        let replaces =
+            |it: &IssuedReport| it.version > report.version && (it.signer.is_some() || report.signer.is_none());
+        report.version.is_some() && self.reports.iter().any(replaces)
+    }
+
+    pub fn has_study_changed(&self, report: &IssuedReport) -> bool {
+        self.study().content().is_none_or(|content| Some(content) != report.report.read)
+    }
+
+    /// The seats that have work to do, whether or not somebody is assigned.
+    pub(super) fn seats(&self) -> Vec<(u8, Duty)> {
+        let lead = (0, if self.preliminary().is_some() { Duty::Audit } else { Duty::Write });
+        let has_advised =
+            |seat| self.assignments.iter().any(|it| it.offer.seat == seat && it.state == AssignmentState::Done);
+        let advisers = (1..self.request.panel).filter(|seat| self.round == 0 && !has_advised(*seat));
+        [lead].into_iter().chain(advisers.map(|seat| (seat, Duty::Advise))).filter(|_| self.is_open).collect()
+    }
+
+    pub fn phase(&self) -> Phase {
+        match self.in_seat(0).map(|it| (it.state, it.offer.duty)) {
+            None if self.is_open => Phase::Unassigned,
+            None if self.signed().is_some() => Phase::Reported,
+            None => Phase::Cancelled,
+            Some((AssignmentState::AwaitingMaterial, _)) => Phase::AwaitingMaterial,
+            Some((_, Duty::Audit)) => Phase::Auditing,
+            Some((AssignmentState::Offered, _)) => Phase::Offered,
+            Some(_) => Phase::Reading,
+        }
+    }
+
+    fn add(&mut self, material: &Material) {
+        self.studies.extend(material.priors.iter().cloned());
+        self.attachments.extend(material.attachments.iter().cloned());
+    }
+
+    fn open_assignment(&mut self, id: EntryId) -> Option<&mut Assignment> {
+        self.assignments.iter_mut().find(|it| it.id == id && it.is_open())
+    }
+
+    fn close(&mut self) {
+        self.is_open = false;
+        self.vacancies.clear();
+        self.assignments.iter_mut().for_each(|it| it.end(AssignmentState::Closed, self.entries));
+    }
+
+    fn lead(&self) -> Option<Person> {
+        self.in_seat(0).map(|it| it.offer.expert.clone())
+    }
+
+    fn apply(&mut self, entry: &Entry) -> Option<Effect> {
+        match &entry.event {
+            Event::Supplemented(material, due) => {
+                self.add(material);
+                for it in self.assignments.iter_mut().filter(|it| it.state == AssignmentState::AwaitingMaterial) {
+                    (it.state, it.offer.due) = (AssignmentState::Reading, it.offer.due.max(*due));
+                }
+                None
+            }
+            Event::Unassigned(vacancy) if self.is_open => {
+                self.vacancies.insert(vacancy.seat, vacancy.clone()).and(None)
+            }
+            Event::Overdue if self.is_open => {
+                self.is_overdue = true;
+                (self.round == 0).then(|| (CaseStep::Overdue, self.lead()))
+            }
+            Event::Reported(report) => self.apply_report(entry, report),
+            Event::Received(version) => {
+                self.received = self.received.max(*version);
+                Some((CaseStep::Received, None))
+            }
+            Event::Reopened { reason, due } if self.phase() == Phase::Reported => {
+                (self.is_open, self.is_overdue, self.began, self.due) = (true, false, entry.logged, *due);
+                (self.round, self.reopened_for) = (self.round + 1, reason.clone());
+                self.assignments.iter_mut().for_each(|it| _ = it.ended.get_or_insert(self.entries));
+                Some((CaseStep::Reopened, None))
+            }
+            Event::Cancelled { .. } if self.is_open => {
+                self.last_notice = self.entries;
+                self.close();
+                (self.round == 0).then_some((CaseStep::Cancelled, None))
+            }
+            Event::StudyChanged { change, study, patient } => {
+                *self.studies.iter_mut().find(|it| it.uid == study.uid)? = (**study).clone();
+                self.patient = patient.clone();
+                (*change != StudyChange::Renamed).then(|| {
+                    self.last_notice = self.entries;
+                    (CaseStep::StudyChanged, None)
+                })
+            }
+            _ => self.apply_to_assignment(entry).or_else(|| self.apply_to_finding(entry)),
+        }
+    }
+
+    fn apply_to_assignment(&mut self, entry: &Entry) -> Option<Effect> {
+        let position = self.entries;
+        match &entry.event {
+            Event::Assigned(offer) if self.is_open => {
+                self.vacancies.remove(&offer.seat);
+                self.assignments.push(Assignment {
+                    id: entry.id,
+                    offer: (**offer).clone(),
+                    at: entry.at,
+                    state: AssignmentState::Offered,
+                    has_access: true,
+                    escalated: None,
+                    round: self.round,
+                    obstacle: None,
+                    ended: None,
+                });
+                self.assignments.last()?.effect(CaseStep::Assigned)
+            }
+            Event::Accepted(id) => {
+                let it = self.open_assignment(*id)?;
+                it.state = AssignmentState::Reading;
+                it.effect(CaseStep::Accepted)
+            }
+            Event::Declined { assignment, obstacle, .. } => {
+                let it = self.open_assignment(*assignment)?;
+                it.end(AssignmentState::Declined, position);
+                it.obstacle = obstacle.map(|obstacle| (obstacle, entry.logged));
+                it.effect(CaseStep::Declined)
+            }
+            Event::MaterialRequested { assignment, .. } => {
+                self.open_assignment(*assignment)?.state = AssignmentState::AwaitingMaterial;
+                None
+            }
+            Event::Escalated(id, ending) => self.open_assignment(*id)?.escalated.replace(*ending).and(None),
+            Event::Ended(id, ending) => {
+                let it = self.assignments.iter_mut().find(|it| it.id == *id)?;
+                let effect = it.effect(CaseStep::Reassigned).filter(|_| it.is_open());
+                let state = match ending {
+                    Ending::Unanswered => AssignmentState::Unanswered,
+                    Ending::Late => AssignmentState::Late,
+                    Ending::Unreachable => AssignmentState::Unreachable,
+                    Ending::AccessEnded => AssignmentState::AccessEnded,
+                };
+                it.end(state, position);
+                it.ended.get_or_insert(position);
+                effect
+            }
+            _ => None,
+        }
+    }
+
+    fn apply_to_finding(&mut self, entry: &Entry) -> Option<Effect> {
+        let (id, told) = match &entry.event {
+            Event::Critical { code, name, text, due } => {
+                let (code, name, text, by) = (code.clone(), name.clone(), text.clone(), entry.by.clone()?);
+                let (id, at, due, position) = (entry.id, entry.at, *due, self.entries);
+                self.critical.push(Critical {
+                    id,
+                    code,
+                    name,
+                    text,
+                    by,
+                    at,
+                    due,
+                    is_escalated: false,
+                    told: None,
+                    position,
+                });
+                return Some((CaseStep::CriticalRaised, entry.by.clone()));
+            }
+            Event::CriticalEscalated(id) => (id, None),
+            Event::Acknowledged { finding, .. } => (finding, Some((entry.by.as_ref()?.name.clone(), entry.at, false))),
+            Event::Phoned { finding, to, at, .. } => (finding, Some((to.clone(), *at, true))),
+            _ => return None,
+        };
+        let it = self.critical.iter_mut().find(|it| it.id == *id)?;
+        it.position = self.entries;
+        let (before, by) = (it.told.as_ref().map(|(_, at, _)| *at), Some(it.by.clone()));
+        let Some(told @ (_, at, _)) = told else {
+            it.is_escalated = true;
+            return Some((CaseStep::CriticalEscalated, by));
+        };
+        if before.is_none_or(|before| at < before) {
+            it.told = Some(told);
+        }
+        // A call that is entered after the acknowledgement may show that the finding was told in time after all.
+        let (is_first, is_in_time) = (before.is_none(), at <= it.due);
+        let counts = is_first || (is_in_time && before > Some(it.due));
+        counts.then_some((CaseStep::CriticalTold { seconds: seconds(it.at, at), is_in_time, is_first }, by))
+    }
+
+    fn apply_report(&mut self, entry: &Entry, report: &Report) -> Option<Effect> {
+        let at = self.assignments.iter().position(|it| it.id == report.assignment)?;
+        let (offer, is_reading) = (self.assignments[at].offer.clone(), self.assignments[at].is_open());
+        let own_signed = self.signed().filter(|it| it.report.assignment == report.assignment && !self.is_open);
+        let (status, earlier) = match (is_reading, offer.duty) {
+            (false, _) if own_signed.is_some() && !report.reason.is_empty() => (ReportStatus::Corrected, own_signed),
+            (false, _) => (ReportStatus::Late, None),
+            (true, Duty::Advise) => (ReportStatus::Opinion, None),
+            (true, _) if !offer.signs => (ReportStatus::Preliminary, None),
+            (true, _) if self.signed().is_some() => (ReportStatus::Corrected, self.preliminary()),
+            (true, _) => (ReportStatus::Final, self.preliminary()),
+        };
+        let is_signed = matches!(status, ReportStatus::Final | ReportStatus::Corrected);
+        let versions = self.reports.iter().filter(|it| it.version.is_some()).count() as u32;
+        let has_no_reason = status == ReportStatus::Corrected && report.reason.is_empty();
+        self.reports.push(IssuedReport {
+            id: entry.id,
+            version: (is_signed || status == ReportStatus::Preliminary).then_some(versions + 1),
+            status,
+            report: Report {
+                reason: if has_no_reason { &self.reopened_for } else { &report.reason }.clone(),
+                ..report.clone()
+            },
+            author: earlier.map_or(&offer.expert, |it| &it.author).clone(),
+            signer: is_signed.then(|| offer.expert.clone()),
+            at: entry.at,
+            round: self.round,
+            position: self.entries,
+        });
+        if is_reading {
+            self.assignments[at].state = AssignmentState::Done;
+        }
+        if is_signed {
+            self.last_notice = self.entries;
+            self.close();
+        }
+        let (fee_fen, is_in_time) = (offer.fee_fen, entry.logged <= self.due);
+        let step = match status {
+            ReportStatus::Late => return None,
+            ReportStatus::Preliminary | ReportStatus::Opinion => CaseStep::Read { fee_fen },
+            ReportStatus::Final => {
+                CaseStep::Reported { fee_fen, seconds: seconds(self.requested, entry.logged), is_in_time }
+            }
+            ReportStatus::Corrected => CaseStep::Corrected { fee_fen: is_reading.then_some(fee_fen) },
+        };
+        Some((step, Some(offer.expert)))
+    }
+}

@@ -1,0 +1,265 @@
+//! Writes a change of a case together with all that follows from it: messages, ledger commands, figures, list entries,
+//! news and notices.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tessera_consensus::wire::encode;
+use tessera_consensus::{Hash, Lane, SiteId};
+use tessera_federation::ConsultationId;
+use tessera_federation::outbox::Draft;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{self, CaseStep, CaseStepPublic, Topic};
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::book::Record;
+use super::party_view::PartyView;
+use super::state::Effect;
+use super::wire::{Body, CaseMessage, Entry, Event, Person};
+use super::{Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, figures, lists};
+use crate::clock::Clock;
+use crate::features::messages::Messages;
+use crate::ledger::AccessChanges;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::submission::{CommandContext, Commands};
+use crate::{Result, SiteConfig, SiteError};
+
+/// The entries in one message, together.
+const ENTRIES_BYTES_MAX: usize = 192 * 1024;
+
+pub struct CaseWriter {
+    pub notices: Backlog<Notice>,
+    pub filings: Backlog<Filing>,
+    pub(crate) book: Arc<CaseBook>,
+    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) messages: Arc<Messages>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) clock: Arc<Clock>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+/// A change of one case in the making. Hold the book's lock until it is committed.
+pub(super) struct Change {
+    before: Option<Arc<Case>>,
+    pub record: Record,
+    pub batch: Batch,
+}
+
+impl Change {
+    pub fn of(case: &Arc<Case>) -> Self {
+        Self { before: Some(case.clone()), record: case.record.clone(), batch: Batch::new() }
+    }
+
+    pub fn new(id: ConsultationId, is_own: bool) -> Self {
+        Self { before: None, record: Record::new(id, is_own), batch: Batch::new() }
+    }
+
+    pub fn state(&self) -> Option<CaseState> {
+        CaseState::of(self.record.entries(), |_, _, _| {})
+    }
+}
+
+fn public_step(case: ConsultationId, state: &CaseState, entry: &Entry, (step, expert): &Effect) -> CaseStepPublic {
+    CaseStepPublic {
+        version: v2::VERSION,
+        case,
+        entry: entry.id,
+        requester: state.owner().clone(),
+        provider: expert.as_ref().map(|it| it.site.clone()),
+        service: state.request.service as u8,
+        month: state.request.month,
+        at: entry.at,
+        step: *step,
+        document: Hash::blake3(&[b"tessera/v2/consultation\0", &state.request.salt, &encode(entry)]),
+    }
+}
+
+impl CaseWriter {
+    pub(super) fn entry(&self, by: Option<Person>, event: Event) -> Entry {
+        let at = self.clock.now();
+        Entry { id: u64::from_be_bytes(self.runtime.random()), at, logged: at, by, event }
+    }
+
+    /// Appends to the owner's log. At an expert's site, the step is sent to the owner and is pending.
+    pub(super) fn append(&self, change: &mut Change, by: Option<Person>, event: Event) -> Result<()> {
+        let entry = self.entry(by, event);
+        if change.record.is_own {
+            change.record.log.push(entry);
+            return Ok(());
+        }
+        self.forward(change, entry)
+    }
+
+    pub(super) fn forward(&self, change: &mut Change, entry: Entry) -> Result<()> {
+        let (Some(Event::Requested(request)), Some(by)) = (change.record.log.first().map(|it| &it.event), &entry.by)
+        else {
+            return Err(SiteError::inconsistent("a step in a consultation has no request or no author"));
+        };
+        let parties = (&by.site, &request.requester.site);
+        self.send(&mut change.batch, parties, change.record.id, Body::Step(Box::new(entry.clone())))?;
+        change.record.pending.push(entry);
+        Ok(())
+    }
+
+    pub(super) fn send(
+        &self,
+        batch: &mut Batch,
+        (from, to): (&SiteId, &SiteId),
+        case: ConsultationId,
+        body: Body,
+    ) -> Result<()> {
+        let topic = if matches!(body, Body::AttachmentPart { .. }) { Topic::ATTACHMENT } else { Topic::CONSULTATION };
+        self.messages.put(batch, (from.clone(), to.clone(), topic), *case.as_bytes(), &CaseMessage { case, body })
+    }
+
+    pub(super) fn commit(&self, change: Change) -> Result<(Arc<Case>, Ticket)> {
+        let (Change { before, mut record, mut batch }, mut new) = (change, Vec::new());
+        let state = CaseState::of(record.entries(), |position, entry, effect| {
+            new.extend(
+                (record.counted as usize..record.log.len()).contains(&position).then(|| (entry.clone(), effect)),
+            );
+        });
+        let state = state.ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
+        record.counted = record.counted.max(record.log.len() as u32);
+        let drafts = self.count(&mut batch, &record, &state, &new)?;
+        for (entry, effect) in &new {
+            self.announce(&mut batch, &mut record, &state, entry, effect.as_ref().map(|(step, _)| *step));
+        }
+        if record.is_own {
+            self.distribute(&mut batch, &mut record, &state)?;
+        }
+        let case = Arc::new(Case { state, record });
+        let listed = before.as_ref().map(|it| lists::keys(&self.config, it)).unwrap_or_default();
+        for key in lists::keys(&self.config, &case).difference(&listed) {
+            lists::append(&self.store, &mut batch, key, case.id())?;
+        }
+        let is_active = self.is_active(&case);
+        self.book.put(&mut batch, &case, is_active);
+        let ticket =
+            if drafts.is_empty() { self.store.submit(batch)? } else { self.commands.enqueue(drafts, batch)? };
+        self.messages.wake();
+        self.book.publish(&case, is_active);
+        let access = |it: &Case| Vec::from_iter(it.state.assignments.iter().filter(|it| it.has_access).map(|it| it.id));
+        if before.is_some_and(|it| it.state.studies != case.state.studies || !access(&case).starts_with(&access(&it))) {
+            self.changes.local_change();
+        }
+        Ok((case, ticket))
+    }
+
+    fn is_active(&self, case: &Case) -> bool {
+        let (state, is_here) = (&case.state, |person: &Person| self.config.is_own(&person.site));
+        (case.is_own() && state.is_open)
+            || !case.record.news.is_empty()
+            || state.assignments.iter().any(|it| it.has_access && is_here(&it.offer.expert))
+            || state.critical.iter().any(|it| it.told.is_none() && (case.is_own() || is_here(&it.by)))
+    }
+
+    /// Adds the new entries to the figures, and returns the owner's commands for the ledger.
+    fn count(
+        &self,
+        batch: &mut Batch,
+        record: &Record,
+        state: &CaseState,
+        new: &[(Entry, Option<Effect>)],
+    ) -> Result<Vec<Draft>> {
+        let (mut steps, mut drafts) = (Vec::new(), Vec::new());
+        for (entry, effect) in new.iter().filter_map(|(entry, effect)| Some((entry, effect.as_ref()?))) {
+            let (public, expert) = (public_step(record.id, state, entry, effect), effect.1.as_ref());
+            if record.is_own || expert.is_some_and(|it| self.config.is_own(&it.site)) {
+                let expert = expert.map(|it| it.user.clone());
+                steps.extend(Group::of(&public).map(|group| (Group { expert, ..group }, public.step)));
+            }
+            let draft = || CommandContext::None.draft(Lane::Bulk, v2::CONSULTATION_STEP, public.to_bytes(), None);
+            drafts.extend(record.is_own.then(draft));
+        }
+        figures::add(&self.store, batch, steps).map(|()| drafts)
+    }
+
+    /// Makes the news, the notice and the filing that a new entry causes at this node.
+    fn announce(
+        &self,
+        batch: &mut Batch,
+        record: &mut Record,
+        state: &CaseState,
+        entry: &Entry,
+        step: Option<CaseStep>,
+    ) {
+        if record.is_own && step == Some(CaseStep::Reopened) {
+            // Filing the report has changed the study's reference.
+            let own = state.studies.iter().filter(|it| it.reference().is_some());
+            own.for_each(|it| crate::catalogue::mark_changed(batch, it.uid.as_str()));
+        }
+        let report = state.reports.iter().find(|it| it.id == entry.id);
+        if let Some(version) = report.filter(|it| record.is_own && it.signer.is_some()).and_then(|it| it.version) {
+            self.filings.put(batch, &Filing { case: record.id, version });
+        }
+        let requester = record.is_own.then_some(&state.request.requester);
+        // Only those who took part before are told that something has changed.
+        let earlier = record.log.iter().take_while(|it| it.id != entry.id).filter_map(|it| state.assignment(it.id));
+        let earlier = Vec::from_iter(earlier.filter(|it| self.config.is_own(&it.offer.expert.site)));
+        let reader = earlier.iter().find(|it| it.is_open()).map(|it| &it.offer.expert);
+        let holder = requester.or(earlier.last().map(|it| &it.offer.expert));
+        let holder =
+            holder.filter(|it| entry.by.as_ref() != Some(it) && state.reports.iter().any(|it| it.version.is_some()));
+        let (kind, news, to) = match (&entry.event, step) {
+            (Event::Assigned(_), _) => {
+                let offered = state.assignment(entry.id).filter(|it| it.is_open()).map(|it| &it.offer.expert);
+                (Some(NoticeKind::Assigned), None, offered.filter(|it| self.config.is_own(&it.site)))
+            }
+            (Event::Unassigned(_), _) => (Some(NoticeKind::Unassigned), None, requester),
+            (Event::Escalated(..), _) => (Some(NoticeKind::Escalated), None, requester),
+            (Event::Overdue, _) => (Some(NoticeKind::Overdue), None, requester),
+            (Event::MaterialRequested { .. }, _) => (Some(NoticeKind::MaterialRequested), None, requester),
+            (Event::Cancelled { .. }, _) if entry.by.is_none() => {
+                (Some(NoticeKind::Cancelled), Some(Alert::Cancelled), requester)
+            }
+            (_, Some(CaseStep::CriticalRaised)) => (Some(NoticeKind::CriticalFinding), None, requester),
+            (_, Some(CaseStep::CriticalEscalated)) => (Some(NoticeKind::CriticalEscalated), None, requester),
+            (_, Some(CaseStep::Corrected { .. })) => (Some(NoticeKind::Corrected), Some(Alert::Corrected), holder),
+            (_, Some(CaseStep::StudyChanged)) => {
+                (Some(NoticeKind::StudyChanged), Some(Alert::StudyChanged), reader.or(holder))
+            }
+            (_, Some(CaseStep::Reported { .. })) => (Some(NoticeKind::Reported), Some(Alert::Report), requester),
+            (Event::Reported(_), None) => (None, Some(Alert::Report), requester),
+            _ => return,
+        };
+        let Some(to) = to else { return };
+        record.news.extend(news.map(|news| (news, self.clock.now())));
+        if let Some(kind) = kind {
+            let (site, user) = (to.site.clone(), to.user.clone());
+            self.notices.put(batch, &Notice { kind, at: entry.logged, case: record.id, entry: entry.id, site, user });
+        }
+    }
+
+    /// Sends each site the entries that it may have and lacks.
+    fn distribute(&self, batch: &mut Batch, record: &mut Record, state: &CaseState) -> Result<()> {
+        let sites = BTreeSet::from_iter(state.assignments.iter().map(|it| &it.offer.expert.site));
+        for site in sites.into_iter().filter(|site| *site != state.owner()) {
+            let sent = record.sent.entry(site.clone()).or_default();
+            let view = PartyView::of(state, |person: &Person| person.site == *site);
+            let (whole, horizon) = (view.whole, view.until);
+            if let Some(first) = record.withheld.get(site).copied().filter(|first| (*first as usize) < whole) {
+                *sent = first.min(*sent);
+                record.withheld.remove(site);
+            }
+            if (*sent as usize).max(whole) < horizon {
+                record.withheld.entry(site.clone()).or_insert(whole as u32);
+            }
+            while let Some(rest @ [_, ..]) = record.log.get(*sent as usize..horizon) {
+                let mut bytes = 0;
+                let fitting = rest.iter().take_while(|entry| {
+                    bytes += encode(entry).len();
+                    bytes <= ENTRIES_BYTES_MAX
+                });
+                let numbered = (*sent as usize..).zip(&rest[..fitting.count().max(1)]);
+                let entries = Vec::from_iter(numbered.map(|(at, it)| view.entry(at, it)));
+                let from = std::mem::replace(sent, *sent + entries.len() as u32);
+                self.send(batch, (state.owner(), site), record.id, Body::Entries { from, entries })?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,67 @@
+//! Asks the access rules whether an expert may be assigned a consultation's studies.
+
+use tessera_federation::ledger_site;
+use tessera_policy::{Action, Decision, Purpose, ReasonCode, Uid, UserAssertion};
+
+use super::authoriser::{ConsentCache, Evidence, Need};
+use super::{AccessRequest, Authoriser, Claim, Verdict};
+use crate::catalogue;
+use crate::{Result, SiteError};
+
+const UNDER_REVIEW: &str = "the patient's identity in a study is in conflict or being corrected; resolve that first";
+
+/// What the holder's own record of a consultation says.
+#[derive(Clone, Copy, Debug)]
+pub struct CaseClaim {
+    /// The patient agreed to it on a signed form.
+    pub has_signed_form: bool,
+    pub is_emergency: bool,
+}
+
+pub(crate) struct CaseEvidence(Vec<Evidence>, CaseClaim);
+
+pub(crate) struct CaseRefusal {
+    pub text: String,
+    /// It is not only because this node's knowledge is too old.
+    pub is_lasting: bool,
+}
+
+impl Authoriser {
+    pub(crate) async fn case_evidence(
+        &self,
+        studies: &[Uid],
+        claim: CaseClaim,
+        may_ask_core: bool,
+    ) -> Result<CaseEvidence> {
+        let need = if may_ask_core { Need::Consultation { is_emergency: claim.is_emergency } } else { Need::Cached };
+        let (mut cache, mut all) = (ConsentCache::new(), Vec::new());
+        for uid in studies {
+            let study = catalogue::study(self.catalogue.view(), uid.as_str())?;
+            let held =
+                self.held(&study.ok_or_else(|| SiteError::inconsistent("a consultation's study is missing"))?)?;
+            all.push(self.evidence(&held, need, &mut cache).await?);
+        }
+        Ok(CaseEvidence(all, claim))
+    }
+
+    /// Why the user would be refused one of the studies, if they were assigned.
+    pub(crate) fn case_refusal(&self, evidence: &CaseEvidence, user: &UserAssertion) -> Result<Option<CaseRefusal>> {
+        let (requester, claim) = (ledger_site(user.site()), Claim::Consultation(evidence.1));
+        let request = AccessRequest {
+            user: user.clone(),
+            requester,
+            purpose: Purpose::Consultation,
+            action: Action::Fetch,
+            claim,
+        };
+        for study in &evidence.0 {
+            if let Verdict { decision: Decision::Deny { reasons }, review, .. } = self.evaluate(&request, study)? {
+                let is_lasting =
+                    reasons.iter().any(|it| !matches!(it.code, ReasonCode::Stale | ReasonCode::TimeUntrusted));
+                let worded = || Vec::from_iter(reasons.iter().map(ToString::to_string)).join("; ");
+                return Ok(Some(CaseRefusal { text: review.map_or_else(worded, |_| UNDER_REVIEW.into()), is_lasting }));
+            }
+        }
+        Ok(None)
+    }
+}

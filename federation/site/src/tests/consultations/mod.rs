@@ -1,0 +1,189 @@
+//! Consultations. The clinic is a township, hospital B a county hospital and hospital C a provincial one.
+
+mod access;
+mod corrections;
+mod reports;
+mod routing;
+
+use std::sync::Arc;
+
+use tessera_clinical::consultation::Service;
+use tessera_federation::ContractId;
+use tessera_policy::{Purpose, Role};
+
+use super::harness::{A, B, C, CLINIC, HOUR_MS, World, examined, ok, ready};
+use crate::catalogue::Description;
+use crate::features::accounts::NewAccount;
+use crate::features::consultation::wire::{Agreement, Text};
+use crate::features::consultation::{Case, Consultations, NewCase, NewMaterial, Step, Submission};
+use crate::features::contracts::ProposeContract;
+use crate::features::policy::PolicyDocument;
+use crate::{Caller, Result, lock};
+
+const MINUTE_MS: u64 = 60_000;
+const CHEST: &str = "1.2.5";
+const HEAD: &str = "1.2.6";
+const HEADER: &str = "user,name,title,level,hospital_grade,licence,ct_certificate,specialties,capacity\n";
+const COUNTY: &str = "resident,R,resident,county,2A,permanent,2026-06-30,chest,2
+auditor,A,associate-chief,county,2A,permanent,permanent,abdomen,2";
+const PROVINCE: &str = "chest,C,chief,province,3A,permanent,permanent,chest;neuro,2
+neuro,N,chief,province,3A,permanent,permanent,neuro,2";
+
+struct Alliance {
+    world: World,
+    county_contract: ContractId,
+}
+
+impl std::ops::Deref for Alliance {
+    type Target = World;
+
+    fn deref(&self) -> &World {
+        &self.world
+    }
+}
+
+fn scan(study: &str, number: u32, description: &str) -> Description {
+    Description { study_date: "20260528".into(), sex: "M".into(), ..examined(study, number, description) }
+}
+
+fn new_case(study: &str, service: Service) -> NewCase {
+    let material = NewMaterial { text: "咳嗽两周".into(), ..NewMaterial::default() };
+    let (study, question) = (study.into(), "请明确诊断".into());
+    NewCase {
+        study,
+        service: Some(service),
+        question,
+        material,
+        agreement: Some(Agreement::Verbal),
+        ..NewCase::default()
+    }
+}
+
+fn report(impression: &str) -> Submission {
+    let text =
+        Text { findings: "右肺上叶见结节影。".into(), impression: impression.into(), advice: String::new() };
+    Submission { text, ..Submission::default() }
+}
+
+impl Alliance {
+    fn new() -> Self {
+        let world = World::with_study();
+        let contract = |with: usize| {
+            let (with_sites, purposes) = (vec![world[with].site_id()], vec![Purpose::Consultation]);
+            let terms = ProposeContract { with: with_sites, purposes, offline_ms: 96 * HOUR_MS, days: 365 };
+            let id = world
+                .while_committing(world[CLINIC].contracts.propose(&world[CLINIC].caller(), terms))
+                .unwrap()
+                .terms
+                .contract;
+            world.while_committing(world[with].contracts.agree(&world[with].caller(), id)).map(|_| id).unwrap()
+        };
+        let [county_contract, _] = [B, C].map(contract);
+        let this = Self { world, county_contract };
+        this.enrol(B, COUNTY);
+        this.enrol(C, PROVINCE);
+        this[CLINIC].store_quiet(scan(CHEST, 1, "胸部CT平扫"));
+        this[CLINIC].store_quiet(scan(HEAD, 1, "头颅CT平扫"));
+        this.register(CLINIC);
+        this
+    }
+
+    fn enrol(&self, at: usize, rows: &str) {
+        let change = self.propose(at, PolicyDocument::ExpertRoster, &format!("{HEADER}{rows}")).unwrap();
+        [A].into_iter().chain((at == CLINIC).then_some(B)).for_each(|core| _ = self.approve(core, &change).unwrap());
+        for user in rows.lines().filter_map(|row| row.split(',').next()) {
+            let (password, roles) = ("长城 correct horse".to_owned().into(), [Role::Radiologist].into());
+            let account =
+                NewAccount { name: user.into(), display_name: String::new(), site: None, roles, title: None, password };
+            ok(self[at].users.accounts.add(&self[at].caller(), account));
+        }
+    }
+
+    fn at(&self, node: usize) -> &Consultations {
+        &self[node].exchange.consultations
+    }
+
+    /// A user's node, and the user.
+    fn user(&self, name: &str) -> (&Consultations, Caller) {
+        let node = match name {
+            "resident" | "auditor" => B,
+            "chest" | "neuro" => C,
+            _ => CLINIC,
+        };
+        (self.at(node), self[node].signed_in(name, Role::Radiologist))
+    }
+
+    /// Runs the workers' rounds, and delivers what can be delivered, until nothing is left to do.
+    fn settle(&self) {
+        for node in [CLINIC, B, C].repeat(4) {
+            let (service, messages) = (self.at(node), &self[node].exchange.messages);
+            service.look_at_studies().unwrap();
+            service.keep_deadlines().unwrap();
+            ok(service.route_all(true));
+            messages.queued().unwrap().iter().for_each(|queued| _ = ok(messages.deliver(queued)));
+        }
+    }
+
+    fn pass(&self, minutes: u64) {
+        self.executor.advance(minutes * MINUTE_MS);
+        self.commit();
+        self.settle();
+    }
+
+    fn cut_off(&self, nodes: &[usize]) {
+        *lock(&self.network.cut_off) = nodes.iter().map(|node| self[*node].id()).collect();
+    }
+
+    fn request(&self, new: NewCase) -> Result<String> {
+        let case = ready(self.at(CLINIC).request(&self.user("doctor").1, new));
+        self.settle();
+        case.map(|it| it.id().to_string())
+    }
+
+    fn seen_by(&self, user: &str, id: &str) -> Arc<Case> {
+        let (service, caller) = self.user(user);
+        ok(service.read(&caller, id))
+    }
+
+    fn act(&self, user: &str, id: &str, step: Step) -> Result<()> {
+        let (service, caller) = self.user(user);
+        ready(service.act(&caller, id, step)).map(|_| self.settle())
+    }
+
+    fn fetch(&self, user: &str, id: &str, study: &str) -> Result<()> {
+        let (service, caller) = self.user(user);
+        ready(service.fetch(&caller, id, study, Arc::new(drop)))
+    }
+
+    /// The kinds of the warnings that keep it from being submitted.
+    fn submit(&self, user: &str, id: &str, submission: Submission) -> Result<Vec<&'static str>> {
+        let (service, caller) = self.user(user);
+        let (is_submitted, warnings) = ready(service.submit(&caller, id, submission))?;
+        self.settle();
+        Ok(warnings.iter().filter(|_| !is_submitted).map(|it| it.kind).collect())
+    }
+
+    #[track_caller]
+    fn read(&self, user: &str, id: &str) {
+        self.fetch(user, id, self.seen_by(user, id).state.study().uid.as_str()).unwrap();
+        assert_eq!(
+            self.submit(user, id, Submission { is_confirmed: true, ..report("右肺上叶结节。") }).unwrap(),
+            [""; 0]
+        );
+    }
+
+    /// The owner's assignments, as user and state.
+    fn assignments(&self, id: &str) -> Vec<String> {
+        let case = self.seen_by("doctor", id);
+        case.state.assignments.iter().map(|it| format!("{} {}", it.offer.expert.user, <&str>::from(it.state))).collect()
+    }
+
+    fn alerts(&self, user: &str, id: &str) -> Vec<&'static str> {
+        let (service, caller) = self.user(user);
+        service.alerts(&caller, &self.seen_by(user, id)).into_iter().map(Into::into).collect()
+    }
+
+    fn statuses(&self, user: &str, id: &str) -> Vec<&'static str> {
+        self.seen_by(user, id).state.reports.iter().map(|it| it.status.into()).collect()
+    }
+}

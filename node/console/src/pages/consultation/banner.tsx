@@ -1,0 +1,65 @@
+// Announces critical findings on every page, and counts what waits in the navigation.
+import { Badge, Button } from 'antd';
+import { useEffect } from 'react';
+import { caseRoute, isOpenAssignment, type Summary } from '../../api/consultation';
+import { Notice } from '../../components/feedback';
+import { Watermark } from '../../components/watermark';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { useChanges } from './changes';
+import { patientOf, studyOf } from './summary';
+
+const SHOWN_MAX = 3;
+
+const isEscalated = (it: Summary) => it.alerts.includes('critical-escalated');
+
+function useIsRequester() {
+  const { site } = useSession().session.user;
+  return (it: Summary) => it.requester.site === site;
+}
+
+export function CriticalBanner({ hasWatermark }: { hasWatermark?: boolean }) {
+  const { t } = useText();
+  const { alerts } = useChanges();
+  const isRequester = useIsRequester();
+  const cases = alerts.filter(it => it.alerts.includes('critical') || isEscalated(it));
+  // The title is all that a hidden tab shows.
+  const title = cases.length ? `(${cases.length}) ${t('criticalFinding')} · Tessera` : 'Tessera';
+  useEffect(() => {
+    document.title = title;
+    return () => void (document.title = 'Tessera');
+  }, [title]);
+  if (!cases.length) return null;
+  const demand = (it: Summary) => t(isRequester(it) ? (isEscalated(it) ? 'criticalOverdue' : 'criticalToAcknowledge') : isEscalated(it) ? 'criticalTelephone' : 'criticalAwaited');
+  return (
+    <div className="critical-banner" role="alert" aria-label={t('criticalFinding')}>
+      {cases.slice(0, SHOWN_MAX).map(it => (
+        <div key={it.id} className="row spread">
+          <p className="grow"><strong>{demand(it)}</strong> {patientOf(it)} · {studyOf(it)}</p>
+          <Button size="small" href={`#/${caseRoute(it.id)}`} onClick={() => window.scrollTo(0, 0)}>{t('openCase')}</Button>
+        </div>
+      ))}
+      {cases.length > SHOWN_MAX && <a href={cases.some(isRequester) ? '#/consultations' : '#/worklist'}>{t('moreFindings', { count: cases.length - SHOWN_MAX })}</a>}
+      {!hasWatermark && <Watermark />}
+    </div>
+  );
+}
+
+export function Interruption() {
+  const { t } = useText();
+  return useChanges().isInterrupted && <Notice type="warning" title={t('updatesInterrupted')} />;
+}
+
+export function RequestedCount() {
+  const { t } = useText();
+  const count = useChanges().alerts.filter(useIsRequester()).length;
+  return <Badge className="count" count={count} title={t('casesWaiting', { count })} />;
+}
+
+export function WorklistCount() {
+  const { t } = useText();
+  const { worklist, alerts } = useChanges();
+  const isRequester = useIsRequester();
+  const count = worklist + alerts.filter(it => !isRequester(it) && !isOpenAssignment(it.own)).length;
+  return <Badge className="count" count={count} title={t('casesWaiting', { count })} />;
+}

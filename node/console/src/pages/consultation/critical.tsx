@@ -1,0 +1,104 @@
+// A case's critical findings: raising one, acknowledging it, and entering a telephone call.
+import { Alert, Button, Input, Select } from 'antd';
+import { useState } from 'react';
+import { useNames } from '../../api/catalogue';
+import type { Schema } from '../../api/client';
+import { type Case, useConsultationSettings, useStep } from '../../api/consultation';
+import { Failure } from '../../components/feedback';
+import { Field, FormDialog, TextField } from '../../components/form';
+import { formatTime } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { useChanges } from './changes';
+import { Countdown, patientOf, usePersonName } from './summary';
+
+type Finding = Schema['CriticalAlert'];
+
+interface Props {
+  of: Case;
+  onClose: () => void;
+}
+
+/** The API's code for another finding is empty, which a required field does not accept. */
+const OTHER = '*';
+
+function useFindingName() {
+  const { t, language } = useText();
+  const listed = useConsultationSettings().data?.critical;
+  return ({ code, name }: Finding) => (!code ? t('otherFinding') : (language === 'en' && listed?.find(it => it.code === code)?.name_en) || name);
+}
+
+export function RaiseDialog({ of, onClose }: Props) {
+  const { t, term } = useText();
+  const { nameOf } = useNames();
+  const take = useStep(of.summary.id);
+  const { data: settings, error, refetch } = useConsultationSettings();
+  const options = [...(settings?.critical ?? []).map(it => ({ value: it.code, label: nameOf(it) })), { value: OTHER, label: t('otherFinding') }];
+  const send = ({ code, text }: { code: string; text: string }) => take({ action: 'critical', code: code === OTHER ? '' : code, text }).then(onClose);
+  return (
+    <FormDialog title={`${term('caseStep', 'critical')} · ${patientOf(of.summary)}`} submit="alertRequester" danger action={send} onCancel={onClose}>
+      <Failure error={error} retry={refetch} />
+      <Field name="code" label="criticalFinding" required><Select virtual={false} showSearch={{ optionFilterProp: 'label' }} options={options} /></Field>
+      <TextField name="text" label="findingDescription" extra={settings && t('criticalHelp', { minutes: settings.critical_minutes })} charsMax={2000} required />
+    </FormDialog>
+  );
+}
+
+export function CriticalFindings({ of }: { of: Case }) {
+  const { t } = useText();
+  const [nameOf, personOf] = [useFindingName(), usePersonName()];
+  const [open, setOpen] = useState<{ finding: Finding; Step: typeof AcknowledgeDialog }>();
+  const description = (it: Finding) => (
+    <div className="stack tight">
+      <p className="written">{it.text}</p>
+      <p className="muted">{personOf(it.by)} · {formatTime(it.raised)}</p>
+      {it.told ? <p>{t(it.by_telephone ? 'toldByTelephone' : 'toldInConsole', { name: it.told, time: formatTime(it.told_at) })}</p>
+        : <p>{t(it.escalated ? 'findingEscalated' : 'findingUnanswered')} <Countdown until={it.due} /></p>}
+      {!it.told && !of.outgoing && of.phone && <p>{t('telephoneRequester', { phone: of.phone })}</p>}
+      <div className="row">
+        {!it.told && of.actions.includes('acknowledge') && (
+          <Button type="primary" danger onClick={() => setOpen({ finding: it, Step: AcknowledgeDialog })}>{t('acknowledge')}</Button>
+        )}
+        {of.actions.includes('phoned') && <Button size={it.told ? 'small' : undefined} onClick={() => setOpen({ finding: it, Step: CallDialog })}>{t('recordCall')}</Button>}
+      </div>
+    </div>
+  );
+  return (
+    <>
+      {of.critical.map(it => (
+        <Alert key={it.id} type={it.told ? 'warning' : 'error'} showIcon title={t('criticalNamed', { name: nameOf(it) })} description={description(it)} />
+      ))}
+      {open && <open.Step of={of} finding={open.finding} onClose={() => setOpen(undefined)} />}
+    </>
+  );
+}
+
+function AcknowledgeDialog({ of, finding, onClose }: Props & { finding: Finding }) {
+  const { t } = useText();
+  const { user } = useSession().session;
+  const take = useStep(of.summary.id);
+  const send = ({ note }: { note?: string }) => take({ action: 'acknowledge', finding: finding.id, note }).then(onClose);
+  return (
+    <FormDialog title={`${useFindingName()(finding)} · ${patientOf(of.summary)}`} submit="acknowledge" danger action={send} onCancel={onClose}>
+      <p className="quoted form-note">{finding.text}</p>
+      <TextField name="note" label="measuresTaken" extra={t('acknowledgeAs', { name: user.display_name || user.name })} charsMax={2000} />
+    </FormDialog>
+  );
+}
+
+function CallDialog({ of, finding, onClose }: Props & { finding: Finding }) {
+  const { t } = useText();
+  const take = useStep(of.summary.id);
+  const { clockOffsetMs } = useChanges();
+  const [now] = useState(() => formatTime(Date.now() + clockOffsetMs).replace(' ', 'T'));
+  // A time without an offset is read as local.
+  const send = async ({ time, ...values }: { to: string; time: string; note?: string }) =>
+    take({ action: 'phoned', finding: finding.id, time: new Date(time).toISOString(), ...values }).then(onClose);
+  return (
+    <FormDialog title={t('recordCall')} submit="save" action={send} initial={{ time: now }} onCancel={onClose}>
+      <Field name="to" label="personCalled" required rules={[{ whitespace: true }]}><Input maxLength={64} /></Field>
+      <Field name="time" label="callTime" extra={t('callTimeHelp')} required><Input type="datetime-local" step={1} /></Field>
+      <TextField name="note" label="note" charsMax={2000} />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,155 @@
+// Saves a report's draft as it is typed. Only the author changes the text: no answer, update or failure does.
+import { type QueryClient, useQueryClient } from '@tanstack/react-query';
+import { useEffect, useState, useSyncExternalStore } from 'react';
+import { api, call, problemOf, type Schema } from '../../api/client';
+import { type Case, caseKey } from '../../api/consultation';
+import { useSession } from '../../session/state';
+
+export type Text = Schema['ReportText'];
+
+const DELAY_MS = 800;
+const RETRY_MS = 3000;
+
+interface State {
+  text: Text;
+  /** The text that needs no saving. */
+  saved: Text;
+  revision: number;
+  error?: unknown;
+}
+
+export const isConflict = (error: unknown) => problemOf(error).code === 'consultation.draft_changed';
+
+export class Draft {
+  state: State;
+  private listeners = new Set<() => void>();
+  private isActive = false;
+  private timer?: number;
+  private saving?: Promise<void>;
+  /** The node may have stored it without answering, and accepts the old revision only with the same text. */
+  private unanswered?: Text;
+
+  constructor(private id: string, private client: QueryClient, { text, revision }: Schema['ReportDraft']) {
+    this.state = { text, saved: text, revision };
+  }
+
+  get isUnsaved() {
+    return this.state.text !== this.state.saved;
+  }
+
+  subscribe = (changed: () => void) => {
+    this.listeners.add(changed);
+    return () => void this.listeners.delete(changed);
+  };
+
+  private set(changed: Partial<State>) {
+    this.state = { ...this.state, ...changed };
+    this.listeners.forEach(listener => listener());
+  }
+
+  /** It saves by itself only while its editor is shown, so never in the session of a later user. */
+  setActive(isActive: boolean) {
+    this.isActive = isActive;
+    this.schedule(DELAY_MS);
+  }
+
+  edit(changed: Partial<Text>) {
+    this.set({ text: { ...this.state.text, ...changed } });
+    if (this.timer === undefined) this.schedule(DELAY_MS);
+  }
+
+  private schedule(delayMs: number) {
+    clearTimeout(this.timer);
+    const isDue = this.isActive && this.isUnsaved && !isConflict(this.state.error);
+    this.timer = isDue ? setTimeout(() => this.save(), delayMs) : undefined;
+  }
+
+  /** Resolves when no request is under way. A failure is kept in the state. */
+  save(): Promise<void> {
+    return (this.saving ??= this.write().finally(() => {
+      this.saving = undefined;
+      this.schedule(this.state.error ? RETRY_MS : DELAY_MS);
+    }));
+  }
+
+  /** Saves all that was typed, including during a save that is under way. */
+  async flush() {
+    await this.save();
+    if (!this.state.error) await this.save();
+  }
+
+  private async write() {
+    if (!this.isUnsaved) return;
+    const text = this.unanswered ?? this.state.text;
+    try {
+      const body = { text, revision: this.state.revision };
+      const draft = await call(api.PUT('/consultations/{id}/draft', { params: { path: { id: this.id } }, body }));
+      this.unanswered = undefined;
+      this.set({ saved: text, revision: draft.revision, error: undefined });
+      this.client.setQueryData<Case>(caseKey(this.id), old => old && { ...old, draft });
+    } catch (error) {
+      if (problemOf(error).code.startsWith('console.')) this.unanswered = text;
+      this.set({ error });
+    }
+  }
+
+  /** Ends a conflict with another window, by replacing its draft or by taking it. */
+  async resolve(keeps: 'own' | 'other') {
+    const { draft } = await call(api.GET('/consultations/{id}', { params: { path: { id: this.id } } }));
+    const taken = keeps === 'other' && draft ? { text: draft.text, saved: draft.text } : {};
+    this.unanswered = undefined;
+    this.set({ revision: draft?.revision ?? 0, error: undefined, ...taken });
+    await this.save();
+  }
+
+  /** After the text was submitted or given up. */
+  abandon() {
+    this.set({ saved: this.state.text, error: undefined });
+    this.setActive(false);
+  }
+}
+
+/** By workspace and case. A draft that could not be saved is still there when its author comes back to the case. */
+const workspaces = new WeakMap<QueryClient, Map<string, Draft>>();
+
+function draftsOf(client: QueryClient) {
+  const drafts = workspaces.get(client) ?? new Map<string, Draft>();
+  workspaces.set(client, drafts);
+  return drafts;
+}
+
+export const useHasUnsavedDraft = (id: string) => !!draftsOf(useQueryClient()).get(id)?.isUnsaved;
+
+export function useDraft(id: string, initial: Schema['ReportDraft'], mayWrite: boolean) {
+  const client = useQueryClient();
+  const { isLocked } = useSession();
+  const [draft] = useState(() => {
+    const kept = draftsOf(client).get(id);
+    return kept?.isUnsaved ? kept : new Draft(id, client, initial);
+  });
+  useEffect(() => {
+    draftsOf(client).set(id, draft);
+    if (!mayWrite || isLocked) return;
+    draft.setActive(true);
+    return () => {
+      draft.setActive(false);
+      void draft.flush();
+    };
+  }, [mayWrite, isLocked]);
+  return { draft, ...useSyncExternalStore(draft.subscribe, () => draft.state) };
+}
+
+/** Makes the browser ask before it discards unsaved text. */
+export function useDraftGuard() {
+  const client = useQueryClient();
+  useEffect(() => {
+    function guard(event: BeforeUnloadEvent) {
+      if (![...draftsOf(client).values()].some(it => it.isUnsaved)) return;
+      event.preventDefault();
+      // Chrome before 119 needs it.
+      event.returnValue = true;
+    }
+    window.addEventListener('beforeunload', guard);
+    return () => window.removeEventListener('beforeunload', guard);
+  }, [client]);
+}

@@ -1,0 +1,58 @@
+// What the requester asks, and the studies and attachments that come with it.
+import { Button, Card } from 'antd';
+import type { Schema } from '../../api/client';
+import { type Case, caseAddress, type Study } from '../../api/consultation';
+import { formatBytes, formatDate, formatMinute } from '../../format';
+import { useText } from '../../i18n';
+import { type Show, useIsViewable } from './images';
+import { studyOf, usePersonName } from './summary';
+
+export function Question({ of }: { of: Case }) {
+  const { t, term } = useText();
+  const { requester, requested } = of.summary;
+  const supplements = of.timeline.filter(it => it.kind === 'supplemented' && it.text);
+  const facts = [usePersonName()(requester), of.department, of.phone, formatMinute(requested)];
+  const terms = [term('agreement', of.agreement), of.hosting && term('hostingMode', of.hosting), of.panel > 1 && t('panelOf', { count: of.panel })];
+  return (
+    <Card size="small">
+      <div className="stack tight">
+        {of.question && <div><h3>{t('question')}</h3><p className="written">{of.question}</p></div>}
+        {of.history && <div><h3>{t('clinicalHistory')}</h3><p className="written">{of.history}</p></div>}
+        {supplements.map((it, index) => <div key={index}><h3>{t('furtherInformation')}</h3><p className="written">{it.text}</p></div>)}
+        <div className="muted small messages">{[facts, terms].map((line, index) => <p key={index}>{line.filter(Boolean).join(' · ')}</p>)}</div>
+      </div>
+    </Card>
+  );
+}
+
+export function Material({ of, show }: { of: Case; show: Show }) {
+  const { t } = useText();
+  const isViewable = useIsViewable(of);
+  const main = of.studies[0]!.study_uid;
+  const study = (it: Study) => (
+    <li key={it.study_uid} className="row spread">
+      <div className="grow">
+        <strong>{formatDate(it.study_date)} {studyOf(it)}</strong> {it.prior && <span className="tag plain">{t('prior')}</span>}{' '}
+        {it.withdrawn && <span className="tag alarm">{t('studyWithdrawn')}</span>}
+        <p className="muted">{it.holder_name} · {t('images', { count: it.objects })}</p>
+      </div>
+      {isViewable(it.study_uid) && (
+        <div className="row">
+          <Button size="small" onClick={() => show([it.study_uid])}>{t('openImages')}</Button>
+          {it.prior && isViewable(main) && <Button size="small" onClick={() => show([main, it.study_uid])}>{t('compare')}</Button>}
+        </div>
+      )}
+    </li>
+  );
+  const attachment = ({ id, name, bytes, here }: Schema['CaseAttachment']) => (
+    <li key={id}>
+      {here ? <a href={caseAddress(of.summary.id, `attachments/${id}`)} download={name}>{name}</a> : name}{' '}
+      <span className="muted">{formatBytes(bytes)}{!here && ` · ${t('attachmentAbsent')}`}</span>
+    </li>
+  );
+  return (
+    <Card size="small" role="region" aria-label={t('caseMaterial')} title={t('caseMaterial')}>
+      <ol className="entries">{of.studies.map(study)}{of.attachments.map(attachment)}</ol>
+    </Card>
+  );
+}

@@ -1,0 +1,113 @@
+// One case: its images beside the editor, and its reports, discussion and timeline.
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Alert, Button, Card } from 'antd';
+import { useEffect, useState } from 'react';
+import { api, BACKGROUND, call } from '../../api/client';
+import { type Case, caseKey, isOpenAssignment, useStep } from '../../api/consultation';
+import { Failure, Loaded, Notice } from '../../components/feedback';
+import { formatDate } from '../../format';
+import { useText } from '../../i18n';
+import { useRoute } from '../../route';
+import { useSession } from '../../session/state';
+import { Interruption } from './banner';
+import { useIsVisible } from './changes';
+import { CriticalFindings } from './critical';
+import { Discussion } from './discussion';
+import { Writing } from './editor';
+import { Images, type Show, useIsViewable, type View } from './images';
+import { Material, Question } from './material';
+import { Reports } from './reports';
+import { Assignments, Vacancies } from './routing';
+import { Steps } from './steps';
+import { Deadlines, patientOf, StateTags, studyOf, UrgencyTag } from './summary';
+import { CaseTimeline } from './timeline';
+
+/** As in app.css. A narrower screen loads the viewer only on request. */
+const SIDE_BY_SIDE = '(min-width: 1100px)';
+const NEWS = ['corrected', 'study-changed'];
+
+export function CasePage() {
+  const id = useRoute().split('/')[1] ?? '';
+  const query = useQuery({ queryKey: caseKey(id), queryFn: () => call(api.GET('/consultations/{id}', { params: { path: { id } }, ...BACKGROUND })) });
+  return <><Interruption /><Loaded query={query}>{of => <CaseView key={id} of={of} />}</Loaded></>;
+}
+
+function CaseView({ of }: { of: Case }) {
+  const { t } = useText();
+  const isViewable = useIsViewable(of);
+  const startsWithImages = isOpenAssignment(of.summary.own) && matchMedia(SIDE_BY_SIDE).matches;
+  const [view, setView] = useState<View | undefined>(startsWithImages ? { uids: [of.studies[0]!.study_uid] } : undefined);
+  const show: Show = (uids, image) => setView({ uids, image, asked: Date.now() });
+  const hasImages = view?.uids.every(isViewable);
+  return (
+    <>
+      <Heading of={of} />
+      <CriticalFindings of={of} />
+      <News of={of} />
+      <Vacancies of={of} />
+      {of.undelivered && <Notice type="info" title={t('undelivered')} />}
+      <div className={hasImages ? 'case reading' : 'case'}>
+        {view && hasImages && <Images of={of} view={view} onClose={() => setView(undefined)} />}
+        <div className="case-parts">
+          <div className="stack">
+            <Question of={of} />
+            <Writing of={of} />
+            <Reports of={of} />
+          </div>
+          <div className="stack">
+            <Material of={of} show={show} />
+            <Discussion of={of} show={show} />
+            {!!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>}
+          </div>
+        </div>
+      </div>
+      <CaseTimeline of={of} />
+    </>
+  );
+}
+
+function Heading({ of }: { of: Case }) {
+  const { t, term } = useText();
+  const { summary } = of;
+  const patient = [term('sex', summary.sex), summary.birth_date && t('born', { date: formatDate(summary.birth_date) }), summary.patient_id];
+  const request = [studyOf(summary), term('service', summary.service), term('specialty', summary.specialty)];
+  return (
+    <Card size="small" role="region" aria-label={t('caseSummary')}>
+      <div className="stack tight">
+        <div className="row spread">
+          <div className="messages">
+            <div className="row"><h2>{patientOf(summary)}</h2><UrgencyTag of={summary} /><StateTags of={summary} /></div>
+            <p className="muted">{[...patient, ...request].filter(Boolean).join(' · ')}</p>
+          </div>
+          <div><Deadlines of={summary} /></div>
+        </div>
+        <Steps of={of} />
+      </div>
+    </Card>
+  );
+}
+
+/** Opening the case marks its news as seen. Later news waits for a click, because the page may be unattended. */
+function News({ of }: { of: Case }) {
+  const { t, term } = useText();
+  const take = useStep(of.summary.id);
+  const { mutate, error, isPending } = useMutation({ mutationFn: () => take({ action: 'seen' }) });
+  const [atOpening] = useState(of.summary.alerts);
+  const [wasShown, setShown] = useState(false);
+  const [isVisible, { isLocked }] = [useIsVisible(), useSession()];
+  const hasNews = of.actions.includes('seen');
+  useEffect(() => {
+    if (wasShown || !isVisible || isLocked) return;
+    setShown(true);
+    if (hasNews) mutate();
+  }, [isVisible, isLocked]);
+  return (
+    <>
+      {NEWS.filter(it => atOpening.includes(it) || of.summary.alerts.includes(it)).map(it => <Notice key={it} type="warning" title={term('caseNews', it)} />)}
+      {hasNews && wasShown && !isPending && (
+        <Alert type="info" showIcon title={t('caseHasNews')} action={<Button size="small" onClick={() => mutate()}>{t('markSeen')}</Button>} />
+      )}
+      <Failure error={error} />
+    </>
+  );
+}

@@ -1,0 +1,148 @@
+// Requests a consultation on one of this hospital's studies, and says at once who got it.
+import { Button, Checkbox, Form, Input, InputNumber, Radio, Select } from 'antd';
+import { useState } from 'react';
+import { api, call, type Schema } from '../../api/client';
+import { type Case, caseRoute, useConsultationSettings, useRosters } from '../../api/consultation';
+import { Failure, missingFields, Notice } from '../../components/feedback';
+import { Dialog, Field, FormDialog, TextField } from '../../components/form';
+import { formatDate, formatName } from '../../format';
+import { useText } from '../../i18n';
+import { AttachmentPicker, type Picked, uploadsOf } from './attachments';
+import { Assignments, Vacancies } from './routing';
+
+type Study = Schema['HistoryStudy'];
+type Values = Omit<Schema['NewConsultation'], 'attachments'> & { attachments?: Picked[] };
+
+const PRIORS_MAX = 15;
+const PANEL_MAX = 5;
+const LABEL_CHARS_MAX = 64;
+const INITIAL: Values = { urgency: 'routine', panel: 1 };
+const FIELDS: Record<string, string> = {
+  'consultation.not_eligible': 'experts',
+  'consultation.needs_signed_form': 'agreement',
+  'consultation.attachment_too_large': 'attachments',
+};
+
+const fieldOf = (problem: Schema['Problem']) => problem.field ?? FIELDS[problem.code] ?? missingFields(problem)[0];
+
+export const isUsable = (study: Study) => !!study.study_uid && !study.collides && !['withdrawn', 'rejected'].includes(study.state);
+
+function useStudyName() {
+  const { term } = useText();
+  return (it: Study) => `${formatDate(it.study_date)} ${it.modalities.join('/')} ${it.description || term('region', it.body_region)}`;
+}
+
+export function RequestDialog({ study, history, onClose }: { study: Study; history: Study[]; onClose: () => void }) {
+  const { t } = useText();
+  const [requested, setRequested] = useState<Case>();
+  const subject = `${formatName(study.patient_name ?? '')} · ${useStudyName()(study)}`;
+
+  async function send({ attachments, ...values }: Values) {
+    setRequested(await call(api.POST('/consultations', { body: { ...values, study: study.study_uid, attachments: uploadsOf(attachments) } })));
+  }
+
+  if (requested) return <Outcome of={requested} onClose={onClose} />;
+  return (
+    <FormDialog<Values> title={t('requestConsultation')} width={760} submit="sendRequest" action={send} initial={INITIAL} fieldOf={fieldOf} onCancel={onClose}>
+      <p className="statement form-note messages">{subject}</p>
+      <ServiceFields />
+      <TextField name="question" label="question" charsMax={2000} required />
+      <TextField name="history" label="clinicalHistory" charsMax={4000} required />
+      <PriorsField studies={history.filter(it => it.study_uid !== study.study_uid)} />
+      <Field name="attachments" label="attachments"><AttachmentPicker /></Field>
+      <ExpertFields />
+      <div className="pair">
+        <Field name="department" label="department"><Input maxLength={LABEL_CHARS_MAX} /></Field>
+        <Field name="physician" label="requestingPhysician"><Input maxLength={LABEL_CHARS_MAX} placeholder={t('authorDefault')} /></Field>
+        <Field name="phone" label="criticalPhone"><Input type="tel" maxLength={LABEL_CHARS_MAX} /></Field>
+      </div>
+      <AgreementField />
+    </FormDialog>
+  );
+}
+
+function ServiceFields() {
+  const { t, term, options } = useText();
+  const service = Form.useWatch<string | undefined>('service');
+  const listed = useRosters().data?.flatMap(roster => roster.experts.flatMap(it => it.specialties)) ?? [];
+  const specialties = [...new Set([...(useConsultationSettings().data?.specialties ?? []), ...listed])];
+  return (
+    <>
+      <div className="pair">
+        <Field name="service" label="service" required><Select options={options('service')} /></Field>
+        {service !== 'emergency' && (
+          <Field name="urgency" label="urgency"><Select options={options('urgency', service === 'special' ? ['routine', 'urgent'] : undefined)} /></Field>
+        )}
+        <Field name="specialty" label="specialty">
+          <Select allowClear showSearch={{ optionFilterProp: 'label' }} placeholder={t('inferredFromStudy')} options={options('specialty', specialties)} />
+        </Field>
+      </div>
+      {service && <p className="muted form-note">{term('serviceHelp', service)}</p>}
+      {service === 'special' && <Field name="accepts_associate" valuePropName="checked"><Checkbox>{t('acceptsAssociate')}</Checkbox></Field>}
+    </>
+  );
+}
+
+export function PriorsField({ studies }: { studies: Study[] }) {
+  const { t } = useText();
+  const nameOf = useStudyName();
+  const choices = new Map(studies.filter(isUsable).map(it => [it.study_uid, `${nameOf(it)} · ${it.site_name}`]));
+  return (
+    <Field name="priors" label="priors">
+      <Select
+        mode="multiple"
+        maxCount={PRIORS_MAX}
+        showSearch={{ optionFilterProp: 'label' }}
+        notFoundContent={t('noPriors')}
+        options={[...choices].map(([value, label]) => ({ value, label }))}
+      />
+    </Field>
+  );
+}
+
+function ExpertFields() {
+  const { t, term, terms } = useText();
+  const query = useRosters();
+  const describe = (it: Schema['RosterExpert']) =>
+    [it.name, term('title', it.title), terms('specialty', it.specialties), !it.on_duty && t('offDuty')].filter(Boolean).join(' · ');
+  const groups = query.data?.filter(it => (it.own || it.contract) && it.experts.length).map(({ site, site_name, experts }) => ({
+    label: site_name,
+    options: experts.map(it => ({ value: `${it.user}@${site}`, label: describe(it) })),
+  }));
+  return (
+    <>
+      <Failure error={query.error} retry={query.refetch} />
+      <Field name="experts" label="namedExperts" extra={t('namedExpertsHelp')}>
+        <Select mode="multiple" maxCount={PANEL_MAX} showSearch={{ optionFilterProp: 'label' }} placeholder={t('assignedAutomatically')} options={groups} />
+      </Field>
+      <Field name="panel" label="panelSize"><InputNumber min={1} max={PANEL_MAX} precision={0} /></Field>
+    </>
+  );
+}
+
+function AgreementField() {
+  const { t, options } = useText();
+  return (
+    <Field name="agreement" label="agreement" extra={t('agreementHelp')} required>
+      <Radio.Group options={options('agreement', ['verbal', 'signed-form'])} />
+    </Field>
+  );
+}
+
+function Outcome({ of, onClose }: { of: Case; onClose: () => void }) {
+  const { t } = useText();
+  return (
+    <Dialog title={t('requestConsultation')} width={640} onClose={onClose}>
+      <div className="stack">
+        {!!of.assignments.length && <Notice type="success" title={t('requestAssigned')} />}
+        {!of.assignments.length && !of.vacancies.length && <Notice type="info" title={t('requestRouting')} />}
+        <Vacancies of={of} />
+        <Assignments of={of} />
+        <div className="row">
+          <Button type="primary" href={`#/${caseRoute(of.summary.id)}`}>{t('openCase')}</Button>
+          <Button onClick={onClose}>{t('done')}</Button>
+        </div>
+      </div>
+    </Dialog>
+  );
+}

@@ -1,0 +1,63 @@
+// The parts of a case's summary that the lists, the banner and the case page share.
+import { useEffect, useState } from 'react';
+import type { Schema } from '../../api/client';
+import { isOpen, isOpenAssignment, type Summary } from '../../api/consultation';
+import { formatMinute, formatName } from '../../format';
+import { useText } from '../../i18n';
+import { useChanges } from './changes';
+
+const SOON_S = 600;
+const STATE_TONES: Record<string, string> = { unassigned: 'caution', 'awaiting-material': 'caution', reported: 'good', cancelled: 'plain' };
+const ALERT_TONES: Record<string, string> = { report: 'good', cancelled: 'plain' };
+
+export const patientOf = (it: Summary) => formatName(it.patient_name) || it.patient_id || '—';
+export const studyOf = (it: { modality: string; description: string }) => `${it.modality} ${it.description}`.trim();
+
+export function usePersonName() {
+  const { term } = useText();
+  return ({ name, title, site_name }: Schema['Participant']) => [name, title && term('title', title), site_name].filter(Boolean).join(' · ');
+}
+
+/** Counts by the node's clock, because a workstation's may be wrong. */
+export function Countdown({ until }: { until: string }) {
+  const { t } = useText();
+  const { clockOffsetMs } = useChanges();
+  const [now, setNow] = useState(Date.now);
+  useEffect(() => {
+    const timer = setInterval(() => setNow(Date.now()), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  const left = Math.round((Date.parse(until) - now - clockOffsetMs) / 1000);
+  const [hours, minutes, seconds] = [Math.floor(Math.abs(left) / 3600), Math.floor(Math.abs(left) / 60) % 60, Math.abs(left) % 60];
+  const span = hours ? t('hoursAndMinutes', { hours, minutes }) : t('minutesAndSeconds', { minutes, seconds });
+  const tone = left < 0 ? 'alarm' : left < SOON_S ? 'caution' : 'plain';
+  return <span role="timer" className={`tag ${tone}`} title={formatMinute(until)}>{t(left < 0 ? 'timeOver' : 'timeLeft', { span })}</span>;
+}
+
+/** The user's own deadlines, or else the case's. */
+export function Deadlines({ of }: { of: Summary }) {
+  const { t } = useText();
+  const own = isOpenAssignment(of.own) ? of.own : undefined;
+  if (!own && !isOpen(of)) return of.overdue && of.state === 'reported' && <span className="tag alarm">{t('reportedLate')}</span>;
+  return (
+    <>
+      {own?.state === 'offered' && <p>{t('answerDeadline')} <Countdown until={own.answer_by} /></p>}
+      <p>{t('reportDeadline')} <Countdown until={own?.due ?? of.due} /></p>
+    </>
+  );
+}
+
+export function UrgencyTag({ of: { urgency } }: { of: Summary }) {
+  const { term } = useText();
+  return urgency !== 'routine' && <span className={`tag ${urgency === 'emergency' ? 'alarm' : 'caution'}`}>{term('urgency', urgency)}</span>;
+}
+
+export function StateTags({ of: { state, alerts } }: { of: Summary }) {
+  const { term } = useText();
+  return (
+    <>
+      <span className={`tag ${STATE_TONES[state] ?? 'own'}`}>{term('consultationState', state)}</span>
+      {alerts.filter(it => it !== state).map(it => <span key={it} className={`tag ${ALERT_TONES[it] ?? 'alarm'}`}>{term('caseAlert', it)}</span>)}
+    </>
+  );
+}

@@ -1,0 +1,41 @@
+// Everything that happened in a case, oldest first.
+import { Card } from 'antd';
+import type { Schema } from '../../api/client';
+import type { Case } from '../../api/consultation';
+import { formatDate, formatTime } from '../../format';
+import { useText } from '../../i18n';
+import { studyOf, usePersonName } from './summary';
+
+export function CaseTimeline({ of }: { of: Case }) {
+  const { t, term } = useText();
+  const nameOf = usePersonName();
+
+  function particulars({ kind, detail, assignment: number, by }: Schema['CaseEvent']) {
+    const assignment = of.assignments.find(it => it.number === number);
+    const study = of.studies.find(it => it.study_uid === detail);
+    const group = kind === 'reported' ? 'reportStatus' : kind === 'declined' ? 'exclusion' : undefined;
+    return [
+      assignment && !by && nameOf(assignment.expert),
+      assignment && kind === 'assigned' && term('duty', assignment.duty),
+      assignment && kind === 'assignment-ended' && term('readingState', assignment.state),
+      study ? `${formatDate(study.study_date)} ${studyOf(study)}` : detail && group ? term(group, detail) : detail,
+    ];
+  }
+
+  return (
+    <Card size="small" role="region" aria-label={t('caseTimeline')} title={t('caseTimeline')}>
+      <ol className="entries events">
+        {of.timeline.map((it, index) => (
+          <li key={index}>
+            <time className="muted">{formatTime(it.time)}</time>
+            <div>
+              <p><strong>{term('caseEvent', it.kind)}</strong> {particulars(it).filter(Boolean).join(' · ')}</p>
+              {it.text && <p className="written">{it.text}</p>}
+              <p className="muted small">{it.by ? nameOf(it.by) : t('automatic')}</p>
+            </div>
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}

@@ -1,0 +1,245 @@
+//! Consultations: requests, steps, reports, rosters and figures.
+
+use axum::Json;
+use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::{Path, Query};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+
+use super::context::{Body, Context, FileBody, PathText, blocking};
+use super::{Result, csv};
+use crate::control::consultation::{
+    CaseAction, CaseChanges, CaseList, Consultation, ConsultationSettings, ConsultationStatistics, HostingEntry,
+    NewConsultation, NewMaterial, ReportDraft, ReportSubmission, RosterImport, SiteRoster, SubmissionOutcome,
+};
+use crate::control::policy::PolicyOutcome;
+use crate::http::problem::Problem;
+use crate::operations::settlement_table;
+use crate::reporting::PAGE_POLICY;
+
+type Parameters<T> = std::result::Result<Query<T>, QueryRejection>;
+type Pair<T> = std::result::Result<Path<(String, T)>, PathRejection>;
+
+fn query<T>(parameters: Parameters<T>) -> Result<T> {
+    parameters
+        .map(|it| it.0)
+        .map_err(|it| Problem::new(StatusCode::BAD_REQUEST, "request.invalid_query", it.body_text()))
+}
+
+fn pair<T>(path: Pair<T>) -> Result<(String, T)> {
+    path.map(|it| it.0).map_err(|it| Problem::new(it.status(), "request.invalid_path", it.body_text()))
+}
+
+/// A file that the browser saves and never shows, whatever its name or content.
+fn download(name: &str, media_type: &str, bytes: Vec<u8>) -> Response {
+    let escaped = |byte: u8| match byte.is_ascii_alphanumeric() || b".-_".contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    let disposition = format!("attachment; filename*=UTF-8''{}", name.bytes().map(escaped).collect::<String>());
+    ([(header::CONTENT_TYPE, media_type), (header::CONTENT_DISPOSITION, &disposition)], bytes).into_response()
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ListParameters {
+    /// `requested` (the default): this site's cases. `worklist`: those assigned to the caller.
+    list: Option<String>,
+    /// Also closed cases, with the newest first.
+    all: Option<bool>,
+    cursor: Option<u64>,
+}
+
+/// Request a consultation. The answer names the expert, or says why there is none.
+#[utoipa::path(post, path = "/consultations", request_body = NewConsultation, responses((status = OK, body = Consultation)))]
+pub async fn request_consultation(context: Context, request: FileBody<NewConsultation>) -> Result<Json<Consultation>> {
+    Ok(Json(context.operations.request_consultation("", request.body).await?))
+}
+
+/// Up to 50 cases that are open or need attention, the most pressing first.
+#[utoipa::path(get, path = "/consultations", params(ListParameters), responses((status = OK, body = CaseList)))]
+pub async fn list_consultations(context: Context, parameters: Parameters<ListParameters>) -> Result<Json<CaseList>> {
+    let ListParameters { list, all, cursor } = query(parameters)?;
+    let list = list
+        .as_deref()
+        .unwrap_or("requested")
+        .parse()
+        .map_err(|_| Problem::invalid("list", "list must be requested or worklist"))?;
+    Ok(Json(context.operations.case_list("", list, all == Some(true), cursor).await?))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ChangeParameters {
+    /// Wait up to 20 seconds for a revision other than this.
+    after: Option<u32>,
+}
+
+/// The caller's alerts, at once or after the next change.
+#[utoipa::path(get, path = "/consultations/changes", params(ChangeParameters), responses((status = OK, body = CaseChanges)))]
+pub async fn consultation_changes(
+    context: Context,
+    parameters: Parameters<ChangeParameters>,
+) -> Result<Json<CaseChanges>> {
+    Ok(Json(context.operations.case_changes(query(parameters)?.after).await?))
+}
+
+/// One case, with its reports and its timeline.
+#[utoipa::path(get, path = "/consultations/{id}", params(("id" = String, Path)), responses((status = OK, body = Consultation)))]
+pub async fn consultation(context: Context, PathText(id): PathText) -> Result<Json<Consultation>> {
+    Ok(Json(context.operations.consultation("", &id).await?))
+}
+
+/// Take a step in a case.
+#[utoipa::path(post, path = "/consultations/{id}/actions", params(("id" = String, Path)), request_body = CaseAction,
+    responses((status = OK, body = Consultation)))]
+pub async fn act_on_case(
+    context: Context,
+    PathText(id): PathText,
+    Body(action): Body<CaseAction>,
+) -> Result<Json<Consultation>> {
+    Ok(Json(context.operations.act_on_case("", &id, action).await?))
+}
+
+/// Add text, priors or attachments to one of this site's open cases.
+#[utoipa::path(post, path = "/consultations/material", request_body = NewMaterial, responses((status = OK, body = Consultation)))]
+pub async fn supplement_case(context: Context, material: FileBody<NewMaterial>) -> Result<Json<Consultation>> {
+    Ok(Json(context.operations.supplement_case("", material.body).await?))
+}
+
+/// Download an attachment.
+#[utoipa::path(get, path = "/consultations/{id}/attachments/{attachment}", params(("id" = String, Path), ("attachment" = String, Path)),
+    responses((status = OK, content_type = "application/octet-stream", body = String)))]
+pub async fn case_attachment(context: Context, path: Pair<String>) -> Result<Response> {
+    let (id, attachment) = pair(path)?;
+    let file = context.operations.case_attachment(&id, &attachment).await?;
+    Ok(download(&file.name, "application/octet-stream", file.bytes))
+}
+
+/// One version of the report, as a printable page in Chinese.
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/page", params(("id" = String, Path), ("version" = u32, Path)),
+    responses((status = OK, content_type = "text/html", body = String)))]
+pub async fn report_page(context: Context, path: Pair<u32>) -> Result<Response> {
+    let (id, version) = pair(path)?;
+    let page = context.operations.issued_report("", &id, Some(version)).await?.page();
+    Ok(([(header::CONTENT_TYPE, "text/html; charset=utf-8"), (header::CONTENT_SECURITY_POLICY, PAGE_POLICY)], page)
+        .into_response())
+}
+
+/// One version of the report, as a FHIR R4 DiagnosticReport.
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/fhir", params(("id" = String, Path), ("version" = u32, Path)),
+    responses((status = OK, content_type = "application/fhir+json", body = Object)))]
+pub async fn report_fhir(context: Context, path: Pair<u32>) -> Result<Response> {
+    let (id, version) = pair(path)?;
+    let issued = context.operations.issued_report("", &id, Some(version)).await?;
+    Ok(download(
+        &format!("{}-{version}.json", issued.case),
+        "application/fhir+json",
+        issued.fhir().to_string().into_bytes(),
+    ))
+}
+
+/// One signed version of the report, as the DICOM structured report that the requester filed with the study.
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/dicom", params(("id" = String, Path), ("version" = u32, Path)),
+    responses((status = OK, content_type = "application/dicom", body = String)))]
+pub async fn report_dicom(context: Context, path: Pair<u32>) -> Result<Response> {
+    let (id, version) = pair(path)?;
+    let file = context.operations.filed_report("", &id, Some(version)).await?;
+    Ok(download(&format!("{}-{version}.dcm", id.trim()), "application/dicom", file))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CaseFetch {
+    /// The UID of one of the case's studies.
+    study: String,
+}
+
+/// Fetch a study of a case that is assigned to the caller. When this returns, the caller can open it by its UID.
+#[utoipa::path(post, path = "/consultations/{id}/fetches", params(("id" = String, Path)), request_body = CaseFetch,
+    responses((status = NO_CONTENT)))]
+pub async fn fetch_for_case(
+    context: Context,
+    PathText(id): PathText,
+    Body(fetch): Body<CaseFetch>,
+) -> Result<StatusCode> {
+    context.operations.fetch_for_case(&id, &fetch.study).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Save the caller's draft.
+#[utoipa::path(put, path = "/consultations/{id}/draft", params(("id" = String, Path)), request_body = ReportDraft,
+    responses((status = OK, body = ReportDraft)))]
+pub async fn save_draft(
+    context: Context,
+    PathText(id): PathText,
+    Body(draft): Body<ReportDraft>,
+) -> Result<Json<ReportDraft>> {
+    Ok(Json(context.operations.save_draft(&id, draft).await?))
+}
+
+/// Submit a report, an opinion or a correction. The assignment decides whether it is preliminary or signed.
+#[utoipa::path(post, path = "/consultations/{id}/reports", params(("id" = String, Path)), request_body = ReportSubmission,
+    responses((status = OK, body = SubmissionOutcome)))]
+pub async fn submit_report(
+    context: Context,
+    PathText(id): PathText,
+    Body(report): Body<ReportSubmission>,
+) -> Result<Json<SubmissionOutcome>> {
+    Ok(Json(context.operations.submit_report(&id, report).await?))
+}
+
+/// The specialties, the list of critical findings and the report templates.
+#[utoipa::path(get, path = "/consultations/settings", responses((status = OK, body = ConsultationSettings)))]
+pub async fn consultation_settings(context: Context) -> Result<Json<ConsultationSettings>> {
+    blocking(move || context.operations.consultation_settings()).await.map(Json)
+}
+
+/// The rosters in force.
+#[utoipa::path(get, path = "/consultations/experts", responses((status = OK, body = Vec<SiteRoster>)))]
+pub async fn rosters(context: Context) -> Result<Json<Vec<SiteRoster>>> {
+    blocking(move || context.operations.rosters()).await.map(Json)
+}
+
+/// Propose this site's roster from a CSV or Excel file.
+#[utoipa::path(post, path = "/consultations/roster", request_body = RosterImport, responses((status = OK, body = PolicyOutcome)))]
+pub async fn import_roster(context: Context, import: FileBody<RosterImport>) -> Result<Json<PolicyOutcome>> {
+    Ok(Json(context.operations.import_roster("", import.body).await?))
+}
+
+/// Which of this site's new studies are sent for hosted reading.
+#[utoipa::path(get, path = "/consultations/hosting", responses((status = OK, body = Vec<HostingEntry>)))]
+pub async fn hosting(context: Context) -> Result<Json<Vec<HostingEntry>>> {
+    Ok(Json(context.operations.hosting(None)?))
+}
+
+/// Replace this site's hosting entries. The first that matches a study counts.
+#[utoipa::path(put, path = "/consultations/hosting", request_body = Vec<HostingEntry>, responses((status = OK, body = Vec<HostingEntry>)))]
+pub async fn set_hosting(context: Context, Body(entries): Body<Vec<HostingEntry>>) -> Result<Json<Vec<HostingEntry>>> {
+    Ok(Json(context.operations.set_hosting("", None, entries).await?))
+}
+
+/// This hospital's figures, or the federation's on a regulator's node.
+#[utoipa::path(get, path = "/consultations/statistics", responses((status = OK, body = ConsultationStatistics)))]
+pub async fn consultation_statistics(context: Context) -> Result<Json<ConsultationStatistics>> {
+    blocking(move || context.operations.consultation_statistics()).await.map(Json)
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct SettlementParameters {
+    /// Only the cases that were requested in this month, as YYYY-MM.
+    month: Option<String>,
+}
+
+/// Readings and fees by month, requester, provider, service and expert, as CSV.
+#[utoipa::path(get, path = "/consultations/settlement", params(SettlementParameters),
+    responses((status = OK, content_type = "text/csv", body = String)))]
+pub async fn export_settlement(context: Context, parameters: Parameters<SettlementParameters>) -> Result<Response> {
+    let month = query(parameters)?.month;
+    let table =
+        blocking(move || Ok(settlement_table(&context.operations.consultation_statistics()?, month.as_deref())?));
+    csv::download_table("settlement", table.await?)
+}

@@ -1,0 +1,502 @@
+//! The requests and answers of consultations, for the control socket and the API. Times are RFC 3339.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A request for a consultation. If it is incomplete, the error names every missing field.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewConsultation {
+    /// The Study Instance UID of one of this site's studies.
+    pub study: String,
+    /// Up to 15 earlier studies of the patient, held here or elsewhere.
+    pub priors: Vec<String>,
+    /// `emergency`, `public-welfare`, `hosted`, `difficult` or `special`.
+    pub service: String,
+    /// `routine` (the default), `urgent` or `emergency`.
+    pub urgency: String,
+    /// By default it is inferred from the study.
+    pub specialty: String,
+    /// Up to 2,000 characters.
+    pub question: String,
+    /// History, clinical diagnosis and laboratory results, up to 4,000 characters.
+    pub history: String,
+    /// How the patient agreed: `verbal` or `signed-form`. A sensitive study needs a signed form.
+    pub agreement: String,
+    pub department: String,
+    /// The requesting physician's name, if it is not the caller's.
+    pub physician: String,
+    /// Where to telephone about a critical finding.
+    pub phone: String,
+    /// Experts as `USER@SITE`. The first writes the report.
+    pub experts: Vec<String>,
+    /// The number of experts, up to 5. The default is 1.
+    pub panel: Option<u8>,
+    /// An outstanding associate chief may answer a special request.
+    pub accepts_associate: bool,
+    pub attachments: Vec<NewAttachment>,
+}
+
+/// A case takes 10 attachments of up to 5 MiB each, and 16 MiB together.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewAttachment {
+    pub name: String,
+    /// In base64.
+    pub file: String,
+}
+
+/// Further material from the requester.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewMaterial {
+    /// The case's ID.
+    pub case: String,
+    pub text: String,
+    pub priors: Vec<String>,
+    pub attachments: Vec<NewAttachment>,
+}
+
+/// A step in a case. `Consultation.actions` lists those that are open to the caller.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "action", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum CaseAction {
+    Accept,
+    Decline {
+        reason: String,
+    },
+    RequestMaterial {
+        text: String,
+    },
+    /// Adds to the discussion.
+    Note {
+        text: String,
+        key_image: Option<KeyImage>,
+    },
+    Cancel {
+        reason: String,
+    },
+    /// Asks for a new reading of a reported case, which leads to a corrected report.
+    Reopen {
+        reason: String,
+    },
+    /// Raises a critical finding. `code` is one of the configured list, or empty for another finding.
+    Critical {
+        #[serde(default)]
+        code: String,
+        text: String,
+    },
+    Acknowledge {
+        finding: String,
+        #[serde(default)]
+        note: String,
+    },
+    /// Records a telephone call about a critical finding, made at `time` to the person `to`.
+    Phoned {
+        finding: String,
+        to: String,
+        time: String,
+        #[serde(default)]
+        note: String,
+    },
+    /// The caller has seen the case's news. At the requester it also records that the report was received.
+    Seen,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct KeyImage {
+    /// One of the case's studies.
+    pub study_uid: String,
+    pub series_uid: String,
+    pub sop_instance_uid: String,
+}
+
+/// At most 6,000, 2,000 and 2,000 characters.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportText {
+    pub findings: String,
+    pub impression: String,
+    #[serde(default)]
+    pub advice: String,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportDraft {
+    pub text: ReportText,
+    /// When saving, the revision that was edited; 0 if there was none. Another one is refused.
+    pub revision: u32,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportSubmission {
+    pub text: ReportText,
+    /// Required to correct a report of a closed case.
+    #[serde(default)]
+    pub reason: String,
+    /// Submit in spite of warnings.
+    #[serde(default)]
+    pub confirmed: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct SubmissionOutcome {
+    /// False if there are warnings and they were not confirmed.
+    pub submitted: bool,
+    pub warnings: Vec<ReportWarning>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ReportWarning {
+    /// `side`, `sex`, `template`, `critical`, `study` or `panel`.
+    pub kind: String,
+    pub message: String,
+    pub message_zh: String,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Participant {
+    pub site: String,
+    pub site_name: String,
+    pub user: String,
+    pub name: String,
+    pub title: Option<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseSummary {
+    pub id: String,
+    /// `unassigned`, `offered`, `reading`, `awaiting-material`, `auditing`, `reported` or `cancelled`.
+    pub state: String,
+    pub service: String,
+    pub urgency: String,
+    pub specialty: String,
+    pub requester: Participant,
+    pub patient_name: String,
+    pub patient_id: String,
+    pub sex: String,
+    pub birth_date: String,
+    pub modality: String,
+    pub description: String,
+    pub requested: String,
+    pub due: String,
+    /// It is open and past its deadline, or was reported late.
+    pub overdue: bool,
+    /// Who has the report to write or audit, or signed it.
+    pub expert: Option<Participant>,
+    /// The caller's newest assignment.
+    pub own: Option<CaseAssignment>,
+    /// What needs attention: `critical`, `critical-escalated`, `overdue`, `unassigned`, `material`, `report`,
+    /// `corrected`, `study-changed` or `cancelled`.
+    pub alerts: Vec<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseList {
+    pub items: Vec<CaseSummary>,
+    /// The cursor of the next page.
+    pub next: Option<u64>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseChanges {
+    /// Differs after any change of a case on this node.
+    pub revision: u32,
+    /// The node's time, for countdowns.
+    pub now: String,
+    /// The caller's open assignments.
+    pub worklist: u32,
+    /// Up to 50 of the caller's cases with alerts, critical findings first.
+    pub alerts: Vec<CaseSummary>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseAssignment {
+    /// From 1.
+    pub number: u32,
+    /// `write`, `audit` or `advise`.
+    pub duty: String,
+    /// The expert's report is final. Otherwise it is preliminary, and is audited.
+    pub signs: bool,
+    pub expert: Participant,
+    /// `offered`, `reading`, `awaiting-material`, `done`, `declined`, `unanswered`, `late`, `unreachable`,
+    /// `access-ended` or `closed`.
+    pub state: String,
+    pub assigned: String,
+    pub answer_by: String,
+    pub due: String,
+    pub choice: RoutingChoice,
+}
+
+/// Why the expert was chosen.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct RoutingChoice {
+    pub named: bool,
+    /// The hosting provider, or the hospital of the report to audit.
+    pub preferred_site: bool,
+    pub reachable: bool,
+    /// `township`, `county`, `city` or `province`.
+    pub level: String,
+    pub specialty_rank: Option<u8>,
+    pub load: u32,
+    pub capacity: u32,
+    pub available: u32,
+    pub excluded: Vec<Exclusion>,
+}
+
+/// How many experts were left out for one reason.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Exclusion {
+    /// `no-contract`, `same-node`, `access-refused`, `no-account`, `title`, `hospital-grade`, `licence-expired`,
+    /// `no-certificate`, `certificate-expired`, `specialty`, `already-asked`, `off-duty`, `at-capacity` or
+    /// `no-spare-capacity`.
+    pub code: String,
+    pub message: String,
+    pub experts: u32,
+}
+
+/// A reading for which nobody is eligible or available. Routing is tried again by itself.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Vacancy {
+    pub duty: String,
+    /// Empty if no roster lists an expert.
+    pub excluded: Vec<Exclusion>,
+    /// Why the access rules refuse, if they do.
+    pub refusal: String,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ConsultedStudy {
+    pub study_uid: String,
+    pub holder: String,
+    pub holder_name: String,
+    pub prior: bool,
+    pub study_date: String,
+    pub description: String,
+    pub modality: String,
+    pub objects: u32,
+    /// It was withdrawn, or belongs to another patient.
+    pub withdrawn: bool,
+    /// The caller can open it in the viewer by its UID, without a fetch.
+    pub here: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseAttachment {
+    pub id: String,
+    pub name: String,
+    pub bytes: u32,
+    /// It has arrived at this node.
+    pub here: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseReport {
+    /// From 1. An opinion and a late reply have none.
+    pub version: Option<u32>,
+    /// `preliminary`, `final`, `corrected`, `opinion`, or `late` for a reply to a superseded assignment.
+    pub status: String,
+    pub text: ReportText,
+    /// Of a correction.
+    pub reason: String,
+    pub author: Participant,
+    pub signer: Option<Participant>,
+    pub time: String,
+    pub superseded: bool,
+    /// The study has changed since it was read.
+    pub study_changed: bool,
+    /// At the requester, the SOP Instance UID of the structured report, once it is filed with the study.
+    pub filed: Option<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CriticalAlert {
+    pub id: String,
+    pub code: String,
+    pub name: String,
+    pub text: String,
+    pub by: Participant,
+    pub raised: String,
+    pub due: String,
+    /// Nobody answered in time.
+    pub escalated: bool,
+    /// Who acknowledged it or was telephoned first, and when.
+    pub told: Option<String>,
+    pub told_at: Option<String>,
+    pub by_telephone: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CaseEvent {
+    /// `requested`, `supplemented`, `assigned`, `unassigned`, `accepted`, `declined`, `material-requested`,
+    /// `unanswered`, `late`, `overdue`, `assignment-ended`, `reported`, `received`, `reopened`, `cancelled`, `note`,
+    /// `images-added`, `study-corrected`, `study-withdrawn`, `critical`, `critical-escalated`, `critical-acknowledged`
+    /// or `phoned`.
+    pub kind: String,
+    pub time: String,
+    /// Absent for what a node did by itself.
+    pub by: Option<Participant>,
+    /// What the person wrote.
+    pub text: String,
+    /// The number of the assignment that it is about.
+    pub assignment: Option<u32>,
+    /// For `reported`, the report's status; for `declined` by the expert's node, the code of an exclusion; for `phoned`,
+    /// who was called and when; for a changed study, its UID.
+    pub detail: Option<String>,
+    pub key_image: Option<KeyImage>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Consultation {
+    pub summary: CaseSummary,
+    /// The caller's site requested it.
+    pub outgoing: bool,
+    pub question: String,
+    pub history: String,
+    pub department: String,
+    pub phone: String,
+    /// `verbal`, `signed-form`, or `notice` for a request that a hosting contract made.
+    pub agreement: String,
+    /// `whole` or `half`.
+    pub hosting: Option<String>,
+    pub panel: u8,
+    pub studies: Vec<ConsultedStudy>,
+    pub attachments: Vec<CaseAttachment>,
+    pub assignments: Vec<CaseAssignment>,
+    pub vacancies: Vec<Vacancy>,
+    /// Oldest first.
+    pub reports: Vec<CaseReport>,
+    pub critical: Vec<CriticalAlert>,
+    pub timeline: Vec<CaseEvent>,
+    pub draft: Option<ReportDraft>,
+    /// What the caller can do now: the names of case actions, and `supplement`, `report` and `correct`.
+    pub actions: Vec<String>,
+    /// Something that was done here has not reached the other site yet. It is retried.
+    pub undelivered: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ConsultationSettings {
+    pub specialties: Vec<String>,
+    pub critical_minutes: u32,
+    pub critical: Vec<CriticalName>,
+    pub templates: Vec<ReportTemplate>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct CriticalName {
+    pub code: String,
+    pub name: String,
+    pub name_en: String,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ReportTemplate {
+    pub name: String,
+    pub name_en: String,
+    pub modality: String,
+    pub specialty: String,
+    pub text: ReportText,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct SiteRoster {
+    pub site: String,
+    pub site_name: String,
+    pub version: u32,
+    pub own: bool,
+    /// A consultation contract with the caller's site is in force.
+    pub contract: bool,
+    pub experts: Vec<RosterExpert>,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct RosterExpert {
+    pub user: String,
+    pub name: String,
+    pub title: String,
+    pub level: String,
+    pub hospital_grade: String,
+    /// The last valid day or `permanent`; empty if there is none. The same for `ct` and `mr`.
+    pub licence: String,
+    pub ct: String,
+    pub mr: String,
+    /// One of them has expired, or will within 60 days.
+    pub expiring: bool,
+    pub specialties: Vec<String>,
+    pub duty_hours: String,
+    pub on_duty: bool,
+    pub capacity: u32,
+    pub outstanding: bool,
+}
+
+/// Proposes a site's whole roster. The core approves it like any governed document.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RosterImport {
+    /// A CSV or Excel file, in base64.
+    pub file: String,
+    pub sheet: Option<String>,
+    /// By default the caller's.
+    pub site: Option<String>,
+    #[serde(default)]
+    pub note: String,
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// New studies of these modalities go to the provider by themselves.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HostingEntry {
+    /// A site ID. A consultation contract with it must be in force.
+    pub provider: String,
+    /// `whole`: the provider writes and audits. `half`: this site writes, and the provider audits.
+    pub mode: String,
+    /// Empty for all.
+    #[serde(default)]
+    pub modalities: Vec<String>,
+    /// The user in whose name the requests are made.
+    pub responsible: String,
+}
+
+/// Totals by the month of the request. What happens before an expert is assigned has no provider.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ConsultationFigures {
+    /// YYYY-MM.
+    pub month: String,
+    pub requester: String,
+    pub provider: Option<String>,
+    pub service: String,
+    /// Unknown to a regulator.
+    pub expert: Option<String>,
+    pub requested: u64,
+    pub reported: u64,
+    pub reported_in_time: u64,
+    /// Summed over the reported cases.
+    pub turnaround_seconds: u64,
+    pub overdue: u64,
+    pub reassigned: u64,
+    pub declined: u64,
+    pub cancelled: u64,
+    pub corrected: u64,
+    /// Reports written or audited, and opinions.
+    pub readings: u64,
+    pub fee_fen: u64,
+    pub critical: u64,
+    pub critical_told: u64,
+    pub critical_in_time: u64,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ConsultationStatistics {
+    /// A regulator's figures of all sites, rather than a hospital's own.
+    pub federation: bool,
+    pub site_names: BTreeMap<String, String>,
+    pub rows: Vec<ConsultationFigures>,
+}

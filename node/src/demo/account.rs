@@ -1,0 +1,88 @@
+//! An account at one of the demo's nodes, and its session at the HTTP API. Experts work only under their own accounts,
+//! so the control socket cannot do their steps.
+
+use std::net::SocketAddr;
+
+use anyhow::{Context, ensure};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full};
+use hyper::{Method, Request, Response, header};
+use hyper_util::rt::TokioIo;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::net::TcpStream;
+
+use super::federation::Federation;
+use crate::commands::random_password;
+use crate::control::users::{NewUser, User};
+
+pub struct Account {
+    pub node: usize,
+    pub name: &'static str,
+    pub role: &'static str,
+    pub password: String,
+}
+
+pub struct Session {
+    address: SocketAddr,
+    cookie: String,
+    csrf_token: String,
+}
+
+impl Account {
+    /// Creates the account with a random password.
+    pub async fn add(
+        federation: &Federation,
+        (node, name, role): (usize, &'static str, &'static str),
+        display_name: String,
+        title: Option<&str>,
+    ) -> anyhow::Result<Self> {
+        let (password, roles, title) = (random_password(), vec![role.into()], title.map(Into::into));
+        let user = NewUser { name: name.into(), display_name, site: None, roles, title, password: password.clone() };
+        federation.call::<_, User>(node, "/user/add", &user).await?;
+        Ok(Self { node, name, role, password })
+    }
+
+    pub async fn sign_in(&self, federation: &Federation) -> anyhow::Result<Session> {
+        let address = federation.members[self.node].http;
+        let anonymous = Session { address, cookie: String::new(), csrf_token: String::new() };
+        let credentials = json!({"name": self.name, "password": self.password}).to_string();
+        let response = anonymous.send(Method::POST, "/session", credentials).await?;
+        let cookie = response.headers().get(header::SET_COOKIE).context("signing in gave no cookie")?.to_str()?;
+        let state: Value = serde_json::from_slice(response.body())?;
+        let csrf_token = state["session"]["csrf_token"].as_str().context("signing in gave no session")?.into();
+        Ok(Session { address, cookie: cookie.split(';').take(1).collect(), csrf_token })
+    }
+}
+
+impl Session {
+    /// `path` is below `/api/v1`.
+    pub async fn get<R: DeserializeOwned>(&self, path: &str) -> anyhow::Result<R> {
+        Ok(serde_json::from_slice(self.send(Method::GET, path, String::new()).await?.body())?)
+    }
+
+    /// An answer without content is `()`.
+    pub async fn post<R: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> anyhow::Result<R> {
+        let answer = self.send(Method::POST, path, serde_json::to_string(body)?).await?.into_body();
+        Ok(serde_json::from_slice(if answer.is_empty() { b"null" } else { &answer })?)
+    }
+
+    async fn send(&self, method: Method, path: &str, body: String) -> anyhow::Result<Response<Bytes>> {
+        let stream = TcpStream::connect(self.address).await?;
+        stream.set_nodelay(true)?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+        let request = Request::builder()
+            .method(method)
+            .uri(format!("/api/v1{path}"))
+            .header(header::HOST, self.address.to_string())
+            .header(header::CONTENT_TYPE, "application/json")
+            .header(header::COOKIE, &self.cookie)
+            .header("x-csrf-token", &self.csrf_token);
+        let (head, body) = sender.send_request(request.body(Full::<Bytes>::from(body))?).await?.into_parts();
+        let body = body.collect().await?.to_bytes();
+        ensure!(head.status.is_success(), "{path}: {}: {}", head.status, String::from_utf8_lossy(&body));
+        Ok(Response::from_parts(head, body))
+    }
+}

@@ -1,0 +1,49 @@
+//! Puts contracts and rosters in force, which takes steps at several nodes.
+
+use anyhow::ensure;
+use data_encoding::BASE64;
+
+use super::federation::Federation;
+use crate::control::consultation::RosterImport;
+use crate::control::policy::PolicyOutcome;
+use crate::control::wire::{ContractCall, ContractShown, ProposeCall};
+
+pub const ROSTER_HEAD: &str =
+    "user,name,title,level,hospital_grade,licence,ct_certificate,mr_certificate,specialties,duty_hours,capacity\n";
+
+/// Waits until what is certified at one node has reached another.
+pub async fn await_replication(federation: &Federation, from: usize, to: usize) -> anyhow::Result<()> {
+    let size = federation.status(from).await?.certified_size;
+    while federation.call::<_, u64>(to, "/certified", &(size - 1)).await? < size {}
+    Ok(())
+}
+
+/// One hospital proposes a contract, and the other agrees.
+pub async fn contract(federation: &Federation, [proposer, other]: [usize; 2], purpose: &str) -> anyhow::Result<()> {
+    let (with, purposes) = (vec![federation.members[other].name.into()], vec![purpose.into()]);
+    let call = ProposeCall { with, purposes, hours: 24, days: 30 };
+    let proposed: ContractShown = federation.call(proposer, "/contract/propose", &call).await?;
+    await_replication(federation, proposer, other).await?;
+    let call = ContractCall { contract: proposed.contract };
+    federation.call::<_, ContractShown>(other, "/contract/agree", &call).await?;
+    await_replication(federation, other, proposer).await
+}
+
+/// A hospital proposes its roster, and core nodes approve it until it is in force. `rows` follow [`ROSTER_HEAD`].
+pub async fn roster(federation: &Federation, hospital: usize, rows: &str) -> anyhow::Result<()> {
+    let file = BASE64.encode(format!("{ROSTER_HEAD}{rows}").as_bytes());
+    let import = RosterImport { file, sheet: None, site: None, note: "Sample roster".into(), dry_run: false };
+    let mut outcome: PolicyOutcome = federation.call(hospital, "/consult/roster", &("demo", import)).await?;
+    let (id, nodes, mut last) = (outcome.id.clone(), 0..federation.members.len(), hospital);
+    for core in nodes.clone().filter(|node| federation.members[*node].role == "core") {
+        if outcome.state != "in-force" {
+            await_replication(federation, last, core).await?;
+            (outcome, last) = (federation.call(core, "/policy/approve", &("demo", &id)).await?, core);
+        }
+    }
+    ensure!(outcome.state == "in-force", "the roster of {} was not approved", federation.members[hospital].name);
+    for node in nodes {
+        await_replication(federation, last, node).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,169 @@
+//! Rosters, hosting, and the settings that forms need.
+
+use std::sync::Arc;
+
+use anyhow::bail;
+use tessera_clinical::consultation::hosting::{Entry, Hosting};
+use tessera_clinical::consultation::roster::{Certificate, Expert, Roster};
+use tessera_clinical::consultation::specialty;
+use tessera_clinical::{Day, LineError};
+use tessera_consensus::SiteId;
+use tessera_federation::wire::v2::Scope;
+use tessera_site::SiteError;
+use tessera_site::features::consultation::ConsultationError;
+use tessera_site::features::governance::DocumentError;
+use tessera_site::features::policy::PolicyDocument;
+
+use super::super::catalogue::{invalid_file, read_rows};
+use super::super::policy::site_named;
+use super::super::{Failure, InvalidField, Operations, parse_field};
+use super::parse_choice;
+use crate::control::consultation::{
+    ConsultationSettings, CriticalName, HostingEntry, ReportTemplate, ReportText, RosterExpert, RosterImport,
+    SiteRoster,
+};
+use crate::control::policy::{PolicyDraft, PolicyOutcome};
+
+/// A roster marks a qualification this long before it expires.
+const EXPIRY_NOTICE_DAYS: i32 = 60;
+
+fn expert_shown(it: &Expert, today: Day, minute_of_week: u16) -> RosterExpert {
+    let expires =
+        |held: &Certificate| matches!(held, Certificate::Until(last) if last.since(today) < EXPIRY_NOTICE_DAYS);
+    RosterExpert {
+        user: it.user.clone(),
+        name: it.name.clone(),
+        title: it.title.to_string(),
+        level: it.level.to_string(),
+        hospital_grade: it.hospital_grade.clone(),
+        licence: it.licence.to_string(),
+        ct: it.ct.to_string(),
+        mr: it.mr.to_string(),
+        expiring: [it.licence, it.ct, it.mr].iter().any(expires),
+        specialties: it.specialties.clone(),
+        duty_hours: it.hours.to_string(),
+        on_duty: it.hours.includes(minute_of_week),
+        capacity: it.capacity,
+        outstanding: it.is_outstanding,
+    }
+}
+
+impl Operations {
+    pub fn consultation_settings(&self) -> anyhow::Result<ConsultationSettings> {
+        let settings = &self.answer(self.site.quality.standards.consultation_settings())?.value;
+        let critical = settings.critical.iter().cloned().map(|it| CriticalName {
+            code: it.code,
+            name: it.name,
+            name_en: it.name_en,
+        });
+        let templates = settings.templates.iter().cloned().map(|it| ReportTemplate {
+            name: it.name,
+            name_en: it.name_en,
+            modality: it.modality,
+            specialty: it.specialty,
+            text: ReportText { findings: it.findings, impression: it.impression, advice: it.advice },
+        });
+        let mut specialties = Vec::from_iter(specialty::KNOWN.map(String::from));
+        for (_, roster) in self.answer(self.consultations().rosters())? {
+            for listed in roster.value.experts().iter().flat_map(|it| &it.specialties) {
+                specialties.extend((!specialties.contains(listed)).then(|| listed.clone()));
+            }
+        }
+        let (critical_minutes, critical, templates) =
+            (settings.critical_minutes, critical.collect(), templates.collect());
+        Ok(ConsultationSettings { specialties, critical_minutes, critical, templates })
+    }
+
+    /// The caller's site's roster, and every other that lists an expert. It may block.
+    pub fn rosters(&self) -> anyhow::Result<Vec<SiteRoster>> {
+        let (service, caller) = (self.consultations(), self.caller(""));
+        let (partners, today) =
+            (self.answer(service.partners(&caller.site))?, self.answer(self.site.quality.standards.today())?);
+        let minute = self.answer(service.minute_of_week())?;
+        let shown = self.answer(service.rosters())?.into_iter().map(|(site, roster)| SiteRoster {
+            site_name: self.site_name(&site),
+            version: roster.version,
+            own: site == caller.site,
+            contract: partners.contains(&site),
+            experts: roster.value.experts().iter().map(|it| expert_shown(it, today, minute)).collect(),
+            site: site.to_string(),
+        });
+        Ok(shown.filter(|it| it.own || !it.experts.is_empty()).collect())
+    }
+
+    /// The named site if the caller may manage it, and otherwise the caller's.
+    fn managed_site(&self, user: &str, site: Option<&str>) -> anyhow::Result<SiteId> {
+        let caller = self.caller(user);
+        match self.answer(self.site.access.policies.subject(&caller, PolicyDocument::Hosting, site_named(site)?))?.scope
+        {
+            Scope::Site(site) | Scope::SiteApproved(site) => Ok(site),
+            Scope::Federation => Ok(caller.site),
+        }
+    }
+
+    pub async fn import_roster(self: &Arc<Self>, user: &str, import: RosterImport) -> anyhow::Result<PolicyOutcome> {
+        let RosterImport { file, sheet, site, note, dry_run } = import;
+        let id = self.managed_site(user, site.as_deref())?;
+        let names = [id.to_string(), self.site_name(&id)];
+        let convert = move || {
+            let roster = Roster::from_rows(&read_rows(&file, sheet.as_deref())?)?;
+            if let Some((line, other)) =
+                roster.sites().find(|(_, it)| !names.iter().any(|name| name.eq_ignore_ascii_case(it)))
+            {
+                bail!(LineError::new(line, format!("this is the roster of {}, but the row names {other}", names[1])));
+            }
+            // An export that lost its rows must not take every expert off duty.
+            anyhow::ensure!(
+                !roster.experts().is_empty(),
+                "the table lists no expert; to take one off duty, set the capacity to 0"
+            );
+            Ok(roster.to_text())
+        };
+        let text = tokio::task::spawn_blocking(convert).await?.map_err(invalid_file)?;
+        let name = PolicyDocument::ExpertRoster.name().into();
+        self.propose_policy(user, PolicyDraft { name, site, text, note, replaces: None, dry_run }).await
+    }
+
+    pub fn hosting(&self, site: Option<&str>) -> anyhow::Result<Vec<HostingEntry>> {
+        let hosting = self.answer(self.site.quality.standards.hosting(&self.managed_site("", site)?))?;
+        let shown = |it: Entry| HostingEntry {
+            provider: it.provider,
+            mode: it.mode.to_string(),
+            modalities: it.modalities,
+            responsible: it.responsible,
+        };
+        Ok(hosting.value.entries.iter().cloned().map(shown).collect())
+    }
+
+    /// Replaces all of a site's entries.
+    pub async fn set_hosting(
+        &self,
+        user: &str,
+        site: Option<String>,
+        entries: Vec<HostingEntry>,
+    ) -> anyhow::Result<Vec<HostingEntry>> {
+        let (known, id) = (self.hosting(site.as_deref())?, self.managed_site(user, site.as_deref())?);
+        let (partners, mut hosting) =
+            (self.answer(self.consultations().partners(&id))?, Hosting { entries: Vec::new() });
+        for HostingEntry { provider, mode, modalities, responsible } in entries {
+            let provider: SiteId = parse_field("provider", &provider)?;
+            if !partners.contains(&provider) && known.iter().all(|it| it.provider != provider.as_str()) {
+                return Err(self.failed(ConsultationError::NoContract(provider).into()));
+            }
+            let mode = parse_choice("mode", &mode.to_lowercase(), "whole or half")?;
+            hosting.entries.push(Entry {
+                provider: provider.to_string(),
+                mode: mode.ok_or_else(|| InvalidField::new("mode", "mode must be whole or half"))?,
+                modalities: modalities.iter().map(|it| it.trim().to_uppercase()).filter(|it| !it.is_empty()).collect(),
+                responsible: responsible.trim().into(),
+            });
+        }
+        let (name, text) = (PolicyDocument::Hosting.name().into(), hosting.to_text());
+        let draft = PolicyDraft { name, site: site.clone(), text, note: String::new(), replaces: None, dry_run: false };
+        let is_unchanged = |it: &Failure| matches!(it.error, SiteError::Document(DocumentError::Unchanged));
+        match self.propose_policy(user, draft).await {
+            Err(error) if !error.downcast_ref().is_some_and(is_unchanged) => Err(error),
+            _ => self.hosting(site.as_deref()),
+        }
+    }
+}

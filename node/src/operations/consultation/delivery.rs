@@ -1,0 +1,176 @@
+//! Brings a case's results out of the node: reports as a page, FHIR or DICOM, and notices to the webhook.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use tessera_site::features::consultation::wire::{Event, Person, Source};
+use tessera_site::features::consultation::{Case, ConsultationError, Filing, Notice, ReportStatus};
+use tessera_site::{SiteError, catalogue};
+use tokio::time::{sleep, timeout};
+
+use super::super::Operations;
+use crate::archive::reports::consultation_report_uids;
+use crate::member::rfc3339;
+use crate::reporting::{Issued, Signer, Status};
+use crate::say;
+use crate::webhook::Webhook;
+
+const FILING_RETRY: Duration = Duration::from_secs(30);
+const NOTICE_RETRY_MIN: Duration = Duration::from_secs(1);
+const NOTICE_RETRY_MAX: Duration = Duration::from_secs(30);
+/// A notice that the webhook has not taken by then is dropped. The console and the status still show its cause.
+const NOTICE_LIFETIME_MS: u64 = 24 * 3_600_000;
+/// A round ends after this many failures, so that a new critical finding does not wait for the rest.
+const FAILURES_MAX: usize = 2;
+
+impl Operations {
+    fn signer(&self, it: &Person) -> Signer {
+        Signer { name: it.name.clone(), title: it.title, site_name: self.site_name(&it.site) }
+    }
+
+    fn issued(&self, case: &Case, version: u32) -> anyhow::Result<Issued> {
+        let (state, request, patient, study) =
+            (&case.state, &case.state.request, &case.state.patient, case.state.study());
+        let it = self.answer(state.version(version).ok_or(SiteError::from(ConsultationError::NotFound)))?;
+        let opinions =
+            state.reports.iter().take_while(|other| other.id != it.id).filter(|it| it.status == ReportStatus::Opinion);
+        let added = case.entries().take_while(|entry| entry.id != it.id).filter_map(|entry| match &entry.event {
+            Event::Supplemented(material, _) => Some(material.text.as_str()),
+            _ => None,
+        });
+        let history =
+            Vec::from_iter([request.material.text.as_str()].into_iter().chain(added).filter(|it| !it.is_empty()));
+        Ok(Issued {
+            case: case.id().to_string(),
+            version,
+            status: match it.status {
+                ReportStatus::Final => Status::Final,
+                ReportStatus::Corrected => Status::Corrected,
+                _ => Status::Preliminary,
+            },
+            is_superseded: state.is_superseded(it),
+            is_study_changed: state.has_study_changed(it),
+            service: request.service,
+            requester_name: self.site_name(state.owner()),
+            requested_by: request.requester.name.clone(),
+            department: request.department.clone(),
+            patient_name: patient.name.clone(),
+            patient_id: patient.id.clone(),
+            issuer: patient.issuer.clone(),
+            sex: patient.sex.clone(),
+            birth_date: patient.birth_date.clone(),
+            study_uid: study.uid.to_string(),
+            study_date: study.date.clone(),
+            study_description: study.description.clone(),
+            modality: study.modalities.first().cloned().unwrap_or_default(),
+            accession: study.accession.clone(),
+            question: request.question.clone(),
+            history: history.join("\n"),
+            findings: it.report.text.findings.clone(),
+            impression: it.report.text.impression.clone(),
+            advice: it.report.text.advice.clone(),
+            correction_reason: it.report.reason.clone(),
+            author: self.signer(&it.author),
+            signer: it.signer.as_ref().map(|it| self.signer(it)),
+            panel: opinions.map(|it| self.signer(&it.author)).collect(),
+            time_ms: it.at.0,
+            utc_offset_hours: self.answer(self.site.quality.standards.settings())?.value.utc_offset_hours,
+        })
+    }
+
+    /// One version of a case's report; by default the newest signed one.
+    pub async fn issued_report(&self, user: &str, id: &str, version: Option<u32>) -> anyhow::Result<Issued> {
+        let case = self.answer(self.consultations().read(&self.caller(user), id).await)?;
+        let version = version.or_else(|| case.state.signed()?.version);
+        self.issued(&case, version.ok_or_else(|| anyhow::anyhow!("the consultation has no signed report yet"))?)
+    }
+
+    /// The DICOM file that was filed with the study.
+    pub async fn filed_report(&self, user: &str, id: &str, version: Option<u32>) -> anyhow::Result<Vec<u8>> {
+        let (caller, version) = (self.caller(user), self.issued_report(user, id, version).await?.version);
+        let case = self.answer(self.consultations().find(&caller, id))?;
+        let object =
+            catalogue::object(self.archive.catalogue().view(), &consultation_report_uids(case.id(), version).1)?;
+        // A withdrawn study may have moved to another patient, and the report with it.
+        let object = object.filter(|_| case.is_requested_by(&caller) && case.state.study().source != Source::Withdrawn);
+        let object = object.ok_or_else(|| {
+            anyhow::anyhow!("this version is not filed here; the requesting site files the signed ones")
+        })?;
+        let archive = self.archive.clone();
+        tokio::task::spawn_blocking(move || archive.report_file(&object)).await?
+    }
+
+    async fn file_report(&self, Filing { case, version }: &Filing) -> anyhow::Result<()> {
+        let Some(case) = self.consultations().book.get(case)? else { return Ok(()) };
+        // The study may have been moved to another patient a moment ago.
+        let Some(study) = self.consultations().study_of(&case)? else { return Ok(()) };
+        let earlier = case.state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
+        let predecessor = earlier.filter(|it| it < version).max().map(|it| consultation_report_uids(case.id(), it));
+        let signed = self.issued(&case, *version)?.signed(predecessor);
+        self.archive.file_signed(&study, consultation_report_uids(case.id(), *version), &signed).await
+    }
+}
+
+/// Files each signed report with its study, as a structured report.
+pub async fn file_reports(operations: Arc<Operations>) -> anyhow::Result<()> {
+    let service = operations.consultations();
+    loop {
+        let (changed, mut has_failed) = (service.book.on_change(), false);
+        for filing in service.writer.filings.all()? {
+            match operations.file_report(&filing).await {
+                Ok(()) => service.writer.filings.remove(&filing)?,
+                Err(error) => {
+                    tracing::error!(case = %filing.case, error = say::whole(&error), "failed to file a report; will retry");
+                    has_failed = true;
+                }
+            }
+        }
+        if has_failed { sleep(FILING_RETRY).await } else { changed.await }
+    }
+}
+
+/// Posts each notice to the webhook until it is taken. The most pressing go first.
+pub async fn send_notices(operations: Arc<Operations>, webhook: Webhook) -> anyhow::Result<()> {
+    let (service, mut pause) = (operations.consultations(), NOTICE_RETRY_MIN);
+    // What has failed goes last, so that a notice that the receiver refuses holds up no other.
+    let mut failed = BTreeSet::<Notice>::new();
+    loop {
+        let (changed, mut notices, mut failures) = (service.book.on_change(), service.writer.notices.all()?, 0);
+        failed.retain(|it| notices.binary_search(it).is_ok());
+        notices.sort_by_key(|it| failed.contains(it));
+        if failed.len() == notices.len() {
+            failed.clear();
+        }
+        for notice in notices {
+            let (Notice { case, entry, site, user, at, .. }, kind) = (&notice, <&str>::from(notice.kind));
+            let data = json!({"consultation": case.to_string(), "site": site.as_str(), "user": user});
+            let body = json!({"type": format!("consultation.{kind}"), "timestamp": rfc3339(at.0), "data": data});
+            let is_expired = operations.site.base.clock.now().since(*at) > NOTICE_LIFETIME_MS;
+            if is_expired {
+                tracing::error!(%case, kind, "the webhook has not taken a notice for 24 hours, so it is dropped");
+            }
+            // A notice must not tell of a change that a power failure could still undo.
+            operations.site.base.store.sync().await?;
+            match if is_expired { Ok(()) } else { webhook.post(&format!("{kind}-{entry:016x}"), &body).await } {
+                Ok(()) => service.writer.notices.remove(&notice)?,
+                Err(error) => {
+                    tracing::warn!(%case, kind, error = say::whole(&error), "failed to call the webhook; will retry");
+                    failed.insert(notice);
+                    failures += 1;
+                }
+            }
+            if failures == FAILURES_MAX {
+                break;
+            }
+        }
+        if failures == 0 {
+            pause = NOTICE_RETRY_MIN;
+            changed.await;
+        } else {
+            _ = timeout(pause, changed).await;
+            pause = (pause * 2).min(NOTICE_RETRY_MAX);
+        }
+    }
+}

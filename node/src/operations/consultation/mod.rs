@@ -1,0 +1,285 @@
+//! `tessera consult`: requests, steps and lists.
+
+mod administration;
+mod delivery;
+mod figures;
+mod shown;
+
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::bail;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_site::SiteError;
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::consultation::wire::{self, Text};
+use tessera_site::features::consultation::{
+    self as service, ATTACHMENT_BYTES_MAX, ConsultationError, Consultations, Draft, File, List, NewCase, Step,
+    Submission,
+};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+pub use delivery::{file_reports, send_notices};
+pub use figures::settlement_table;
+
+use super::catalogue::decode_file;
+use super::{InvalidField, Operations, parse_field};
+use crate::control::consultation::{
+    CaseAction, CaseChanges, CaseList, Consultation, KeyImage, NewAttachment, NewConsultation, NewMaterial,
+    ReportDraft, ReportSubmission, ReportText, ReportWarning, SubmissionOutcome,
+};
+use crate::member::rfc3339;
+
+/// How long a request for changes waits for one.
+const CHANGE_WAIT: Duration = Duration::from_secs(20);
+/// The status warns of a notice that has waited this long.
+const NOTICE_DELAY_MS: u64 = 60_000;
+
+/// `None` for a blank text.
+fn parse_choice<T: FromStr>(field: &'static str, text: &str, choices: &str) -> Result<Option<T>, InvalidField> {
+    let parse = |text: &str| {
+        text.replace(['_', ' '], "-")
+            .parse()
+            .map_err(|_| InvalidField::new(field, format!("{field} must be {choices}")))
+    };
+    Some(text.trim()).filter(|text| !text.is_empty()).map(parse).transpose()
+}
+
+fn parse_expert(text: &str) -> Result<(SiteId, String), InvalidField> {
+    let invalid = || InvalidField::new("experts", format!("write an expert as USER@SITE, not {text}"));
+    let (user, site) = text.trim().rsplit_once('@').ok_or_else(invalid)?;
+    Ok((site.parse().map_err(|_| invalid())?, tessera_policy::UserId::parse(user).map_err(|_| invalid())?.to_string()))
+}
+
+fn parse_finding(text: &str) -> Result<wire::EntryId, InvalidField> {
+    u64::from_str_radix(text.trim(), 16)
+        .map_err(|_| InvalidField::new("finding", "this is not the ID of a critical finding"))
+}
+
+fn parse_time(text: &str) -> Result<UnixMillis, InvalidField> {
+    let seconds =
+        OffsetDateTime::parse(text.trim(), &Rfc3339).ok().and_then(|it| u64::try_from(it.unix_timestamp()).ok());
+    seconds
+        .map(|it| UnixMillis(it * 1000))
+        .ok_or_else(|| InvalidField::new("time", "write a time such as 2026-01-31T14:05:00+08:00"))
+}
+
+fn parse_key_image(it: &KeyImage) -> Result<wire::KeyImage, InvalidField> {
+    let uid = |text: &str| parse_field("key_image", text);
+    Ok(wire::KeyImage {
+        study: uid(&it.study_uid)?,
+        series: uid(&it.series_uid)?,
+        instance: uid(&it.sop_instance_uid)?,
+    })
+}
+
+fn parse_step(action: CaseAction) -> Result<Step, InvalidField> {
+    Ok(match action {
+        CaseAction::Accept => Step::Accept,
+        CaseAction::Decline { reason } => Step::Decline { reason },
+        CaseAction::RequestMaterial { text } => Step::RequestMaterial { text },
+        CaseAction::Note { text, key_image } => {
+            Step::Note { text, key_image: key_image.as_ref().map(parse_key_image).transpose()? }
+        }
+        CaseAction::Cancel { reason } => Step::Cancel { reason },
+        CaseAction::Reopen { reason } => Step::Reopen { reason },
+        CaseAction::Critical { code, text } => Step::Critical { code, text },
+        CaseAction::Acknowledge { finding, note } => Step::Acknowledge { finding: parse_finding(&finding)?, note },
+        CaseAction::Phoned { finding, to, time, note } => {
+            Step::Phoned { finding: parse_finding(&finding)?, to, at: parse_time(&time)?, note }
+        }
+        CaseAction::Seen => Step::Seen,
+    })
+}
+
+impl From<ReportText> for Text {
+    fn from(ReportText { findings, impression, advice }: ReportText) -> Self {
+        Self { findings, impression, advice }
+    }
+}
+
+impl From<Text> for ReportText {
+    fn from(Text { findings, impression, advice }: Text) -> Self {
+        Self { findings, impression, advice }
+    }
+}
+
+impl Operations {
+    pub(super) fn consultations(&self) -> &Consultations {
+        &self.site.exchange.consultations
+    }
+
+    fn material(
+        &self,
+        text: String,
+        priors: Vec<String>,
+        attachments: Vec<NewAttachment>,
+    ) -> anyhow::Result<service::NewMaterial> {
+        let mut files = Vec::new();
+        for NewAttachment { name, file } in attachments {
+            if file.bytes().filter(u8::is_ascii_alphanumeric).count() / 4 * 3 > ATTACHMENT_BYTES_MAX + 2 {
+                return Err(self.failed(SiteError::from(ConsultationError::AttachmentTooLarge)));
+            }
+            match decode_file(&file, usize::MAX) {
+                Ok(bytes) => files.push(File { name, bytes }),
+                Err(error) => bail!(InvalidField::new("attachments", format!("{name}: {error}"))),
+            }
+        }
+        Ok(service::NewMaterial { text, priors, files })
+    }
+
+    pub async fn request_consultation(&self, user: &str, call: NewConsultation) -> anyhow::Result<Consultation> {
+        let new = NewCase {
+            service: parse_choice("service", &call.service, "emergency, public-welfare, hosted, difficult or special")?,
+            urgency: parse_choice("urgency", &call.urgency, "routine, urgent or emergency")?,
+            agreement: parse_choice("agreement", &call.agreement, "verbal or signed-form")?,
+            named: call.experts.iter().map(|text| parse_expert(text)).collect::<Result<_, _>>()?,
+            material: self.material(call.history, call.priors, call.attachments)?,
+            study: call.study,
+            specialty: call.specialty,
+            question: call.question,
+            department: call.department,
+            physician: call.physician,
+            phone: call.phone,
+            panel: call.panel.unwrap_or(1),
+            accepts_associate: call.accepts_associate,
+        };
+        let caller = self.caller(user);
+        self.consultation_shown(&caller, &*self.answer(self.consultations().request(&caller, new).await)?)
+    }
+
+    pub async fn supplement_case(&self, user: &str, call: NewMaterial) -> anyhow::Result<Consultation> {
+        let (caller, new) = (self.caller(user), self.material(call.text, call.priors, call.attachments)?);
+        self.consultation_shown(
+            &caller,
+            &*self.answer(self.consultations().supplement(&caller, &call.case, new).await)?,
+        )
+    }
+
+    pub async fn act_on_case(&self, user: &str, id: &str, action: CaseAction) -> anyhow::Result<Consultation> {
+        let (caller, step) = (self.caller(user), parse_step(action)?);
+        self.consultation_shown(&caller, &*self.answer(self.consultations().act(&caller, id, step).await)?)
+    }
+
+    pub async fn consultation(&self, user: &str, id: &str) -> anyhow::Result<Consultation> {
+        let caller = self.caller(user);
+        self.consultation_shown(&caller, &*self.answer(self.consultations().read(&caller, id).await)?)
+    }
+
+    async fn record_list(&self, user: &str) -> anyhow::Result<()> {
+        let caller = self.caller(user);
+        self.answer(
+            self.site
+                .users
+                .audit
+                .record_access(&caller, Action::ConsultationList, Concerning::Nobody, String::new())
+                .await,
+        )
+    }
+
+    pub async fn case_list(
+        self: &Arc<Self>,
+        user: &str,
+        list: List,
+        is_all: bool,
+        cursor: Option<u64>,
+    ) -> anyhow::Result<CaseList> {
+        self.record_list(user).await?;
+        let (this, caller) = (self.clone(), self.caller(user));
+        tokio::task::spawn_blocking(move || {
+            let page = this.answer(this.consultations().page(&caller, list, is_all, cursor))?;
+            Ok(CaseList {
+                items: page.cases.iter().map(|it| this.case_summary(&caller, it)).collect(),
+                next: page.next,
+            })
+        })
+        .await?
+    }
+
+    /// Waits a while if nothing has changed since the revision `after`.
+    pub async fn case_changes(&self, after: Option<u32>) -> anyhow::Result<CaseChanges> {
+        let (service, caller) = (self.consultations(), self.caller(""));
+        let changed = service.book.on_change();
+        if after == Some(service.book.revision()) {
+            _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
+        }
+        let (revision, alerting) = (service.book.revision(), service.alerting(&caller));
+        if !alerting.is_empty() {
+            self.record_list("").await?;
+        }
+        let worklist =
+            service.book.active().iter().filter(|it| it.assignment_to(&caller).is_some_and(|it| it.is_open())).count();
+        Ok(CaseChanges {
+            revision,
+            now: rfc3339(self.site.base.clock.now().0),
+            worklist: worklist as u32,
+            alerts: alerting.iter().map(|it| self.case_summary(&caller, it)).collect(),
+        })
+    }
+
+    pub async fn case_attachment(&self, id: &str, attachment: &str) -> anyhow::Result<File> {
+        self.answer(self.consultations().attachment(&self.caller(""), id, attachment).await)
+    }
+
+    pub async fn save_draft(&self, id: &str, draft: ReportDraft) -> anyhow::Result<ReportDraft> {
+        let edited = Draft { text: draft.text.into(), revision: draft.revision };
+        let saved = self.answer(self.consultations().save_draft(&self.caller(""), id, edited).await)?;
+        Ok(ReportDraft { text: saved.text.into(), revision: saved.revision })
+    }
+
+    pub async fn submit_report(&self, id: &str, call: ReportSubmission) -> anyhow::Result<SubmissionOutcome> {
+        let submission = Submission { text: call.text.into(), reason: call.reason, is_confirmed: call.confirmed };
+        let (submitted, warnings) = self.answer(self.consultations().submit(&self.caller(""), id, submission).await)?;
+        let warnings = warnings.into_iter().map(|it| ReportWarning {
+            kind: it.kind.into(),
+            message: it.message,
+            message_zh: it.message_zh,
+        });
+        Ok(SubmissionOutcome { submitted, warnings: warnings.collect() })
+    }
+
+    /// Writes each version that was read into a directory of its own.
+    pub async fn export_case_evidence(
+        &self,
+        user: &str,
+        id: &str,
+        to: std::path::PathBuf,
+    ) -> anyhow::Result<Vec<std::path::PathBuf>> {
+        let copies = self.answer(self.consultations().evidence_copies(&self.caller(user), id).await)?;
+        anyhow::ensure!(
+            !copies.is_empty(),
+            "this node has no evidence copy of the case; the site that read it keeps one"
+        );
+        let archive = self.archive.clone();
+        let export = move |(number, objects): (u32, _)| {
+            crate::archive::export::export_objects(&archive, objects, &to.join(number.to_string()))
+        };
+        tokio::task::spawn_blocking(move || {
+            Ok((1..).zip(copies).map(export).collect::<anyhow::Result<Vec<_>>>()?.concat())
+        })
+        .await?
+    }
+
+    pub fn consultation_warnings(&self) -> Vec<String> {
+        let (active, now) = (self.consultations().book.active(), self.site.base.clock.now());
+        let notices = self.consultations().writer.notices.all().unwrap_or_default();
+        let own = || active.iter().filter(|it| it.is_own()).map(|it| &it.state);
+        let counts = [
+            (
+                own().flat_map(|it| &it.critical).filter(|it| it.told.is_none()).count(),
+                "critical findings are not acknowledged",
+            ),
+            (own().filter(|it| it.is_open && now >= it.due).count(), "consultations are overdue"),
+            (own().filter(|it| !it.vacancies.is_empty()).count(), "consultations have no expert"),
+            (
+                notices.iter().filter(|it| now.since(it.at) > NOTICE_DELAY_MS).count(),
+                "notices have not reached the webhook",
+            ),
+        ];
+        let warning =
+            |(count, what)| (count > 0).then(|| format!("{count} {what}; see `tessera consult list` or the console"));
+        counts.into_iter().filter_map(warning).collect()
+    }
+}

@@ -1,0 +1,239 @@
+//! Words a case for the API and the command line.
+
+use tessera_clinical::consultation::routing::Obstacle;
+use tessera_consensus::UnixMillis;
+use tessera_site::Caller;
+use tessera_site::catalogue;
+use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, StudyChange};
+use tessera_site::features::consultation::{Case, CaseState, IssuedReport};
+
+use super::super::Operations;
+use crate::archive::reports::consultation_report_uids;
+use crate::control::consultation::{
+    CaseAssignment, CaseAttachment, CaseEvent, CaseReport, CaseSummary, Consultation, ConsultedStudy, CriticalAlert,
+    Exclusion, KeyImage, Participant, ReportDraft, RoutingChoice, Vacancy,
+};
+use crate::member::rfc3339;
+
+fn name(term: impl Into<&'static str>) -> String {
+    term.into().to_owned()
+}
+
+fn time(at: UnixMillis) -> String {
+    rfc3339(at.0)
+}
+
+fn exclusions(excluded: &[(Obstacle, u32)]) -> Vec<Exclusion> {
+    excluded
+        .iter()
+        .map(|&(it, experts)| Exclusion { code: name(it), message: it.explanation().into(), experts })
+        .collect()
+}
+
+/// An entry's kind, text, assignment and detail. `None` for one that means nothing to people.
+fn event_parts<'a>(
+    state: &'a CaseState,
+    entry: &'a Entry,
+) -> Option<(&'static str, &'a str, Option<EntryId>, Option<String>)> {
+    let finding = |id: &EntryId| state.critical.iter().find(|it| it.id == *id).map_or("", |it| &it.name);
+    Some(match &entry.event {
+        Event::Requested(_) => ("requested", "", None, None),
+        Event::Supplemented(material, _) => ("supplemented", &material.text, None, None),
+        Event::Assigned(_) => ("assigned", "", Some(entry.id), None),
+        Event::Unassigned(_) => ("unassigned", "", None, None),
+        Event::Accepted(id) => ("accepted", "", Some(*id), None),
+        Event::Declined { assignment, obstacle, reason } => ("declined", reason, Some(*assignment), obstacle.map(name)),
+        Event::MaterialRequested { assignment, text } => ("material-requested", text, Some(*assignment), None),
+        Event::Escalated(id, Ending::Late) => ("late", "", Some(*id), None),
+        Event::Escalated(id, _) => ("unanswered", "", Some(*id), None),
+        Event::Ended(id, _) => ("assignment-ended", "", Some(*id), None),
+        Event::Withheld => return None,
+        Event::Overdue => ("overdue", "", None, None),
+        Event::Reported(report) => {
+            let status = state.reports.iter().find(|it| it.id == entry.id).map(|it| name(it.status));
+            ("reported", &report.reason, Some(report.assignment), status)
+        }
+        Event::Received(_) => ("received", "", None, None),
+        Event::Reopened { reason, .. } => ("reopened", reason, None, None),
+        Event::Cancelled { reason } => ("cancelled", reason, None, None),
+        Event::Note { text, .. } => ("note", text, None, None),
+        Event::StudyChanged { change, study, .. } => {
+            let kind = match change {
+                StudyChange::Renamed => return None,
+                StudyChange::ImagesAdded => "images-added",
+                StudyChange::Corrected => "study-corrected",
+                StudyChange::Withdrawn => "study-withdrawn",
+            };
+            (kind, "", None, Some(study.uid.to_string()))
+        }
+        Event::Critical { name, .. } => ("critical", name, None, None),
+        Event::CriticalEscalated(id) => ("critical-escalated", finding(id), None, None),
+        Event::Acknowledged { note, .. } => ("critical-acknowledged", note, None, None),
+        Event::Phoned { to, at, note, .. } => ("phoned", note, None, Some(format!("{to} ({})", time(*at)))),
+    })
+}
+
+impl Operations {
+    fn participant(&self, it: &Person) -> Participant {
+        let (site, site_name) = (it.site.to_string(), self.site_name(&it.site));
+        Participant { site, site_name, user: it.user.clone(), name: it.name.clone(), title: it.title.map(name) }
+    }
+
+    fn case_assignment(&self, state: &CaseState, id: EntryId) -> Option<CaseAssignment> {
+        let (number, it) = (1..).zip(&state.assignments).find(|(_, it)| it.id == id)?;
+        let (offer, merits) = (&it.offer, &it.offer.merits);
+        Some(CaseAssignment {
+            number,
+            duty: name(offer.duty),
+            signs: offer.signs,
+            expert: self.participant(&offer.expert),
+            state: name(it.state),
+            assigned: time(it.at),
+            answer_by: time(offer.answer_by),
+            due: time(offer.due),
+            choice: RoutingChoice {
+                named: merits.is_named,
+                preferred_site: merits.is_at_preferred_site,
+                reachable: merits.is_reachable,
+                level: name(merits.level),
+                specialty_rank: merits.specialty_rank,
+                load: merits.load,
+                capacity: merits.capacity,
+                available: merits.available,
+                excluded: exclusions(&offer.excluded),
+            },
+        })
+    }
+
+    pub(super) fn case_summary(&self, caller: &Caller, case: &Case) -> CaseSummary {
+        let (state, request, patient) = (&case.state, &case.state.request, &case.state.patient);
+        let signer = || state.signed().filter(|_| !state.is_open)?.signer.as_ref();
+        CaseSummary {
+            id: case.id().to_string(),
+            state: name(state.phase()),
+            service: name(request.service),
+            urgency: name(request.urgency),
+            specialty: request.specialty.clone(),
+            requester: self.participant(&request.requester),
+            patient_name: patient.name.clone(),
+            patient_id: patient.id.clone(),
+            sex: patient.sex.clone(),
+            birth_date: patient.birth_date.clone(),
+            modality: state.study().modalities.join("+"),
+            description: state.study().description.clone(),
+            requested: time(state.requested),
+            due: time(state.due),
+            overdue: state.is_overdue || (state.is_open && self.site.base.clock.now() >= state.due),
+            expert: state.in_seat(0).map(|it| &it.offer.expert).or_else(signer).map(|it| self.participant(it)),
+            own: case.assignment_to(caller).and_then(|it| self.case_assignment(state, it.id)),
+            alerts: self.consultations().alerts(caller, case).into_iter().map(name).collect(),
+        }
+    }
+
+    fn case_report(&self, case: &Case, it: &IssuedReport) -> anyhow::Result<CaseReport> {
+        let sop = it.version.filter(|_| case.is_own()).map(|version| consultation_report_uids(case.id(), version).1);
+        let filed = sop.map(|sop| catalogue::object(self.archive.catalogue().view(), &sop)).transpose()?.flatten();
+        Ok(CaseReport {
+            version: it.version,
+            status: name(it.status),
+            text: it.report.text.clone().into(),
+            reason: it.report.reason.clone(),
+            author: self.participant(&it.author),
+            signer: it.signer.as_ref().map(|it| self.participant(it)),
+            time: time(it.at),
+            superseded: case.state.is_superseded(it),
+            study_changed: case.state.has_study_changed(it),
+            filed: filed.map(|object| object.description.sop_instance),
+        })
+    }
+
+    fn case_event(&self, state: &CaseState, entry: &Entry) -> Option<CaseEvent> {
+        let (kind, text, assignment, detail) = event_parts(state, entry)?;
+        let key_image = if let Event::Note { key_image, .. } = &entry.event { key_image.as_ref() } else { None };
+        let is_automatic = matches!(entry.event, Event::Declined { obstacle: Some(_), .. });
+        Some(CaseEvent {
+            kind: kind.into(),
+            time: time(entry.at),
+            by: entry.by.as_ref().filter(|_| !is_automatic).map(|it| self.participant(it)),
+            text: text.into(),
+            assignment: (1..)
+                .zip(&state.assignments)
+                .find_map(|(number, it)| (Some(it.id) == assignment).then_some(number)),
+            detail,
+            key_image: key_image.map(|it| KeyImage {
+                study_uid: it.study.to_string(),
+                series_uid: it.series.to_string(),
+                sop_instance_uid: it.instance.to_string(),
+            }),
+        })
+    }
+
+    fn case_studies(&self, caller: &Caller, state: &CaseState) -> anyhow::Result<Vec<ConsultedStudy>> {
+        let shown = state.studies.iter().enumerate().map(|(at, it)| {
+            Ok(ConsultedStudy {
+                study_uid: it.uid.to_string(),
+                holder: it.holder.to_string(),
+                holder_name: self.site_name(&it.holder),
+                prior: at > 0,
+                study_date: it.date.clone(),
+                description: it.description.clone(),
+                modality: it.modalities.join("+"),
+                objects: it.objects,
+                withdrawn: it.source == Source::Withdrawn,
+                here: self.answer(self.consultations().is_here(caller, it))?,
+            })
+        });
+        shown.collect()
+    }
+
+    pub(super) fn consultation_shown(&self, caller: &Caller, case: &Case) -> anyhow::Result<Consultation> {
+        let (state, request, service) = (&case.state, &case.state.request, self.consultations());
+        let attachments = state.attachments.iter().map(|it| {
+            let here = self.answer(service.has_attachment(case, it))?;
+            Ok(CaseAttachment { id: hex::encode(it.hash), name: it.name.clone(), bytes: it.bytes, here })
+        });
+        let critical = state.critical.iter().map(|it| CriticalAlert {
+            id: format!("{:016x}", it.id),
+            code: it.code.clone(),
+            name: it.name.clone(),
+            text: it.text.clone(),
+            by: self.participant(&it.by),
+            raised: time(it.at),
+            due: time(it.due),
+            escalated: it.is_escalated || (it.told.is_none() && self.site.base.clock.now() >= it.due),
+            told: it.told.as_ref().map(|(who, ..)| who.clone()),
+            told_at: it.told.as_ref().map(|(_, at, _)| time(*at)),
+            by_telephone: it.told.as_ref().is_some_and(|(.., by_telephone)| *by_telephone),
+        });
+        let vacancies = state.vacancies.values();
+        Ok(Consultation {
+            summary: self.case_summary(caller, case),
+            outgoing: case.is_requested_by(caller),
+            question: request.question.clone(),
+            history: request.material.text.clone(),
+            department: request.department.clone(),
+            phone: request.phone.clone(),
+            agreement: name(request.agreement),
+            hosting: request.hosting.as_ref().map(|(_, mode)| mode.to_string()),
+            panel: request.panel,
+            studies: self.case_studies(caller, state)?,
+            attachments: attachments.collect::<anyhow::Result<_>>()?,
+            assignments: state.assignments.iter().filter_map(|it| self.case_assignment(state, it.id)).collect(),
+            vacancies: vacancies
+                .map(|it| Vacancy {
+                    duty: name(it.duty),
+                    excluded: exclusions(&it.excluded),
+                    refusal: it.refusal.clone(),
+                })
+                .collect(),
+            reports: state.reports.iter().map(|it| self.case_report(case, it)).collect::<anyhow::Result<_>>()?,
+            critical: critical.collect(),
+            timeline: case.entries().filter_map(|it| self.case_event(state, it)).collect(),
+            draft: self
+                .answer(service.draft(caller, case))?
+                .map(|it| ReportDraft { text: it.text.into(), revision: it.revision }),
+            actions: service.steps_open_to(caller, case).into_iter().map(Into::into).collect(),
+            undelivered: self.answer(service.is_undelivered(case))?,
+        })
+    }
+}

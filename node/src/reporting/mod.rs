@@ -1,0 +1,221 @@
+//! Renders an issued consultation report as a printable page, a FHIR resource and a DICOM structured report.
+
+mod fhir;
+mod page;
+#[cfg(test)]
+mod tests;
+
+use tessera_clinical::consultation::{Service, Title};
+use time::macros::format_description;
+use time::{Date, OffsetDateTime, UtcOffset};
+
+pub use page::PAGE_POLICY;
+
+use crate::dicom::charset::name_groups;
+use crate::dicom::facts::DicomDate;
+use crate::dicom::report::Signed;
+
+const TITLE: &str = "远程影像会诊报告";
+/// Responsibility stays with the requester (R-E8).
+const ADVICE_NOTE: &str = "远程会诊意见仅供临床参考，诊断与治疗的决定及责任由申请会诊的医疗机构承担。";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    Preliminary,
+    Final,
+    Corrected,
+}
+
+#[derive(Clone)]
+pub struct Signer {
+    pub name: String,
+    pub title: Option<Title>,
+    pub site_name: String,
+}
+
+/// One version of a case's report. It holds personal data, so there is no `Debug`.
+#[derive(Clone)]
+pub struct Issued {
+    pub case: String,
+    pub version: u32,
+    pub status: Status,
+    pub is_superseded: bool,
+    /// The study was corrected or withdrawn after this report.
+    pub is_study_changed: bool,
+    pub service: Service,
+    /// The requesting hospital.
+    pub requester_name: String,
+    pub requested_by: String,
+    pub department: String,
+    /// A DICOM PN value.
+    pub patient_name: String,
+    pub patient_id: String,
+    pub issuer: String,
+    pub sex: String,
+    /// A DICOM DA value. An invalid one is left out.
+    pub birth_date: String,
+    pub study_uid: String,
+    pub study_date: String,
+    pub study_description: String,
+    pub modality: String,
+    pub accession: String,
+    pub question: String,
+    pub history: String,
+    pub findings: String,
+    pub impression: String,
+    pub advice: String,
+    pub correction_reason: String,
+    pub author: Signer,
+    pub signer: Option<Signer>,
+    pub panel: Vec<Signer>,
+    pub time_ms: u64,
+    pub utc_offset_hours: i8,
+}
+
+/// A warning that must be seen before the report's text.
+struct Notice {
+    code: &'static str,
+    heading: &'static str,
+    text: &'static str,
+}
+
+impl Issued {
+    /// The content of the structured report. It is filed as verified, so this is only for a report with a `signer`.
+    pub fn signed(&self, predecessor: Option<(String, String)>) -> Signed {
+        let signer = self.signer.as_ref();
+        Signed {
+            title: self.title(),
+            author: self.author.name.clone(),
+            verifier: signer.map(|signer| signer.name.clone()).unwrap_or_default(),
+            organisation: signer.map(|signer| signer.site_name.clone()).unwrap_or_default(),
+            author_organisation: self.author.site_name.clone(),
+            time: self.local_minute(),
+            utc_offset_hours: self.offset().whole_hours(),
+            history: self.history.clone(),
+            question: self.question.clone(),
+            findings: self.findings.clone(),
+            impression: self.impression.clone(),
+            advice: self.advice.clone(),
+            panel: self.panel.iter().map(Signer::describe).collect(),
+            correction_reason: self.correction_reason.clone(),
+            predecessor,
+        }
+    }
+
+    fn title(&self) -> String {
+        match self.status {
+            Status::Preliminary => format!("{TITLE}（初步）"),
+            Status::Final => TITLE.to_owned(),
+            Status::Corrected => format!("{TITLE}（更正）"),
+        }
+    }
+
+    /// The notices that apply, the gravest first.
+    fn notices(&self) -> Vec<Notice> {
+        let all = [
+            (self.is_superseded, "superseded", "已被取代", "本报告已有新版本，请勿作为诊疗依据。"),
+            (
+                self.is_study_changed,
+                "study-changed",
+                "检查已变更",
+                "本报告出具后，检查已被更正或撤回，请核对患者和影像。",
+            ),
+            (self.status == Status::Preliminary, "preliminary", "初步报告", "尚未审核签发，以正式报告为准。"),
+            (self.status == Status::Corrected, "corrected", "更正报告", "本报告取代此前的版本。"),
+        ];
+        all.into_iter()
+            .filter_map(|(applies, code, heading, text)| applies.then_some(Notice { code, heading, text }))
+            .collect()
+    }
+
+    /// Heading and text of the sections that are not blank.
+    fn sections(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let all = [
+            ("更正说明", &self.correction_reason),
+            ("病史", &self.history),
+            ("会诊目的", &self.question),
+            ("影像所见", &self.findings),
+            ("诊断意见", &self.impression),
+            ("建议", &self.advice),
+        ];
+        all.map(|(heading, text)| (heading, plain(text))).into_iter().filter(|(_, text)| !text.is_empty())
+    }
+
+    /// Role and description of everyone who answers for the report.
+    fn signatures(&self) -> Vec<(&'static str, String)> {
+        let mut lines = vec![("报告医师", self.author.describe())];
+        lines.push(("审核医师", self.signer.as_ref().map_or_else(|| "未审核".to_owned(), Signer::describe)));
+        lines.extend(self.panel.iter().map(|member| ("会诊专家", member.describe())));
+        lines
+    }
+
+    fn offset(&self) -> UtcOffset {
+        UtcOffset::from_hms(self.utc_offset_hours.clamp(-12, 14), 0, 0).unwrap_or(UtcOffset::UTC)
+    }
+
+    fn local_time(&self) -> Option<OffsetDateTime> {
+        let time = OffsetDateTime::from_unix_timestamp(i64::try_from(self.time_ms / 1000).ok()?).ok()?;
+        time.checked_to_offset(self.offset())
+    }
+
+    /// `YYYY-MM-DD HH:MM`, or empty for a time after the year 9999.
+    fn local_minute(&self) -> String {
+        let format = format_description!("[year]-[month]-[day] [hour]:[minute]");
+        self.local_time().and_then(|time| time.format(format).ok()).unwrap_or_default()
+    }
+
+    /// The patient's name for display, in ideographs if it has them.
+    fn patient_display_name(&self) -> String {
+        let [alphabetic, ideographic, phonetic] = name_groups(&self.patient_name);
+        let group = [ideographic, alphabetic, phonetic].into_iter().find(|it| !it.trim_matches(['^', ' ']).is_empty());
+        let parts: Vec<&str> = group.unwrap_or_default().split('^').filter(|part| !part.is_empty()).collect();
+        let is_ideographic = parts.iter().all(|part| part.chars().all(|it| it >= '\u{2E80}'));
+        parts.join(if is_ideographic { "" } else { " " })
+    }
+
+    /// The patient's sex as a FHIR code and in Chinese; empty if it is not known.
+    fn gender(&self) -> (&'static str, &'static str) {
+        match self.sex.trim() {
+            "M" | "m" | "男" => ("male", "男"),
+            "F" | "f" | "女" => ("female", "女"),
+            "O" | "o" => ("other", "其他"),
+            _ => ("", ""),
+        }
+    }
+}
+
+impl Signer {
+    fn title_name(&self) -> &'static str {
+        self.title.map_or("", |title| match title {
+            Title::Trainee => "实习/规培医师",
+            Title::Resident => "住院医师",
+            Title::Attending => "主治医师",
+            Title::AssociateChief => "副主任医师",
+            Title::Chief => "主任医师",
+        })
+    }
+
+    fn describe(&self) -> String {
+        let parts = [self.name.trim(), self.title_name(), self.site_name.trim()];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// A DICOM date as `YYYY-MM-DD`; empty if it is not a day of the calendar.
+fn iso_date(text: &str) -> String {
+    let compact = DicomDate::parse(text).map(|date| date.to_string()).unwrap_or_default();
+    let date = Date::parse(&compact, format_description!("[year][month][day]")).ok();
+    date.filter(|date| date.year() > 0).map(|date| date.to_string()).unwrap_or_default()
+}
+
+/// Text with `\n` as its only control character. Marks that reorder text, and so can disguise it, become visible.
+fn plain(text: &str) -> String {
+    let shown = |character: char| match character {
+        '\n' | '\r' | '\x0C' => '\n',
+        '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}' => char::REPLACEMENT_CHARACTER,
+        _ if character.is_control() => ' ',
+        _ => character,
+    };
+    let text: String = text.replace("\r\n", "\n").chars().map(shown).collect();
+    text.trim_end().trim_start_matches('\n').to_owned()
+}
