@@ -183,12 +183,14 @@ async fn time_requests(staff: &Staff, studies: &[String]) -> anyhow::Result<Vec<
     Ok(ids)
 }
 
+type PathOfRound<'a> = &'a dyn Fn(u64) -> String;
+
 async fn time_pages(expert: &Session, closed: u64, open: u64) -> anyhow::Result<()> {
     println!("\na worklist page of up to {PAGE} among {closed} closed and {open} open cases   (target: 50 ms)");
     println!("  by HTTP, with its audit record and JSON; the system's cache may hold the database's files");
     let all = "/consultations?list=worklist&all=true";
     let spread = |round| format!("{all}&cursor={}", PAGE + (closed - PAGE) * round / PAGE_ROUNDS);
-    let lists: [(&str, u64, &dyn Fn(u64) -> String); 3] = [
+    let lists: [(&str, u64, PathOfRound); 3] = [
         ("open cases, the most pressing first", open.min(PAGE), &|_| "/consultations?list=worklist".into()),
         ("all cases, the newest page", PAGE, &|_| all.into()),
         ("all cases, pages across the list", PAGE, &spread),

@@ -67,7 +67,7 @@ fn a_study_is_registered_at_the_moment_when_its_quiet_period_ends() {
     assert!(node.registration_of("1.2.3").is_none());
     let mut own = timers(node);
     own.retain(|ms, _| ![CLOCK_FLOOR_MS, LOOKUP_ANCHOR_MS].contains(ms));
-    assert!(own.values().sum::<usize>() <= 12, "a few of the registrar's and the assessor's for each image: {own:?}");
+    assert!(own.values().sum::<usize>() <= 16, "a few of each catalogue watcher for each image: {own:?}");
 
     world.executor.advance(1);
     assert_eq!(node.registration_of("1.2.3").map(|registration| registration.revision), Some(1));
