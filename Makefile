@@ -31,7 +31,7 @@ DATA ?=
 
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
-	bench-followers bench-crosswalk bench-recognition bench-consultation bench-access test-upgrade \
+	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access test-upgrade package test-package test-git-install \
 	lint style clippy doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
@@ -51,12 +51,26 @@ install: $(if $(filter dev,$(PROFILE)),build,release) ## Install the program and
 	@tests/bootstrap.sh install
 	@$(MAKE) --no-print-directory install-files
 
-# `tessera init` looks for the viewer in ../share/tessera/viewer, relative to the program.
+# The program looks for the viewer in ../share/tessera/viewer, relative to the program.
 install-files:
 	install -D "$(PROGRAM)" "$(PREFIX)/bin/tessera"
 	@if [ -d "$(VIEWER)" ]; then mkdir -p "$(PREFIX)/share/tessera" && rm -rf "$(PREFIX)/share/tessera/viewer" && \
 		cp -R "$(VIEWER)/." "$(PREFIX)/share/tessera/viewer"; fi
 	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "Add $(PREFIX)/bin to your PATH." ;; esac
+
+package: ## Build a .deb and a tarball in target/package (PROGRAM=FILE packages that program instead of a release build)
+	@tests/bootstrap.sh package
+	@$(if $(filter file,$(origin PROGRAM)),$(MAKE) --no-print-directory $(if $(filter dev,$(PROFILE)),build,release))
+	PROGRAM="$(PROGRAM)" packaging/build.sh
+
+test-package: package ## Run the packages outside the checkout, offline and as an ordinary user, up to the first image
+	@tests/bootstrap.sh browser
+	packaging/check.sh package target/package/*.deb
+	packaging/check.sh package target/package/*.tar.gz
+
+test-git-install: ## Install the committed program with cargo, run the demo without npm, then add the console and the viewer
+	@tests/bootstrap.sh browser
+	packaging/check.sh git
 
 demo: ## Run three hospitals and a regulator on this machine (ARGS=--once, DATA=DIR)
 	@tests/bootstrap.sh demo
@@ -110,6 +124,8 @@ compat-fixture: ## Build release 8905e2b and rewrite the stored federation of th
 soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --core 7 --sites 50")
 	@tests/bootstrap.sh compilers
 	cargo build --locked --profile soak -p tessera-simnet
+	$(CARGO_TARGET_DIR)/soak/tessera-simnet --busy-day 1
+	$(CARGO_TARGET_DIR)/soak/tessera-simnet --backfill 100
 	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
 	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 $(CARGO_TARGET_DIR)/soak/tessera-simnet $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)
 
@@ -123,10 +139,11 @@ bench-parts: ## Cost per entry of signatures, rules, digest and Merkle log
 bench-failover: ## Write outage after the leader is killed
 bench-followers: ## Load on the core and propagation delay with 1,000 followers
 bench-crosswalk: ## Time and memory of loading a crosswalk of a million rows
+bench-backup: ## Full and incremental backups, compared with cp
 bench-recognition: ## Order check among a million records, quality check of a 500-slice CT, statistics of a million decisions
 bench-consultation: ## Request to worklist, routing among 5,000 experts, worklist pages and memory with 100,000 cases
 bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk \
-	bench-recognition bench-consultation:
+	bench-recognition bench-consultation bench-backup:
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
@@ -138,7 +155,7 @@ bench-access: ## Policy decision, a history of 200 studies at 20 sites, and time
 	$(RELEASE) bench decision
 	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_access
 
-bench: bench-access bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation ## All benchmarks
+bench: bench-access bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

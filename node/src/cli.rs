@@ -4,6 +4,7 @@
 //! `phantom`, `demo` and `bench` do not.
 
 mod access;
+mod backup;
 mod consent;
 mod consult;
 mod federation;
@@ -24,18 +25,21 @@ use std::path::PathBuf;
 use clap::{Args, FromArgMatches, Parser, Subcommand};
 
 pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
+pub use backup::{Backup, Move, ProtectKeys, Restore};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
-pub use federation::{Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
+pub use federation::{Allowance, Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
 pub use help::command;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
-pub use ledger::{Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDecide, RecoveryStatement, Verify};
-pub use node::{Init, Node, Status};
+pub use ledger::{
+    Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDecide, RecoveryStatement, RecoverySurvey, Verify,
+};
+pub use node::{Doctor, Init, LogFormat, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
 pub use quality::{PeerReview, Quality, Report};
 pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
-pub use tools::{Bench, Demo, Phantom};
+pub use tools::{Bench, Completions, Demo, InstallWeb, Phantom};
 pub use users::{Token, User};
 
 const AFTER_HELP: &str = "\
@@ -44,10 +48,15 @@ const AFTER_HELP: &str = "\
     Run a single hospital:\n  \
     tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A'\n  \
     tessera node --dir /srv/tessera\n\n\
-    Create a federation (each site writes a ticket, one runs `found`, each joins):\n  \
-    tessera ticket --dir /srv/tessera --role core --out county-a.ticket\n  \
-    tessera found --name 'County alliance' --out genesis *.ticket\n  \
-    tessera join --dir /srv/tessera genesis\n\n\
+    Create a federation. Each hospital gives its own site and host, and writes a ticket:\n  \
+    tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A' \\\n      \
+    --peer 0.0.0.0:4400 --core 0.0.0.0:4500 --announce node.county-a.example\n  \
+    tessera ticket --dir /srv/tessera --role core --out county-a.ticket\n\n\
+    One of them collects the tickets, and sends the genesis file to all:\n  \
+    tessera found --name 'County alliance' --out genesis *.ticket\n\n\
+    Each joins and starts its node; `tessera doctor` then checks the connections:\n  \
+    tessera join --dir /srv/tessera genesis\n  \
+    tessera node --dir /srv/tessera\n\n\
     Commands locate the node by --dir or TESSERA_DIR; most need it to be running.\n\
     TESSERA_LOG sets the log filter, for example TESSERA_LOG=debug.\n\
     Run `tessera COMMAND --help` for the details of a command.";
@@ -99,9 +108,18 @@ pub enum Command {
     /// Show the state of the running node: federation, ledger, freshness, archive
     Status(Status),
     /// Diagnose problems with keys, disk space, clock, ports, DNS and connectivity
-    Doctor(Status),
+    Doctor(Doctor),
     /// Replace a lost archive database; recovers the images, but not the crosswalk, lookup log or consent codes
     RebuildArchive(Dir),
+    /// Back the node up, while it runs; only what is new is copied
+    Backup(Backup),
+    /// Restore a node from a backup, or check a backup
+    Restore(Restore),
+    /// Move a node to another disk or machine, keeping its seat in the core
+    #[command(subcommand)]
+    Move(Move),
+    /// Keep the key to the node's data outside its directory
+    ProtectKeys(ProtectKeys),
     /// Manage the accounts with which people sign in.
     #[command(subcommand)]
     User(User),
@@ -177,6 +195,8 @@ pub enum Command {
     Remove(NodeNamed),
     /// Propose or approve a node's daily write quota
     Quota(Quota),
+    /// Propose a larger lookup budget for a node, permanently or for some days
+    Allowance(Allowance),
     /// Propose or approve activating the next protocol version
     Protocol(Protocol),
     /// Propose or approve adding a node to the core, or making it a voter again
@@ -189,9 +209,13 @@ pub enum Command {
     Export(Export),
     /// Verify an exported ledger's entries and signatures, without a node
     Verify(Verify),
-    /// Start a new epoch when the core can no longer certify (nodes must be stopped)
+    /// Start a new epoch when the core can no longer certify
     #[command(subcommand)]
     Recovery(Recovery),
+    /// Add the console and the viewer to a program that was installed without them
+    InstallWeb(InstallWeb),
+    /// Print a shell's completion script
+    Completions(Completions),
     /// Generate realistic studies of synthetic patients
     Phantom(Phantom),
     /// Run a guided demo with three hospitals and a regulator on this machine

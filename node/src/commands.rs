@@ -3,10 +3,13 @@
 //! Not here: the work itself, which the running node does.
 
 mod access;
+mod allowance;
+mod backup;
 mod consent;
 mod consult;
 mod crosswalk;
 mod identity;
+mod key_file;
 mod ledger;
 mod membership;
 mod phantom;
@@ -49,6 +52,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Quota(cli::Quota { dir, node, times }) => {
             membership::change(&dir, MembershipCall::Quota { node, times }).await
         }
+        Command::Allowance(options) => allowance::run(options).await,
         Command::Protocol(cli::Protocol { dir, version }) => {
             membership::change(&dir, MembershipCall::Protocol { version }).await
         }
@@ -66,11 +70,17 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
             Ok(())
         }
         Command::Demo(options) => demo::run(options).await,
+        Command::InstallWeb(options) => crate::web_files::install(options),
+        Command::Completions(options) => completions(options),
         Command::Phantom(options) => phantom::run(options),
         Command::Bench(bench) => crate::bench::run(bench).await,
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,
         Command::RebuildArchive(dir) => crate::databases::rebuild_archive(&dir),
+        Command::Backup(options) => backup::backup(options).await,
+        Command::Restore(options) => backup::restore(options).await,
+        Command::Move(command) => crate::moving::run(command),
+        Command::ProtectKeys(options) => key_file::run(&options),
         Command::User(command) => users::user(command).await,
         Command::Token(command) => users::token(command).await,
         Command::Import(options) => import(options).await,
@@ -93,6 +103,12 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Contract(options) => contract(options).await,
         Command::Quarantine(options) => quarantine::run(options).await,
     }
+}
+
+fn completions(options: cli::Completions) -> anyhow::Result<()> {
+    let mut script = Vec::new();
+    clap_complete::generate(options.shell, &mut cli::command(), "tessera", &mut script);
+    Ok(std::io::Write::write_all(&mut std::io::stdout(), &script)?)
 }
 
 fn socket(dir: &cli::Dir) -> PathBuf {
@@ -143,6 +159,7 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     say!("archive     {} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6);
     say!("copies      {} working copies from other sites", status.copies);
     say!("in progress {} studies being received, {} commands pending", status.receiving, status.outbox_pending);
+    status.lookup_budget.iter().for_each(|budget| say!("budget      {}", allowance::budget_text(budget)));
     for peer in &status.peers {
         let state = if peer.connected { "connected" } else { "not connected" };
         let sites: Vec<String> =
@@ -319,6 +336,13 @@ async fn erase(options: cli::Erase) -> anyhow::Result<()> {
         "This hospital no longer discloses the study. Its registration ({} records) is erased at every hospital as \
          soon as the ledger reaches it. The images remain in this hospital's archive.",
         done.records
+    );
+    let rest = done.remaining.iter().map(|(node, records)| format!("{records} at node {node}")).collect::<Vec<_>>();
+    anyhow::ensure!(
+        rest.is_empty(),
+        "other nodes wrote further records of this study, and only they can erase them: {}. Ask their operators to run \
+         `tessera erase` too",
+        rest.join(", ")
     );
     Ok(())
 }

@@ -65,6 +65,12 @@ pub struct Arguments {
     /// Inject each mutation in turn, or only the one that --mutation names, and report how many seeds it takes to detect it.
     #[arg(long, conflicts_with_all = ["seeds", "campaign", "scenario"])]
     pub trials: bool,
+    /// Run a large hospital's day in the federation's tenth year, with load and lookup budget divided by SCALE.
+    #[arg(long, value_name = "SCALE", exclusive = true)]
+    pub busy_day: Option<u32>,
+    /// Run an approved backfill of a million studies, with load and lookup budget divided by SCALE.
+    #[arg(long, value_name = "SCALE", exclusive = true)]
+    pub backfill: Option<u32>,
     /// Write a self-contained HTML report for a single seed.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "campaign"])]
     pub report: Option<PathBuf>,

@@ -157,7 +157,7 @@ fn seed_bytes(rng: &mut dyn CryptoRng) -> [u8; 32] {
     bytes
 }
 
-fn identity(host: Host, role: Role, rng: &mut ChaCha8Rng) -> (Identity, SealingKey) {
+pub(crate) fn identity(host: Host, role: Role, rng: &mut ChaCha8Rng) -> (Identity, SealingKey) {
     let name = format!("hospital-{}", host.0);
     let site: SiteId = name.parse().expect("a site's name");
     let mut signing = || SigningKey::from_seed(seed_bytes(rng));

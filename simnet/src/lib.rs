@@ -10,10 +10,12 @@
 //!   images; the private module `services` runs `tessera_site` on it
 //! - The inputs: [`founding`], [`people`], [`images`], [`lying`], [`flooding`], [`rotation`]
 //! - The checks: [`oracle`], [`truth`], [`linear`], and the [`mutation`]s that they must detect
+//! - The lookup budget under a large hospital's load, without faults: [`busy_day`]
 //! - The output: [`journal`], [`pace`], [`timeline`], [`page`]
 //! - The load generator, which replaces the site services in capacity runs ([`world::run_capacity`]): [`origin`],
 //!   [`matter`], [`hospital`], [`keys`]
 
+pub mod busy_day;
 pub mod campaign;
 pub mod clock;
 pub mod commons;

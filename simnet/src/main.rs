@@ -14,6 +14,7 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
+use tessera_simnet::busy_day::{run_backfill, run_day};
 use tessera_simnet::campaign::{Coverage, SEEDS_THAT_MEET_ALL, SERVICE_BRANCHES, in_order};
 use tessera_simnet::linear::export;
 use tessera_simnet::mutation::{Mutation, SEEDS_MAX, TRIALS, find_breach};
@@ -38,6 +39,10 @@ fn main() -> ExitCode {
     let held = arguments.plans().and_then(|plans| {
         if let Some(scenario) = &plans.scenario {
             println!("{}", scenario.about.trim());
+        }
+        if let Some(outcome) = arguments.busy_day.map(run_day).or(arguments.backfill.map(run_backfill)) {
+            println!("{}", outcome.map_err(|error| error.to_string())?);
+            return Ok(true);
         }
         if arguments.trials {
             return Ok(try_mutations(arguments.mutation));

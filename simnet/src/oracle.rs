@@ -80,8 +80,8 @@ struct Seen {
     signed: BTreeMap<(Stream, Sequence), Hash>,
     /// When an origin last took something, by true time.
     taken: BTreeMap<Host, UnixMillis>,
-    /// Elements that a core node has evaluated for another node.
-    evaluated: BTreeMap<(Host, Host), u64>,
+    /// Elements that a core node has evaluated for another node, and the most that it was ever allowed in a day.
+    evaluated: BTreeMap<(Host, Host), (u64, u64)>,
     /// The core's nodes may have different entries now; what is certified must be the same all the same.
     divided: bool,
     /// The first certificate that anybody had.

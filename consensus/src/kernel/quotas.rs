@@ -61,6 +61,13 @@ impl Used {
         let is_within = u64::from(entries) <= times * u64::from(quota.entries) && bytes <= times * quota.bytes;
         is_within.then_some(Self { day, entries, bytes })
     }
+
+    /// How much of `times` the usual quota is used at this time, in entries or in bytes, whichever is more.
+    pub fn percent(self, lane: Lane, time: UnixMillis, times: u16) -> u64 {
+        let quota = Quota::of(lane);
+        let percent = (100 * u64::from(self.entries) / u64::from(quota.entries)).max(100 * self.bytes / quota.bytes);
+        if time.0 / DAY_MS > self.day { 0 } else { percent / u64::from(times.max(1)) }
+    }
 }
 
 #[cfg(test)]
@@ -68,6 +75,15 @@ mod tests {
     use super::*;
     use crate::ids::{Hash, Incarnation, NodeId, Sequence, Stream};
     use crate::kernel::KIND_KNOWS;
+
+    #[test]
+    fn the_used_share_is_that_of_the_tighter_limit_and_of_today() {
+        for (entries, bytes, day, times, percent) in
+            [(150_000, 0, 3, 1, 75), (150_000, 0, 3, 3, 25), (1, BULK.bytes / 2, 3, 1, 50), (150_000, 0, 4, 1, 0)]
+        {
+            assert_eq!(Used { day: 3, entries, bytes }.percent(Lane::Bulk, UnixMillis(day * DAY_MS), times), percent);
+        }
+    }
 
     #[test]
     fn changes_of_the_membership_take_more_of_a_day() {

@@ -1,9 +1,8 @@
-//! How many elements a node may have evaluated in a day. Pure: the caller persists each [`BudgetUse`] before it
-//! answers, and loads them at start.
+//! The founding's formula for a node's daily budget, and one count against it over all years. Pure: the caller persists
+//! each [`BudgetUse`] before it answers, and loads them at start.
 //!
-//! The allowance is that of [`OprfBudget`]: a base for every node, and a share for each study that the node registers,
-//! up to a ceiling, so that a hospital that works is not short and one that only asks is soon stopped. Each evaluator counts for
-//! itself: who asks all *n* core nodes in turn has *n* budgets, which the documents' figure must include.
+//! The formula is that of [`OprfBudget`]: a base for every node, and a share for each study that the node registers, up
+//! to a ceiling. Core nodes of release 8905e2b count this way; present ones use [`super::allowance`], which builds on it.
 
 use std::collections::BTreeMap;
 

@@ -103,6 +103,30 @@ pub struct NodeNamed {
 }
 
 #[derive(Args)]
+#[command(group = clap::ArgGroup::new("keys").required(true).multiple(true))]
+#[command(after_help = "\
+This replaces the node's permanent allowance, or with --days its temporary one. `--live 0` removes it.
+Core nodes approve the proposal with `tessera policy approve`.
+
+Example:
+  tessera allowance county-d --backfill 300000 --days 7 --note 'Archive import'")]
+pub struct Allowance {
+    #[command(flatten)]
+    pub draft: super::Drafting,
+    /// Node name, as shown by `tessera members`
+    pub node: String,
+    /// Additional keys a day for lookups and new studies
+    #[arg(long, group = "keys", value_name = "KEYS")]
+    pub live: Option<u32>,
+    /// Additional keys a day for registering old studies; a patient takes about two
+    #[arg(long, group = "keys", value_name = "KEYS")]
+    pub backfill: Option<u32>,
+    /// End it this many days after today (UTC) [default: permanent]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(0..=3660))]
+    pub days: Option<u16>,
+}
+
+#[derive(Args)]
 pub struct Quota {
     #[command(flatten)]
     pub dir: Dir,

@@ -5,19 +5,32 @@ use clap::{Command, CommandFactory};
 use super::Cli;
 
 /// Headings and their commands, in display order. Every visible command is in exactly one group.
-pub(super) const GROUPS: [(&str, &[&str]); 9] = [
+pub(super) const GROUPS: [(&str, &[&str]); 10] = [
     ("Getting started", &["demo", "init", "node"]),
     ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
+    ("Backup and storage", &["backup", "restore", "move", "protect-keys"]),
     ("Users", &["user", "token"]),
     ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
     ("Recognition, quality and consultation", &["recognition", "quality", "report", "peer-review", "consult"]),
     ("Consent and access", &["consent", "encounter", "sensitive", "break-glass", "policy", "contract"]),
     (
         "Federation",
-        &["ticket", "found", "join", "invite", "members", "approve", "suspend", "resume", "remove", "quota"],
+        &[
+            "ticket",
+            "found",
+            "join",
+            "invite",
+            "members",
+            "approve",
+            "suspend",
+            "resume",
+            "remove",
+            "quota",
+            "allowance",
+        ],
     ),
     ("Core and ledger", &["promote", "demote", "protocol", "recovery", "export", "verify"]),
-    ("Tools", &["phantom", "bench"]),
+    ("Tools", &["install-web", "completions", "phantom", "bench"]),
 ];
 
 /// The command line, with grouped top-level help.

@@ -74,11 +74,11 @@ async fn overview(dir: &Dir) -> anyhow::Result<PolicyOverview> {
     call(&socket(dir), "/policy/list", &(), ignore).await
 }
 
-async fn text(dir: &Dir, query: PolicyQuery) -> anyhow::Result<PolicyText> {
+pub(super) async fn text(dir: &Dir, query: PolicyQuery) -> anyhow::Result<PolicyText> {
     call(&socket(dir), "/policy/text", &query, ignore).await
 }
 
-async fn propose(
+pub(super) async fn propose(
     options: Drafting,
     (name, site): (String, Option<String>),
     text: String,

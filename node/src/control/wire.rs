@@ -519,12 +519,36 @@ pub struct StatusDone {
     /// On a relay.
     #[serde(default)]
     pub carried: Option<CarriedShown>,
+    /// Absent on a node on its own, and on an observer.
+    #[serde(default)]
+    pub lookup_budget: Option<LookupBudgetShown>,
     /// Entries of the ledger by kind.
     pub entries: Vec<(String, u64)>,
     /// On an observer: what the sites hold, by month, newest first.
     pub volumes: Vec<VolumeShown>,
     /// What needs a person's attention.
     pub warnings: Vec<String>,
+}
+
+/// Today's identifier keys, counted under the yearly key that was used most.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = LookupBudget)]
+pub struct LookupBudgetShown {
+    pub live: PoolShown,
+    pub backfill: PoolShown,
+    /// For revocations and emergencies, once the live keys are used up.
+    pub reserve: PoolShown,
+    pub resets_at: String,
+    /// Key requests of live work that failed for lack of budget since the node started.
+    pub refusals: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = BudgetPool)]
+pub struct PoolShown {
+    pub used: u64,
+    pub allowed: u64,
+    pub remaining: u64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -588,6 +612,9 @@ pub struct EraseCall {
 pub struct EraseDone {
     /// Revisions and amendments.
     pub records: u64,
+    /// By node name: the records that only that node can erase.
+    #[serde(default)]
+    pub remaining: std::collections::BTreeMap<String, u64>,
 }
 
 /// Which of what was put aside; without items and title all of it.

@@ -131,12 +131,20 @@ impl Operations {
 
     pub(super) fn describe(&self, error: &SiteError) -> String {
         match error {
-            SiteError::Keys(KeyError::BudgetExhausted { resets_at, retry_in_ms, .. }) => format!(
-                "{error}. It resets at {} and grows with the number of registered studies; the core is asked again in \
-                 {} s",
+            SiteError::Keys(KeyError::BudgetExhausted { resets_at, retry_in_ms: Some(ms), .. }) => format!(
+                "{error} at each core node that answered. It resets at {}; the core is asked again in {} s. If `tessera \
+                 status` shows keys left, too few core nodes are reachable and upgraded",
                 rfc3339(resets_at.0),
-                retry_in_ms.div_ceil(1_000)
+                ms.div_ceil(1_000)
             ),
+            SiteError::Keys(
+                KeyError::BudgetExhausted { resets_at, .. } | KeyError::BackfillPaused { resets_at, .. },
+            ) => {
+                format!(
+                    "{error}. It resets at {}; the core can approve more (`tessera allowance`)",
+                    rfc3339(resets_at.0)
+                )
+            }
             SiteError::Identity(IdentityError::LocalIdRequired) => {
                 "--patient must be a patient ID of this hospital".into()
             }

@@ -15,6 +15,7 @@ mod errors;
 mod history;
 mod identity;
 mod indicators;
+mod lookup_budget;
 mod mapping;
 mod peer_review;
 mod policy;

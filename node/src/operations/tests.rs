@@ -74,11 +74,11 @@ async fn errors_state_their_cause() {
     let world = World::found().await;
     let (site, consent) = (|id: &str| id.parse().expect("a site"), ConsentId::from_bytes([1; 16]));
     let foreign = || ForeignRecord { author: "hospital-a".into() };
-    let budget = KeyError::BudgetExhausted { allowed: 2_000, resets_at: UnixMillis(0), retry_in_ms: 1_500 };
+    let budget = KeyError::BudgetExhausted { allowed: 2_000, resets_at: UnixMillis(0), retry_in_ms: Some(1_500) };
     let redeemed = format!("already redeemed for consent {consent}");
     let table: [(SiteError, &[&str]); 13] = [
         (KeyError::Observer.into(), &["cannot look up patients"]),
-        (budget.into(), &["budget of 2000 lookups a day is used up", "asked again in 2 s"]),
+        (budget.into(), &["budget of 2000 keys a day is used up", "asked again in 2 s"]),
         (ConsentError::InvalidDays.into(), &["must last 1 to 3660 days"]),
         (ConsentError::OwnSite(site("hospital-a")).into(), &["hospital-a is this hospital"]),
         (InputError::UnknownSite(site("hospital-z")).into(), &["hospital-z is not a site of this federation"]),

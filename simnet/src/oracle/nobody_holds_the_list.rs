@@ -22,12 +22,17 @@ impl Oracle {
     /// `host` evaluates so many elements of the blind index for `of`: no more a day than the federation's budget.
     pub fn evaluated(&self, host: Host, of: Host, elements: u64, limits: &OprfBudget) {
         let OprfBudget { elements_per_day, earned_elements_max, .. } = limits;
+        self.evaluated_within(host, of, elements, u64::from(elements_per_day + earned_elements_max));
+    }
+
+    /// The same with a daily limit that changes with the size of the core. Runs have one yearly key.
+    pub fn evaluated_within(&self, host: Host, of: Host, elements: u64, daily: u64) {
         // A clock may be a little ahead at midnight.
         let days = true_time().plus_ms(60_000).0 / DAY_MS - EPOCH.0 / DAY_MS + 1;
-        let most = days * u64::from(elements_per_day + earned_elements_max);
         let mut seen = lock(&self.seen);
-        let all = seen.evaluated.entry((host, of)).or_default();
-        *all += elements;
+        let (all, daily_max) = seen.evaluated.entry((host, of)).or_default();
+        (*all, *daily_max) = (*all + elements, daily.max(*daily_max));
+        let most = days * *daily_max;
         if *all > most {
             let what = format!("{host} has evaluated {all} elements for {of}, which may ask for {most}");
             self.journal.breach(Promise::NobodyHoldsTheList, what);

@@ -40,7 +40,7 @@ pub(super) const fn is_blank(study: u32) -> bool {
 }
 
 /// The catalogue record of one generated object.
-pub(super) fn object_record(
+pub(crate) fn object_record(
     study: Examination,
     object: u32,
     patient: u16,

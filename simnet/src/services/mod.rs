@@ -57,7 +57,7 @@ use tessera_site::submission::CommandContext;
 use tessera_site::{Caller, LocalSite, Ports, Site, SiteConfig, SiteError, SiteSetup, StorageError};
 use tessera_storage::engine::{Batch, Engine, Table, Ticket};
 
-pub(crate) use archive::store_copy;
+pub(crate) use archive::{object_record, store_copy};
 pub(crate) use peers::SITE_METHOD;
 pub(crate) use witness::{Promised, Witness, patient_of};
 pub(crate) use workload::steps_done;
@@ -178,7 +178,7 @@ pub(crate) struct Services {
     started: UnixMillis,
 }
 
-fn site_config(identity: &Identity) -> SiteConfig {
+pub(crate) fn site_config(identity: &Identity) -> SiteConfig {
     let (id, legal_name) = (identity.site.clone(), identity.join.join.sites[0].legal_name.clone());
     SiteConfig {
         sites: vec![LocalSite { issuer: id.as_str().to_uppercase(), id, legal_name }],
@@ -192,7 +192,7 @@ fn site_config(identity: &Identity) -> SiteConfig {
 
 const fn forgotten_at_start(mutation: Option<Mutation>) -> &'static [Prefix] {
     match mutation {
-        Some(Mutation::ForgetsBudgets) => &[Prefix::Budgets],
+        Some(Mutation::ForgetsBudgets) => &[Prefix::KeysEvaluated],
         Some(Mutation::ForgetsCases) => &[Prefix::Consultations, Prefix::ActiveConsultations],
         _ => &[],
     }

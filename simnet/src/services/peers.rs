@@ -14,7 +14,7 @@ use tessera_consensus::raft::intake::SubmitResult;
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{LedgerIndex, NodeId};
 use tessera_federation::blind::oprf::Evaluator;
-use tessera_federation::blind::{OprfKeys, YearSeeds, found_oprf};
+use tessera_federation::blind::{Allowance, OprfKeys, YearSeeds, found_oprf};
 use tessera_federation::outbox::{Settled, SubmitOutcome};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, HpkeSealed};
@@ -267,7 +267,9 @@ impl Services {
             let mut answer = this.site.base.evaluator.evaluate(founding.identity(from).node, &request).await;
             match &mut answer {
                 Ok(BlindAnswer::Evaluated(reply)) => {
-                    oracle.evaluated(this.host, from, request.elements() as u64, &founding.domain.oprf.budget);
+                    let core = this.site.base.ledger.replica().core().map_or(1, |core| core.members().len());
+                    let share = Allowance::standard(founding.domain.oprf.budget, u64::MAX).share(core);
+                    oracle.evaluated_within(this.host, from, request.elements() as u64, share);
                     if this.health.forges() {
                         journal.event("lie: evaluation", &[&this.host.bytes()]);
                         reply.years[0].elements[0] = request.years[0].elements[0];

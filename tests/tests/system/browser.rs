@@ -428,7 +428,7 @@ fn browser_takes_hostile_texts_as_text_and_says_when_nobody_can_be_looked_up() {
     let own = &phantom.examinations("SITED")[0];
     let steps = [
         open("/"),
-        search(unknown),
+        search("hospital:SITEA/NOBODY-2"),
         long_shot("cut-off"),
         search(&own.patient("SITED")),
         json!({"do": "says", "text": "registration is paused"}),

@@ -1,7 +1,9 @@
 //! Black-box tests of the built program, in one binary so that they share one link.
 
 mod access;
+mod addresses;
 mod alliance;
+mod backup;
 mod browser;
 mod cds_hooks;
 mod charset;
@@ -28,13 +30,16 @@ mod identity;
 mod joining;
 mod keeping;
 mod linters;
+mod lookup_budget;
 mod lost_accounts;
 mod membership;
+mod monitoring;
 mod network;
 mod partition;
 mod peer_review;
 mod permissions;
 mod proxy;
+mod purging;
 mod quality_samples;
 mod quarantine;
 mod quick_start;

@@ -3,6 +3,7 @@
 mod changes;
 mod directory;
 mod pruned;
+mod quota;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

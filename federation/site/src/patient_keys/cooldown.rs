@@ -21,7 +21,7 @@ pub(crate) struct Cooldown {
 impl Cooldown {
     pub fn error(self, now_ms: u64) -> KeyError {
         let Self { allowed, resets_at, until_ms } = self;
-        KeyError::BudgetExhausted { allowed, resets_at, retry_in_ms: until_ms.saturating_sub(now_ms) }
+        KeyError::BudgetExhausted { allowed, resets_at, retry_in_ms: Some(until_ms.saturating_sub(now_ms)) }
     }
 }
 

@@ -1,18 +1,17 @@
 //! A core node's side of the blind index: it evaluates blinded identifiers for members, within their daily budgets, and
 //! passes the blinding keys on to new core nodes.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{NodeId, kernel};
-use tessera_federation::blind::budget::OverBudget;
-use tessera_federation::blind::{BlindError, Budget, BudgetUse, Evaluator, OwnShare, SealingKey};
-use tessera_federation::machine;
+use tessera_federation::blind::{BlindError, Evaluated, Evaluator, OverBudget, OwnShare, SealingKey};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, HpkeSealed};
 use tessera_storage::engine::Ticket;
 
-use super::KeyError;
+use super::{Allowances, KeyError};
 use crate::clock::{Clock, year_of};
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
@@ -31,7 +30,10 @@ pub struct KeyEvaluator {
     sealing: Arc<SealingKey>,
     /// Set on a node that is or was in the core.
     share: OnceLock<OwnShare>,
-    budgets: Mutex<Budget>,
+    allowances: Arc<Allowances>,
+    /// Held while a node's count is read and written back.
+    charging: Mutex<()>,
+    refusals: AtomicU64,
 }
 
 impl KeyEvaluator {
@@ -42,6 +44,7 @@ impl KeyEvaluator {
         peers: Arc<dyn Peers>,
         runtime: Arc<dyn Runtime>,
         sealing: Arc<SealingKey>,
+        allowances: Arc<Allowances>,
     ) -> Result<Self> {
         let (domain, node) = (ledger.domain(), ledger.node());
         let received: Option<HpkeSealed> = store.get(Prefix::Voter, RECEIVED_KEYS)?;
@@ -51,11 +54,14 @@ impl KeyEvaluator {
             OwnShare::open(domain, &node, &sealing, sealed).inspect_err(warn).ok()
         });
         let share = received.or_else(|| OwnShare::of_founding(domain, &node, &sealing).ok());
-        let used: Vec<(NodeId, u64, u64)> = store.all(Prefix::Budgets, kernel::NODES_MAX)?;
-        let used = used.into_iter().map(|(node, day, elements)| (node, BudgetUse { day, elements }));
-        let budgets = Mutex::new(Budget::load(domain.oprf.budget, used));
+        let (charging, refusals) = Default::default();
         let share = share.map_or_else(OnceLock::new, OnceLock::from);
-        Ok(Self { store, ledger, clock, peers, runtime, sealing, share, budgets })
+        Ok(Self { store, ledger, clock, peers, runtime, sealing, share, allowances, charging, refusals })
+    }
+
+    /// The requests that this core node has refused as over their node's budget since the process started.
+    pub fn refusals(&self) -> u64 {
+        self.refusals.load(Ordering::Relaxed)
     }
 
     pub(super) fn has_keys(&self) -> bool {
@@ -82,31 +88,36 @@ impl KeyEvaluator {
         if !kernel::node(self.ledger.state(), &asking)?.is_some_and(may_ask) {
             return Ok(BlindAnswer::Refused(BlindRefusal::Observer));
         }
-        match self.charge(asking, request.elements() as u64)? {
-            Ok(ticket) => self.store.durable(ticket).await?,
+        let years =
+            self.ledger.domain().founding_year..=year_of(self.clock.now()).max(self.ledger.domain().founding_year);
+        // Before the charge, so that a node's count has no more entries than the federation has years.
+        if let Some(asked) = request.years.iter().find(|asked| !years.contains(&asked.year)) {
+            return Ok(BlindAnswer::Refused(BlindRefusal::NoSuchYear { year: asked.year }));
+        }
+        match self.charge(asking, request)? {
+            Ok(None) => {}
+            Ok(Some(ticket)) => self.store.durable(ticket).await?,
             Err(OverBudget { allowed, used, resets_at }) => {
+                self.refusals.fetch_add(1, Ordering::Relaxed);
                 return Ok(BlindAnswer::Refused(BlindRefusal::OverBudget { allowed, used, resets_at }));
             }
         }
-        let year = year_of(self.clock.now()).max(self.ledger.domain().founding_year);
-        Ok(match share.keys.evaluate(request, year, &mut self.runtime.rng()) {
+        Ok(match share.keys.evaluate(request, *years.end(), &mut self.runtime.rng()) {
             Ok(reply) => BlindAnswer::Evaluated(reply),
             Err(BlindError::NoSuchYear(year)) => BlindAnswer::Refused(BlindRefusal::NoSuchYear { year }),
             Err(_) => BlindAnswer::Refused(BlindRefusal::Malformed),
         })
     }
 
-    fn charge(&self, asking: NodeId, elements: u64) -> Result<Result<Ticket, OverBudget>> {
-        // A jump of the wall clock must neither start a new day nor use one up. Before the first certificate it is the
-        // day of the founding.
-        let now = self.clock.lower_bound().max(self.ledger.replica().genesis().created);
-        let registrations = machine::registrations_per_day(self.ledger.state(), &asking, now)?;
-        let mut budgets = lock(&self.budgets);
-        budgets.forget_before(now);
-        match budgets.charge(now, asking, elements, registrations) {
-            Ok(used) => {
-                self.store.write(Prefix::Budgets, asking.hash().as_bytes(), &(asking, used.day, used.elements)).map(Ok)
-            }
+    /// Returns the ticket of the charge, unless no budget applies.
+    fn charge(&self, asking: NodeId, request: &BlindRequest) -> Result<Result<Option<Ticket>, OverBudget>> {
+        let now = self.allowances.now();
+        let Some(allowance) = self.allowances.of(&asking, now)? else { return Ok(Ok(None)) };
+        let share = allowance.share(kernel::core(self.ledger.state())?.seats.len());
+        let (_charging, name) = (lock(&self.charging), asking.hash().as_bytes());
+        let mut evaluated: Evaluated = self.store.get(Prefix::KeysEvaluated, name)?.unwrap_or_default();
+        match evaluated.charge(now, request, share) {
+            Ok(()) => Ok(Ok(Some(self.store.write(Prefix::KeysEvaluated, name, &evaluated)?))),
             Err(over) => Ok(Err(over)),
         }
     }

@@ -1,16 +1,20 @@
 //! The keys under which a patient's records lie in the ledger, one for each identifier and year.
 //!
 //! A core node computes them blindly (RFC 9497). The keys of this site's own patients are cached, so that registering
-//! and looking them up needs no core. Other keys are requested for each lookup and then forgotten, so a stranger cannot
-//! be looked up while the core is unreachable.
+//! and looking them up needs no core. Other keys stay in memory for the visit, so a stranger cannot be looked up
+//! while the core is unreachable. Every key that comes from the core is charged to the [`LookupBudget`].
 
+mod allowances;
+mod budget;
 mod cooldown;
 mod evaluator;
+mod recent;
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 
 use strum::{IntoStaticStr, VariantNames};
+use tessera_clinical::Day;
 use tessera_consensus::raft::admission::CLOCK_SKEW_MS_MAX;
 use tessera_consensus::{NodeId, UnixMillis, kernel};
 use tessera_federation::blind::{BlindError, Blinding, IdentifierKey, KeyAsk, asks, blind};
@@ -19,14 +23,23 @@ use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 use zeroize::Zeroizing;
 
+pub(crate) use allowances::Allowances;
+pub use allowances::{ExtraAllowance, LookupAllowances};
+pub use budget::{BudgetUsage, LookupBudget, PoolUsage};
 use cooldown::{Cooldown, Cooldowns};
 pub use evaluator::KeyEvaluator;
+use recent::RecentKeys;
+pub use tessera_federation::blind::Priority;
 
+use crate::catalogue::StudyRecord;
 use crate::clock::{Clock, year_of};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::ports::{Peers, Runtime};
 use crate::store::{Prefix, Store};
 use crate::{Result, SiteError, lock};
+
+/// A study that is older than this, or undated, is registered as backfill.
+const LIVE_DAYS: i32 = 7;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "keys.", serialize_all = "snake_case")]
@@ -35,10 +48,11 @@ pub enum KeyError {
     Observer,
     #[error("cannot look up a patient whose key is not cached: no core node answered: {last}")]
     CoreUnreachable { last: String },
-    #[error(
-        "cannot look up a patient whose key is not cached: this hospital's budget of {allowed} lookups a day is used up"
-    )]
-    BudgetExhausted { allowed: u64, resets_at: UnixMillis, retry_in_ms: u64 },
+    /// `retry_in_ms` is set if the core refused, and not this node's own count. `allowed` is then one core node's share.
+    #[error("cannot look up a patient whose key is not cached: the lookup budget of {allowed} keys a day is used up")]
+    BudgetExhausted { allowed: u64, resets_at: UnixMillis, retry_in_ms: Option<u64> },
+    #[error("old studies must wait: the lookup budget's {allowed} backfill keys a day are used up")]
+    BackfillPaused { allowed: u64, resets_at: UnixMillis },
     #[error(transparent)]
     Blinding(#[from] BlindError),
 }
@@ -48,7 +62,7 @@ pub enum KeyError {
 pub enum Caching {
     /// For this site's own patients.
     Store,
-    /// For anybody who is merely looked up.
+    /// For anybody who is merely looked up. The keys stay in memory for the visit.
     Forget,
 }
 
@@ -60,7 +74,9 @@ pub struct PatientKeys {
     pub(crate) evaluator: Arc<KeyEvaluator>,
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) budget: Arc<LookupBudget>,
     pub(crate) cooldowns: Mutex<Cooldowns>,
+    pub(crate) recent: Mutex<RecentKeys>,
 }
 
 /// Why one core node supplied no keys.
@@ -98,16 +114,46 @@ impl PatientKeys {
         Ok(year_of(newest).max(self.ledger.domain().founding_year))
     }
 
-    /// The keys to read an identifier's records with. Pruned entries under them are downloaded.
+    /// How the keys for registering a study are charged.
+    pub(crate) fn priority_of(&self, study: &StudyRecord) -> Priority {
+        let oldest = Day::at(self.clock.now().0, 0).plus(-LIVE_DAYS);
+        let is_live = Day::parse(&study.description.study_date).is_some_and(|date| date >= oldest);
+        if is_live { Priority::Live } else { Priority::Backfill }
+    }
+
+    /// Keeps the keys that a lookup has obtained in memory for at least this long.
+    pub(crate) fn keep(&self, identifiers: &[Identifier], for_ms: u64) {
+        let (until_ms, mut recent) = (self.runtime.monotonic().0.saturating_add(for_ms), lock(&self.recent));
+        identifiers.iter().for_each(|identifier| recent.keep(identifier, until_ms));
+    }
+
+    /// [`Self::for_reading_as`] for live work.
     pub async fn for_reading(&self, identifier: &Identifier, caching: Caching) -> Result<Vec<IdentifierKey>> {
-        self.of_years(identifier, self.ledger.domain().founding_year..=self.last_year_in_ledger()?, caching).await
+        self.for_reading_as(identifier, caching, Priority::Live).await
+    }
+
+    /// The keys to read an identifier's records with. Pruned entries under them are downloaded.
+    pub async fn for_reading_as(
+        &self,
+        identifier: &Identifier,
+        caching: Caching,
+        priority: Priority,
+    ) -> Result<Vec<IdentifierKey>> {
+        let years = self.ledger.domain().founding_year..=self.last_year_in_ledger()?;
+        self.of_years(identifier, years, caching, priority).await
+    }
+
+    /// [`Self::for_writing_as`] for live work.
+    pub async fn for_writing(&self, identifier: &Identifier) -> Result<IdentifierKey> {
+        self.for_writing_as(identifier, Priority::Live).await
     }
 
     /// The key to write a record under: this year's, or else the newest cached one. Readers look under all years.
-    pub async fn for_writing(&self, identifier: &Identifier) -> Result<IdentifierKey> {
+    pub async fn for_writing_as(&self, identifier: &Identifier, priority: Priority) -> Result<IdentifierKey> {
         let year = self.this_year();
-        let error = match self.of_years(identifier, year..=year, Caching::Store).await {
+        let error = match self.of_years(identifier, year..=year, Caching::Store, priority).await {
             Ok(keys) => return keys.into_iter().next().ok_or_else(|| SiteError::inconsistent("no key for this year")),
+            Err(paused @ SiteError::Keys(KeyError::BackfillPaused { .. })) => return Err(paused),
             Err(error) => error,
         };
         for year in (self.ledger.domain().founding_year..year).rev() {
@@ -128,43 +174,68 @@ impl PatientKeys {
         identifier: &Identifier,
         years: RangeInclusive<u16>,
         caching: Caching,
+        priority: Priority,
     ) -> Result<Vec<IdentifierKey>> {
         if self.ledger.is_observer() {
             return Err(KeyError::Observer.into());
         }
+        let now_ms = self.runtime.monotonic().0;
+        let recent = lock(&self.recent).get(identifier, now_ms);
         let mut keys = Vec::new();
         for batch in asks(identifier, *years.start(), *years.end()) {
-            let mut missing = Vec::new();
+            let (mut missing, mut unstored) = (Vec::new(), Vec::new());
             for ask in batch {
-                match self.cached(&ask.identifier, ask.year)? {
-                    Some(key) => keys.push(key),
-                    None => missing.push(ask),
+                match (self.cached(identifier, ask.year)?, recent.iter().find(|key| key.year() == ask.year)) {
+                    (Some(key), _) => keys.push(key),
+                    (None, Some(key)) => unstored.push(key.clone()),
+                    (None, None) => missing.push(ask),
                 }
             }
             if !missing.is_empty() {
-                keys.extend(self.request(missing, caching).await?);
+                unstored.extend(self.request(missing, priority).await?);
             }
+            match caching {
+                _ if unstored.is_empty() => {}
+                Caching::Store => self.cache(identifier, &unstored)?,
+                Caching::Forget => lock(&self.recent).insert(identifier, &unstored, now_ms),
+            }
+            keys.extend(unstored);
         }
         self.pruned.restore_for(&keys).await?;
         Ok(keys)
     }
 
+    /// Obtains keys from the core within the budget. A request that fails costs nothing.
+    async fn request(&self, wanted: Vec<KeyAsk>, priority: Priority) -> Result<Vec<IdentifierKey>> {
+        let years: Vec<u16> = wanted.iter().map(|ask| ask.year).collect();
+        let pool = self.budget.charge(&years, priority)?;
+        let keys = self.ask_core(wanted, priority).await;
+        if let Some(pool) = pool.filter(|_| keys.is_err()) {
+            self.budget.refund(&years, pool);
+        }
+        keys
+    }
+
     /// Asks one key holder after another, this node first, until an answer's proof verifies. A node that lies or refuses
-    /// only costs time.
-    async fn request(&self, wanted: Vec<KeyAsk>, caching: Caching) -> Result<Vec<IdentifierKey>> {
+    /// only costs time. Urgent work also asks those that have refused recently.
+    async fn ask_core(&self, wanted: Vec<KeyAsk>, priority: Priority) -> Result<Vec<IdentifierKey>> {
         let (request, blinding) = blind(wanted, &mut self.runtime.rng()).map_err(KeyError::from)?;
         let own = self.evaluator.has_keys().then(|| self.ledger.node());
         let (mut last, mut exhausted) = ("no core node is known".to_owned(), None);
         for node in own.into_iter().chain(self.evaluator.other_key_holders()?) {
-            match self.request_from(node, &request, &blinding).await {
-                Ok(keys) if caching == Caching::Store => return self.cache(blinding.asks(), &keys).map(|()| keys),
+            let cooldown = lock(&self.cooldowns).active(&node, self.runtime.monotonic().0);
+            let answer = match cooldown.filter(|_| priority != Priority::Urgent) {
+                Some(cooldown) => Err(NoKeys::OverBudget(cooldown)),
+                None => self.request_from(node, &request, &blinding).await,
+            };
+            match answer {
                 Ok(keys) => return Ok(keys),
                 Err(NoKeys::OverBudget(cooldown)) => exhausted = exhausted.or(Some(cooldown)),
                 Err(NoKeys::Failed(why)) => last = format!("{}: {why}", self.ledger.node_name(&node)),
             }
         }
-        let now_ms = self.runtime.monotonic().0;
-        Err(exhausted.map_or(KeyError::CoreUnreachable { last }, |cooldown| cooldown.error(now_ms)).into())
+        let refused = |cooldown: Cooldown| self.budget.refused(priority, cooldown.error(self.runtime.monotonic().0));
+        Err(exhausted.map_or(KeyError::CoreUnreachable { last }, refused).into())
     }
 
     async fn request_from(
@@ -174,9 +245,6 @@ impl PatientKeys {
         blinding: &Blinding,
     ) -> Result<Vec<IdentifierKey>, NoKeys> {
         let now_ms = self.runtime.monotonic().0;
-        if let Some(cooldown) = lock(&self.cooldowns).active(&node, now_ms) {
-            return Err(NoKeys::OverBudget(cooldown));
-        }
         let answer = match node == self.ledger.node() {
             true => self.evaluator.evaluate(node, request).await.map_err(|error| error.to_string()),
             false => self.peers.evaluate(node, request.clone()).await.map_err(|error| error.to_string()),
@@ -194,11 +262,11 @@ impl PatientKeys {
         }
     }
 
-    fn cache(&self, asks: &[KeyAsk], keys: &[IdentifierKey]) -> Result<()> {
+    fn cache(&self, identifier: &Identifier, keys: &[IdentifierKey]) -> Result<()> {
         let mut batch = Batch::new();
-        for (ask, key) in asks.iter().zip(keys) {
+        for key in keys {
             let secret = Zeroizing::new(key.secret_bytes().to_vec());
-            self.store.put(&mut batch, Prefix::PatientKeys, &cache_name(&ask.identifier, ask.year), &*secret);
+            self.store.put(&mut batch, Prefix::PatientKeys, &cache_name(identifier, key.year()), &*secret);
         }
         self.store.submit(batch).map(drop)
     }

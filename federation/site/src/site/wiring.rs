@@ -19,7 +19,7 @@ use crate::features::policy::{LookupGate, Policy};
 use crate::features::registration::{Erasure, Registrar, Registrations, RestoreCheck};
 use crate::features::sensitivity::Classifier;
 use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
-use crate::patient_keys::{KeyEvaluator, PatientKeys};
+use crate::patient_keys::{Allowances, KeyEvaluator, LookupBudget, PatientKeys};
 use crate::store::Store;
 use crate::submission::Commands;
 use crate::{Result, SiteConfig};
@@ -36,6 +36,7 @@ pub struct Base {
     pub commands: Arc<Commands>,
     pub evaluator: Arc<KeyEvaluator>,
     pub keys: Arc<PatientKeys>,
+    pub budget: Arc<LookupBudget>,
     pub documents: Arc<Documents>,
     pub policy: Arc<Policy>,
     pub classifier: Arc<Classifier>,
@@ -60,6 +61,15 @@ impl Base {
             runtime: ports.runtime.clone(),
         });
         let commands = Arc::new(Commands::open(setup.outbox.clone(), store.clone(), ledger.clone())?);
+        let documents =
+            Arc::new(Documents { commands: commands.clone(), ledger: ledger.clone(), runtime: ports.runtime.clone() });
+        let allowances = Arc::new(Allowances {
+            documents: documents.clone(),
+            ledger: ledger.clone(),
+            clock: clock.clone(),
+            loaded: Default::default(),
+        });
+        let budget = Arc::new(LookupBudget::open(allowances.clone(), store.clone())?);
         let evaluator = Arc::new(KeyEvaluator::open(
             store.clone(),
             ledger.clone(),
@@ -67,6 +77,7 @@ impl Base {
             ports.peers.clone(),
             ports.runtime.clone(),
             setup.sealing.clone(),
+            allowances,
         )?);
         let keys = Arc::new(PatientKeys {
             store: store.clone(),
@@ -76,10 +87,10 @@ impl Base {
             evaluator: evaluator.clone(),
             peers: ports.peers.clone(),
             runtime: ports.runtime.clone(),
+            budget: budget.clone(),
             cooldowns: Default::default(),
+            recent: Default::default(),
         });
-        let documents =
-            Arc::new(Documents { commands: commands.clone(), ledger: ledger.clone(), runtime: ports.runtime.clone() });
         let policy = Arc::new(Policy {
             documents: documents.clone(),
             default_rules: setup.rules.clone(),
@@ -109,6 +120,7 @@ impl Base {
             pruned,
             commands,
             evaluator,
+            budget,
             keys,
             documents,
             policy,

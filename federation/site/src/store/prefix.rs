@@ -15,7 +15,7 @@ pub enum Prefix {
     Links = 6,
     /// The lower bound of the trusted clock.
     Clock = 7,
-    /// Node: how much of its lookup budget it has used.
+    /// Node: its lookup budget as release 8905e2b counted it. No longer read.
     Budgets = 8,
     /// Disclosure: the signed request that led to it.
     Disclosures = 9,
@@ -153,6 +153,12 @@ pub enum Prefix {
     Notices = 104,
     /// Report to file with its study: itself.
     Filings = 105,
+    /// Node: what this core node has evaluated for it today, by year.
+    KeysEvaluated = 110,
+    /// What this node has used of its lookup budget today.
+    KeysSpent = 111,
+    /// The first audit record that has not been exported.
+    AuditExport = 115,
 }
 
 impl Prefix {
@@ -160,6 +166,8 @@ impl Prefix {
     pub(super) const fn is_per_federation(self) -> bool {
         match self {
             Self::PatientKeys
+            | Self::KeysEvaluated
+            | Self::KeysSpent
             | Self::Registrations
             | Self::Manifests
             | Self::Links
@@ -233,6 +241,7 @@ impl Prefix {
             | Self::ConsultationCounts
             | Self::Notices
             | Self::Filings
+            | Self::AuditExport
             | Self::Tokens => false,
         }
     }

@@ -166,6 +166,7 @@ const CODES: &[&str] = &[
     "input.too_many_rows",
     "input.unknown_site",
     "input.user_required",
+    "keys.backfill_paused",
     "keys.blinding",
     "keys.budget_exhausted",
     "keys.core_unreachable",

@@ -17,6 +17,7 @@ mod external_accounts;
 mod harness;
 mod history;
 mod issuer_scoping;
+mod lookup_budget;
 mod lookup_log;
 mod patient_input;
 mod patient_keys;

@@ -3,8 +3,7 @@
 use std::pin::pin;
 
 use futures::FutureExt;
-use tessera_consensus::NodeId;
-use tessera_federation::blind::{asks, blind};
+use tessera_federation::blind::{Evaluated, asks, blind};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest};
 
 use super::harness::{A, B, REGULATOR, SECOND_MS, World, error_code, ok, patient, ready};
@@ -12,6 +11,9 @@ use crate::SiteError;
 use crate::patient_keys::{Caching, KeyError};
 use crate::ports::Runtime;
 use crate::store::Prefix;
+
+/// What each of three core nodes answers for a node without registrations.
+const SHARE: usize = 10_000;
 
 /// A request for this year's keys of these patients.
 fn request(world: &World, patients: std::ops::Range<u32>) -> BlindRequest {
@@ -42,9 +44,12 @@ fn the_charge_to_a_budget_is_durable_before_the_answer() {
         assert!(matches!(ok(answer), BlindAnswer::Evaluated(_)));
     }
     world.restart(A);
-    let stored = world[A].base.store.get(Prefix::Budgets, asking.hash().as_bytes()).expect("a working disk");
-    let (node, _day, used): (NodeId, u64, u64) = stored.expect("a charge");
-    assert_eq!((node, used), (asking, request.elements() as u64), "a crash gives nothing back");
+    let stored = world[A].base.store.get(Prefix::KeysEvaluated, asking.hash().as_bytes()).expect("a working disk");
+    let mut evaluated: Evaluated = stored.expect("a charge");
+    let mut whole_share = request.clone();
+    whole_share.years[0].elements = vec![[0; 32]; SHARE];
+    let refused = evaluated.charge(world.now(), &whole_share, 0).expect_err("a crash gives nothing back");
+    assert_eq!((refused.used, refused.allowed), (1, SHARE as u64));
 }
 
 #[test]
@@ -55,19 +60,15 @@ fn an_exhausted_budget_reports_the_next_attempt_and_the_core_is_not_asked_before
     let node = &world[A];
     let keys_of = |number| ready(node.base.keys.for_reading(&patient(number), Caching::Store));
     let retry_in_ms = |error: Option<SiteError>| match error {
-        Some(SiteError::Keys(KeyError::BudgetExhausted { allowed: 2_000, retry_in_ms, .. })) => retry_in_ms,
+        Some(SiteError::Keys(KeyError::BudgetExhausted { allowed: 10_000, retry_in_ms: Some(ms), .. })) => ms,
         other => panic!("the budget is not exhausted: {other:?}"),
     };
     assert!(keys_of(1).is_ok());
-    let bulk = request(&world, 100..164);
-    let refusal = loop {
-        if let BlindAnswer::Refused(refusal) = ok(node.base.evaluator.evaluate(node.id(), &bulk)) {
-            break refusal;
-        }
-    };
-    assert!(matches!(refusal, BlindRefusal::OverBudget { .. }), "{refusal:?}");
-    // What the whole batches left of the budget is enough for a few more keys.
-    let first = retry_in_ms((200..264).find_map(|number| keys_of(number).err()));
+    // It is charged before its elements are found to be invalid.
+    let mut bulk = request(&world, 100..101);
+    bulk.years[0].elements = vec![[0; 32]; SHARE - 1];
+    assert_eq!(ok(node.base.evaluator.evaluate(node.id(), &bulk)), BlindAnswer::Refused(BlindRefusal::Malformed));
+    let first = retry_in_ms(keys_of(200).err());
     assert!(keys_of(1).is_ok(), "cached keys need no core");
     world.executor.advance(SECOND_MS);
     assert_eq!(retry_in_ms(keys_of(300).err()), first - SECOND_MS, "asking again would have restarted the cooldown");

@@ -116,6 +116,8 @@ fn a_decision_is_made_without_the_core_survives_a_crash_and_counts_once() {
     fetch(&world, CLINIC, &raised);
 
     world.network.set_down(true);
+    assert_eq!(check(&world, CLINIC, "CT-CHEST").state(), CheckState::Recognisable, "the keys are in memory");
+    *crate::lock(&world[CLINIC].base.keys.recent) = Default::default();
     let cut_off = check(&world, CLINIC, "CT-CHEST");
     assert_eq!((cut_off.state(), cut_off.prompt.map(|it| it.id)), (CheckState::Unknown, Some(raised.id)));
     assert_eq!(decide(&world, CLINIC, &raised, None).unwrap().decision.unwrap().evidence, Some(1));

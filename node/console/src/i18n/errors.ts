@@ -150,6 +150,7 @@ export const ERRORS = {
   'input.invalid_uid': ['This is not a valid study UID.', '检查 UID 无效。'],
   'input.invalid_user': ['Use only letters, digits and . _ - @', '只能使用字母、数字和 . _ - @'],
   'input.unknown_site': ['This hospital is not a member.', '该医院不是联盟成员。'],
+  'keys.backfill_paused': ["Today's budget for old studies is used up. They follow later.", '今日历史检查补登额度已用完，稍后将自动继续。'],
   'keys.budget_exhausted': ["This hospital's lookup quota is used up. Retry later.", '本院查询额度已用完，请稍后重试。'],
   'keys.core_unreachable': ['The federation cannot be reached. Retry later.', '暂时无法连接联盟核心节点，请稍后重试。'],
   'keys.observer': ["A regulator's node cannot look up patients.", '监管节点不能查询患者。'],

@@ -17,6 +17,7 @@ export const POLICY_TERMS = {
     'expert-roster': ['Expert roster', '会诊专家名单'],
     'consultation-settings': ['Consultation settings', '会诊设置'],
     hosting: ['Hosting', '托管设置'],
+    'lookup-allowances': ['Lookup allowances', '查询追加额度'],
   },
   level: {
     national: ['National', '国家级'],

@@ -63,6 +63,10 @@ export const POLICY_TEXT = {
     'The unreviewed cases that a hospital accepts from each other hospital. 0 turns break-glass off.',
     '每家医院对同一家外院最多接受的未复核紧急调阅次数。填 0 表示停用紧急调阅。',
   ],
+  allowancesHelp: [
+    "Daily keys in addition to a node's lookup budget. Each [[allowance]] has node, live, backfill and, if temporary, until.",
+    '在节点每日查询额度之外追加的数量。每个 [[allowance]] 填写 node、live、backfill，临时额度另填 until。',
+  ],
   breakGlassOff: ['0 (break-glass is off)', '0（已停用紧急调阅）'],
   switchedOn: ['On', '已启用'],
   switchedOff: ['Off', '未启用'],

@@ -8,7 +8,7 @@ use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifi
 use super::grant::Awaited;
 use super::terms::validity_start;
 use super::{ConsentError, Consents, GrantScope, Submitted};
-use crate::patient_keys::Caching;
+use crate::patient_keys::{Caching, Priority};
 use crate::{Caller, Result};
 
 pub(super) const FORM_CHARS_MAX: usize = 100;
@@ -87,7 +87,7 @@ impl Consents {
         under: &Identifier,
         terms: &ConsentTerms,
     ) -> Result<Option<ConsentId>> {
-        let keys = self.keys.for_reading(under, Caching::Store).await?;
+        let keys = self.keys.for_reading_as(under, Caching::Store, Priority::Urgent).await?;
         // In this order, because a consent stops being pending once the ledger has it.
         let pending = self.records.pending_denials(|identifier| identifier == under)?;
         let found = history::look_up(self.ledger.replica(), &keys)?.consents;

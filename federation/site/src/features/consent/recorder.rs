@@ -21,7 +21,7 @@ use super::terms::is_denial;
 use super::{ConsentRecords, Deadlines};
 use crate::clock::Clock;
 use crate::ledger::Ledger;
-use crate::patient_keys::PatientKeys;
+use crate::patient_keys::{PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
 use crate::store::{Prefix, Store};
@@ -48,6 +48,10 @@ pub(crate) fn revocation_draft(consent: ConsentId) -> Draft {
 /// A denial does not wait behind registrations.
 fn lane_of(pending: &PendingConsent) -> Lane {
     if is_denial(&pending.details.terms) { Lane::Urgent } else { Lane::Bulk }
+}
+
+fn priority_of(details: &ConsentDetails) -> Priority {
+    if is_denial(&details.terms) { Priority::Urgent } else { Priority::Live }
 }
 
 fn next_slot(
@@ -79,7 +83,7 @@ impl Recorder {
             recorded_at,
         };
         details.validate()?;
-        let key = self.keys.for_writing(&identifier).await?;
+        let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await?;
         let pending = PendingConsent { identifier, details, state: PendingState::Queued, is_revoked: false };
         let ticket = {
             let allocator = self.commands.allocator();
@@ -165,7 +169,8 @@ impl Recorder {
             let result = match state {
                 PendingState::Conflicted if is_revoked => self.abandon(&consent),
                 PendingState::Conflicted => {
-                    self.keys.for_writing(&identifier).await.and_then(|key| self.requeue(&consent, &key))
+                    let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await;
+                    key.and_then(|key| self.requeue(&consent, &key))
                 }
                 // The outbox was full when the consent's outcome was reported.
                 PendingState::Queued if is_revoked && self.is_certified(&consent)? => {

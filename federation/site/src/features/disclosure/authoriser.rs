@@ -28,7 +28,7 @@ use crate::features::policy::Policy;
 use crate::features::registration::{Registration, Registrations};
 use crate::features::sensitivity::Classifier;
 use crate::ledger::Ledger;
-use crate::patient_keys::{Caching, PatientKeys};
+use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::{Result, SiteConfig};
 
@@ -301,7 +301,9 @@ impl Authoriser {
     }
 
     async fn keys_for(&self, identifier: &Identifier, need: Need) -> Result<Vec<IdentifierKey>> {
-        let (all, age_ms) = (self.keys.for_reading(identifier, Caching::Store), self.clock.freshness_ms());
+        let is_urgent = matches!(need, Need::Emergency | Need::Consultation { is_emergency: true });
+        let priority = if is_urgent { Priority::Urgent } else { Priority::Live };
+        let (all, age_ms) = (self.keys.for_reading_as(identifier, Caching::Store, priority), self.clock.freshness_ms());
         let is_older = |limit_ms| age_ms.is_none_or(|age_ms| age_ms > limit_ms);
         match need {
             Need::Cached => {}
@@ -333,7 +335,7 @@ impl Authoriser {
                 history.links.retain(|link| link.details.other.as_ref().is_some_and(|other| visited.contains(other)));
             }
             visited.insert(identifier.clone());
-            self.unreadable.record(&history.problems);
+            self.unreadable.record(&history.problems, self.runtime.monotonic());
             inquiry.take(history, self.links.related(&identifier)?).map_err(DisclosureError::ConsentsUnreadable)?;
         }
         let (identifiers, found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;

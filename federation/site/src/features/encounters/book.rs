@@ -109,6 +109,11 @@ impl EncounterBook {
         open.filter(is_theirs).max_by_key(|encounter| (encounter.notice.is_some(), encounter.expires))
     }
 
+    /// How long the patient's last encounter stays open, if there is one.
+    pub(crate) fn remaining_ms(&self, aliases: &[Identifier]) -> Option<u64> {
+        self.list(Some(aliases)).iter().map(|encounter| encounter.expires.since(self.now())).max()
+    }
+
     /// The open encounters, of one patient or of all.
     pub(super) fn list(&self, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
         let (now, index) = (self.now(), lock(&self.index));

@@ -14,7 +14,7 @@ use crate::features::identity::{CONFIRMED, Identities, Links, PatientInput};
 use crate::features::policy::LookupGate;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
-use crate::patient_keys::{Caching, PatientKeys};
+use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::{Caller, Result, SiteConfig, SiteError};
 
@@ -154,9 +154,12 @@ impl Persons {
         if occasion != Occasion::Revocation && (occasion, caller.role) != (Occasion::Consents, Role::Registrar) {
             self.gate.admit(caller, typed).await?;
         }
+        // The desk finds the consent to withdraw in the patient's list.
+        let is_urgent = matches!(occasion, Occasion::Revocation | Occasion::Consents);
+        let priority = if is_urgent { Priority::Urgent } else { Priority::Live };
         let (mut search, mut person) = (self.start(typed, occasion).await?, Person::default());
         while let Some(identifier) = search.queue.pop_front() {
-            let keys = match self.keys.for_reading(&identifier, Caching::Forget).await {
+            let keys = match self.keys.for_reading_as(&identifier, Caching::Forget, priority).await {
                 Ok(keys) => keys,
                 // Without a further identifier the rest is still an answer; without the first it is not.
                 Err(error) if person.identifiers.is_empty() => return Err(error),
@@ -182,10 +185,14 @@ impl Persons {
             for (other, site) in self.links_from(&identifier, &found)? {
                 search.follow(&mut person, &identifier, other, site);
             }
-            self.unreadable.record(&found.problems);
+            self.unreadable.record(&found.problems, self.runtime.monotonic());
             person.add(identifier, keys, found);
         }
         person.gaps.extend(person.hiding_sites().into_iter().map(Gap::HiddenIdentifier));
+        let aliases = [std::slice::from_ref(typed), &person.identifiers].concat();
+        if let Some(remaining_ms) = self.gate.encounters.remaining_ms(&aliases) {
+            self.keys.keep(&person.identifiers, remaining_ms);
+        }
         self.log.append(caller, occasion, &person).await?;
         Ok(person)
     }

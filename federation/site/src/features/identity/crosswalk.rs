@@ -16,6 +16,7 @@ use super::{Identities, IdentityError, Links, Reconciler};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::features::registration::Registrations;
 use crate::ledger::AccessChanges;
+use crate::patient_keys::Priority;
 use crate::ports::Runtime;
 use crate::store::Store;
 use crate::{Caller, Result, SiteError};
@@ -220,8 +221,15 @@ impl CrosswalkLoader {
             }
         }
         let mut is_linked = false;
+        let priority_of = |study| self.links.keys.priority_of(study);
+        let priority =
+            registered.iter().map(priority_of).find(|it| *it == Priority::Live).unwrap_or(Priority::Backfill);
+        // The registrar writes the links when there is room again.
+        if priority == Priority::Backfill && self.links.ledger.is_short_of_quota()? {
+            return Ok(());
+        }
         for study in &registered {
-            is_linked |= self.links.link_all(local, &self.identities.resolve(study)?.linked).await?;
+            is_linked |= self.links.link_all(local, &self.identities.resolve(study)?.linked, priority).await?;
         }
         report.linked_patients += u64::from(is_linked && !remove);
         Ok(())

@@ -10,7 +10,7 @@ use super::issuers::ISSUERS_MAX;
 use super::{CONFIRMED, Identities, IdentityError};
 use crate::catalogue::{self, StudyRecord};
 use crate::ledger::Ledger;
-use crate::patient_keys::{Caching, PatientKeys};
+use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::{Caller, LocalSite, Result, SiteConfig};
 
 /// Patient IDs are padded with zeros to at most this length when looking for a similar one.
@@ -173,9 +173,9 @@ impl PatientInput {
         if self.is_confirmed_here(identifier)? {
             return Ok(());
         }
-        // If the core cannot be asked, a typing error is still the likely cause.
+        // If the core cannot be asked, a typing error is still the likely cause. Opt-outs and emergencies get here too.
         if defect.can_be_confirmed()
-            && let Ok(keys) = self.keys.for_reading(identifier, Caching::Forget).await
+            && let Ok(keys) = self.keys.for_reading_as(identifier, Caching::Forget, Priority::Urgent).await
         {
             let links = history::look_up(self.ledger.replica(), &keys)?.links;
             if links.iter().any(|link| link.ended.is_none() && link.details.evidence >= CONFIRMED) {

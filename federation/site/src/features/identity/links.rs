@@ -21,7 +21,7 @@ use super::Identities;
 use crate::clock::Clock;
 use crate::features::registration::is_conflict;
 use crate::ledger::{ForeignRecord, Ledger};
-use crate::patient_keys::{Caching, PatientKeys};
+use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
 use crate::store::{Prefix, Store};
@@ -127,7 +127,12 @@ impl Links {
 
     /// Links a patient ID with its identifiers, and those with each other, as far as rows state it. Returns whether any
     /// link is new.
-    pub(crate) async fn link_all(&self, local: &Identifier, linked: &BTreeSet<Identifier>) -> Result<bool> {
+    pub(crate) async fn link_all(
+        &self,
+        local: &Identifier,
+        linked: &BTreeSet<Identifier>,
+        priority: Priority,
+    ) -> Result<bool> {
         let mut pairs: Vec<(&Identifier, &Identifier)> = linked.iter().map(|other| (local, other)).collect();
         for other in linked.iter().skip(1) {
             pairs.extend(linked.first().map(|first| (first, other)));
@@ -135,7 +140,7 @@ impl Links {
         let mut is_new = false;
         for (one, other) in pairs {
             if self.rows_state(one, other)? {
-                is_new |= self.link(one, other, Basis::Rows).await?;
+                is_new |= self.link(one, other, Basis::Rows, priority).await?;
             }
         }
         Ok(is_new)
@@ -146,12 +151,18 @@ impl Links {
     }
 
     /// Queues a link. Returns `false` if there is nothing to write or a chain is full; a later registration tries again.
-    pub(crate) async fn link(&self, local: &Identifier, other: &Identifier, basis: Basis) -> Result<bool> {
+    pub(crate) async fn link(
+        &self,
+        local: &Identifier,
+        other: &Identifier,
+        basis: Basis,
+        priority: Priority,
+    ) -> Result<bool> {
         if self.is_linked(local, other)? || self.is_being_removed(local, other)? {
             return Ok(false);
         }
-        let reading_keys = self.keys.for_reading(other, Caching::Store).await?;
-        let keys = [self.keys.for_writing(local).await?, self.keys.for_writing(other).await?];
+        let reading_keys = self.keys.for_reading_as(other, Caching::Store, priority).await?;
+        let keys = [self.keys.for_writing_as(local, priority).await?, self.keys.for_writing_as(other, priority).await?];
         let (name, site) = (pair_name(local, other), &self.config.default_site().id);
         let allocator = self.commands.allocator();
         // Another task may have changed either while the keys were awaited.
@@ -272,7 +283,7 @@ impl Links {
         for (local, other) in self.store.all::<Pair>(Prefix::LinkRetries, QUEUE_MAX)? {
             // A link with a defective identifier needs its confirmed row; release 8905e2b may have queued one without.
             let basis = if local.defect().or(other.defect()).is_some() { Basis::Rows } else { Basis::Unchecked };
-            let linked = self.link(&local, &other, basis).await;
+            let linked = self.link(&local, &other, basis, Priority::Live).await;
             let dequeued = linked.and_then(|_| self.store.remove(Prefix::LinkRetries, &pair_name(&local, &other)));
             round = round.and(retry_on_error(dequeued.map(drop), "a link")?);
         }

@@ -26,7 +26,7 @@ use crate::{DAY_MS, Result};
 const RULES_VERSION: u32 = 1;
 /// Studies that the scan checks in one round.
 const SCAN_PAGE: usize = 256;
-/// Identifier keys that the scan may use in a day: half of the smallest budget, so that clinical lookups go on.
+/// Identifier keys that the scan may use in a day, so that clinical lookups go on even with a core of release 8905e2b.
 const SCAN_KEYS_PER_DAY: u64 = 1_000;
 /// How often a scan that has used its keys looks whether a new day has begun.
 const NEW_DAY_CHECK: Duration = Duration::from_secs(600);

@@ -15,6 +15,7 @@ use super::in_force::parse_rules;
 use super::{AccessSettings, PolicyDocument};
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
+use crate::patient_keys::LookupAllowances;
 use crate::{Caller, Result, SiteConfig};
 
 /// The prohibition that every federation rule base must keep.
@@ -67,6 +68,7 @@ impl PolicyDocument {
         let level = match (self, self.level()) {
             (_, Some(level)) => level,
             (Self::AccessSettings, _) => return AccessSettings::parse(text).map(drop),
+            (Self::LookupAllowances, _) => return LookupAllowances::parse(text).map(drop),
             (Self::Catalogue, _) => return worded(Catalogue::parse(text).map(drop)),
             (Self::Accreditation, _) => return worded(Accreditation::parse(text).map(drop)),
             (Self::RecognitionSettings, _) => return worded(Settings::parse(text).map(drop)),

@@ -21,6 +21,8 @@ pub use in_force::{InForce, Policy};
 pub use lookup_gate::LookupGate;
 pub use settings::AccessSettings;
 
+use crate::patient_keys::LookupAllowances;
+
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "policy.", serialize_all = "snake_case")]
 pub enum PolicyError {
@@ -54,6 +56,7 @@ pub enum PolicyDocument {
     ExpertRoster = 12,
     ConsultationSettings = 13,
     Hosting = 14,
+    LookupAllowances = 15,
 }
 
 impl PolicyDocument {
@@ -119,6 +122,7 @@ impl PolicyDocument {
             Self::ExpertRoster => consultation::roster::EMPTY.to_owned(),
             Self::ConsultationSettings => consultation::settings::DEFAULT.to_owned(),
             Self::Hosting => consultation::hosting::DEFAULT.to_owned(),
+            Self::LookupAllowances => LookupAllowances::default().to_text(),
         }
     }
 }

@@ -17,7 +17,7 @@ use super::erasure::erasure_draft;
 use super::{Registrar, RegistrationError};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, holds};
-use crate::patient_keys::Caching;
+use crate::patient_keys::{Caching, Priority};
 use crate::store::Prefix;
 
 impl Registrar {
@@ -34,10 +34,11 @@ impl Registrar {
         }
         let (site, mut records) = (study.site.parse()?, self.registrations.withdrawals(uid)?.earlier);
         records.extend(self.registrations.get(uid)?.map(|known| (known.identifier, known.record)));
+        let priority = if records.is_empty() { self.keys.priority_of(study) } else { Priority::Live };
         // After a restore from backup, the ledger may have records of the study that this node does not know.
         let (present, mut keys) = (resolution.linked.iter().chain([&resolution.local]), Vec::new());
         for identifier in records.iter().map(|(identifier, _)| identifier).chain(present).collect::<BTreeSet<_>>() {
-            keys.extend(self.keys.for_reading(identifier, Caching::Store).await?);
+            keys.extend(self.keys.for_reading_as(identifier, Caching::Store, priority).await?);
         }
         let found = history::look_up(self.ledger.replica(), &keys)?;
         let derived = self.registrations.concealed_record_ids(uid);

@@ -5,6 +5,7 @@
 //! - [`RestoreCheck`] finds registrations that a restore from backup has lost
 //! - [`Erasure`] erases a study's records
 
+mod backfill;
 mod concealment;
 mod erasure;
 mod record;
@@ -20,7 +21,8 @@ use tessera_consensus::kernel::Rejection;
 use tessera_federation::history::Cause;
 use tessera_federation::machine::rejections;
 
-pub use erasure::{EraseStudy, Erasure};
+pub use backfill::BackfillPause;
+pub use erasure::{EraseStudy, Erased, Erasure};
 pub(crate) use record::{modalities, shown};
 pub use registrar::Registrar;
 pub use registrations::{Registration, Registrations, RejectedStudy, StoredManifest};

@@ -24,7 +24,7 @@ use crate::clock::Clock;
 use crate::features::identity::{Identities, Links};
 use crate::features::sensitivity::Classifier;
 use crate::ledger::Ledger;
-use crate::patient_keys::{Caching, PatientKeys};
+use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::store::Store;
 use crate::submission::{CommandContext, Commands, OutcomeHandler};
@@ -111,9 +111,14 @@ impl Registrar {
             self.store.submit(batch)?;
             return self.close_unregistered(uid);
         }
+        // Only here, so that withdrawing and concealing an old study never wait.
+        let priority = self.keys.priority_of(&study);
+        if priority == Priority::Backfill && !self.has_room_for_backfill()? {
+            return Ok(());
+        }
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
-        self.links.link_all(&resolution.local, &resolution.linked).await?;
-        let target = self.target(&study, &resolution, visibility).await?;
+        self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
+        let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
     }
 
@@ -122,6 +127,7 @@ impl Registrar {
         study: &StudyRecord,
         resolution: &Resolution,
         visibility: VisibilityClass,
+        priority: Priority,
     ) -> Result<Target> {
         let (uid, site) = (&study.description.study, study.site.parse::<SiteId>()?);
         let known = self.registrations.get(uid)?;
@@ -129,8 +135,8 @@ impl Registrar {
         let preferred = resolution.linked.iter().find(|other| other.defect().is_none()).unwrap_or(&resolution.local);
         // A record stays under the identifier that it began with; links lead to it from the others.
         let identifier = known.as_ref().map_or(preferred, |known| &known.identifier).clone();
-        let keys = self.keys.for_reading(&identifier, Caching::Store).await?;
-        let key = self.keys.for_writing(&identifier).await?;
+        let keys = self.keys.for_reading_as(&identifier, Caching::Store, priority).await?;
+        let key = self.keys.for_writing_as(&identifier, priority).await?;
         let withdrawn = self.registrations.withdrawals(uid)?.earlier;
         let expected = match &known {
             Some(known) => Some(known.record),

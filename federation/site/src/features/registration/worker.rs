@@ -7,13 +7,18 @@ use std::time::Duration;
 use futures::future::{self, select_all};
 use tessera_consensus::UnixMillis;
 
-use super::{Registrar, RegistrationError};
-use crate::catalogue::{self, Phase, RECEIVING_MAX};
+use super::{BackfillPause, Registrar, RegistrationError};
+use crate::catalogue::{self, Phase, RECEIVING_MAX, StudyRecord};
+use crate::patient_keys::{KeyError, Priority};
 use crate::retry::{Backoff, RETRY_PAUSE_MAX, ROUND_PAUSE};
 use crate::{Caller, Result, SiteError, lock};
 
 /// After this many failures, the remaining studies wait for the next round.
 pub(crate) const FAILURES_MAX: usize = 64;
+/// From this many quiet studies on, new ones are registered first.
+const BACKLOG_MIN: usize = 64;
+/// How often a backlog is interrupted for new studies.
+const NEW_STUDIES_EVERY_MS: u64 = 10_000;
 /// How long a study's registration is awaited beyond the quiet period.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -22,6 +27,9 @@ pub(crate) struct WorkerState {
     /// The last study that was attempted. The next round begins after it, so a failing study holds up no other.
     cursor: String,
     stalled_by: Option<SiteError>,
+    backfill_pause: Option<BackfillPause>,
+    /// Monotonic.
+    new_studies_due: UnixMillis,
 }
 
 /// What a round left to do.
@@ -35,10 +43,26 @@ pub(crate) struct Remaining {
     pub failure: Option<SiteError>,
 }
 
+/// What became of the studies that a round has attempted.
+#[derive(Default)]
+struct Attempts {
+    failures: Vec<SiteError>,
+    /// Studies that are still open.
+    waiting: usize,
+    /// Those of them that are backfill, and have not failed.
+    deferred: usize,
+    pause: Option<BackfillPause>,
+}
+
 impl Registrar {
     /// Why quiet studies cannot be registered at present. Ingest goes on.
     pub fn stalled_by(&self) -> Option<SiteError> {
         lock(&self.worker).stalled_by.clone()
+    }
+
+    /// Why old studies wait until the next day. New ones are registered.
+    pub fn backfill_pause(&self) -> Option<BackfillPause> {
+        lock(&self.worker).backfill_pause
     }
 
     /// Returns when every study that is being received now is certified. Studies that start later are not awaited.
@@ -86,23 +110,58 @@ impl Registrar {
         }
     }
 
-    /// Registers the studies that are quiet.
+    /// Registers the studies that are quiet. In a backlog, new studies go first.
     pub(crate) async fn register_quiet(&self) -> Result<Remaining> {
         let cursor = lock(&self.worker).cursor.clone();
         let quiet = self.catalogue.quiet_studies(self.clock.wall().0, self.config.quiet_period_ms, &cursor)?;
-        let (mut failures, mut is_waiting, mut next_quiet) = (Vec::new(), false, quiet.next_ms.map(UnixMillis));
-        for study in quiet.studies {
-            let uid = study.description.study.clone();
-            lock(&self.worker).cursor.clone_from(&uid);
-            failures.extend(self.register(study).await.err());
-            if failures.len() == FAILURES_MAX {
+        let (mut attempts, mut next_quiet) = (Attempts::default(), quiet.next_ms.map(UnixMillis));
+        let (count, mut studies) = (quiet.studies.len(), quiet.studies);
+        let are_new_due = || count >= BACKLOG_MIN && self.runtime.monotonic() >= lock(&self.worker).new_studies_due;
+        if are_new_due() {
+            for study in self.quiet_urgent_studies()? {
+                if attempts.failures.len() < FAILURES_MAX {
+                    studies.retain(|it| it.description.study != study.description.study);
+                    self.attempt(study, &mut attempts).await?;
+                }
+            }
+            lock(&self.worker).new_studies_due = self.runtime.monotonic().plus_ms(NEW_STUDIES_EVERY_MS);
+        }
+        for study in studies {
+            if attempts.failures.len() == FAILURES_MAX || are_new_due() {
                 next_quiet = Some(self.clock.wall());
                 break;
             }
-            let after = catalogue::study(self.catalogue.view(), &uid)?;
-            is_waiting |= after.is_some_and(|study| matches!(study.phase, Phase::Receiving { .. }));
+            lock(&self.worker).cursor.clone_from(&study.description.study);
+            self.attempt(study, &mut attempts).await?;
         }
-        Ok(Remaining { next_quiet, is_waiting, failure: failures.into_iter().next() })
+        // A backlog that must wait would otherwise be scanned without a pause.
+        if count >= BACKLOG_MIN && attempts.deferred == count {
+            next_quiet = None;
+        }
+        let is_over_quota = attempts.deferred > 0 && self.ledger.is_short_of_quota()?;
+        lock(&self.worker).backfill_pause = attempts.pause.or(is_over_quota.then_some(BackfillPause::WriteQuota));
+        Ok(Remaining { next_quiet, is_waiting: attempts.waiting > 0, failure: attempts.failures.into_iter().next() })
+    }
+
+    async fn attempt(&self, study: StudyRecord, attempts: &mut Attempts) -> Result<()> {
+        let uid = study.description.study.clone();
+        let mut may_be_deferred = self.keys.priority_of(&study) == Priority::Backfill;
+        match self.register(study).await {
+            Ok(()) => {}
+            Err(SiteError::Keys(KeyError::BackfillPaused { allowed, resets_at })) => {
+                attempts.pause = Some(BackfillPause::LookupBudget { allowed, resets_at });
+            }
+            Err(error) => {
+                attempts.failures.push(error);
+                may_be_deferred = false;
+            }
+        }
+        let after = catalogue::study(self.catalogue.view(), &uid)?;
+        if after.is_some_and(|study| matches!(study.phase, Phase::Receiving { .. })) {
+            attempts.waiting += 1;
+            attempts.deferred += usize::from(may_be_deferred);
+        }
+        Ok(())
     }
 
     fn set_stalled(&self, error: Option<&SiteError>) {

@@ -17,6 +17,7 @@ use crate::features::disclosure::{AccessRequest, Claim};
 use crate::features::history::{Occasion, PatientHistory, Person};
 use crate::features::identity::{Basis, CrosswalkReport, LoadCrosswalk};
 use crate::features::registration::Registration;
+use crate::patient_keys::Priority;
 use crate::submission::CommandContext;
 use crate::{Caller, DAY_MS, Result};
 
@@ -138,7 +139,7 @@ impl Node {
     /// Queues a link that no crosswalk row needs to state. Returns whether it did.
     #[track_caller]
     pub fn link(&self, local: &Identifier, other: &Identifier) -> bool {
-        ok(self.identity.links.link(local, other, Basis::Unchecked))
+        ok(self.identity.links.link(local, other, Basis::Unchecked, Priority::Live))
     }
 
     /// Loads crosswalk rows, each with its fields separated by commas.

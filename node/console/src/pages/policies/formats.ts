@@ -1,4 +1,4 @@
-// The documents of mutual recognition, quality control and consultation, which are not Cedar rules.
+// The documents of mutual recognition, quality control, consultation and lookup allowances, which are not Cedar rules.
 import type { TextKey } from '../../i18n';
 
 interface Format {
@@ -17,6 +17,7 @@ const CLINICAL = new Map<string, Format>([
   ['expert-roster', { label: 'csvText', help: 'rosterTextHelp' }],
   ['consultation-settings', { label: 'tomlText', help: 'consultationSettingsHelp' }],
   ['hosting', { label: 'tomlText', help: 'hostingHelp' }],
+  ['lookup-allowances', { label: 'tomlText', help: 'allowancesHelp' }],
 ]);
 
 export const isClinical = (name: string) => CLINICAL.has(name);

@@ -1,0 +1,102 @@
+//! This node's own count of its lookup budget, which keeps live work, backfill and the reserve apart.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use tessera_consensus::UnixMillis;
+use tessera_federation::blind::{OverBudget, Pool, Priority, Spent};
+
+use super::{Allowances, KeyError};
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
+
+const SPENT: &[u8] = b"spent";
+
+/// Today's keys of one pool, under the yearly key that was used most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PoolUsage {
+    pub used: u64,
+    pub allowed: u64,
+}
+
+impl PoolUsage {
+    pub const fn remaining(self) -> u64 {
+        self.allowed.saturating_sub(self.used)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BudgetUsage {
+    pub live: PoolUsage,
+    pub backfill: PoolUsage,
+    /// Urgent work may exceed it for as long as the core answers.
+    pub reserve: PoolUsage,
+    pub resets_at: UnixMillis,
+}
+
+pub struct LookupBudget {
+    allowances: Arc<Allowances>,
+    store: Arc<Store>,
+    spent: Mutex<Spent>,
+    refusals: AtomicU64,
+}
+
+impl LookupBudget {
+    pub(crate) fn open(allowances: Arc<Allowances>, store: Arc<Store>) -> Result<Self> {
+        let spent = Mutex::new(store.get(Prefix::KeysSpent, SPENT)?.unwrap_or_default());
+        Ok(Self { allowances, store, spent, refusals: AtomicU64::new(0) })
+    }
+
+    /// `None` if no budget applies: on a node on its own, and on a regulator's.
+    pub fn usage(&self) -> Result<Option<BudgetUsage>> {
+        let (now, ledger) = (self.allowances.now(), &self.allowances.ledger);
+        let allowance = self.allowances.of(&ledger.node(), now)?.filter(|_| !ledger.is_observer());
+        let mut spent = lock(&self.spent);
+        spent.roll(now);
+        let usage = |pool, allowed| PoolUsage { used: spent.used(pool), allowed };
+        Ok(allowance.map(|allowance| BudgetUsage {
+            live: usage(Pool::Live, allowance.live),
+            backfill: usage(Pool::Backfill, allowance.backfill),
+            reserve: usage(Pool::Reserve, allowance.reserve),
+            resets_at: spent.resets_at(),
+        }))
+    }
+
+    /// The live and urgent key requests that failed for lack of budget since the process started.
+    pub fn refusals(&self) -> u64 {
+        self.refusals.load(Ordering::Relaxed)
+    }
+
+    /// Charges one key of each year. Returns the pool that paid, if a budget applies.
+    pub(crate) fn charge(&self, years: &[u16], priority: Priority) -> Result<Option<Pool>> {
+        let now = self.allowances.now();
+        let Some(allowance) = self.allowances.of(&self.allowances.ledger.node(), now)? else { return Ok(None) };
+        let mut spent = lock(&self.spent);
+        spent.roll(now);
+        let pool =
+            spent.charge(years, priority, allowance).map_err(
+                |OverBudget { allowed, resets_at, .. }| match priority {
+                    Priority::Backfill => KeyError::BackfillPaused { allowed, resets_at },
+                    _ => self.refused(priority, KeyError::BudgetExhausted { allowed, resets_at, retry_in_ms: None }),
+                },
+            )?;
+        self.save(&spent);
+        Ok(Some(pool))
+    }
+
+    pub(super) fn refund(&self, years: &[u16], pool: Pool) {
+        let mut spent = lock(&self.spent);
+        spent.refund(years, pool);
+        self.save(&spent);
+    }
+
+    pub(super) fn refused(&self, priority: Priority, error: KeyError) -> KeyError {
+        self.refusals.fetch_add(u64::from(priority != Priority::Backfill), Ordering::Relaxed);
+        error
+    }
+
+    /// Neither durable nor required: the core's count is the one that binds, and a full disk must not stop an emergency.
+    fn save(&self, spent: &Spent) {
+        drop(self.store.write(Prefix::KeysSpent, SPENT, spent));
+    }
+}
