@@ -276,6 +276,14 @@ impl Certifier {
         Self { anchor, ..self }
     }
 
+    /// The same for a core whose round trips take `extra_ms` longer than usual. A round lasts up to two of them,
+    /// because a signer may learn of the commit one round trip after the request.
+    pub fn allowing_delay(mut self, extra_ms: u64) -> Self {
+        self.proposer.round_ms = ROUND_MS + 2 * extra_ms;
+        self.signer.wait_ms = REQUEST_WAIT_MS + extra_ms;
+        self
+    }
+
     /// The newest certificate that this certifier made or was shown.
     pub fn certified(&self) -> Option<&Certificate> {
         self.history.certified()

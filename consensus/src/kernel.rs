@@ -31,6 +31,7 @@ use crate::state::Transaction;
 use crate::wire::v1::{Command, CommandBody, Genesis, Kind, Leaf, NodeKeys, Role, SignedJoin};
 use crate::wire::{DecodeError, encode, own, with_encoded};
 
+pub mod addresses;
 pub mod convictions;
 pub mod epochs;
 pub mod erasure;
@@ -62,6 +63,8 @@ pub const KIND_RECOVERY: Kind = Kind(4);
 pub const KIND_EVIDENCE: Kind = Kind(5);
 /// Changes a node's own keys ([`rotation`]).
 pub const KIND_KEYS: Kind = Kind(6);
+/// Changes a node's own addresses ([`addresses`]).
+pub const KIND_ADDRESSES: Kind = Kind(7);
 
 /// Why a command changed nothing though it consumed its number. The numbers are kept in the ledger's outcomes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -532,6 +535,7 @@ fn apply_kernel(
         KIND_KNOWS => gates::note(entry, state)?,
         KIND_EVIDENCE => convictions::convict(federation, entry, state)?,
         KIND_KEYS => rotation::rotate(federation, entry, state)?,
+        KIND_ADDRESSES => addresses::change(entry, state),
         _ => Verdict::Rejected(Rejection::UNKNOWN_KIND),
     })
 }

@@ -18,6 +18,8 @@ pub(super) struct Proposer {
     /// When the newest round began.
     began: UnixMillis,
     not_before: UnixMillis,
+    /// How long a round may take.
+    pub round_ms: u64,
 }
 
 #[derive(Debug)]
@@ -30,7 +32,7 @@ struct Round {
 
 impl Proposer {
     pub fn new(now: UnixMillis) -> Self {
-        Self { round: None, began: UnixMillis(0), not_before: now }
+        Self { round: None, began: UnixMillis(0), not_before: now, round_ms: ROUND_MS }
     }
 
     pub fn clock_went_back(&mut self, back_ms: u64) {
@@ -74,7 +76,7 @@ impl Proposer {
         let Some(round) = &self.round else { return };
         let certified = history.certified().map(|certificate| certificate.checkpoint());
         let overtaken = certified.is_some_and(|c| (c.epoch, c.size) > (round.checkpoint.epoch, round.checkpoint.size));
-        let out_of_time = now.since(round.started) >= ROUND_MS;
+        let out_of_time = now.since(round.started) >= self.round_ms;
         if overtaken || out_of_time {
             self.round = None;
         }

@@ -25,6 +25,8 @@ pub(super) struct Signer {
     wanted: BTreeMap<NodeId, Wanted>,
     /// Core members whose clock agreed with this node's when they last asked.
     agreeing: BTreeMap<NodeId, Anchor>,
+    /// How long a request may wait.
+    pub wait_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +61,8 @@ pub(super) type Answer = (NodeId, Checkpoint, CosignResult);
 
 impl Signer {
     pub fn new(identity: Identity, guard: SigningGuard) -> Self {
-        Self { identity, guard, persisting: None, wanted: BTreeMap::new(), agreeing: BTreeMap::new() }
+        let (wanted, agreeing) = Default::default();
+        Self { identity, guard, persisting: None, wanted, agreeing, wait_ms: REQUEST_WAIT_MS }
     }
 
     pub fn wanted(&self) -> usize {
@@ -121,7 +124,7 @@ impl Signer {
                     to_persist = Some(guard);
                     continue;
                 }
-                Verdict::Wait if now.since(wanted.arrived) < REQUEST_WAIT_MS => continue,
+                Verdict::Wait if now.since(wanted.arrived) < self.wait_ms => continue,
                 Verdict::Wait => CosignResult::NotYet { applied: history.applied_size() },
                 Verdict::Answer(result) => result,
             };

@@ -61,6 +61,8 @@ struct Shared {
     allowed: Allowed,
     /// By address, too: a node that moves is another to dial.
     lines: Mutex<BTreeMap<(NodeId, String, Purpose), Line>>,
+    /// Addresses that replace those of the nodes' seats.
+    redirects: Mutex<BTreeMap<NodeId, String>>,
     reach: Reach,
 }
 
@@ -91,9 +93,13 @@ impl GrpcTransport {
 
     /// The same with its connections on this runtime, whoever calls first.
     pub fn on(runtime: Handle, identity: Identity, allowed: Allowed) -> Self {
-        Self {
-            shared: Arc::new(Shared { runtime, identity, allowed, lines: Mutex::default(), reach: Reach::default() }),
-        }
+        let (lines, redirects, reach) = Default::default();
+        Self { shared: Arc::new(Shared { runtime, identity, allowed, lines, redirects, reach }) }
+    }
+
+    /// From now on, calls these nodes at these addresses and all others at those of their seats.
+    pub fn redirect(&self, addresses: BTreeMap<NodeId, String>) {
+        *lock(&self.shared.redirects) = addresses;
     }
 
     /// One call and its answer.
@@ -107,6 +113,11 @@ impl GrpcTransport {
         let outcome = self.attempt(peer, call, bytes, timeout).await;
         self.shared.reach.note(peer, &outcome);
         outcome
+    }
+
+    /// Asks for a node's status. A failure is not logged: the caller reports it.
+    pub async fn probe(&self, peer: &CoreNode, timeout: Duration) -> Result<Vec<u8>, TransportError> {
+        self.attempt(peer, Call::Status, Vec::new(), timeout).await
     }
 
     async fn attempt(
@@ -137,6 +148,9 @@ impl GrpcTransport {
 
     fn conversation(&self, peer: &CoreNode, purpose: Purpose) -> Result<Conversation, String> {
         let _there = self.shared.runtime.enter();
+        let redirect = lock(&self.shared.redirects).get(&peer.node).cloned();
+        let moved = redirect.map(|address| CoreNode { address, ..peer.clone() });
+        let peer = moved.as_ref().unwrap_or(peer);
         let mut lines = lock(&self.shared.lines);
         let key = (peer.node, peer.address.clone(), purpose);
         if let Some(line) = lines.get_mut(&key) {

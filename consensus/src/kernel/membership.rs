@@ -317,7 +317,7 @@ pub fn approved_at(
     Ok(approvals.iter().find(|(approved, _)| approved == node).map(|(_, index)| *index))
 }
 
-/// The entry that changed the membership, or a node's keys, last; `None` since the founding.
+/// The entry that changed the membership, or a node's keys or addresses, last; `None` since the founding.
 pub fn changed_at(state: &(impl StateRead + ?Sized)) -> Result<Option<LedgerIndex>, EngineError> {
     state.value(&key(&[b"m"]))
 }

@@ -45,7 +45,7 @@ pub const SUBMIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a leader looks whether its clock or its disk is what keeps the core from going on.
 const LEADER_WATCH: Duration = Duration::from_secs(1);
 /// After so long without an answer from a majority a leader makes way: some of the others may have one, and keep to this
-/// leader for as long as they hear it.
+/// leader for as long as they hear it. With slow heartbeats it waits for three of them.
 const MAJORITY_SILENT_MAX: Duration = Duration::from_secs(3);
 /// After so long in which its disk makes nothing durable a node is no leader for anybody.
 const DISK_SILENT_MAX: Duration = Duration::from_secs(10);
@@ -63,9 +63,24 @@ pub struct Timing {
     pub election_ms_max: u64,
 }
 
+impl Timing {
+    /// The round trip for which the default timing is made.
+    pub const DEFAULT_ROUND_TRIP_MS: u64 = 100;
+
+    /// The timing of a core whose longest round trip is `round_trip_ms`. openraft gives a heartbeat only one interval
+    /// for its answer, and a vote only the shortest election timeout.
+    pub const fn for_round_trip(round_trip_ms: u64) -> Self {
+        Self {
+            heartbeat_ms: round_trip_ms * 3 / 2,
+            election_ms_min: round_trip_ms * 4,
+            election_ms_max: round_trip_ms * 8,
+        }
+    }
+}
+
 impl Default for Timing {
     fn default() -> Self {
-        Self { heartbeat_ms: 150, election_ms_min: 400, election_ms_max: 800 }
+        Self::for_round_trip(Self::DEFAULT_ROUND_TRIP_MS)
     }
 }
 
@@ -283,6 +298,7 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
             ledger: core.replica.engine().clone(),
             book: core.book.clone(),
             clock: core.clock.clone(),
+            silence_max: MAJORITY_SILENT_MAX.max(Duration::from_millis(3 * timing.heartbeat_ms)),
         };
         drop(TypeConfig::<Rt>::spawn(watch.run()));
         Ok(core)
@@ -458,6 +474,7 @@ struct LeaderWatch<Rt: AsyncRuntime> {
     ledger: Arc<dyn Engine>,
     book: PeerBook,
     clock: WallClock,
+    silence_max: Duration,
 }
 
 impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
@@ -502,7 +519,7 @@ impl<Rt: AsyncRuntime> LeaderWatch<Rt> {
                 Ok(leader) => leader.last_quorum_acked().map_or(heard, |acked| acked.max(heard)),
                 Err(_) => TypeConfig::<Rt>::now(),
             };
-            if heard.elapsed() > MAJORITY_SILENT_MAX {
+            if heard.elapsed() > self.silence_max {
                 self.give_way("a majority is not responding", self.raft.voter_ids()).await;
                 continue;
             }

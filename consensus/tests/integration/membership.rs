@@ -8,12 +8,13 @@ use std::sync::Arc;
 use crate::world::{NOTE, Node, World, ledger_engine, node};
 use tessera_consensus::checkpoint::{Checkpoint, SignedCheckpoint, cosign};
 use tessera_consensus::evidence::{Breach, Evidence};
+use tessera_consensus::kernel::addresses::{self, Addresses};
 use tessera_consensus::kernel::convictions::{Conviction, convictions};
 use tessera_consensus::kernel::gates::{Knows, protocol};
 use tessera_consensus::kernel::membership::{Change, Proposed, approved_at, changed_at, proposals};
 use tessera_consensus::kernel::rotation::{NextKeys, rotated_at};
 use tessera_consensus::kernel::{
-    self, KIND_EVIDENCE, KIND_KEYS, KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Refusal, Rejection, Standing,
+    self, KIND_ADDRESSES, KIND_EVIDENCE, KIND_KEYS, KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Refusal, Rejection, Standing,
 };
 use tessera_consensus::replica::{CheckError, Replica, ReplicaError};
 use tessera_consensus::wire::v1::{
@@ -276,6 +277,31 @@ fn a_node_writes_so_much_in_a_day_and_what_is_urgent_has_room_of_its_own() {
     ] {
         assert_eq!(scene.approve(0, &change), rejected(why), "{change:?}");
     }
+}
+
+#[test]
+fn a_node_changes_its_own_addresses_from_protocol_2_on() {
+    let scene = Scene::new();
+    let scene = Scene { replica: Arc::new(scene.world.replica_knowing(ledger_engine(), 2)), ..scene };
+    let (member, state) = (&scene.world.nodes[MEMBER], || scene.replica.view());
+    let of = |node: &Node| {
+        addresses::of(state(), &kernel::node(state(), &node.id()).expect("state").expect("a member")).expect("state")
+    };
+    let moved = Addresses::new(vec!["/dns/b/tcp/1".into()], Some("b:2".into()));
+    assert_eq!(moved.to_bytes(), b"\x01\x01\x0c/dns/b/tcp/1\x01\x03b:2");
+    assert_eq!(scene.write(member, KIND_ADDRESSES, moved.to_bytes()), rejected(Rejection::UNKNOWN_KIND));
+    for node in &scene.world.nodes[..=MEMBER] {
+        assert_eq!(scene.write(node, KIND_KNOWS, Knows::new(2).to_bytes()), APPLIED);
+    }
+    scene.agree(&Change::Protocol(2));
+    for peer in [vec![String::new()], vec!["a\nb".into()], vec!["a".repeat(257)], vec!["a".into(); 17]] {
+        let public = Addresses::new(peer, None).to_bytes();
+        assert_eq!(scene.write(member, KIND_ADDRESSES, public), rejected(Rejection::MALFORMED));
+    }
+    assert_eq!(of(member).peer, member.join.join.peer_addresses);
+    assert_eq!(scene.write(member, KIND_ADDRESSES, moved.to_bytes()), APPLIED);
+    assert_eq!((of(member), of(&scene.world.nodes[0]).core), (moved, None));
+    assert_eq!(changed_at(state()).expect("state"), Some(LedgerIndex(scene.replica.size().0 - 1)));
 }
 
 #[test]
