@@ -4,25 +4,33 @@
 //! `validate()` turns the file's words into checked values; the rest of the program never sees a string that was
 //! not checked here. Units stand last in the names.
 //!
-//! The doc comments of the fields are user documentation: `docs/reference/configuration.md` is generated from them.
+//! The doc comments of the fields are user documentation: `docs/reference/configuration.md` is generated from them,
+//! and `tessera init` writes them into the file.
 
+pub mod address;
+mod backup;
 mod cds;
 mod consultation;
+pub mod keys;
+mod monitoring;
 mod oidc;
+mod text;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
+use tessera_consensus::raft::cluster::Timing;
 use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole};
-use tessera_consensus::wire::v1::Role;
-use tessera_federation::net::proxy::{self, Proxy};
+use tessera_federation::net::proxy::Proxy;
 use tessera_federation::net::{RELAYS_MAX, RelayBudget};
 
+pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
 pub use self::consultation::ConsultationConfig;
+pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
 pub use self::oidc::{MappingConfig, OidcConfig};
 use crate::dicom::charset::{CharacterSet, CharacterSets};
 
@@ -80,6 +88,12 @@ pub struct Config {
     pub cds: Option<CdsConfig>,
     /// Alerts about remote consultations. The section is optional.
     pub consultation: Option<ConsultationConfig>,
+    /// Scheduled backups. The section is optional.
+    pub backup: Option<BackupConfig>,
+    /// Access to the Prometheus metrics. The section is optional.
+    pub monitoring: Option<MonitoringConfig>,
+    /// Export of the audit trail as IHE ATNA syslog over TLS. The section is optional. The messages identify patients.
+    pub audit_export: Option<AuditExportConfig>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -166,7 +180,8 @@ pub struct HttpConfig {
     /// Set this to `true` only if a proxy or a firewall protects a listen address that other machines can reach. Until
     /// the node has an account, whoever reaches it sees all names and images.
     pub guarded_by_others: bool,
-    /// Directory of the prebuilt OHIF viewer (`dist` of the npm package `@ohif/app`). If unset, no viewer is served.
+    /// Directory of the prebuilt OHIF viewer (`dist` of the npm package `@ohif/app`). If unset, the one
+    /// installed with the program is served, if there is one.
     pub viewer: Option<PathBuf>,
     /// PEM file with the server's certificate, followed by any intermediate ones. With it the node serves only HTTPS.
     /// A relative path starts at the node's directory.
@@ -185,11 +200,14 @@ impl HttpConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeerConfig {
-    /// libp2p listen addresses, such as `/ip4/0.0.0.0/tcp/4400`. If empty, the node only makes outbound connections.
+    /// Listen addresses, as `host:port` or libp2p multiaddresses, such as `0.0.0.0:4400`. With a host name, the node
+    /// listens on all IPv4 interfaces. If empty, the node only makes outbound connections.
     pub listen: Vec<String>,
-    /// Addresses at which other nodes reach this one; they are written into its ticket. If empty, the listen addresses
-    /// are used.
+    /// Addresses at which other nodes reach this one, such as `node.county-a.example:4400`. If empty, the listen
+    /// addresses are used. After a change and a restart, the node tells the others through the ledger.
     pub announce: Vec<String>,
+    /// Further addresses of other nodes, as `NAME=host:port`, for when none of those in the ledger answers any more.
+    pub known_addresses: Vec<String>,
     /// Web proxy for outbound connections, as `host:port`. It must allow HTTP CONNECT to the other nodes' ports.
     pub proxy: Option<String>,
     /// File with one line, `user:password`, if the proxy requires authentication.
@@ -216,6 +234,7 @@ impl Default for PeerConfig {
         Self {
             listen: Vec::new(),
             announce: Vec::new(),
+            known_addresses: Vec::new(),
             proxy: None,
             proxy_login_file: None,
             proxy_not_for: Vec::new(),
@@ -272,13 +291,32 @@ impl PeerConfig {
     }
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct CoreConfig {
     /// Listen address for the other core nodes (gRPC, mutual TLS). If unset, the node cannot be a core node.
     pub listen: Option<SocketAddr>,
     /// `host:port` at which the other core nodes reach this one. If unset, the listen address is used.
     pub announce: Option<String>,
+    /// Addresses of other core nodes, as `NAME=host:port`, that replace those in the ledger. Only needed while a
+    /// majority of the core moves at once.
+    pub known_addresses: Vec<String>,
+    /// The longest round trip between core nodes, in milliseconds (100 to 1000). Raft's heartbeat and election
+    /// timeouts grow with it, and so does the outage after a leader fails. Set the same value at every core node.
+    pub round_trip_ms: u64,
+}
+
+impl Default for CoreConfig {
+    fn default() -> Self {
+        Self { listen: None, announce: None, known_addresses: Vec::new(), round_trip_ms: Timing::DEFAULT_ROUND_TRIP_MS }
+    }
+}
+
+impl CoreConfig {
+    /// By how many milliseconds a round trip exceeds what the fixed timeouts allow for.
+    pub fn extra_delay_ms(&self) -> u64 {
+        self.round_trip_ms.saturating_sub(Timing::DEFAULT_ROUND_TRIP_MS)
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -352,29 +390,9 @@ impl Config {
         self.core.announce.clone().or(self.core.listen.map(|address| address.to_string()))
     }
 
-    /// What others are told of where to reach this node, in this role, must not lead them to themselves.
-    pub fn check_announced(&self, role: Role) -> anyhow::Result<()> {
-        let peers = if self.peer.announce.is_empty() { &self.peer.listen } else { &self.peer.announce };
-        let peers = peers.iter().filter_map(|address| Some(("peer", proxy::place_of(&address.parse().ok()?)?.0)));
-        let core =
-            self.core_address().filter(|_| role == Role::Core).and_then(|address| address.parse::<SocketAddr>().ok());
-        let core = core.map(|address| ("core", address.ip().to_string()));
-        for (key, host) in peers.chain(core) {
-            ensure!(
-                !is_everywhere(&host),
-                "cannot announce the wildcard address {host}, because other nodes cannot connect to it: set announce \
-                 under [{key}] in the configuration to an address at which they reach this node"
-            );
-        }
-        Ok(())
-    }
-
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.into(), source })?;
-        let parse = |message: String| ConfigError::Parse { path: path.into(), message };
-        let config: Config = toml::from_str(&text).map_err(|error| parse(error.to_string()))?;
-        config.validate()?;
-        Ok(config)
+        let bytes = std::fs::read(path).map_err(|source| ConfigError::Read { path: path.into(), source })?;
+        text::parse(&bytes).map_err(|message| ConfigError::Parse { path: path.into(), message })
     }
 
     pub fn to_toml(&self) -> String {
@@ -383,6 +401,7 @@ impl Config {
 
     pub fn validate(&self) -> Result<(), ConfigError> {
         let invalid = |key, why: &str| Err(ConfigError::Invalid { key, why: why.into() });
+        self.backup.as_ref().map_or(Ok(()), BackupConfig::validate)?;
         if self.site.is_empty() {
             return invalid("site", "at least one site is required");
         }
@@ -425,6 +444,10 @@ impl Config {
             return invalid("dicom.default_character_set", "must be GB18030, ISO_IR 192 or ISO_IR 100");
         }
         self.peer.validate()?;
+        self.validate_addresses()?;
+        if !(Timing::DEFAULT_ROUND_TRIP_MS..=1_000).contains(&self.core.round_trip_ms) {
+            return invalid("core.round_trip_ms", "must be between 100 and 1000");
+        }
         if !(100..=86_400_000).contains(&self.archive.quiet_period_ms) {
             return invalid("archive.quiet_period_ms", "must be between 100 (for trials) and 86400000 (one day)");
         }
@@ -444,6 +467,7 @@ impl Config {
             return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
         self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
+        self.audit_export.as_ref().map(AuditExportConfig::server).transpose()?;
         self.cds.as_ref().map_or(Ok(()), |cds| cds.validate(self))?;
         self.oidc.as_ref().map_or(Ok(()), |oidc| oidc.validate(self))
     }
@@ -478,6 +502,8 @@ pub fn character_set(setting: &str) -> Result<CharacterSets, String> {
 
 #[cfg(test)]
 mod tests {
+    use tessera_consensus::wire::v1::Role;
+
     use super::*;
 
     const MINIMAL: &str = "name = 'a'\n[[site]]\nid = 'county-a'\nlegal_name = 'County A'\nissuer = 'CA'\n";

@@ -5,6 +5,8 @@
 //! machine. What is wrong comes with what to do.
 //! Not here: what the running node notices by itself, which `status` says and this repeats.
 
+mod setup;
+
 use std::io::{self, ErrorKind};
 use std::net::TcpListener;
 use std::path::Path;
@@ -60,7 +62,7 @@ fn found(check: &'static str, finding: Finding, says: impl Into<String>) -> Chec
     Check { check, finding, says: says.into() }
 }
 
-pub async fn run(options: cli::Status) -> anyhow::Result<()> {
+pub async fn run(options: cli::Doctor) -> anyhow::Result<()> {
     let checks = examine(&Home::new(&options.dir.dir)).await;
     if options.json {
         say::json(&checks)?;
@@ -78,6 +80,8 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
     }
     let wrong = checks.iter().filter(|check| check.finding == Finding::Wrong).count();
     ensure!(wrong == 0, "{wrong} of {} checks failed", checks.len());
+    let warnings = checks.iter().filter(|check| check.finding == Finding::Attention).count();
+    ensure!(!options.strict || warnings == 0, "{warnings} of {} checks gave warnings (--strict)", checks.len());
     Ok(())
 }
 
@@ -100,6 +104,8 @@ async fn examine(home: &Home) -> Vec<Check> {
     };
     checks.push(room(home, config.archive.free_bytes_min.max(EngineOptions::default().reserve_bytes)));
     checks.push(clock(home));
+    let unusable = crate::monitoring::check_files(&config, home.root()).err();
+    checks.extend(unusable.map(|error| found("monitoring", Finding::Wrong, say::whole(&error))));
     let status = ask(&home.socket()).await;
     checks.extend(places(&config).into_iter().map(|(key, place)| (key, place, status.is_some())).map(listens));
     let others = match status {
@@ -122,6 +128,8 @@ async fn examine(home: &Home) -> Vec<Check> {
             others_at_founding(&genesis, &own)
         }
     };
+    let others = setup::with_known_addresses(&config, others);
+    checks.extend(setup::checks(&config, &others).await);
     checks.extend(needs_relays(&config, &others));
     match config.peer.way_out() {
         Ok(proxy) => checks.extend(network(others, proxy).await),
@@ -206,13 +214,14 @@ fn places(config: &Config) -> Vec<(&'static str, Place)> {
     let fixed = [
         ("[dicom] listen", config.dicom.listen),
         ("[http] listen", config.http.listen),
+        ("[monitoring] listen", config.monitoring.as_ref().and_then(|it| it.listen)),
         (CORE_LISTEN, config.core.listen),
     ];
     let fixed = fixed
         .into_iter()
         .filter_map(|(key, at)| Some((key, at?)))
         .map(|(key, at)| (key, (at.ip().to_string(), at.port())));
-    let peers = config.peer.listen.iter().filter_map(|address| Some(("[peer] listen", place_of(address)?)));
+    let peers = config.peer.sockets().map(|at| ("[peer] listen", (at.ip().to_string(), at.port())));
     fixed.chain(peers).collect()
 }
 
@@ -347,7 +356,7 @@ async fn dial(address: &str, proxy: Option<&Proxy>) -> Result<(), String> {
     let place = place_of(address).filter(|(host, _)| !is_everywhere(host));
     let (host, port) = place.ok_or_else(|| format!("{address} is not a dialable address"))?;
     if let Some(proxy) = proxy.filter(|proxy| proxy.leads_to(&host)) {
-        return proxy.connect(&host, port).await.map(drop).map_err(|error| error.to_string());
+        return setup::through_proxy(proxy, &host, port, setup::HANDSHAKE_TIMEOUT).await;
     }
     let found = match timeout(ANSWER_TIME, lookup_host((host.as_str(), port))).await {
         Err(_) => return Err(format!("DNS lookup of {host} timed out: check /etc/resolv.conf")),

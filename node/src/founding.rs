@@ -5,8 +5,10 @@
 //! archive with a ledger at once. When it joins another federation later, the archive stays and everything is
 //! registered anew from the catalogue; the ledger of one stays on the disk, untouched.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+mod tickets;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use rand::{RngCore, SeedableRng};
@@ -20,6 +22,7 @@ use crate::archive::ingest::now_ms;
 use tessera_site::clock::year_of;
 
 use crate::cli;
+use crate::config::address::Endpoint;
 use crate::config::{
     ArchiveConfig, Config, CoreConfig, DicomConfig, HttpConfig, LedgerConfig, PeerConfig, PeopleConfig, PolicyConfig,
     SiteConfig,
@@ -46,7 +49,7 @@ pub fn init(options: cli::Init) -> anyhow::Result<()> {
     let config = configuration(&options)?;
     config.validate()?;
     let (secrets, making) = home.create()?;
-    write_new(&home.config(), config.to_toml().as_bytes(), 0o644)?;
+    write_new(&home.config(), config.to_explained_toml().as_bytes(), 0o644)?;
     let ticket = ticket_of(&config, &secrets, Role::Core)?;
     let genesis = genesis(format!("{} alone", config.name), vec![ticket.clone()], FRESHNESS_LIMIT_MS, RECORDS_KEPT_MS)?;
     install(&home, &ticket, &genesis)?;
@@ -56,7 +59,24 @@ pub fn init(options: cli::Init) -> anyhow::Result<()> {
     say!("Send images to:     {} (AE title {})", options.dicom, options.ae_title);
     say!("Open the console:   http://{}/", options.http);
     say!("Register your devices in {} under [[dicom.sender]].", home.config().display());
+    if let Err(error) = config.check_announced(Role::Member) {
+        say!("Before it joins a federation: {error}.");
+    }
     Ok(())
+}
+
+/// The `--announce` host with the ports of `--peer`, and with that of `--core`.
+fn announced(options: &cli::Init) -> anyhow::Result<(Vec<String>, Option<String>)> {
+    let peers = options.peer.iter().map(|text| Endpoint::parse(text).map(|endpoint| endpoint.port));
+    let ports: BTreeSet<u16> = peers.collect::<Result<_, _>>().map_err(anyhow::Error::msg).context("--peer")?;
+    let Some(host) = &options.announce else { return Ok((Vec::new(), None)) };
+    ensure!(!ports.is_empty() || options.core.is_some(), "--announce needs --peer or --core, which give the ports");
+    let at = |port| {
+        let why = || format!("--announce: {host:?} is not a host name or an IP address; give it without a port");
+        Endpoint::new(host, port).map(|endpoint| endpoint.to_string()).with_context(why)
+    };
+    let peers = ports.into_iter().map(at).collect::<anyhow::Result<_>>()?;
+    Ok((peers, options.core.map(|core| at(core.port())).transpose()?))
 }
 
 fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
@@ -66,6 +86,7 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         issuer: options.issuer.clone().unwrap_or_else(|| options.site.to_uppercase()),
         ae_title: String::new(),
     };
+    let (announce, core_announce) = announced(options)?;
     Ok(Config {
         name: options.name.clone().unwrap_or_else(|| options.site.clone()),
         site: vec![site],
@@ -75,13 +96,9 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
             accept_unknown_senders: options.accept_unknown_senders,
             ..Default::default()
         },
-        http: HttpConfig {
-            listen: Some(options.http),
-            viewer: options.viewer.clone().or_else(installed_viewer),
-            ..Default::default()
-        },
-        peer: PeerConfig { listen: options.peer.clone(), ..Default::default() },
-        core: CoreConfig { listen: options.core, announce: None },
+        http: HttpConfig { listen: Some(options.http), viewer: options.viewer.clone(), ..Default::default() },
+        peer: PeerConfig { listen: options.peer.clone(), announce, ..Default::default() },
+        core: CoreConfig { listen: options.core, announce: core_announce, ..Default::default() },
         archive: ArchiveConfig { quiet_period_ms: options.quiet_period_ms, ..Default::default() },
         ledger: LedgerConfig::default(),
         policy: PolicyConfig::default(),
@@ -89,20 +106,16 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         oidc: None,
         cds: None,
         consultation: None,
+        backup: None,
+        monitoring: None,
+        audit_export: None,
     })
 }
 
-/// The viewer that was installed with this program, in `share/tessera/viewer` beside its `bin` directory.
-fn installed_viewer() -> Option<PathBuf> {
-    let viewer = std::env::current_exe().ok()?.ancestors().nth(2)?.join("share/tessera/viewer");
-    viewer.join("index.html").is_file().then_some(viewer)
-}
-
 /// A fresh join command for this configuration.
-fn ticket_of(config: &Config, secrets: &Secrets, role: Role) -> anyhow::Result<SignedJoin> {
+pub fn ticket_of(config: &Config, secrets: &Secrets, role: Role) -> anyhow::Result<SignedJoin> {
     let mut nonce = [0; 16];
     rng().fill_bytes(&mut nonce);
-    let peers = if config.peer.announce.is_empty() { &config.peer.listen } else { &config.peer.announce };
     let join = JoinCommand {
         version: VERSION,
         name: config.name.clone(),
@@ -118,7 +131,7 @@ fn ticket_of(config: &Config, secrets: &Secrets, role: Role) -> anyhow::Result<S
             transport: secrets.transport.public(),
             sealing: SealingKey::from_seed(&secrets.sealing).public(),
         },
-        peer_addresses: peers.clone(),
+        peer_addresses: config.peer.announced(),
         core_address: (role == Role::Core).then(|| config.core_address().unwrap_or_else(|| "127.0.0.1:0".into())),
         nonce,
     };
@@ -146,7 +159,23 @@ pub fn ticket(options: cli::Ticket) -> anyhow::Result<()> {
     // A ticket may be made again, and is of no use to others before it is in a genesis.
     hand_out(&options.out, &ticket.to_bytes(), true)?;
     say!("Ticket of {:?} as {role:?} in {}", ticket.node_id(), options.out.display());
+    print_addresses(&ticket.join, &home);
     Ok(())
+}
+
+fn print_addresses(join: &JoinCommand, home: &Home) {
+    let shown = |address: &String| Endpoint::parse(address).map_or_else(|_| address.clone(), |at| at.to_string());
+    let addresses: Vec<String> = join.peer_addresses.iter().chain(&join.core_address).map(shown).collect();
+    if !addresses.is_empty() {
+        say!("Other nodes will connect to {}; allow that in your firewall.", addresses.join(" and "));
+    }
+    if join.peer_addresses.is_empty() && join.role != Role::Observer {
+        say!(
+            "This node has no peer address, so it reaches only nodes that have one. To accept connections, set listen \
+             and announce under [peer] in {}.",
+            home.config().display()
+        );
+    }
 }
 
 pub fn found(options: cli::Found) -> anyhow::Result<()> {
@@ -157,12 +186,16 @@ pub fn found(options: cli::Found) -> anyhow::Result<()> {
             .push(SignedJoin::from_bytes(&bytes).with_context(|| format!("{}: not a valid ticket", path.display()))?);
     }
     one_node_a_site(&tickets)?;
+    let notes = tickets::check(&Vec::from_iter(tickets.iter().map(|ticket| &ticket.join)))?;
     let records_kept_ms = u64::from(options.records_kept_years) * YEAR_MS;
     let genesis = genesis(options.name, tickets, options.freshness_limit_ms, records_kept_ms)?;
     // Another one in its place would be another federation, with nodes in both.
     hand_out(&options.out, &genesis.to_bytes(), false)?;
     say!("Federation {}", genesis.federation_id());
     print_members(&genesis);
+    for note in notes {
+        say!("Note: {note}");
+    }
     say!(
         "Send {} to every node's operator; each compares this federation ID after `tessera join`.",
         options.out.display()
@@ -254,6 +287,7 @@ pub fn join(options: cli::Join) -> anyhow::Result<()> {
         say!("This node's ID is {}: the operators compare it when they approve.", own.node_id().short());
         let ticket = options.ticket.unwrap_or_else(|| format!("{}.ticket", own.join.name).into());
         hand_out(&ticket, &own.to_bytes(), true)?;
+        print_addresses(&own.join, &home);
         say!(
             "Send {} to the hospital that invited you: the core's operators approve it with `tessera approve`.",
             ticket.display()

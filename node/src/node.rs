@@ -35,6 +35,7 @@ use crate::founding;
 use crate::home::Home;
 use crate::member::rotation::{self, BeginAnew};
 use crate::member::{self, Member, core, following, membership, retention};
+use crate::monitoring::{self, CountingSink, Endpoints};
 use crate::operations;
 use crate::recovery;
 use crate::webhook::Webhook;
@@ -104,14 +105,15 @@ impl Running {
 
 async fn start(home: Home) -> anyhow::Result<Running> {
     home.check_finished()?;
+    home.check_in_service()?;
     let config = Config::read(&home.config())?;
     let secrets = home.load_secrets()?;
     let (own, genesis) = founding::installed(&home)?;
     let archive = {
-        let (home, config, key) = (home.clone(), config.clone(), SiteKey::new(*secrets.site));
+        let (home, config, key) = (home.clone(), config.clone(), secrets.site.clone());
         tokio::task::spawn_blocking(move || {
-            let engine: Arc<dyn Engine> = Arc::new(databases::open_archive(&home)?);
-            Archive::open(engine, &home.pixels(), key, config)
+            let engine: Arc<dyn Engine> = Arc::new(databases::open_archive(&home, &key)?);
+            Archive::open(engine, &home.pixels(), SiteKey::new(*key), config)
         })
         .await??
     };
@@ -140,12 +142,14 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
     start_workers(&member, Webhook::new(&config, home.root())?, stop.clone());
+    monitoring::start_workers(&member)?;
+    let endpoints = Endpoints::start(&member, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
-    let gateway = start_dicom(&config, &archive, stop.clone()).await?;
+    let gateway = start_dicom(&member, stop.clone()).await?;
     accounts_marker::update(&member);
     serve(&home.socket(), routes::router(member.clone())).with_context(|| home.socket().display().to_string())?;
-    member::web::start(&member).await?;
+    member::web::start(&member, &endpoints).await?;
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
     Ok(Running { member, tasks, gateway, stop })
 }
@@ -160,8 +164,11 @@ fn start_workers(member: &Arc<Member>, webhook: Option<Webhook>, stop: Cancellat
     }
     member.site.start();
     supervisor.spawn("report filing", &member.operations, operations::file_reports);
+    supervisor.spawn("backup", member, crate::backup::schedule::run);
+    supervisor.spawn("database purge", member, member::purging::run);
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
+    supervisor.spawn("address announcement", member, member::addresses::publish);
     supervisor.spawn("protocol activation", member, member::activation::run);
     supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));
     supervisor.spawn("damage report", archive, |archive| scrubbing::name_damages(archive).map(anyhow::Ok));
@@ -178,11 +185,8 @@ async fn watch_disks(member: Arc<Member>) -> anyhow::Result<()> {
     }
 }
 
-async fn start_dicom(
-    config: &Config,
-    archive: &Arc<Archive>,
-    stop: CancellationToken,
-) -> anyhow::Result<Option<JoinHandle<()>>> {
+async fn start_dicom(member: &Member, stop: CancellationToken) -> anyhow::Result<Option<JoinHandle<()>>> {
+    let config = &member.config;
     let Some(listen) = config.dicom.listen else { return Ok(None) };
     let listener =
         tokio::net::TcpListener::bind(listen).await.with_context(|| format!("cannot bind [dicom] listen {listen}"))?;
@@ -194,5 +198,6 @@ async fn start_dicom(
         called_ae_titles: titles,
         ..ScpConfig::default()
     };
-    Ok(Some(tokio::spawn(scp::serve(listener, Arc::new(ArchiveSink(archive.clone())), scp, stop))))
+    let sink = CountingSink(ArchiveSink(member.archive.clone()), member.monitoring.traffic.clone());
+    Ok(Some(tokio::spawn(scp::serve(listener, Arc::new(sink), scp, stop))))
 }

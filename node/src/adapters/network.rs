@@ -73,10 +73,12 @@ impl Network {
         error.is_fault()
     }
 
-    /// The status warnings about members' recent faults.
+    /// The status warnings about members' recent faults. Suspending or removing a member ends its warning.
     pub fn fault_warnings(&self) -> Vec<String> {
         let recent = locked(&self.faults).recent(now_ms());
-        let warnings = recent.into_iter().map(|(peer, fault)| {
+        let is_dealt_with =
+            |peer| kernel::node(self.replica.view(), &peer).is_ok_and(|it| it.is_some_and(|it| !it.is_active()));
+        let warnings = recent.into_iter().filter(|(peer, _)| !is_dealt_with(*peer)).map(|(peer, fault)| {
             format!(
                 "{} sent invalid data ({} times, last at {}): {}. It was rejected and had no effect here; notify its \
                  operator",
@@ -114,7 +116,7 @@ impl ports::Peers for Network {
     }
 
     fn submit_locally(&self, submissions: &[Submission]) -> Option<BoxFuture<'_, Vec<SubmitOutcome>>> {
-        let (core, submissions) = (self.core()?, submissions.to_vec());
+        let (core, submissions) = (self.core().filter(CoreHandle::takes_submissions)?, submissions.to_vec());
         Some(Box::pin(async move { core.submit(submissions).await.into_iter().map(SubmitOutcome::from).collect() }))
     }
 

@@ -3,14 +3,16 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::Dir;
 
 #[derive(Args)]
 #[command(after_help = "\
     Example:\n  \
-    tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A'")]
+    tessera init --dir /srv/tessera --site county-a --legal-name 'County Hospital A'\n\n\
+    For a core node of a federation, add:\n  \
+    --peer 0.0.0.0:4400 --core 0.0.0.0:4500 --announce node.county-a.example")]
 pub struct Init {
     #[command(flatten)]
     pub dir: Dir,
@@ -39,14 +41,17 @@ pub struct Init {
     /// http.guarded_by_others in the configuration
     #[arg(long, default_value = "127.0.0.1:8042", value_name = "ADDRESS:PORT")]
     pub http: SocketAddr,
-    /// libp2p listen address for other sites, such as /ip4/0.0.0.0/tcp/4400. Without it the node only makes outbound
-    /// connections
-    #[arg(long, value_name = "MULTIADDRESS")]
+    /// Listen address for other nodes, such as 0.0.0.0:4400, or a libp2p multiaddress. Without it the node only makes
+    /// outbound connections
+    #[arg(long, value_name = "HOST:PORT")]
     pub peer: Vec<String>,
     /// Listen address for other core nodes; only needed on a core node
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub core: Option<SocketAddr>,
-    /// Directory of the prebuilt OHIF viewer [default: the one from `make install`, if there is one]
+    /// Name or IP address at which other nodes reach the ports of --peer and --core [default: the listen addresses]
+    #[arg(long, value_name = "HOST")]
+    pub announce: Option<String>,
+    /// Directory of the prebuilt OHIF viewer [default: the one installed with the program]
     #[arg(long, env = "TESSERA_VIEWER_DIR", value_name = "DIR")]
     pub viewer: Option<PathBuf>,
     /// Role asserted to other hospitals for this node's users: physician, radiologist, technologist, nurse, registrar,
@@ -65,6 +70,29 @@ pub struct Node {
     /// Exit when this process exits; it must be the parent of the node
     #[arg(long, value_name = "PID", hide = true)]
     pub until_parent_ends: Option<u32>,
+    /// Format of the log on standard error
+    #[arg(long, env = "TESSERA_LOG_FORMAT", default_value = "text", value_name = "FORMAT")]
+    pub log_format: LogFormat,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum LogFormat {
+    /// Lines for people
+    Text,
+    /// One JSON object a line
+    Json,
+}
+
+#[derive(Args)]
+pub struct Doctor {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub json: bool,
+    /// Exit with 1 on warnings too
+    #[arg(long)]
+    pub strict: bool,
 }
 
 #[derive(Args)]

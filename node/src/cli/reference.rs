@@ -7,14 +7,8 @@ use serde_json::Value;
 
 use super::help::GROUPS;
 use crate::config::Config;
+use crate::config::keys::{Field, fields};
 
-/// The doc comments of the configuration's fields are the only description of its keys.
-const CONFIG_SOURCE: &str = concat!(
-    include_str!("../config.rs"),
-    include_str!("../config/oidc.rs"),
-    include_str!("../config/cds.rs"),
-    include_str!("../config/consultation.rs")
-);
 /// Sets only the required keys, with one element in each array of tables, so that all other values are defaults.
 const CONFIG_EXAMPLE: &str = r#"name = "county-a"
 
@@ -29,7 +23,7 @@ address = "10.0.0.5"
 "#;
 /// The required keys of the optional sections.
 const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
-    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n";
+    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[backup]\n[monitoring]\n[audit_export]\naddress = ''\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]
@@ -146,36 +140,6 @@ fn argument_row(argument: &Arg) -> [String; 3] {
     [format!("{short}`{argument}`"), default, text]
 }
 
-/// A field of a struct in `config.rs`.
-struct Field {
-    name: &'static str,
-    rust_type: &'static str,
-    description: String,
-}
-
-impl Field {
-    /// The struct of the section that this field opens, if it is not a plain key.
-    fn section(&self) -> Option<&'static str> {
-        let inner = self.rust_type.trim_start_matches("Vec<").trim_start_matches("Option<").trim_end_matches('>');
-        Some(inner).filter(|name| name.ends_with("Config"))
-    }
-}
-
-fn fields(name: &str) -> Vec<Field> {
-    let (_, body) = CONFIG_SOURCE.split_once(&format!("pub struct {name} {{\n")).expect(name);
-    let (mut fields, mut comment) = (Vec::new(), Vec::new());
-    for line in body.lines().take_while(|line| *line != "}").map(str::trim) {
-        if let Some(text) = line.strip_prefix("/// ") {
-            comment.push(text);
-        } else if let Some((name, rust_type)) = line.strip_prefix("pub ").and_then(|field| field.split_once(": ")) {
-            assert!(!comment.is_empty(), "the configuration key {name} has no doc comment");
-            fields.push(Field { name, rust_type: rust_type.trim_end_matches(','), description: comment.join(" ") });
-            comment.clear();
-        }
-    }
-    fields
-}
-
 fn configuration_page() -> String {
     let config: Config = toml::from_str(CONFIG_EXAMPLE).expect("the example parses");
     config.validate().expect("the example is valid");
@@ -198,6 +162,7 @@ fn config_section(config: &Value, name: &str, pointer: &str) -> String {
     let values = config.pointer(pointer).and_then(Value::as_object).expect(name);
     assert_eq!(fields.len(), values.len(), "every key of {name} is documented");
     let row = |field: &Field| {
+        assert!(!field.description.is_empty(), "the configuration key {} has no doc comment", field.name);
         let default = match &values[field.name] {
             _ if is_required(config, pointer, field.name) => "required".to_owned(),
             Value::Null => "unset".to_owned(),

@@ -13,6 +13,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
@@ -40,7 +41,7 @@ use tessera_consensus::wire::{decode, encode};
 use tessera_consensus::{Epoch, LedgerIndex, LedgerSize, NodeId, UnixMillis};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::BlindRequest;
-use tessera_storage::engine::EngineError;
+use tessera_storage::engine::{Engine, EngineError};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -52,7 +53,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::batch_ends::BatchEnds;
 use super::seat::GUARD;
 use super::{Member, locked};
-use crate::adapters::clocks;
+use crate::adapters::{clocks, monotonic};
 use crate::archive::ingest::now_ms;
 use crate::connections::Places;
 use crate::databases::raft_log_error;
@@ -86,7 +87,11 @@ const RAFT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct CoreHandle {
     raft: GrpcCore,
+    log_engine: Arc<dyn Engine>,
     inputs: mpsc::Sender<Asked>,
+    transport: GrpcTransport,
+    /// Set while the others dial this node at an address that it has left.
+    has_moved: Arc<AtomicBool>,
 }
 
 /// An input, and where the reply to a cosign request goes.
@@ -95,6 +100,23 @@ type Asked = (Input, Option<oneshot::Sender<CosignResult>>);
 impl CoreHandle {
     pub async fn submit(&self, submissions: Vec<Submission>) -> Vec<SubmitResult> {
         self.raft.submit(submissions).await
+    }
+
+    /// Applies the core nodes' address changes.
+    pub fn update_addresses(&self, member: &Member) -> anyhow::Result<()> {
+        self.transport.redirect(member.moved_core_nodes()?);
+        self.has_moved.store(member.has_unpublished_core_address()?, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// A follower that has moved hears from no leader, so it submits through other core nodes, as a member does.
+    pub fn takes_submissions(&self) -> bool {
+        !self.has_moved.load(Ordering::Relaxed) || self.raft.leader() == Some(self.raft.seat())
+    }
+
+    /// The database of the Raft log.
+    pub fn log_engine(&self) -> &dyn Engine {
+        &*self.log_engine
     }
 
     /// The name of the core node that leads.
@@ -175,8 +197,8 @@ impl CoreService for Service {
     }
 
     async fn status(&self, _: Peer) -> Result<Vec<u8>, ServiceError> {
-        let raft = self.raft.clone();
-        self.elsewhere(async move { encode(&raft.status()) }).await
+        let (member, raft) = (self.member.clone(), self.raft.clone());
+        self.elsewhere(async move { crate::monitoring::own_report(&member, raft.status()) }).await
     }
 
     async fn blind_evaluate(&self, peer: Peer, request: Vec<u8>) -> Result<Vec<u8>, ServiceError> {
@@ -188,8 +210,13 @@ impl CoreService for Service {
     }
 }
 
+/// What two round trips take longer than the fixed timeouts allow for.
+fn extra_delay(member: &Member) -> Duration {
+    Duration::from_millis(2 * member.config.core.extra_delay_ms())
+}
+
 /// The keys that may speak to this core node: those of the core.
-fn allowed(member: &Member) -> anyhow::Result<Allowed> {
+pub fn allowed(member: &Member) -> anyhow::Result<Allowed> {
     let mut peers = Vec::new();
     for (seat, core) in seats(&member.replica)? {
         let record = kernel::node(member.replica.view(), &core.node)?.context("a core node has no ledger record")?;
@@ -225,6 +252,9 @@ pub async fn settle(member: &Arc<Member>) -> anyhow::Result<Option<Part>> {
             anyhow::Ok(())
         });
     }
+    if part.is_some() || member.replica.core()?.member(&member.node).is_none() {
+        *locked(&member.seat_lost) = None;
+    }
     member.settled.send_replace(Settled { epoch, votes: part.is_some() });
     Ok(part)
 }
@@ -256,7 +286,7 @@ pub async fn keep(member: Arc<Member>, mut part: Option<Part>) -> anyhow::Result
             continue;
         }
         if part.is_some() {
-            tokio::time::sleep(FAREWELL).await;
+            tokio::time::sleep(FAREWELL + extra_delay(&member)).await;
         }
         end(&member, part.take()).await;
         part = settle(&member).await?;
@@ -322,14 +352,14 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
     let starting = grpc::start(CoreSetup {
         seat,
         node: member.node,
-        raft_engine,
+        raft_engine: raft_engine.clone(),
         watermark: Arc::new(FileWatermark::open(&directory.join("watermark"))?),
         replica: member.replica.clone(),
         clock: Arc::new(|| UnixMillis(now_ms())),
         dates: dating(member),
         transport: transport.clone(),
         listener: listening(member, ends.clone()),
-        timing: Timing::default(),
+        timing: Timing::for_round_trip(member.config.core.round_trip_ms),
         keeping: Keeping::default(),
         aside: runtimes::ASIDE,
     });
@@ -352,7 +382,16 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         };
         tasks.spawn_on(serving, &runtimes::of_raft());
     }
-    member.network.set_core(Some(CoreHandle { raft: raft.clone(), inputs: inputs.clone() }));
+    let has_moved = Arc::default();
+    let handle = CoreHandle {
+        raft: raft.clone(),
+        log_engine: raft_engine,
+        inputs: inputs.clone(),
+        transport: transport.clone(),
+        has_moved,
+    };
+    handle.update_addresses(member)?;
+    member.network.set_core(Some(handle));
     let driver = Driver::new(member.clone(), raft.clone(), transport, inputs, ends, directory.join(GUARD))?;
     tasks.spawn(driver.run(receiver));
     let stopping = raft.clone();
@@ -444,6 +483,7 @@ impl Driver {
         };
         let certifier = Certifier::new(identity, record, member.replica.certificate(), UnixMillis(now_ms()));
         let certifier = certifier.agreeing(locked(member.site.base.clock.state()).agreed());
+        let certifier = certifier.allowing_delay(member.config.core.extra_delay_ms());
         let sites = count_sites(&member.replica)?;
         let (waiting, leader) = (Vec::new(), None);
         Ok(Self { member, raft, transport, inputs, ends, certifier, guard, waiting, leader, sites, fed: LedgerSize(0) })
@@ -538,7 +578,11 @@ impl Driver {
                      certification has stopped, the core's operators can begin a new epoch (`tessera recovery`)",
                     ours.size.0
                 );
-                self.member.set_divergence(what);
+                let (known, now_ms) = (&self.member.disagreement, monotonic().0);
+                if known.get(self.member.replica.certified_size().0, now_ms).is_none() {
+                    tracing::error!(what, "the local ledger diverges from another node's");
+                }
+                known.set(what, ours.size.0, now_ms);
             }
             Output::Evidence(evidence) => self.member.convict(&evidence),
             // This node's own clock may be the one that is wrong; who is behind or ahead is not accused.
@@ -566,14 +610,14 @@ impl Driver {
                         tracing::warn!(%error, "signing paused until the signing guard can be written");
                     }
                     let why = format!("until the signing guard can be written: {error}");
-                    *locked(&self.member.ledger_waits) = Some(why);
+                    self.member.ledger_waits.set(why, monotonic().0);
                     tokio::time::sleep(GUARD_PAUSE).await;
                 }
                 Err(error) => return Err(error).context("cannot write the signing guard"),
             }
         }
         if waited {
-            *locked(&self.member.ledger_waits) = None;
+            self.member.ledger_waits.clear();
         }
         Ok(())
     }
@@ -582,7 +626,8 @@ impl Driver {
         let Some(peer) = self.raft.members().values().find(|node| node.node == to).cloned() else { return };
         let (member, transport, inputs) = (self.member.clone(), self.transport.clone(), self.inputs.clone());
         tokio::spawn(async move {
-            let answer = transport.request(&peer, Call::Cosign, encode(&ask), COSIGN_TIMEOUT).await;
+            let timeout = COSIGN_TIMEOUT + extra_delay(&member);
+            let answer = transport.request(&peer, Call::Cosign, encode(&ask), timeout).await;
             let Ok(bytes) = answer else { return };
             match decode::<CosignResult>("cosign reply", &bytes, MESSAGE_BYTES_MAX) {
                 Ok(result) => {
@@ -607,8 +652,9 @@ impl Driver {
         let others = self.raft.members().values().filter(|node| node.node != self.member.node);
         for peer in others.cloned().collect::<Vec<CoreNode>>() {
             let (transport, bytes) = (self.transport.clone(), bytes.clone());
+            let timeout = COSIGN_TIMEOUT + extra_delay(&self.member);
             tokio::spawn(async move {
-                let sent = transport.request(&peer, Call::AnnounceCheckpoint, bytes, COSIGN_TIMEOUT).await;
+                let sent = transport.request(&peer, Call::AnnounceCheckpoint, bytes, timeout).await;
                 tracing::trace!(ok = sent.is_ok(), "announced");
             });
         }

@@ -3,6 +3,7 @@
 //! An operator proposes a change or approves that of another; the ledger says when enough of the core have
 //! (`consensus`, `kernel::membership`). From the entry on that changes it, this node connects to exactly the active nodes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,13 +31,17 @@ const FAREWELL: Duration = Duration::from_millis(300);
 
 /// Admits exactly the active nodes.
 pub async fn admit(member: &Member) -> anyhow::Result<()> {
-    let peer = |record: NodeRecord| Peer {
-        transport: record.keys.transport,
-        earlier: record.earlier.last().map(|earlier| earlier.keys.transport),
-        addresses: record.join.join.peer_addresses,
+    let peer = |(id, record): (NodeId, NodeRecord)| {
+        let earlier = record.earlier.last().map(|earlier| earlier.keys.transport);
+        anyhow::Ok((id, Peer { transport: record.keys.transport, earlier, addresses: member.peer_addresses(&record)? }))
     };
-    let active = active_peers(member)?.into_iter().map(|(id, record)| (id, peer(record)));
-    member.peers()?.net().set_members(active.collect()).await?;
+    let mut active: BTreeMap<_, _> = active_peers(member)?.into_iter().map(peer).collect::<anyhow::Result<_>>()?;
+    for ticket in recovery::survey::unknown_nodes(member)? {
+        let (node, join) = (ticket.node_id(), ticket.join);
+        active.insert(node, Peer { transport: join.keys.transport, earlier: None, addresses: join.peer_addresses });
+    }
+    member.peers()?.net().set_members(active).await?;
+    member.core().map(|core| core.update_addresses(member)).transpose()?;
     member.wait_at_relays().await
 }
 

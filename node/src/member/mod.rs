@@ -4,10 +4,11 @@
 //! - [`core`], [`seat`]: Raft and certification on a core node, and whether it is a voter
 //! - [`following`], [`retention`], [`audit`]: receiving, pruning and verifying the ledger
 //! - [`peers`], [`relays`], [`witnesses`]: the peer network
-//! - [`membership`], [`rotation`], [`convictions`]: commands about the federation's nodes
+//! - [`membership`], [`addresses`], [`rotation`], [`convictions`]: commands about the federation's nodes
 //! - [`status`], [`web`]: what the node shows of all this
 
 pub mod activation;
+pub mod addresses;
 pub mod audit;
 mod batch_ends;
 pub mod convictions;
@@ -17,6 +18,7 @@ pub mod following;
 mod liars_tests;
 pub mod membership;
 pub mod peers;
+pub mod purging;
 pub mod relays;
 pub mod retention;
 #[cfg(test)]
@@ -62,6 +64,8 @@ use crate::archive::Archive;
 use crate::config::Config;
 use crate::founding::rng;
 use crate::home::{Home, Secrets};
+use crate::monitoring::Monitoring;
+use crate::monitoring::warnings::{Disagreement, Recurring};
 use crate::operations::Operations;
 use crate::recovery;
 use peers::Peers;
@@ -82,11 +86,12 @@ pub struct Member {
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
     pub operations: Arc<Operations>,
+    pub monitoring: Monitoring,
     network: Arc<Network>,
     transfers: Arc<NetTransfers>,
 
     /// Why no newer entries are applied.
-    ledger_waits: Mutex<Option<String>>,
+    ledger_waits: Recurring,
     /// Set once a failure to store certificates is logged; they arrive several times a second.
     certificates_fail: AtomicBool,
     /// During a snapshot download: the entries received, and their total.
@@ -101,8 +106,11 @@ pub struct Member {
     /// The epoch in which the other core nodes left this one behind.
     overtaken: watch::Sender<Option<Epoch>>,
     seat_lost: Mutex<Option<String>>,
-    /// Set if this node and another core node hold different ledgers.
+    /// Nodes that a recovery survey connects to, although the restored ledger does not know them.
+    pub surveyed: Mutex<Vec<SignedJoin>>,
+    /// Set if the core certified another ledger than this node's.
     divergence: OnceLock<String>,
+    disagreement: Disagreement,
 }
 
 pub fn rfc3339(ms: u64) -> String {
@@ -164,7 +172,8 @@ impl Member {
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
         Ok(Arc::new(Self {
             operations: Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?,
-            ledger_waits: Mutex::default(),
+            monitoring: Monitoring::default(),
+            ledger_waits: Recurring::default(),
             certificates_fail: AtomicBool::new(false),
             arriving: Mutex::default(),
             awaiting: Mutex::default(),
@@ -174,7 +183,9 @@ impl Member {
             settled: watch::Sender::default(),
             overtaken: watch::Sender::default(),
             seat_lost: Mutex::default(),
+            surveyed: Mutex::default(),
             divergence: OnceLock::new(),
+            disagreement: Disagreement::default(),
             config,
             home,
             secrets,

@@ -163,11 +163,12 @@ pub async fn start(
     member: &Arc<Member>,
     inputs: mpsc::Sender<Input>,
 ) -> anyhow::Result<impl Future<Output = ()> + Send + use<>> {
+    super::addresses::check_ports_are_free(&member.config.peer)?;
     let config = NetConfig {
         federation: member.replica.federation(),
         node: member.node,
         transport_seed: member.secrets.transport.seed(),
-        listen: member.config.peer.listen.clone(),
+        listen: member.config.peer.listening(),
         extra_addresses: BTreeMap::new(),
         proxy: member.config.peer.way_out()?,
         relay: member.config.peer.carried(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use tessera_consensus::checkpoint::{SignedCheckpoint, cosign};
-use tessera_consensus::wire::v1::{Batch, Kind, SignedJoin, VERSION};
+use tessera_consensus::wire::v1::{Batch, Kind, Role, VERSION};
 use tessera_consensus::{Lane, UnixMillis};
 use tessera_federation::wire::v1::RECORDS_KEPT_MS;
 use tessera_site::submission::CommandContext;
@@ -53,6 +53,7 @@ fn init(dir: &Path, name: &str) -> cli::Init {
         http: nowhere,
         peer: Vec::new(),
         core: Some(nowhere),
+        announce: None,
         viewer: None,
         users_role: Some("physician".into()),
         quiet_period_ms: 1_000,
@@ -114,11 +115,10 @@ impl World {
                 change(&mut config);
                 std::fs::write(path, config.to_toml()).expect("a writable folder");
             }
-            let role = if name == NAMES[REGULATOR] { cli::RoleName::Observer } else { cli::RoleName::Core };
-            let out = dir(&format!("{name}.ticket"));
-            founding::ticket(cli::Ticket { dir: cli::Dir { dir: dir(name) }, role, out: out.clone() })
-                .expect("a ticket");
-            tickets.push(SignedJoin::from_bytes(&std::fs::read(out).expect("its file")).expect("a ticket"));
+            let (role, home) =
+                (if name == NAMES[REGULATOR] { Role::Observer } else { Role::Core }, Home::new(dir(name)));
+            let (config, keys) = (Config::read(&home.config()).expect("valid"), home.load_secrets().expect("keys"));
+            tickets.push(founding::ticket_of(&config, &keys, role).expect("a ticket"));
         }
         let founded = founding::genesis("Trial".into(), tickets, 600_000, RECORDS_KEPT_MS).expect("a federation");
         std::fs::write(&genesis, founded.to_bytes()).expect("a writable folder");

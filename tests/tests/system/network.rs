@@ -16,7 +16,7 @@ use serde_json::Value;
 use tessera_tests::{
     A, ALLIANCE, B, C, Chance, D, Federation, Network, Node, Outcome, Place, Process, Role, START_DEADLINE, Sample,
     Scratch, Seat, WORK_DEADLINE, data_sets, files_below, large_object, let_pass, poll, python_program,
-    registered_once, run, small_objects, study_entries, wait_until, warns,
+    registered_once, run, small_objects, study_entries, tessera, tessera_program, wait_until, warns,
 };
 
 const SEATS: [Seat; 6] = [
@@ -108,8 +108,8 @@ impl Case {
         self.network.heal();
         let states = self.federation.settle();
         assert!(states.iter().all(|status| status["state_digest"] == states[0]["state_digest"]), "the states differ");
-        for status in &states {
-            assert_eq!(status["warnings"], Value::Array(Vec::new()), "{status:#}");
+        for node in &self.federation.nodes {
+            node.await_status("its warnings to clear", |status| status["warnings"] == Value::Array(Vec::new()));
         }
         let studies: usize = self.answered.iter().map(|samples| samples.len() / OBJECTS as usize).sum();
         assert_eq!(study_entries(&states), studies as u64, "each study is registered exactly once");
@@ -225,6 +225,71 @@ fn network_lines_that_flap_or_are_slow_and_core_nodes_that_stand_still_delay_and
     case.federation.nodes[others[0]].start();
     case.comes_together();
     case.has_everything();
+}
+
+#[test]
+fn network_a_core_with_long_round_trips_elects_a_leader_and_registers() {
+    let scratch = Scratch::new();
+    let mut network = Network::new(&scratch, 3);
+    let nodes = [A, B, C].map(|index| Node::init_at(Some(network.place(index)), &scratch, SEATS[index]));
+    let mut federation = Federation::of(scratch, nodes.into(), &[]);
+    // From now on every majority spans the long line.
+    federation.nodes[B].kill();
+    for round_trip_ms in [450, 1_000] {
+        network.heal();
+        network.distant(C, round_trip_ms / 2);
+        if round_trip_ms == 450 {
+            let mut doctor = Command::new(tessera_program());
+            doctor.args(["doctor", "--dir"]).arg(&federation.nodes[A].directory);
+            run(network.place(A).inside(&doctor)).says("but [core] round_trip_ms is 100");
+        }
+        for index in [A, C] {
+            federation.nodes[index].kill();
+            federation.nodes[index].configure(&[("round_trip_ms", &round_trip_ms.to_string())]);
+        }
+        for index in [A, C] {
+            let (node, seed) = (&mut federation.nodes[index], round_trip_ms + index as u32);
+            let folder = federation.scratch.path().join(format!("study-{seed}"));
+            small_objects(&folder, seed, 1, OBJECTS, node.seat.issuer);
+            node.start();
+            node.send(&[folder]);
+        }
+        federation.settle();
+    }
+    assert_eq!(study_entries(&federation.settle()), 4);
+}
+
+#[test]
+fn network_the_recipe_in_the_help_founds_a_federation_that_connects() {
+    let (scratch, help) = (Scratch::new(), tessera(&["--help"]).success().stdout.replace("\\\n", ""));
+    let (network, names) = (Network::new(&scratch, 3), ["county-a", "county-b", "county-c"]);
+    let typed_at = |index: usize, line: &str| {
+        let (place, name) = (network.place(index), names[index]);
+        let line = line.replace("node.county-a.example", &place.address.to_string()).replace("county-a", name);
+        let line = line.replace("/srv/tessera", name).replacen("tessera", "\"$0\"", 1);
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!("exec {line}")]).arg(tessera_program());
+        let mut command = place.inside(&shell);
+        command.current_dir(scratch.path());
+        command
+    };
+    let recipe = help.split_once("Create a federation. ").expect("a recipe").1.lines();
+    let mut nodes = Vec::new();
+    for line in recipe.filter(|line| line.starts_with("  tessera ")) {
+        for (index, name) in names.iter().enumerate().take(if line.contains(" found ") { 1 } else { names.len() }) {
+            match line.starts_with("  tessera node ") {
+                true => nodes.push(Process::start(name, scratch.path(), typed_at(index, line))),
+                false => drop(run(typed_at(index, line)).success()),
+            }
+        }
+    }
+    for index in 0..names.len() {
+        wait_until("a healthy, connected node", WORK_DEADLINE, || {
+            let said = run(typed_at(index, "tessera doctor --dir /srv/tessera")).stdout;
+            let is_healthy = !said.contains("FAIL") && !said.contains("not caught up");
+            (is_healthy && said.contains("2 other nodes: 2 connected")).then_some(())
+        });
+    }
 }
 
 /// What one connection through a relay may carry, in this test: a part of a study.
