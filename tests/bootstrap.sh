@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir|monitoring`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -88,6 +88,12 @@ dcmtk() {
     install_packages dcmtk || fail "the tests send real DICOM with DCMTK, which is missing. Install with: $advice"
 }
 
+# For packaging/build.sh, and for the network namespace of packaging/check.sh.
+debian_tools() {
+    have dpkg-shlibdeps && have strip && have ip && return 0
+    install_packages dpkg-dev binutils iproute2 || fail "packages are built with Debian's tools. Install with: $advice"
+}
+
 # The ledger's peer in measurements.
 etcd_server() {
     have etcd && return 0
@@ -111,6 +117,29 @@ small_tools() {
     [ -x /bin/kill ] || [ -x /usr/bin/kill ] || missing+=(procps)
     [ ${#missing[@]} = 0 ] && return 0
     install_packages "${missing[@]}" || fail "the tests need ${missing[*]}. Install with: $advice"
+}
+
+# promtool, and rsyslog with TLS. Their packages are unpacked and not installed, which would start two services.
+monitoring_tools() {
+    local folder="$cache/monitoring" packages=(prometheus rsyslog rsyslog-gnutls) file
+    "$folder/rsyslogd" -v >/dev/null 2>&1 && [ -f "$folder/.complete" ] && return 0
+    if ! have apt-get; then
+        have promtool && have rsyslogd && return 0
+        fail "the tests need promtool, and rsyslogd with its GnuTLS driver: install them"
+    fi
+    say "unpacking ${packages[*]} into $folder"
+    rm -rf "$folder"
+    mkdir -p "$folder/work"
+    install_packages libestr0 libfastjson4 libgnutls30 || say "rsyslog needs libraries. If it fails: $advice"
+    (cd "$folder/work" && logged monitoring apt-get download "${packages[@]}") ||
+        fail "cannot download ${packages[*]}; run 'sudo apt-get update', and see $cache/logs/monitoring.log"
+    for file in "$folder"/work/*.deb; do
+        dpkg-deb --extract "$file" "$folder/work" || fail "cannot unpack $file"
+    done
+    mv "$folder/work/usr/bin/promtool" "$folder/work/usr/sbin/rsyslogd" "$folder/" || fail "cannot find promtool and rsyslogd in $folder/work"
+    mv "$folder"/work/usr/lib/*-linux-*/rsyslog "$folder/modules" || fail "cannot find rsyslog's modules in $folder/work"
+    rm -rf "$folder/work"
+    touch "$folder/.complete"
 }
 
 # A toolchain of rustup's minimal profile lacks them.
@@ -268,22 +297,26 @@ case "${1:-}" in
 compilers) compilers ;;
 build) compilers && console ;;
 install) compilers && console && { viewer || true; } ;;
+web) console && viewer ;;
+package) console && viewer && debian_tools ;;
 lint) compilers && console && cargo_tools && linters ;;
 demo)
     compilers && console && { viewer || true; }
     { have storescu || install_packages dcmtk; } || say "the demo imports files instead of sending them: DCMTK is missing. Install with: $advice"
     ;;
 fhir) fhir_validator ;;
+monitoring) monitoring_tools ;;
 bench) compilers && console && dcmtk ;;
 bench-ledger) compilers && console && etcd_server ;;
 bench-followers) compilers && console && socket_statistics ;;
 # All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
 test)
-    compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients && fhir_validator || exit
+    compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients && fhir_validator &&
+        monitoring_tools || exit
     for group in browser network; do
         "$group" || say "without the $group tests: $why"
     done
     ;;
 browser | network) compilers && console && dcmtk && small_tools && python_clients && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
-*) fail "usage: tests/bootstrap.sh compilers|build|install|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir" ;;
+*) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir|monitoring" ;;
 esac

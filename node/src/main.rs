@@ -6,6 +6,7 @@ mod accounts_marker;
 mod adapters;
 mod api;
 mod archive;
+mod backup;
 mod bench;
 mod cds;
 mod cli;
@@ -18,11 +19,14 @@ mod databases;
 mod demo;
 mod dicom;
 mod doctor;
+mod encryption;
 mod ending;
 mod founding;
 mod home;
 mod http;
 mod member;
+mod monitoring;
+mod moving;
 mod node;
 mod oidc;
 mod operations;
@@ -31,9 +35,9 @@ mod reporting;
 mod runtimes;
 mod say;
 mod sensitivity_copy;
+mod web_files;
 mod webhook;
 
-use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use anyhow::Context;
@@ -42,24 +46,15 @@ use anyhow::Context;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// openraft warns at every call to a node that is away, several times a second for as long as it is; the core's network
-/// says once that it is lost, and once that it is back.
-const LOG_FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error";
-
 fn main() -> ExitCode {
     let cli = cli::parse();
-    let filter =
-        tracing_subscriber::EnvFilter::try_from_env("TESSERA_LOG").unwrap_or_else(|_| LOG_FILTER_DEFAULT.into());
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
-        .init();
+    let format = if let cli::Command::Node(node) = &cli.command { node.log_format } else { cli::LogFormat::Text };
+    monitoring::logs::init(format);
     let ended = runtimes::run(commands::run(cli)).context("the runtime could not start").and_then(|ended| ended);
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            say::error(&format!("tessera: {}", say::whole(&error)));
+            monitoring::logs::fatal(format, &error);
             ExitCode::FAILURE
         }
     }

@@ -188,6 +188,11 @@ fn build(
     api.split_for_parts()
 }
 
+/// The OpenAPI description, as in `docs/reference/openapi.json`.
+pub fn description_json() -> serde_json::Result<String> {
+    build(|_, handler| handler).1.to_pretty_json()
+}
+
 pub fn router(backend: Backend, gate: &Gate) -> anyhow::Result<Router> {
     let (routes, description) = build(|permission, handler| gate.require(permission, handler));
     let description = ([(header::CONTENT_TYPE, "application/json")], description.to_pretty_json()?);
@@ -209,7 +214,7 @@ mod tests {
     /// The console's types are generated from that file.
     #[test]
     fn the_api_reference_is_current() {
-        let generated = super::build(|_, handler| handler).1.to_pretty_json().expect("JSON") + "\n";
+        let generated = super::description_json().expect("JSON") + "\n";
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/openapi.json");
         if std::env::var("TESSERA_GOLDEN").as_deref() == Ok("write") {
             std::fs::write(&path, &generated).expect("a writable checkout");

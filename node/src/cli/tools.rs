@@ -33,9 +33,29 @@ pub struct Demo {
     /// Create the nodes in this directory and keep them; it must be empty or not exist [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     pub keep: Option<PathBuf>,
-    /// Directory of the prebuilt OHIF viewer
+    /// Directory of the prebuilt OHIF viewer [default: the one installed with the program]
     #[arg(long, env = "TESSERA_VIEWER_DIR", value_name = "DIR")]
     pub viewer: Option<PathBuf>,
+}
+
+#[derive(Args)]
+#[command(after_help = "\
+    A program from `cargo install` has neither; the packages have both. They are installed in\n\
+    share/tessera beside the program's bin directory. A tarball or a .deb needs no network.\n\
+    A checkout needs npm and its registry.")]
+pub struct InstallWeb {
+    /// Release tarball, .deb or source checkout of this version [default: the checkout that the program was built from]
+    pub from: Option<PathBuf>,
+}
+
+#[derive(Args)]
+#[command(after_help = "\
+    Example:\n  \
+    source <(tessera completions bash)")]
+pub struct Completions {
+    /// The shell: bash, zsh, fish, elvish or powershell
+    #[arg(value_parser = |name: &str| name.parse::<clap_complete::Shell>())]
+    pub shell: clap_complete::Shell,
 }
 
 #[derive(Subcommand)]
@@ -54,6 +74,12 @@ pub enum Bench {
         /// Rows in the file
         #[arg(long, default_value_t = 1_000_000)]
         rows: u32,
+    },
+    /// Measure full and incremental backups of a running node, compared with cp
+    Backup {
+        /// Size of the archive
+        #[arg(long, default_value_t = 2_000)]
+        megabytes: u64,
     },
     /// Measure history lookups for a known patient in a large ledger
     Query {

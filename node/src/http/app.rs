@@ -1,6 +1,11 @@
-//! Serves the console application, which `build.rs` embeds from `node/console/dist`, and sends browsers to it.
+//! Serves the console application, embedded by `build.rs` or added by `tessera install-web`, and sends browsers to it.
 
+use std::future::ready;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
 use axum::Router;
+use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderName, Method, StatusCode, header};
 use axum::middleware::Next;
@@ -8,6 +13,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 
 use super::auth::Gate;
+use crate::web_files;
 
 const HOME: &str = "/console/";
 /// Empty if the program was built without the console.
@@ -15,20 +21,46 @@ const PAGE: &str = include_str!(concat!(env!("OUT_DIR"), "/index.html"));
 const SCRIPT_GZIP: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/app.js.gz"));
 const STYLE_GZIP: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/app.css.gz"));
 
-/// These files hold no data, so they need no credentials.
-pub fn routes() -> Router {
-    Router::new()
-        .route("/console", get(async || Redirect::to(HOME)))
-        .route(HOME, get(page))
-        .route("/console/app.js", get(async || asset("text/javascript; charset=utf-8", SCRIPT_GZIP)))
-        .route("/console/app.css", get(async || asset("text/css; charset=utf-8", STYLE_GZIP)))
+#[derive(Clone)]
+struct Files {
+    page: String,
+    script_gzip: Bytes,
+    style_gzip: Bytes,
 }
 
-async fn page() -> Response {
-    if PAGE.is_empty() {
-        let text = "this program was built without the console; build it with `make build` or `make release`\n";
-        return (StatusCode::NOT_FOUND, text).into_response();
+impl Files {
+    fn read(folder: &Path) -> anyhow::Result<Self> {
+        ensure!(web_files::console_fits(folder), "the installed console is for another version of this program");
+        let read = |name: &str| std::fs::read(folder.join(name)).with_context(|| format!("cannot read {name}"));
+        let page = String::from_utf8(read("index.html")?)?;
+        Ok(Self { page, script_gzip: read("app.js.gz")?.into(), style_gzip: read("app.css.gz")?.into() })
     }
+}
+
+/// These files hold no data, so they need no credentials.
+pub fn routes() -> Router {
+    routes_of(match PAGE.is_empty() {
+        false => Ok(Files { page: PAGE.into(), script_gzip: SCRIPT_GZIP.into(), style_gzip: STYLE_GZIP.into() }),
+        true => web_files::console().context("the console is not installed").and_then(|folder| Files::read(&folder)),
+    })
+}
+
+fn routes_of(files: anyhow::Result<Files>) -> Router {
+    let routes = Router::new().route("/console", get(async || Redirect::to(HOME)));
+    match files {
+        Ok(Files { page: html, script_gzip, style_gzip }) => routes
+            .route(HOME, get(move || ready(page(&html))))
+            .route("/console/app.js", get(move || ready(asset("text/javascript; charset=utf-8", &script_gzip))))
+            .route("/console/app.css", get(move || ready(asset("text/css; charset=utf-8", &style_gzip)))),
+        Err(error) => {
+            let text = format!("{error:#}: run `tessera install-web`, and restart the node");
+            tracing::warn!("{text}");
+            routes.route(HOME, get((StatusCode::NOT_FOUND, text + "\n")))
+        }
+    }
+}
+
+fn page(html: &str) -> Response {
     // The component library adds its style sheets at run time.
     let nonce = hex::encode(rand::random::<[u8; 16]>());
     let policy = format!(
@@ -40,13 +72,13 @@ async fn page() -> Response {
         (header::CONTENT_SECURITY_POLICY, policy.as_str()),
         (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
     ];
-    (headers, PAGE.replace("{{nonce}}", &nonce)).into_response()
+    (headers, html.replace("{{nonce}}", &nonce)).into_response()
 }
 
 /// The page names each asset with a hash of its content, so browsers may keep them. All browsers accept gzip.
-fn asset(media_type: &'static str, gzip: &'static [u8]) -> Response {
+fn asset(media_type: &'static str, gzip: &Bytes) -> Response {
     let caching = (header::CACHE_CONTROL, "max-age=31536000, immutable");
-    ([(header::CONTENT_TYPE, media_type), (header::CONTENT_ENCODING, "gzip"), caching], gzip).into_response()
+    ([(header::CONTENT_TYPE, media_type), (header::CONTENT_ENCODING, "gzip"), caching], gzip.clone()).into_response()
 }
 
 /// Where sign-in is required, the console replaces the first page, and the viewer is entered through it.
@@ -60,5 +92,34 @@ pub async fn redirect_to_console(State(gate): State<Gate>, request: Request, nex
             Redirect::to(&format!("{HOME}#/viewer?{}", request.uri().query().unwrap_or_default())).into_response()
         }
         _ => next.run(request).await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::{Body, to_bytes};
+    use tower::ServiceExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_console_on_disk_is_served_only_if_it_fits_the_api() {
+        let folder = tempfile::tempdir().expect("a directory");
+        for name in ["index.html", "app.js.gz", "app.css.gz"] {
+            std::fs::write(folder.path().join(name), name).expect("written");
+        }
+        let own = crate::api::description_json().expect("JSON");
+        for (description, path, status, expected) in [
+            (own.as_str(), HOME, StatusCode::OK, "index.html"),
+            (own.as_str(), "/console/app.js", StatusCode::OK, "app.js.gz"),
+            ("{}", HOME, StatusCode::NOT_FOUND, "another version of this program: run `tessera install-web`"),
+        ] {
+            std::fs::write(folder.path().join("openapi.json"), description).expect("written");
+            let request = Request::get(path).body(Body::empty()).expect("a request");
+            let response = routes_of(Files::read(folder.path())).oneshot(request).await.expect("a response");
+            assert_eq!(response.status(), status, "{path}");
+            let body = to_bytes(response.into_body(), usize::MAX).await.expect("a body");
+            assert!(String::from_utf8_lossy(&body).contains(expected), "{body:?}");
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
+use axum::middleware::from_fn_with_state;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_policy::Purpose;
@@ -17,6 +18,7 @@ use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 use crate::http::auth::{Authenticator, Gate};
 use crate::http::{Limits, router, serve, tls};
+use crate::monitoring::{Endpoints, count_request};
 use crate::oidc::Oidc;
 use crate::operations::Operations;
 use crate::{accounts_marker, api, cds};
@@ -72,7 +74,7 @@ pub fn access(member: &Arc<Member>) -> Arc<Access> {
 }
 
 /// Serves the console, the API, CDS Hooks, DICOMweb and the viewer, if the configuration says so.
-pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
+pub async fn start(member: &Arc<Member>, monitoring: &Endpoints) -> anyhow::Result<()> {
     let config = &member.config.http;
     let Some(listen) = config.listen else { return Ok(()) };
     let tls = tls::acceptor(config, member.home.root())?;
@@ -89,8 +91,12 @@ pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
         (false, false) => tracing::info!("HTTP asks for no credentials until `tessera user add` creates an account"),
     }
     let gate = Gate::new(access(member), Some(authenticator.clone()));
+    let metrics = monitoring.metrics_route(Some(authenticator.clone()));
     let api = api::router(api::Backend { member: member.clone(), authenticator, oidc }, &gate)?;
-    let api = api.merge(cds::router(member, &gate)?);
-    tokio::spawn(serve(listener, router(&gate, api, config.viewer.clone()), Limits::default(), tls));
+    let api = api.merge(cds::router(member, &gate)?).merge(metrics);
+    let counting = from_fn_with_state(member.monitoring.traffic.clone(), count_request);
+    let viewer = config.viewer.clone().or_else(crate::web_files::viewer);
+    let routes = router(&gate, api, viewer).layer(counting).merge(monitoring.health_routes());
+    tokio::spawn(serve(listener, routes, Limits::default(), tls));
     Ok(())
 }
