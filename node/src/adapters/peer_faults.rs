@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use tessera_consensus::NodeId;
 
+use crate::monitoring::warnings::FAULT_SHOWN_MS;
+
 const LOG_INTERVAL_MS: u64 = 60_000;
-/// How long a fault stays in the status.
-const SHOWN_MS: u64 = 7 * 24 * 3_600_000;
 /// A description may quote the member's own text.
 const DESCRIPTION_CHARS_MAX: usize = 400;
 
@@ -40,7 +40,7 @@ impl PeerFaults {
     }
 
     pub fn recent(&self, now_ms: u64) -> Vec<(NodeId, PeerFault)> {
-        let recent = self.0.iter().filter(|(_, fault)| now_ms.saturating_sub(fault.last_ms) < SHOWN_MS);
+        let recent = self.0.iter().filter(|(_, fault)| now_ms.saturating_sub(fault.last_ms) < FAULT_SHOWN_MS);
         recent.map(|(peer, fault)| (*peer, fault.clone())).collect()
     }
 }
@@ -65,6 +65,6 @@ mod tests {
         let mut expected = vec![(node(1), 240, "lie 239".to_owned()), (node(2), 1, "garbage".to_owned())];
         expected.sort();
         assert_eq!(shown, expected);
-        assert!(faults.recent(1_200_000 + SHOWN_MS).is_empty());
+        assert!(faults.recent(1_200_000 + FAULT_SHOWN_MS).is_empty());
     }
 }

@@ -120,6 +120,7 @@ async fn read_database(archive: &Arc<Archive>) {
             tokio::time::sleep(pace(bytes as u64)).await;
         }
     }
+    *locked(&archive.condition().database) = None;
 }
 
 /// Finds the names of damaged objects, for ever.
@@ -242,6 +243,16 @@ mod tests {
         );
         assert!(sentence.contains("pack 1 at byte 32: the body is unreadable"), "{sentence}");
         assert!(sentence.contains("resend it"), "{sentence}");
+    }
+
+    #[tokio::test]
+    async fn a_database_that_is_readable_again_is_no_longer_reported() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let archive = testing::open(testing::engine(), folder.path());
+        archive.condition().database_damaged("catalogue", "the disk did not answer");
+        assert_eq!(archive.damage_sentences().expect("sentences").len(), 1);
+        read_database(&archive).await;
+        assert_eq!(archive.damage_sentences().expect("sentences"), [""; 0]);
     }
 
     #[tokio::test]

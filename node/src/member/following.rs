@@ -65,8 +65,8 @@ impl Member {
     fn ledger_stops(&self, error: &ReplicaError) {
         tracing::warn!(%error, "ledger updates are paused on this node");
         let is_full = matches!(error, ReplicaError::Engine(_));
-        *locked(&self.ledger_waits) =
-            Some(format!("{}: {error}", if is_full { "until disk space is freed" } else { "for now" }));
+        let why = format!("{}: {error}", if is_full { "until disk space is freed" } else { "for now" });
+        self.ledger_waits.set(why, monotonic().0);
     }
 
     /// The core's operators began a new epoch. What it returns must end the node.
@@ -185,7 +185,7 @@ async fn carry_out(
             let done = tokio::task::spawn_blocking(move || applying.replica.apply_entries(from, &entries)).await?;
             match done {
                 Ok(_) => {
-                    *locked(&member.ledger_waits) = None;
+                    member.ledger_waits.clear();
                     member.advanced();
                     return Ok(Some(stands_at(member)?));
                 }
@@ -269,7 +269,7 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
             if begins && !(is_known && member.ledger().is_pruned()) {
                 member.site.registration.restore.set_backfill_before(None)?;
             }
-            *locked(&member.ledger_waits) = None;
+            member.ledger_waits.clear();
             member.advanced();
         }
         Ok(false) => tracing::warn!(entries, "the ledger snapshot is incomplete; downloading it again"),

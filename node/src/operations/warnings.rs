@@ -2,14 +2,23 @@
 
 use tessera_site::features::history::UnreadableRecord;
 use tessera_site::submission::{CoreRefusal, Refused, Starved};
+use tessera_site::supervisor::Panics;
 
 use super::{Operations, joined};
+use crate::adapters::monotonic;
+use crate::archive::ingest::now_ms;
 use crate::member::rfc3339;
+use crate::monitoring::warnings::{CRASH_SHOWN_MS, FAULT_SHOWN_MS};
 
 pub(super) const CLOCK_REMEDY: &str =
     ": synchronise it with a time server, or this node will treat new checkpoints as stale";
 /// Studies or entries that a warning names.
 const NAMED_MAX: usize = 3;
+
+/// Leaves out the workers that have recovered.
+fn recent_crashes(all: Vec<Panics>, now_ms: u64) -> impl Iterator<Item = Panics> {
+    all.into_iter().filter(move |panics| now_ms.abs_diff(panics.last_at.0) < CRASH_SHOWN_MS)
+}
 
 impl Operations {
     pub fn clock_warnings(&self) -> Vec<String> {
@@ -21,7 +30,7 @@ impl Operations {
     }
 
     pub fn worker_warnings(&self) -> Vec<String> {
-        let warnings = self.site.supervisor.panics().into_iter().map(|panics| {
+        let warnings = recent_crashes(self.site.supervisor.panics(), now_ms()).map(|panics| {
             format!(
                 "the {} task has crashed and was restarted ({} times, last at {}): {}. This is a bug; report it with \
                  the node's log",
@@ -107,8 +116,9 @@ impl Operations {
     }
 
     pub fn unreadable_warning(&self) -> anyhow::Result<Option<String>> {
-        let records = self.site.lookups.unreadable.all();
-        let named = records.iter().take(NAMED_MAX).map(|UnreadableRecord { index, author, fault }| {
+        let mut records = self.site.lookups.unreadable.all();
+        records.retain(|record| monotonic().since(record.last_met) < FAULT_SHOWN_MS);
+        let named = records.iter().take(NAMED_MAX).map(|UnreadableRecord { index, author, fault, .. }| {
             let sites = self.site.base.ledger.sites_of(author)?.into_iter().map(|site| site.legal_name);
             anyhow::Ok(format!("entry {} by {} ({fault})", index.0, joined(sites, ", ")))
         });
@@ -121,5 +131,19 @@ impl Operations {
                 records.len()
             )
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tessera_consensus::UnixMillis;
+
+    use super::*;
+
+    #[test]
+    fn a_crash_is_shown_until_its_worker_has_recovered() {
+        let panics = Panics { worker: "registrar", count: 3, last_at: UnixMillis(5_000), last_message: String::new() };
+        let shown = |now_ms| recent_crashes(vec![panics.clone()], now_ms).count();
+        assert_eq!([5_000, 4_999 + CRASH_SHOWN_MS, 5_000 + CRASH_SHOWN_MS].map(shown), [1, 1, 0]);
     }
 }

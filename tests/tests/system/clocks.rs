@@ -68,7 +68,10 @@ fn a_core_node_with_a_wrong_clock_says_so_and_dates_nothing_whether_it_leads_or_
             for hospital in [D, right] {
                 federation.nodes[hospital].send(&[&studies.next().expect("one for each").file]);
                 let status = federation.nodes[hospital].await_status("its registration", registered);
-                assert!(!warns(&status, "clock"), "who has the right time is told to set it: {status:#}");
+                let warnings = status["warnings"].as_array().expect("warnings").iter().filter_map(Value::as_str);
+                let about_other = format!("core node {} cannot vote", ALLIANCE[wrong].name);
+                let mut own = warnings.filter(|warning| !warning.starts_with(&about_other));
+                assert!(!own.any(|it| it.contains("clock")), "who has the right time is told to set it: {status:#}");
             }
             federation.nodes[wrong].set_clock(0);
             let states = federation.settle();

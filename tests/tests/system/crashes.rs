@@ -150,7 +150,7 @@ fn whichever_node_is_killed_nothing_answered_is_lost_and_every_study_is_register
     assert_eq!(entries_of(&states[REGULATOR], "study"), entries);
     let size = |index: usize| states[index]["ledger_size"].as_u64().expect("a size");
     assert_eq!(size(REGULATOR), size(A), "the regulator has not caught up");
-    for status in [&states[A], &states[B], &states[C], &states[D]] {
-        assert_eq!(status["warnings"], Value::Array(Vec::new()), "{status:#}");
+    for node in [A, B, C, D] {
+        nodes[node].await_status("its warnings to clear", |status| status["warnings"] == Value::Array(Vec::new()));
     }
 }

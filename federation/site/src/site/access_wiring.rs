@@ -51,6 +51,7 @@ impl DisclosureServices {
             assignments: base.assignments.clone(),
             consultations: base.consultations.clone(),
             recent_grounds: Default::default(),
+            log: lookups.log.clone(),
             registrations: registrations.clone(),
             commands: base.commands.clone(),
             catalogue: base.catalogue.clone(),

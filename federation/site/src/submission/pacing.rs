@@ -137,7 +137,9 @@ impl Pacing {
     }
 
     pub fn record_oldest(&mut self, lane: Lane, now_ms: u64, size: u64, position: Option<u64>) {
-        let known = &mut self.lane(lane).oldest;
+        let LanePacing { refusal, oldest: known, .. } = self.lane(lane);
+        // Refused commands may reach the ledger by a request whose answer is lost.
+        refusal.take_if(|_| position.is_none());
         if known.map(|oldest| oldest.position) != position {
             *known = position.map(|position| Oldest { position, since_ms: now_ms, size });
         }
@@ -227,6 +229,18 @@ mod tests {
         let urgent = (0..20).map(|_| send(Lane::Urgent, &[Answer::Taken(1)])).last();
         let bulk = (0..10).map(|_| send(Lane::Bulk, &[])).last();
         assert_eq!((urgent, bulk), (Some(BATCH_COMMANDS_MAX), Some(1)), "lanes are independent, and one always goes");
+    }
+
+    #[test]
+    fn a_refusal_ends_when_its_lane_is_empty() {
+        let mut pacing = Pacing::default();
+        pacing.record_answers(Lane::Bulk, 0, 1, &[NOT_ACTIVE]);
+        for (lane, oldest, is_refused) in
+            [(Lane::Bulk, Some(7), true), (Lane::Urgent, None, true), (Lane::Bulk, None, false)]
+        {
+            pacing.record_oldest(lane, 0, 0, oldest);
+            assert_eq!(pacing.refused(0).is_some(), is_refused, "{lane:?} {oldest:?}");
+        }
     }
 
     #[test]

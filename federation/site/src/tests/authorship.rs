@@ -5,7 +5,7 @@ use tessera_federation::wire::v1::UNLINK;
 
 use super::harness::{A, B, Node, World, image, ready};
 use crate::features::identity::IdentityError;
-use crate::features::registration::{EraseStudy, RegistrationError};
+use crate::features::registration::{EraseStudy, Erased, RegistrationError};
 use crate::ledger::ForeignRecord;
 use crate::{Result, SiteError};
 
@@ -16,7 +16,7 @@ fn written_by_a() -> ForeignRecord {
     ForeignRecord { author: "hospital-a".into() }
 }
 
-fn erase(node: &Node) -> Result<u64> {
+fn erase(node: &Node) -> Result<Erased> {
     let request = EraseStudy { study: STUDY.into(), reason: "another patient's".into() };
     ready(node.registration.erasure.erase(&node.caller(), request))
 }
@@ -48,6 +48,24 @@ fn an_erasure_that_the_ledger_would_reject_is_refused() {
 }
 
 #[test]
+fn a_node_erases_its_own_revisions_and_names_the_author_of_the_others() {
+    let world = World::with_sites_at_a(&["hospital-b", "hospital-a"]);
+    // Node B registers the study, and node A revises it.
+    for (node, number) in [(&world[B], 1), (&world[A], 1), (&world[A], 2)] {
+        node.load_rows(&[RESIDENT]);
+        node.store_quiet(image(STUDY, number));
+        node.register_quiet();
+        world.commit();
+    }
+    let remaining = [("hospital-a".to_owned(), 1)].into();
+    assert_eq!(erase(&world[B]).expect("one revision is its own"), Erased { records: 1, remaining });
+    world.commit();
+    assert_eq!(erase(&world[A]).expect("the other is left"), Erased { records: 1, ..Erased::default() });
+    world.commit();
+    assert!(matches!(erase(&world[B]), Err(SiteError::Registration(RegistrationError::AlreadyErased))));
+}
+
+#[test]
 fn a_late_image_is_listed_as_rejected_and_the_authors_erasure_takes_effect() {
     // Node B begins with the image that was registered, or with another.
     for image_at_b in [1, 3] {
@@ -61,6 +79,7 @@ fn a_late_image_is_listed_as_rejected_and_the_authors_erasure_takes_effect() {
         erase(&world[A]).expect("node A wrote it");
         world.commit();
         assert!(is_withdrawn(&world[B]), "image {image_at_b}");
+        assert!(world[B].registration.registrations.rejected().expect("a working disk").is_empty(), "it is settled");
     }
 }
 

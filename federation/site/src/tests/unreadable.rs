@@ -41,6 +41,8 @@ fn garbage_blocks_no_patient_and_its_author_is_listed_once() {
     for _ in 0..2 {
         assert!(world[A].allows(&patient(1)), "a member blocked the patient by writing garbage");
         assert_eq!(authors(), [world[C].id()]);
+        assert_eq!(world[A].lookups.unreadable.all()[0].last_met, world[A].base.ports.runtime.monotonic());
+        world.commit();
     }
 }
 

@@ -146,6 +146,7 @@ export const TERMS = {
     acted_for_clinician: ['Program acted for a clinician', '对接系统代医师操作'],
     opted_out: ['Opt-out recorded', '登记禁止调阅'],
     direct_lookup: ['Asked a hospital directly', '直接向外院申请'],
+    disclosed: ['Sent to another hospital', '向外院提供影像'],
     direct_lookup_received: ['Asked by another hospital', '收到外院直接申请'],
     break_glass: ['Break-glass', '发起紧急调阅'],
     break_glass_received: ['Break-glass by another hospital', '收到外院紧急调阅'],

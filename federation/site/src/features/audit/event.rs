@@ -65,6 +65,7 @@ pub enum Action {
     Consultation,
     ConsultationRead,
     ConsultationList,
+    Disclosed,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

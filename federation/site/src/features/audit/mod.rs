@@ -2,6 +2,7 @@
 //! the [lookup log](crate::features::history::LookupLog).
 
 mod event;
+mod export;
 mod search;
 
 use std::collections::BTreeMap;

@@ -24,15 +24,17 @@ use super::offers::break_glass_of;
 use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, Review, Verdict};
 use crate::catalogue::{self, Catalogue};
 use crate::clock::Clock;
+use crate::features::audit::{self, Event};
 use crate::features::break_glass::Cases;
 use crate::features::consultation::CaseBook;
+use crate::features::history::LookupLog;
 use crate::features::peer_review::Assignments;
 use crate::features::registration::Registrations;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
 use crate::submission::{CommandContext, Commands};
-use crate::{Result, SiteError, lock};
+use crate::{Caller, Result, SiteError, lock};
 
 const GROUNDS_REMEMBERED: usize = 4 * SESSIONS_MAX;
 const PAUSED: &str =
@@ -49,6 +51,7 @@ pub struct Holder {
     pub(crate) cases: Arc<Cases>,
     pub(crate) assignments: Arc<Assignments>,
     pub(crate) consultations: Arc<CaseBook>,
+    pub(crate) log: Arc<LookupLog>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
@@ -212,7 +215,23 @@ impl Holder {
             drafts.push(draft(v2::DISCLOSURE_BASIS, basis.to_bytes()));
         }
         self.commands.enqueue_all_durably(drafts, batch).await?;
+        if let Err(error) = self.audit(disclosure) {
+            tracing::error!(%error, "failed to write a disclosure to the audit log");
+        }
         Ok(public.disclosure)
+    }
+
+    /// The transfer does not wait for this record, because the disclosure itself is durable already.
+    fn audit(&self, disclosure: &NewDisclosure) -> Result<()> {
+        let RetrievalRequest { study, user, purpose, .. } = &disclosure.signed.request;
+        let name = format!("{}@{}", user.user(), user.site());
+        let caller = Caller { is_confined: true, ..Caller::operator(study.site.clone(), &name, user.role()) };
+        let (uid, detail) = (study.study_uid.as_str(), format!("{} objects for {purpose}", disclosure.objects));
+        let stored = catalogue::study(self.catalogue.view(), uid)?;
+        let patient = stored.and_then(|stored| self.authoriser.identities.resolve(&stored).ok());
+        let identifiers = patient.into_iter().flat_map(|it| std::iter::once(it.local).chain(it.linked)).collect();
+        let event = Event { study: Some(uid.to_owned()), detail, ..Event::by(&caller, audit::Action::Disclosed) };
+        self.log.submit_event(&caller, event, identifiers).map(drop)
     }
 }
 

@@ -205,9 +205,12 @@ impl LookupLog {
 
     /// Logs any other event durably.
     pub(crate) async fn append_event(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>) -> Result<()> {
-        let ticket = self.write(caller, event, identifiers, 0)?;
-        self.appended.fire();
-        self.store.durable(ticket).await
+        self.store.durable(self.submit_event(caller, event, identifiers)?).await
+    }
+
+    /// The same without waiting for the disk.
+    pub(crate) fn submit_event(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>) -> Result<Ticket> {
+        self.write(caller, event, identifiers, 0).inspect(|_| self.appended.fire())
     }
 
     pub(crate) fn record(&self, number: u64) -> Result<Lookup> {

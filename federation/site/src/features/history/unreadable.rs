@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use tessera_consensus::{LedgerIndex, NodeId};
+use tessera_consensus::{LedgerIndex, NodeId, UnixMillis};
 use tessera_federation::history::{AuthorFault, Cause, Problem};
 
 use crate::lock;
@@ -16,6 +16,8 @@ pub struct UnreadableRecord {
     pub index: LedgerIndex,
     pub author: NodeId,
     pub fault: AuthorFault,
+    /// When a lookup last met it, by the monotonic clock.
+    pub last_met: UnixMillis,
 }
 
 #[derive(Default)]
@@ -28,13 +30,15 @@ impl UnreadableRecords {
     }
 
     /// Remembers the problems that are an author's fault, and logs each once.
-    pub(crate) fn record(&self, problems: &[Problem]) {
+    pub(crate) fn record(&self, problems: &[Problem], now: UnixMillis) {
         let mut known = lock(&self.0);
         for Problem { index, cause, .. } in problems {
             let (Some(index), Cause::Author { author, fault }) = (*index, cause) else { continue };
-            if !known.contains_key(&index) && known.len() < REMEMBERED_MAX {
+            if let Some(record) = known.get_mut(&index) {
+                record.last_met = now;
+            } else if known.len() < REMEMBERED_MAX {
                 tracing::warn!(index = index.0, author = author.short(), %fault, "ignoring an unreadable record");
-                known.insert(index, UnreadableRecord { index, author: *author, fault: fault.clone() });
+                known.insert(index, UnreadableRecord { index, author: *author, fault: fault.clone(), last_met: now });
             }
         }
     }

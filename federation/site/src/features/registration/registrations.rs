@@ -134,8 +134,11 @@ impl Registrations {
         self.get(study)?.map_or(Ok(false), |known| self.is_pending(&known.tag))
     }
 
+    /// Without the studies that were withdrawn or erased since, which will never be registered.
     pub fn rejected(&self) -> Result<Vec<RejectedStudy>> {
-        self.store.all(Prefix::RejectedRegistrations, REJECTED_MAX)
+        let all: Vec<RejectedStudy> = self.store.all(Prefix::RejectedRegistrations, REJECTED_MAX)?;
+        let standing = |it: RejectedStudy| self.is_withdrawn(&it.study).map(|is_gone| (!is_gone).then_some(it));
+        all.into_iter().map(standing).filter_map(Result::transpose).collect()
     }
 
     /// A study's registration and the salt of its record, if the ledger has certified the study as it is now.

@@ -1,0 +1,110 @@
+//! Sends syslog messages (RFC 5424) over TLS (RFC 5425).
+//!
+//! The protocol has no acknowledgement, and a successful write proves nothing. So each batch has a connection of its
+//! own, and counts as delivered only if the server closes it in reply to our `close_notify`, which comes after all data.
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+
+use crate::config::AuditExportConfig;
+use crate::http::tls;
+use crate::monitoring::rfc3339_ms;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// For one message, and for the server to read what is still in transit.
+const SEND_TIMEOUT: Duration = Duration::from_secs(60);
+/// A server refuses a client's certificate only after the handshake, by closing. That must not pass for its reply.
+const REFUSAL_WAIT: Duration = Duration::from_secs(1);
+const HUNG_UP: &str = "the server closed the connection early; check that it accepts this node's client certificate \
+                       ([audit_export] tls_certificate)";
+/// Facility 10 (security) and severity 5 (notice), as IHE ITI-20 prescribes.
+const PRIORITY: u8 = 85;
+
+/// One message with its length in front. The byte order mark declares UTF-8.
+pub fn frame(time_ms: u64, host: &str, xml: &str) -> String {
+    let (time, process) = (rfc3339_ms(time_ms), std::process::id());
+    let message = format!("<{PRIORITY}>1 {time} {host} tessera {process} IHE+RFC-3881 - \u{feff}{xml}");
+    format!("{} {message}", message.len())
+}
+
+#[derive(Clone)]
+pub struct Server {
+    name: ServerName<'static>,
+    port: u16,
+    tls: TlsConnector,
+}
+
+impl Server {
+    pub fn new(config: &AuditExportConfig, directory: &Path) -> anyhow::Result<Self> {
+        let (name, port) = config.server()?;
+        let named = |key: &str, file: &Path| format!("[audit_export] {key} {}", directory.join(file).display());
+        let mut roots = RootCertStore::empty();
+        if let Some(file) = &config.ca_file {
+            let all = tls::certificates(&directory.join(file));
+            let added = all.and_then(|all| all.into_iter().try_for_each(|one| Ok(roots.add(one)?)));
+            added.with_context(|| named("ca_file", file))?;
+        } else {
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        }
+        let builder = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots);
+        let client = match config.tls_certificate.as_ref().zip(config.tls_key.as_ref()) {
+            Some((chain, key)) => {
+                let chain =
+                    tls::certificates(&directory.join(chain)).with_context(|| named("tls_certificate", chain))?;
+                let key = tls::private_key(&directory.join(key)).with_context(|| named("tls_key", key))?;
+                let hint = "[audit_export] tls_certificate must begin with an X.509 v3 certificate that fits tls_key";
+                builder.with_client_auth_cert(chain, key).context(hint)?
+            }
+            None => builder.with_no_client_auth(),
+        };
+        Ok(Self { name, port, tls: Arc::new(client).into() })
+    }
+
+    /// After an error, the server may have any part of the batch.
+    pub async fn send(&self, frames: &[String]) -> anyhow::Result<()> {
+        let connected = timeout(CONNECT_TIMEOUT, self.connect()).await;
+        let mut stream = connected.map_err(|_| anyhow!("no TLS connection within {CONNECT_TIMEOUT:?}"))??;
+        let stalled = |_| anyhow!("the server has not read its messages within {SEND_TIMEOUT:?}");
+        for frame in frames {
+            timeout(SEND_TIMEOUT, stream.write_all(frame.as_bytes())).await.map_err(stalled)?.context(HUNG_UP)?;
+        }
+        timeout(SEND_TIMEOUT, stream.flush()).await.map_err(stalled)?.context(HUNG_UP)?;
+        if let Ok(closed) = timeout(REFUSAL_WAIT, await_close(&mut stream)).await {
+            closed.context(HUNG_UP)?;
+            bail!(HUNG_UP);
+        }
+        timeout(SEND_TIMEOUT, stream.shutdown()).await.map_err(stalled)?.context(HUNG_UP)?;
+        timeout(SEND_TIMEOUT, await_close(&mut stream)).await.map_err(stalled)?.context(HUNG_UP)
+    }
+
+    async fn connect(&self) -> anyhow::Result<TlsStream<TcpStream>> {
+        let host = self.name.to_str().into_owned();
+        let stream = TcpStream::connect((host, self.port)).await.context("cannot connect")?;
+        let hint = "TLS failed (the server's certificate must name its host, and a private certificate authority needs \
+                    [audit_export] ca_file)";
+        self.tls.connect(self.name.clone(), stream).await.context(hint)
+    }
+}
+
+/// A server that closes with unread data resets the connection, which is an error here.
+async fn await_close(stream: &mut TlsStream<TcpStream>) -> anyhow::Result<()> {
+    match stream.read_u8().await {
+        // With or without a `close_notify`: rsyslog sends none.
+        Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(()),
+        Err(error) => Err(error.into()),
+        Ok(_) => bail!("it sent data, so it is no syslog server"),
+    }
+}
