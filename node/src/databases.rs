@@ -4,14 +4,17 @@
 //! of the crosswalk and the lookup log, so only `tessera rebuild-archive` creates one for a node that has run before.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use tessera_consensus::wire::v1::Genesis;
 use tessera_consensus::{Epoch, FederationId, NodeId};
 use tessera_site::store::Vault;
 use tessera_storage::engine::{Engine, EngineError};
+use tessera_storage::pixels::{PixelStore, SiteKey};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
+use crate::encryption::{Cipher, Encrypted, migration};
 use crate::founding::installed;
 use crate::home::{Home, remove_if_there, replace, sync_entry_of};
 use crate::member::seat::{GUARD, forfeit_seat};
@@ -27,12 +30,30 @@ const LOST_IN_REBUILD: &str = "the crosswalk, the lookup log, issued consent cod
                                and revocations and other commands that had not reached the ledger";
 
 /// Opens the archive database. It is created only on the node's first start.
-pub fn open_archive(home: &Home) -> anyhow::Result<RocksEngine> {
+pub fn open_archive(home: &Home, site_key: &[u8; 32]) -> anyhow::Result<Encrypted> {
     check_archive_present(home)?;
-    open_or_create_archive(home)
+    open_or_create_archive(home, site_key)
 }
 
-fn open_or_create_archive(home: &Home) -> anyhow::Result<RocksEngine> {
+fn open_or_create_archive(home: &Home, site_key: &[u8; 32]) -> anyhow::Result<Encrypted> {
+    let is_new = !RocksEngine::exists(&home.database()).map_err(|error| archive_error(home, error))?;
+    let (mut engine, cipher) = (open_archive_files(home)?, Cipher::new(site_key));
+    if is_new {
+        migration::mark_complete(&engine)?;
+    } else if !migration::is_complete(&engine)? {
+        // Rows that are encrypted with another node's key would be lost.
+        PixelStore::check_key(&home.pixels(), SiteKey::new(*site_key))?;
+        tracing::info!("encrypting the archive database; this happens once");
+        let rows = migration::run(&engine, &cipher).context("cannot encrypt the archive database")?;
+        tracing::info!(rows, "encrypted the archive database");
+        // Reopening replaces RocksDB's manifest, which lists the first and last key of each old file.
+        drop(engine);
+        engine = open_archive_files(home)?;
+    }
+    Ok(Encrypted::new(Arc::new(engine), cipher))
+}
+
+fn open_archive_files(home: &Home) -> anyhow::Result<RocksEngine> {
     let engine = RocksEngine::open(&home.database(), &archive::TABLES, EngineOptions::default());
     let engine = engine.map_err(|error| archive_error(home, error))?;
     // A power failure must not keep the evidence of a first start and lose the database.
@@ -125,7 +146,7 @@ pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
     let vault = Vault::new(&secrets.site, genesis.federation_id(), crate::founding::rng());
     let seats = seats_to_forfeit(&home, genesis, own.node_id()).context("cannot rebuild the archive database")?;
     replace(&home.rebuilding(), b"", 0o600)?;
-    let engine = open_or_create_archive(&home)?;
+    let engine = open_or_create_archive(&home, &secrets.site)?;
     forfeit_seats(&engine, &vault, &seats)?;
     let has_sensitivity = sensitivity_copy::restore(&engine, &home.sensitivity_copy())?;
     remove_if_there(&home.rebuilding())?;
@@ -167,7 +188,7 @@ mod tests {
     use super::*;
 
     fn refusal(home: &Home) -> String {
-        format!("{:#}", open_archive(home).err().expect("the database must not open"))
+        format!("{:#}", open_archive(home, &[7; 32]).err().expect("the database must not open"))
     }
 
     #[test]
@@ -175,9 +196,9 @@ mod tests {
         for evidence in ["archive/pixels/KEY", "archive/pixels/packs/0000000001.pack", "federation/0a/ledger/CURRENT"] {
             let scratch = tempfile::tempdir().expect("a folder");
             let home = Home::new(scratch.path());
-            drop(open_archive(&home).expect("the first start"));
+            drop(open_archive(&home, &[7; 32]).expect("the first start"));
             replace(&scratch.path().join(evidence), b"x", 0o600).expect("written");
-            drop(open_archive(&home).expect("a later start"));
+            drop(open_archive(&home, &[7; 32]).expect("a later start"));
             fs::remove_dir_all(home.database()).expect("removed");
             assert!(refusal(&home).contains("missing or empty"), "{evidence}");
             assert!(!home.database().exists(), "{evidence}");
@@ -191,7 +212,7 @@ mod tests {
     fn an_interrupted_rebuild_is_not_taken_for_a_finished_one() {
         let scratch = tempfile::tempdir().expect("a folder");
         let home = Home::new(scratch.path());
-        drop(open_archive(&home).expect("the first start"));
+        drop(open_archive(&home, &[7; 32]).expect("the first start"));
         replace(&home.rebuilding(), b"", 0o600).expect("written");
         assert!(refusal(&home).contains("rebuild was interrupted"));
     }

@@ -14,9 +14,11 @@
 //! from a backup must not be able to vote or sign again what it had forgotten. When it was put back with the rest, the
 //! node notices and leaves it alone (`member::seat`).
 
+mod key_file;
+
 use std::fs;
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rand::RngCore;
@@ -26,6 +28,8 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::FederationId;
 use tessera_consensus::keys::SigningKey;
 use zeroize::Zeroizing;
+
+pub use self::key_file::KeyFile;
 
 /// Why a node's directory can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -52,6 +56,17 @@ pub enum HomeError {
          identity"
     )]
     NoCheckpointKey(PathBuf),
+    #[error(
+        "cannot decrypt the node's keys with the key file {path}: {why}. Put the node's key file there, or name it in \
+         TESSERA_KEY_FILE"
+    )]
+    KeyFile { path: PathBuf, why: String },
+    #[error("{0} holds an unfinished restore: run `tessera restore` again")]
+    Restoring(PathBuf),
+    #[error("{0} is prepared for a move: run `tessera move finish` in the directory that is to be used from now on")]
+    Moving(PathBuf),
+    #[error("{0} belongs to another user: run this command as that user, for example with `sudo -u tessera`")]
+    NotOwner(PathBuf),
 }
 
 impl HomeError {
@@ -91,6 +106,25 @@ impl Home {
     /// Exists while `tessera rebuild-archive` creates the database.
     pub fn rebuilding(&self) -> PathBuf {
         self.root.join("archive/rebuilding")
+    }
+    /// Exists while `tessera restore` fills the directory.
+    pub fn restoring(&self) -> PathBuf {
+        self.root.join("restoring")
+    }
+    /// Exists from `tessera move prepare` until `tessera move finish`.
+    pub fn moving(&self) -> PathBuf {
+        self.root.join("moving")
+    }
+    pub fn backup_state(&self) -> PathBuf {
+        self.root.join("backup.json")
+    }
+    /// When the databases were last purged.
+    pub fn purge_state(&self) -> PathBuf {
+        self.root.join("purged.json")
+    }
+    /// The result of `tessera recovery survey`.
+    pub fn survey(&self) -> PathBuf {
+        self.root.join("survey.json")
     }
     /// Exists from the first account on.
     pub fn accounts_marker(&self) -> PathBuf {
@@ -174,7 +208,23 @@ impl Home {
     fn keep(&self, secrets: &Secrets) -> Result<(), HomeError> {
         replace(&self.checkpoint_key(), secrets.checkpoint.seed().as_slice(), 0o600)?;
         let json = Zeroizing::new(serde_json::to_vec_pretty(&SecretsFile::from(secrets)).expect("plain strings"));
-        replace(&self.secrets(), &json, 0o600)
+        match &secrets.key_file {
+            Some(key_file) => replace(&self.secrets(), &key_file.encrypt(&json), 0o600),
+            None => replace(&self.secrets(), &json, 0o600),
+        }
+    }
+
+    /// Stores the keys under another key file, or in clear, and overwrites the file that held them.
+    pub fn change_key_file(&self, secrets: Secrets, key_file: Option<KeyFile>) -> Result<(), HomeError> {
+        let io = |source| HomeError::Io { path: self.secrets(), source };
+        let mut old = fs::OpenOptions::new().write(true).open(self.secrets()).map_err(io)?;
+        self.keep(&Secrets { key_file, ..secrets })?;
+        let old_file = old.metadata().map_err(io)?;
+        // A hard link to it may be somebody's backup.
+        if old_file.nlink() == 0 {
+            old.write_all(&vec![0; old_file.len() as usize]).and_then(|()| old.sync_all()).map_err(io)?;
+        }
+        Ok(())
     }
 
     /// Other signing keys for the node that has `present`: the same again until [`Self::finish_rotation`].
@@ -183,7 +233,12 @@ impl Home {
         if let Some(begun) = self.next_secrets()?.filter(|begun| begun.command.public() != present.command.public()) {
             return Ok(begun);
         }
-        let next = Secrets { sealing: present.sealing.clone(), site: present.site.clone(), ..Secrets::generate() };
+        let next = Secrets {
+            sealing: present.sealing.clone(),
+            site: present.site.clone(),
+            key_file: present.key_file.clone(),
+            ..Secrets::generate()
+        };
         let home = Self::new(self.next());
         fs::create_dir_all(home.core()).map_err(|source| HomeError::Io { path: home.core(), source })?;
         home.keep(&next)?;
@@ -230,19 +285,35 @@ impl Home {
         if is_begun { Err(HomeError::Unfinished(self.root.clone())) } else { Ok(()) }
     }
 
+    /// Refuses to create files that the node's own user could not read.
+    pub fn check_owner(&self) -> Result<(), HomeError> {
+        let is_foreign = self.root.metadata().is_ok_and(|root| root.uid() != rustix::process::geteuid().as_raw());
+        if is_foreign { Err(HomeError::NotOwner(self.root.clone())) } else { Ok(()) }
+    }
+
+    /// Refuses a directory that is being restored or moved.
+    pub fn check_in_service(&self) -> Result<(), HomeError> {
+        match (self.restoring().exists(), self.moving().exists()) {
+            (true, _) => Err(HomeError::Restoring(self.root.clone())),
+            (_, true) => Err(HomeError::Moving(self.root.clone())),
+            _ => Ok(()),
+        }
+    }
+
     pub fn load_secrets(&self) -> Result<Secrets, HomeError> {
         self.check_finished()?;
         let path = self.secrets();
         for secret in [&path, &self.checkpoint_key()] {
             self.check_private(secret)?;
         }
-        let json = Zeroizing::new(fs::read(&path).map_err(|source| HomeError::Io { path: path.clone(), source })?);
+        let mut json = Zeroizing::new(fs::read(&path).map_err(|source| HomeError::Io { path: path.clone(), source })?);
+        let key_file = KeyFile::decrypt(&mut json)?;
         let damaged = |why: String| HomeError::Damaged { path: path.clone(), why };
         let file: SecretsFile = serde_json::from_slice(&json).map_err(|error| damaged(error.to_string()))?;
         let key_path = self.checkpoint_key();
         let key = fs::read(&key_path).map_err(|_| HomeError::NoCheckpointKey(key_path.clone()))?;
         let key: [u8; 32] = key.try_into().map_err(|_| HomeError::NoCheckpointKey(key_path.clone()))?;
-        file.into_secrets(key).map_err(damaged)
+        Ok(Secrets { key_file, ..file.into_secrets(key).map_err(damaged)? })
     }
 }
 
@@ -336,8 +407,10 @@ pub struct Secrets {
     pub transport: SigningKey,
     /// X25519 secret key for HPKE.
     pub sealing: Zeroizing<[u8; 32]>,
-    /// Encrypts the pixel store and the cached identifier keys.
+    /// Encrypts the pixel store and the archive database.
     pub site: Zeroizing<[u8; 32]>,
+    /// Encrypts the file of these secrets.
+    pub key_file: Option<KeyFile>,
 }
 
 impl std::fmt::Debug for Secrets {
@@ -360,6 +433,7 @@ impl Secrets {
             transport: SigningKey::from_seed(random_seed()),
             sealing: Zeroizing::new(random_seed()),
             site: Zeroizing::new(random_seed()),
+            key_file: None,
         }
     }
 }
@@ -404,6 +478,7 @@ impl SecretsFile {
             transport: SigningKey::from_seed(seed(&self.transport)?),
             sealing: Zeroizing::new(seed(&self.sealing)?),
             site: Zeroizing::new(seed(&self.site)?),
+            key_file: None,
         })
     }
 }

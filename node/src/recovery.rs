@@ -8,10 +8,12 @@
 //! Each epoch has a directory of its own in the core's, with Raft log, watermark and signing guard. The one before stays, for
 //! whoever wants to know what went wrong; of those before that the logs go, for they hold what may be erased since.
 
+pub mod survey;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use tessera_consensus::certify::Identity;
 use tessera_consensus::checkpoint::{Certificate, Core, SigningGuard};
 use tessera_consensus::kernel;
@@ -33,7 +35,7 @@ use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::home::{Home, Secrets, hand_out, replace};
 use crate::member::open_ledger;
-use crate::member::seat::{GUARD, forgotten, give_up_seat};
+use crate::member::seat::{GUARD, admit_to_recovery, forgotten, give_up_seat};
 use crate::say::say;
 
 /// The guard record as it was before the epoch was ended: it says what was signed last, should a statement be made again.
@@ -99,20 +101,22 @@ impl Stopped {
     fn open(dir: &Path) -> anyhow::Result<Self> {
         let home = Home::new(dir);
         let secrets = home.load_secrets()?;
+        home.check_in_service()?;
         let (own, genesis) = installed(&home)?;
-        let archive = Arc::new(open_archive(&home)?);
+        let archive = Arc::new(open_archive(&home, &secrets.site)?);
         let replica = open_ledger(&home, genesis)?;
         Ok(Self { home, secrets, own, replica, archive })
     }
 }
 
 pub async fn run(command: cli::Recovery) -> anyhow::Result<()> {
-    tokio::task::spawn_blocking(move || match command {
-        cli::Recovery::Statement(options) => statement(options),
-        cli::Recovery::Decide(options) => decide(options),
-        cli::Recovery::Begin(options) => begin(options),
-    })
-    .await?
+    use tokio::task::spawn_blocking;
+    match command {
+        cli::Recovery::Survey(options) => survey::run(&options).await,
+        cli::Recovery::Statement(options) => spawn_blocking(move || statement(options)).await?,
+        cli::Recovery::Decide(options) => spawn_blocking(move || decide(options)).await?,
+        cli::Recovery::Begin(options) => spawn_blocking(move || begin(options)).await?,
+    }
 }
 
 fn names(core: &Core) -> String {
@@ -132,10 +136,17 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     let member = core.member(&node).context("this node is not in the core")?;
     let (of_present, of_ended) = (directory(&home, federation, present), directory(&home, federation, ends));
     let vault = Vault::new(&secrets.site, federation, crate::founding::rng());
+    let mut unknown = Vec::new();
     for (epoch, directory) in [(ends, &of_ended), (present, &of_present)] {
-        if let Some(why) = forgotten(&*archive, &vault, epoch, directory)? {
-            bail!("cannot write a statement, because this node has no reliable record of what it signed: {why}");
-        }
+        let Some(why) = forgotten(&*archive, &vault, epoch, directory)? else { continue };
+        ensure!(
+            options.restored,
+            "cannot write a statement, because this node has no reliable record of what it signed: {why}. If the other \
+             core nodes are too few without it, run `tessera recovery survey` while it is running, then stop it and \
+             add --restored"
+        );
+        survey::check_done(&home, &certified)?;
+        unknown.push((epoch, directory));
     }
     let next: Vec<_> =
         core.members().iter().filter(|member| !is_named(&options.without, member.name.as_str())).collect();
@@ -146,7 +157,8 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     );
     let next = next.into_iter().map(|member| member.node).collect();
     let (path, kept) = (signed_in(&of_present, &of_ended)?.join(GUARD), of_ended.join(ENDED));
-    let guard = read_guard(&path)?;
+    // A node that was restored from before this epoch has no guard for it.
+    let guard = if unknown.is_empty() || path.try_exists()? { read_guard(&path)? } else { SigningGuard::new() };
     // Kept apart before its record goes: a statement may have to be made again.
     if guard.last().is_none_or(|(signed, _)| signed.epoch == ends) {
         replace(&kept, &guard.to_bytes(), 0o600)?;
@@ -158,6 +170,9 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     let (statement, ended) = end_epoch(&identity, knowledge, next, UnixMillis(now_ms()), options.reason)?;
     // Nothing more is signed in this epoch before anybody hears that nothing is.
     replace(&path, &ended.to_bytes(), 0o600)?;
+    for (epoch, directory) in unknown {
+        admit_to_recovery(&*archive, &vault, epoch, directory)?;
+    }
     hand_out(&options.out, &statement.to_bytes(), true)?;
     say!(
         "This node has stopped signing in epoch {}. It knows {} entries to be certified.",

@@ -11,6 +11,7 @@
 //!
 //! Not here: transactions, locks, codecs. Writers of one key are coordinated above, by having one writer.
 
+use std::path::Path;
 use std::sync::mpsc;
 
 use smallvec::SmallVec;
@@ -254,6 +255,17 @@ pub trait Engine: View + 'static {
     /// Takes long: never on an async executor.
     fn tidy(&self, _tables: &[Table]) -> Result<(), EngineError> {
         Ok(())
+    }
+
+    /// Rewrites the engine's files, so that none of them holds a deleted or overwritten value. Blocks for long.
+    fn purge(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
+    /// Creates `directory` as a database with everything submitted so far. It shares files with this one by hard
+    /// links where it can. Blocks.
+    fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {
+        Err(EngineError::Io { detail: format!("{}: this engine cannot write a checkpoint", directory.display()) })
     }
 }
 

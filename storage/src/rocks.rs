@@ -26,9 +26,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBCompressionType, DBRawIterator,
-    DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch,
+    BlockBasedOptions, BottommostLevelCompaction, Cache, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB,
+    DBCompressionType, DBRawIterator, DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch,
 };
 use self_cell::self_cell;
 
@@ -67,6 +68,9 @@ const BACKGROUND_JOBS: i32 = 2;
 const TIDIED_S: u64 = 30 * 86_400;
 /// A file in which half of so many neighbouring changes are deletions is written anew at once.
 const DELETIONS_AMONG: usize = 16 * 1024;
+
+/// The most space that one compaction needs while its input files still exist.
+const COMPACTION_BYTES_MAX: u64 = 4 << 30;
 
 /// How an engine is opened.
 #[derive(Clone, Debug)]
@@ -276,10 +280,25 @@ impl Store {
         self.look_at_free_space()
     }
 
-    fn look_at_free_space(&self) -> Result<(), EngineError> {
+    fn free_bytes(&self) -> Result<u64, EngineError> {
         let found = rustix::fs::statvfs(&self.directory);
         let found = found.map_err(|error| EngineError::Io { detail: format!("statvfs: {error}") })?;
-        let free = found.f_bavail.saturating_mul(found.f_frsize);
+        Ok(found.f_bavail.saturating_mul(found.f_frsize))
+    }
+
+    /// A compaction that fills the disk would stop the engine.
+    fn check_compaction_room(&self, tables: &[&ColumnFamily]) -> Result<(), EngineError> {
+        let bytes = |table| self.db.property_int_value_cf(table, "rocksdb.total-sst-files-size").ok().flatten();
+        let needed = self.reserve_bytes + tables.iter().filter_map(bytes).sum::<u64>().min(COMPACTION_BYTES_MAX);
+        if self.free_bytes()? < needed {
+            let detail = format!("compaction needs {needed} free bytes in {}", self.directory.display());
+            return Err(EngineError::DiskFull { detail });
+        }
+        Ok(())
+    }
+
+    fn look_at_free_space(&self) -> Result<(), EngineError> {
+        let free = self.free_bytes()?;
         self.low_space.store(free < self.reserve_bytes, Ordering::Relaxed);
         self.no_space.store(free < self.reserve_bytes.min(LAST_BYTES), Ordering::Relaxed);
         Ok(())
@@ -438,6 +457,27 @@ impl Engine for RocksEngine {
             self.store.db.compact_range_cf(self.store.handle(table)?, None::<&[u8]>, None::<&[u8]>);
         }
         Ok(())
+    }
+
+    fn purge(&self) -> Result<(), EngineError> {
+        self.hand_on()?;
+        let store = &self.store;
+        let handles = store.tables.iter().map(|table| store.handle(table)).collect::<Result<Vec<_>, _>>()?;
+        store.check_compaction_room(&handles)?;
+        // A write-ahead log is deleted only when every table has been flushed.
+        handles.iter().try_for_each(|handle| store.db.flush_cf(handle)).map_err(|error| engine_error(&error))?;
+        let mut options = CompactOptions::default();
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+        for handle in handles {
+            store.db.compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
+        }
+        Ok(())
+    }
+
+    fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {
+        self.hand_on()?;
+        let created = Checkpoint::new(&self.store.db).and_then(|checkpoint| checkpoint.create_checkpoint(directory));
+        created.map_err(|error| engine_error(&error))
     }
 
     fn snapshot(&self) -> Box<dyn View> {

@@ -84,6 +84,14 @@ impl Engine for TwinEngine {
         self.engine.check_room()
     }
 
+    fn purge(&self) -> Result<(), EngineError> {
+        self.engine.purge()
+    }
+
+    fn checkpoint(&self, directory: &std::path::Path) -> Result<(), EngineError> {
+        self.engine.checkpoint(directory)
+    }
+
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
         let is_swapped = *self.is_swapped();
         let names: Vec<Table> = tables.iter().map(|table| name(self.pairs, is_swapped, table)).collect();

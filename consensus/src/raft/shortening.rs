@@ -43,6 +43,10 @@ impl Default for Keeping {
 /// Raft's end is noticed within this time: until then the task holds the ledger open.
 const END_SEEN_WITHIN: Duration = Duration::from_secs(1);
 
+/// An idle log may never fill a group of [`Keeping::entries`]. A smaller group is purged once it is this much older than
+/// [`Keeping::keep_ms`], because it may hold the bodies of erased records.
+const OVERDUE_MS: u64 = 7 * 86_400_000;
+
 /// The task that shortens a core node's log.
 pub(super) struct Shortening<Rt: AsyncRuntime> {
     pub raft: Raft<TypeConfig<Rt>, StateMachine>,
@@ -75,10 +79,7 @@ impl<Rt: AsyncRuntime> Shortening<Rt> {
     }
 
     async fn shorten(&self) -> Result<(), LogError> {
-        let last = self.log.purged().map_or(0, |id| id.index + 1) + self.keeping.entries - 1;
-        if self.book.everyone_has(self.log.vote()) < Some(last) || !self.is_old(last)? {
-            return Ok(());
-        }
+        let Some(last) = self.last_to_purge()? else { return Ok(()) };
         let snapshot = self.raft.metrics().borrow_watched().snapshot.map(|id| id.index);
         let asked = if snapshot < Some(last) {
             // The next look finds it.
@@ -92,10 +93,28 @@ impl<Rt: AsyncRuntime> Shortening<Rt> {
         Ok(())
     }
 
-    fn is_old(&self, index: u64) -> Result<bool, LogError> {
+    fn last_to_purge(&self) -> Result<Option<u64>, LogError> {
+        let (first, keep_ms) = (self.log.purged().map_or(0, |id| id.index + 1), self.keeping.keep_ms);
+        let Some(replicated) = self.book.everyone_has(self.log.vote()) else { return Ok(None) };
+        let full = first + self.keeping.entries - 1;
+        if replicated >= full && self.is_older(full, keep_ms)? {
+            return Ok(Some(full));
+        }
+        if replicated < first || !self.is_older(first, keep_ms.saturating_add(OVERDUE_MS))? {
+            return Ok(None);
+        }
+        let (mut old, mut recent) = (first, full.min(replicated) + 1);
+        while recent - old > 1 {
+            let middle = old.midpoint(recent);
+            *(if self.is_older(middle, keep_ms)? { &mut old } else { &mut recent }) = middle;
+        }
+        Ok(Some(old))
+    }
+
+    fn is_older(&self, index: u64, age_ms: u64) -> Result<bool, LogError> {
         let Some(id) = self.log.log_id_at(index)? else { return Ok(false) };
         let TipAt::Known(tip) = self.log.tip_at(Some(id))? else { return Ok(false) };
-        Ok((self.clock)().since(tip.time) >= self.keeping.keep_ms)
+        Ok((self.clock)().since(tip.time) >= age_ms)
     }
 
     /// Whatever the ledger's engine was given until now, the snapshot's record among it.

@@ -540,6 +540,35 @@ fn a_log_loses_what_all_have_and_keeps_what_one_lacks() {
     });
 }
 
+#[test]
+fn an_idle_log_is_purged_when_it_is_overdue() {
+    simulate(21, || async {
+        let mut federation = Federation::start(3).await;
+        let leader = federation.leader(&ALL).await;
+        federation.commit(leader, 0, b"erased later").await;
+        federation.all_reach(&ALL, 1).await;
+        let is_empty = |this: &Federation, node: usize| {
+            let metrics = this.node(node).raft().metrics().borrow_watched().clone();
+            metrics.purged.map(|id| id.index) == metrics.last_log_index
+        };
+        SimRuntime::sleep(Duration::from_secs(5)).await;
+        assert!(!is_empty(&federation, leader), "fewer entries than are purged at a time");
+        for disk in &federation.disks {
+            *disk.skew_ms.lock().expect("lock") = 8 * 86_400_000;
+        }
+        federation.until("empty logs", |this| ALL.iter().all(|node| is_empty(this, *node)).then_some(())).await;
+        for node in ALL {
+            federation.kill(node).await;
+        }
+        for node in ALL {
+            federation.boot(node).await.expect("an empty log starts");
+        }
+        let leader = federation.leader(&ALL).await;
+        federation.commit(leader, 1, b"after the purge").await;
+        federation.all_reach(&ALL, 2).await;
+    });
+}
+
 /// openraft follows any vote that is higher than its own: the last term would be the core's last.
 #[test]
 fn a_lying_core_node_cannot_bring_the_others_to_the_end_of_all_terms() {

@@ -54,7 +54,7 @@ pub mod space;
 pub mod testing;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -111,6 +111,7 @@ impl ArchiveError {
 pub struct Archive {
     catalogue: Arc<Catalogue>,
     pixels: Arc<PixelStore>,
+    pixels_directory: PathBuf,
     /// Shared from the writing of an object's bytes to the filing of it, alone while bytes are forgotten: what is being
     /// taken in is never forgotten in between. Taken before the catalogue's writer lock.
     keeping: RwLock<()>,
@@ -148,6 +149,7 @@ impl Archive {
         let archive = Arc::new(Self {
             catalogue,
             pixels: Arc::new(store),
+            pixels_directory: pixels.to_owned(),
             keeping: RwLock::new(()),
             emptied: Mutex::default(),
             coming_aside: AtomicU64::new(0),

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{Archive, locked};
+use crate::backup::source::Pin;
 
 /// Bytes that are read, or copied, in a second: a fraction of what the slowest disk does.
 const PASSED_BYTES_PER_S: u64 = 64 << 20;
@@ -63,6 +64,7 @@ pub async fn give_back(archive: Arc<Archive>, stop: CancellationToken) {
 impl Archive {
     /// Forgets what was discarded, then looks at the packs that were emptied, and at some of the others, where it stopped.
     fn give_back_some(&self, round: &mut Round, stop: &CancellationToken) -> anyhow::Result<()> {
+        let Some(_pin) = Pin::unless_backing_up(&self.pixels_directory)? else { return Ok(()) };
         self.forget_discarded()?;
         let emptied = std::mem::take(&mut *locked(&self.emptied));
         let packs = self.pixels.complete_packs()?;

@@ -9,6 +9,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
+use serde::de::DeserializeOwned;
 use tokio::process::{Child, Command};
 
 use crate::control::client;
@@ -18,6 +19,7 @@ use crate::ending::node_until_we_end;
 
 /// How long a node may take to start.
 const START_SECONDS_MAX: u64 = 60;
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Runs one command of this program in `directory` to its end. Words are parted by single spaces.
 pub async fn tessera(directory: &Path, command: &str) -> anyhow::Result<()> {
@@ -25,6 +27,32 @@ pub async fn tessera(directory: &Path, command: &str) -> anyhow::Result<()> {
     let output = program.args(command.split(' ')).current_dir(directory).stdin(Stdio::null()).output().await?;
     ensure!(output.status.success(), "tessera {command}: {}", String::from_utf8_lossy(&output.stderr).trim());
     Ok(())
+}
+
+/// Like [`tessera`], with `--json`. Returns the command's result and its peak memory.
+pub async fn measured<T: DeserializeOwned>(directory: &Path, words: &str) -> anyhow::Result<(T, f64)> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(words.split(' ')).arg("--json").current_dir(directory).kill_on_drop(true);
+    let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    let id = child.id();
+    let mut ended = std::pin::pin!(child.wait_with_output());
+    let mut peak = 0.0;
+    let output = loop {
+        peak = id.and_then(peak_megabytes).unwrap_or(peak);
+        if let Ok(output) = tokio::time::timeout(SAMPLE_INTERVAL, &mut ended).await {
+            break output?;
+        }
+    };
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "tessera {words} failed: {}", errors.lines().last().unwrap_or_default());
+    Ok((serde_json::from_slice(&output.stdout)?, peak))
+}
+
+/// The most resident memory that a running process has had.
+pub fn peak_megabytes(process: u32) -> Option<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let kibibytes = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.trim().strip_suffix(" kB")?;
+    Some(kibibytes.parse::<f64>().ok()? * 1024.0 / 1e6)
 }
 
 async fn create(root: &Path, dicom: SocketAddr, http: SocketAddr) -> anyhow::Result<PathBuf> {

@@ -3,13 +3,11 @@
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::Path;
-use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use tokio::process::Command;
 
-use super::alone::Alone;
+use super::alone::{Alone, measured, peak_megabytes};
 use super::{machine, scratch};
 use crate::control::wire::CrosswalkDone;
 
@@ -17,7 +15,6 @@ const ROWS_MAX: u32 = 10_000_000;
 /// A prime above [`ROWS_MAX`] and a multiplier, which together put the patient IDs out of order.
 const ID_MODULUS: u64 = 10_000_019;
 const ID_STEP: u64 = 6_180_341;
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 const NAME_CHARACTERS: [char; 10] = ['赵', '钱', '孙', '李', '周', '吴', '郑', '王', '冯', '陈'];
 
 pub async fn run(rows: u32) -> anyhow::Result<()> {
@@ -31,7 +28,7 @@ pub async fn run(rows: u32) -> anyhow::Result<()> {
     let node = Alone::start(root.path()).await?;
     for (pass, new) in [("first load", rows), ("same file", 0)] {
         let begun = Instant::now();
-        let (done, command_peak) = load(root.path(), &file).await?;
+        let (done, command_peak): (CrosswalkDone, _) = measured(root.path(), "crosswalk --dir node export.csv").await?;
         let seconds = begun.elapsed().as_secs_f64();
         ensure!(done.new == u64::from(new), "{} rows were new instead of {new}: {:?}", done.new, done.refused.first());
         let node_peak = node.process_id().and_then(peak_megabytes).context("cannot read the node's memory in /proc")?;
@@ -44,32 +41,6 @@ pub async fn run(rows: u32) -> anyhow::Result<()> {
         );
     }
     node.stop().await
-}
-
-/// Runs `tessera crosswalk`, and returns its result and its peak memory.
-async fn load(root: &Path, file: &Path) -> anyhow::Result<(CrosswalkDone, f64)> {
-    let mut command = Command::new(std::env::current_exe()?);
-    command.args(["crosswalk", "--dir", "node", "--json"]).arg(file).current_dir(root).kill_on_drop(true);
-    let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    let id = child.id();
-    let mut ended = std::pin::pin!(child.wait_with_output());
-    let mut peak = 0.0;
-    let output = loop {
-        peak = id.and_then(peak_megabytes).unwrap_or(peak);
-        if let Ok(output) = tokio::time::timeout(SAMPLE_INTERVAL, &mut ended).await {
-            break output?;
-        }
-    };
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "tessera crosswalk failed: {}", errors.lines().last().unwrap_or_default());
-    Ok((serde_json::from_slice(&output.stdout)?, peak))
-}
-
-/// The most resident memory that a running process has had.
-fn peak_megabytes(process: u32) -> Option<f64> {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let kibibytes = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.trim().strip_suffix(" kB")?;
-    Some(kibibytes.parse::<f64>().ok()? * 1024.0 / 1e6)
 }
 
 fn write_export(path: &Path, rows: u32) -> anyhow::Result<()> {

@@ -47,7 +47,9 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
     federation.prepare(root.path(), &[]).await?;
     let homes: Vec<PathBuf> = federation.members.iter().map(|member| member.dir.clone()).collect();
     // A node that has a ledger and no archive database takes the database for lost.
-    homes.iter().try_for_each(|dir| crate::databases::open_archive(&crate::home::Home::new(dir)).map(drop))?;
+    for home in homes.iter().map(crate::home::Home::new) {
+        drop(crate::databases::open_archive(&home, &home.load_secrets()?.site)?);
+    }
     tokio::task::spawn_blocking(move || fill(&homes, records)).await??;
     for core in 0..CORE {
         federation.start(core)?;

@@ -6,6 +6,7 @@
 //! Not here: tests. A figure is never an assertion, for machines are noisy.
 
 mod alone;
+mod backup;
 mod consultation;
 mod crosswalk;
 mod decision;
@@ -46,6 +47,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Ingest { objects, rounds } => ingest::run(objects, rounds).await,
         Bench::Fetch { megabytes, rounds } => fetch::run(megabytes, rounds).await,
         Bench::Crosswalk { rows } => crosswalk::run(rows).await,
+        Bench::Backup { megabytes } => backup::run(megabytes).await,
         Bench::Decision => decision::run(),
         Bench::Query { records } => query::run(records).await,
         Bench::Recognition { records, decisions, slices, patients } => {

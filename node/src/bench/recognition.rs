@@ -95,7 +95,8 @@ async fn found(root: &Path, records: u64, decisions: u64) -> anyhow::Result<Fede
     let homes = [HOLDER, ORDERER, REGULATOR].map(|node| federation.members[node].dir.clone());
     tokio::task::spawn_blocking(move || {
         // A node that has a ledger and no archive database takes the database for lost.
-        drop(databases::open_archive(&Home::new(&holder))?);
+        let home = Home::new(&holder);
+        drop(databases::open_archive(&home, &home.load_secrets()?.site)?);
         query::fill(&[holder], records)?;
         decisions::append(&homes, records, decisions)
     })

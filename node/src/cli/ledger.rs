@@ -64,6 +64,8 @@ pub struct Verify {
 
 #[derive(Subcommand)]
 pub enum Recovery {
+    /// First, on each restored core node while it runs: download all certified entries that other nodes hold
+    Survey(RecoverySurvey),
     /// Step 1, on each core node: stop signing in this epoch and write a statement
     Statement(RecoveryStatement),
     /// Step 2, once: decide from a quorum of statements where the ledger resumes, and with which core
@@ -73,12 +75,27 @@ pub enum Recovery {
 }
 
 #[derive(Args)]
+pub struct RecoverySurvey {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Also ask a node that joined after the backup: its ticket, or the file federation/join of its directory
+    #[arg(long, value_name = "FILE")]
+    pub ticket: Vec<PathBuf>,
+    /// Do not wait for this node, and give up the entries that only it holds
+    #[arg(long, value_name = "NODE")]
+    pub ignore: Vec<String>,
+}
+
+#[derive(Args)]
 pub struct RecoveryStatement {
     #[command(flatten)]
     pub dir: Dir,
     /// Name of a core node to leave out of the next core; all statements must name the same nodes
     #[arg(long, value_name = "NODE")]
     pub without: Vec<String>,
+    /// This node was restored or copied, and no other copy of it will ever run again. Needs `tessera recovery survey`
+    #[arg(long)]
+    pub restored: bool,
     /// Reason, recorded in the ledger
     #[arg(long)]
     pub reason: String,

@@ -133,6 +133,11 @@ fn member_routes(member: Arc<Member>) -> Router {
                 m.operations.add_user(call).await.inspect(|_| accounts_marker::update(&m))
             }),
         )
+        .route(
+            "/backup/checkpoints",
+            route(|m: M, (): (), _| async { spawn_blocking(move || crate::backup::source::write_checkpoints(&m)).await? }),
+        )
+        .route("/recovery/survey", route(|m: M, it, _| async move { crate::recovery::survey::ask_peers(&m, it).await }))
         .route("/certified", route(|m: M, beyond, _| async move { m.await_certified(beyond).await }))
         .route("/checkpoint", route(|m: M, (): (), _| async move { m.certified_note() }))
         .route("/tile", route(|m: M, tile: Tile, _| async move { Ok(BASE64.encode(&m.replica.tile(&tile)?)) }))

@@ -45,6 +45,8 @@ pub const GUARD: &str = "guard";
 
 const PUT_BACK: &str = "the node's directory was restored from backup, or the Raft directory was lost";
 
+const RECOVERING: &str = "it has made a recovery statement and waits for `tessera recovery begin`";
+
 /// What the archive remembers of the seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Record {
@@ -54,6 +56,8 @@ enum Record {
         why: String,
         knows: bool,
     },
+    /// Lost, but the operator declared this copy the only one, so it may take part in a recovery.
+    Recovering(Birth),
 }
 
 /// What tells a file from its copy.
@@ -86,9 +90,40 @@ pub fn forgotten(
 ) -> anyhow::Result<Option<String>> {
     Ok(match vault.get(archive, Prefix::Voter, &name(epoch))? {
         Some(Record::Lost { why, knows: false }) => Some(why),
-        Some(Record::Held(birth)) if Birth::of(&directory.join(ANCHOR))? != Some(birth) => Some(PUT_BACK.to_owned()),
-        Some(Record::Lost { .. } | Record::Held(_)) | None => None,
+        Some(Record::Held(birth) | Record::Recovering(birth)) if Birth::of(&directory.join(ANCHOR))? != Some(birth) => {
+            Some(PUT_BACK.to_owned())
+        }
+        Some(Record::Lost { .. } | Record::Held(_) | Record::Recovering(_)) | None => None,
     })
+}
+
+/// Lets a restored node end this epoch and vote in the next. It never votes in this one again.
+pub fn admit_to_recovery(archive: &dyn Engine, vault: &Vault, epoch: Epoch, directory: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir_all(directory)?;
+    keep_seat(archive, vault, epoch, &Record::Recovering(anchor(directory)?))
+}
+
+/// Unbinds a seat from its files, so that this directory and all its copies count as restored. Returns whether the
+/// node held the seat.
+pub fn release_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, directory: &Path) -> anyhow::Result<bool> {
+    let (record, found) = (vault.get(archive, Prefix::Voter, &name(epoch))?, Birth::of(&directory.join(ANCHOR))?);
+    if found.is_none() || record != found.map(Record::Held) {
+        return Ok(false);
+    }
+    keep_seat(archive, vault, epoch, &Record::Held(Birth { inode: 0, born: None })).map(|()| true)
+}
+
+/// Binds a seat to the files in `directory`.
+pub fn bind_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, directory: &Path) -> anyhow::Result<()> {
+    keep_seat(archive, vault, epoch, &Record::Held(anchor(directory)?))
+}
+
+/// Creates the anchor durably if it is missing, and identifies it.
+fn anchor(directory: &Path) -> anyhow::Result<Birth> {
+    let anchor = directory.join(ANCHOR);
+    std::fs::File::options().append(true).create(true).open(&anchor)?.sync_all()?;
+    std::fs::File::open(directory)?.sync_all()?;
+    Birth::of(&anchor)?.context("the watermark was just created")
 }
 
 /// Gives a seat up for good, with its signing guard intact, and remembers why.
@@ -119,6 +154,10 @@ impl Member {
         match record {
             Some(Record::Lost { why, .. }) => {
                 self.set_seat_lost(why);
+                return Ok(false);
+            }
+            Some(Record::Recovering(_)) => {
+                self.set_seat_lost(RECOVERING.to_owned());
                 return Ok(false);
             }
             Some(Record::Held(birth)) if found == Some(birth) && guarded => return Ok(true),
@@ -152,15 +191,12 @@ impl Member {
     }
 
     fn make_seat(&self, epoch: Epoch, directory: &Path) -> anyhow::Result<()> {
-        let (guard, anchor) = (directory.join(GUARD), directory.join(ANCHOR));
+        let guard = directory.join(GUARD);
         if !guard.try_exists()? {
             replace(&guard, &SigningGuard::new().to_bytes(), 0o600)?;
         }
         // The file must be there, and known, before anything is confirmed that it has to remember.
-        std::fs::File::options().append(true).create(true).open(&anchor)?.sync_all()?;
-        std::fs::File::open(directory)?.sync_all()?;
-        let birth = Birth::of(&anchor)?.context("the watermark was just created")?;
-        keep_seat(&**self.archive.engine(), self.vault(), epoch, &Record::Held(birth))
+        bind_seat(&**self.archive.engine(), self.vault(), epoch, directory)
     }
 
     /// Makes the seat that this node is to have in an epoch to come, before it agrees to that. So a copy from before, which
@@ -183,12 +219,15 @@ impl Member {
     /// Gives the seat up for good, and remembers why, and whether this node still knows what it signed; the first time counts.
     pub fn lose_seat(&self, why: &str, knows: bool) -> anyhow::Result<()> {
         let (engine, epoch) = (&**self.archive.engine(), self.replica.core()?.epoch());
-        if let Some(Record::Lost { why, .. }) = self.vault().get(engine, Prefix::Voter, &name(epoch))? {
-            self.set_seat_lost(why);
-            return Ok(());
-        }
-        keep_seat(engine, self.vault(), epoch, &Record::Lost { why: why.to_owned(), knows })?;
-        self.set_seat_lost(why.to_owned());
+        let why = match self.vault().get(engine, Prefix::Voter, &name(epoch))? {
+            Some(Record::Lost { why, .. }) => why,
+            Some(Record::Recovering(_)) => RECOVERING.to_owned(),
+            Some(Record::Held(_)) | None => {
+                keep_seat(engine, self.vault(), epoch, &Record::Lost { why: why.to_owned(), knows })?;
+                why.to_owned()
+            }
+        };
+        self.set_seat_lost(why);
         Ok(())
     }
 

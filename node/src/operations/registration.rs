@@ -2,7 +2,7 @@
 
 use tessera_site::catalogue::{self, RECEIVING_MAX};
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::registration::EraseStudy;
+use tessera_site::features::registration::{EraseStudy, Erased};
 use tessera_site::features::statistics::MonthlyVolume;
 
 use super::Operations;
@@ -12,9 +12,9 @@ impl Operations {
     pub async fn erase(&self, call: EraseCall) -> anyhow::Result<EraseDone> {
         let request = EraseStudy { study: call.study.clone(), reason: call.reason.clone() };
         let erased = self.site.registration.erasure.erase(&self.caller(&call.by), request).await;
-        let records = erased.map_err(|error| self.failed(error))?;
+        let Erased { records, remaining } = erased.map_err(|error| self.failed(error))?;
         self.record(&call.by, Action::StudyErased, Concerning::Study(call.study), call.reason).await;
-        Ok(EraseDone { records })
+        Ok(EraseDone { records, remaining })
     }
 
     pub async fn await_registered(&self) -> anyhow::Result<()> {

@@ -95,6 +95,14 @@ impl PixelStore {
         Ok((store, report))
     }
 
+    /// Checks, without opening the store, that `site_key` is its key. Passes if no store exists.
+    pub fn check_key(directory: &Path, site_key: SiteKey) -> Result<(), StoreError> {
+        if !directory.join(PACKS).exists() {
+            return Ok(());
+        }
+        keyfile::check(directory, &Keyring::new(site_key), Packs::open(directory)?.list()?.is_empty())
+    }
+
     /// Stores an object of up to [`SMALL_OBJECT_BYTES_MAX`]; `done` gets the receipt once it is durable. Content that
     /// is here already is not written again, but its new envelope is. Blocks while too much is waiting to be written.
     ///

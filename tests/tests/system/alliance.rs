@@ -19,13 +19,12 @@ fn the_demo_tells_its_whole_story_and_leaks_nothing_to_other_disks() {
     let rows: Vec<Vec<&str>> = crosswalk.lines().map(|line| line.split(',').collect()).collect();
     let of_a: Vec<&Vec<&str>> = rows.iter().filter(|row| row[0] == "SITEA").collect();
     assert!(!of_a.is_empty(), "the phantom has no patients at A");
-    let at_a = stored_below(&kept.join("hospital-a"));
-    for other in ["hospital-c", "regulator"] {
-        let folder = kept.join(other);
+    for node in ["hospital-a", "hospital-b", "hospital-c", "regulator"] {
+        let folder = kept.join(node);
         let stored = stored_below(&folder);
+        assert!(!stored_with(&stored, b"hospital-a").is_empty(), "the search finds what is public");
         for row in &of_a {
-            assert!(!stored_with(&at_a, row[1].as_bytes()).is_empty(), "{} can't be found where it is", row[1]);
-            // The crosswalk file was given to every hospital; what C keeps of it is sealed, and the regulator has none.
+            // The holder, and a hospital with a working copy, encrypt them too.
             for needle in [row[1], row[3]] {
                 let (files, databases) =
                     (files_with(&folder, needle.as_bytes()), stored_with(&stored, needle.as_bytes()));

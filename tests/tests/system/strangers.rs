@@ -181,7 +181,6 @@ fn before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study() {
         node.process().end();
     }
     let databases: Vec<Vec<Stored>> = federation.nodes.iter().map(|node| stored_below(&node.directory)).collect();
-    let (mut in_own_files, mut in_own_databases) = (0, 0);
     for (what, needle) in &needles {
         let search = |index: usize| {
             let node = &federation.nodes[index];
@@ -194,13 +193,11 @@ fn before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study() {
             assert!(tables.is_empty(), "{what} of hospital A stands in clear in {tables:?}");
         }
         let (files, tables) = search(A);
-        in_own_files += usize::from(!files.is_empty());
-        in_own_databases += usize::from(!tables.is_empty());
-        assert!(!(what.starts_with("study ") && tables.is_empty()), "{what} was not found in A's own databases");
+        // The holder encrypts identities, but indexes its studies by UID.
+        let is_uid = what.starts_with("study ");
+        assert_eq!(tables.is_empty(), !is_uid, "{what} in A's own databases: {tables:?}");
+        assert!(is_uid || files.is_empty(), "{what} is in clear in {files:?}");
     }
-    // The searches do find: A's own catalogue names its own patients and studies, and has not been compacted yet.
-    assert!(in_own_files > 5, "only {in_own_files} of {} were found in A's own files", needles.len());
-    assert!(in_own_databases > 5, "only {in_own_databases} of {} were found in A's own databases", needles.len());
     // And what is public, on every disk: the ledger lists the members.
     let public = "测试医院 (hospital-a)".as_bytes();
     for (node, stored) in federation.nodes.iter().zip(&databases) {

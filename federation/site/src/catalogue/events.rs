@@ -83,6 +83,14 @@ impl Engine for NotifyingEngine {
         self.engine.check_room()
     }
 
+    fn purge(&self) -> Result<(), EngineError> {
+        self.engine.purge()
+    }
+
+    fn checkpoint(&self, directory: &std::path::Path) -> Result<(), EngineError> {
+        self.engine.checkpoint(directory)
+    }
+
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
         self.engine.tidy(tables)
     }

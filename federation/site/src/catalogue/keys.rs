@@ -1,6 +1,8 @@
 //! The keys and the value encoding of the table [`CATALOGUE`]. Both are frozen.
 //!
 //! A value is a version byte followed by canonical postcard. UIDs contain no NUL and have at most 64 characters.
+//! The node's engine encrypts all values, the patient ID in `p` keys and the subject in `m` keys. A scan can therefore
+//! select a whole patient ID or its leading zeros, but no other part of it.
 //!
 //! | Key | Content |
 //! | --- | --- |
@@ -12,6 +14,7 @@
 //! | `i<study>\0<series>\0<sop>` | Index of a study's objects |
 //! | `p<issuer>\0<id>\0<study>`, `d<date>\0<study>` | Indexes of studies by patient and by date |
 //! | `w<study>` | Study that is still receiving |
+//! | `R<study>` | Receiving study that was reopened without a new object |
 //! | `A<study>` | Study that has changed since it was assessed |
 //! | `K<study>` | Study that has changed since the consultations last looked at it |
 //! | `n`, `u` | Totals, quarantined bytes from unlisted senders |

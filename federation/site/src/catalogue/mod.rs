@@ -37,7 +37,7 @@ pub use handle::Catalogue;
 pub use keys::{CATALOGUE, key, load, read, read_all, store};
 pub use phases::{
     QuietStudies, RECEIVING_MAX, changed_after, clear_changed, clear_unwatched, close, is_changed, mark_changed,
-    put_study, reopen, unwatched_after,
+    put_study, reopen, reopened, unwatched_after,
 };
 pub use queries::{
     is_own, issuers, object, objects_of, objects_of_hashes, quarantined_hashes, receiving, receiving_from, series_of,

@@ -31,6 +31,16 @@ fn unwatched_key(study: &str) -> Vec<u8> {
     key(b'K', &[study.as_bytes()])
 }
 
+fn reopened_key(study: &str) -> Vec<u8> {
+    key(b'R', &[study.as_bytes()])
+}
+
+/// The UIDs of at most `limit` studies that were reopened and are not closed yet.
+pub fn reopened(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueError> {
+    let pairs = view.scan_prefix(CATALOGUE, b"R", limit)?;
+    Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
+}
+
 /// Queues a study for assessment, and for the consultations that have it or would. Hold the writer lock, as for
 /// [`clear_changed`].
 pub fn mark_changed(batch: &mut Batch, study: &str) {
@@ -70,6 +80,7 @@ pub fn close(record: &mut StudyRecord, batch: &mut Batch) -> u32 {
     };
     record.phase = Phase::Complete { revision };
     batch.delete(CATALOGUE, receiving_key(&record.description.study));
+    batch.delete(CATALOGUE, reopened_key(&record.description.study));
     put_study(batch, record);
     revision
 }
@@ -80,6 +91,7 @@ pub fn reopen(record: &mut StudyRecord, batch: &mut Batch) {
         record.phase = Phase::Receiving { revision: revision.saturating_sub(1) };
     }
     batch.put(CATALOGUE, receiving_key(&record.description.study), []);
+    batch.put(CATALOGUE, reopened_key(&record.description.study), []);
     put_study(batch, record);
 }
 

@@ -3,11 +3,12 @@
 use tessera_policy::VisibilityClass::{self, ExistenceOnly, Hidden, Open};
 use tessera_policy::{Purpose, SensitiveMark, Uid};
 
-use super::harness::{A, B, STUDY, World, error_code, image, ok, patient, ready, treatment_at_b};
+use super::harness::{A, B, STUDY, World, error_code, image, image_of, ok, patient, ready, treatment_at_b};
 use crate::catalogue::Description;
 use crate::features::consent::GrantScope;
 use crate::features::disclosure::Claim;
 use crate::features::sensitivity::{Class, Rule};
+use crate::patient_keys::Priority;
 use crate::store::Prefix;
 
 fn set(world: &World, visibility: VisibilityClass) {
@@ -35,6 +36,19 @@ fn rows(world: &World, at: usize) -> Vec<bool> {
 fn offered(world: &World) -> usize {
     let (id, holder) = (patient(1).reveal_command_form(), world[A].site_id());
     ok(world[B].disclosure.retrieval.restricted_studies(&world[B].physician(), &id, holder, Purpose::Treatment)).len()
+}
+
+#[test]
+fn a_concealment_does_not_wait_behind_a_backlog() {
+    let world = World::with_study();
+    // More than one round reads.
+    (10_000..11_100).for_each(|number| world[A].store_quiet(image_of(&format!("1.3.{number}"), "TRIAL", "5")));
+    while world[A].base.budget.charge(&[world[A].base.keys.this_year()], Priority::Backfill).is_ok() {}
+    set(&world, Hidden);
+    world[A].register_quiet();
+    assert!(world[A].registration_of("1.3.11099").is_none());
+    world.commit();
+    assert_eq!(readable(&world), []);
 }
 
 #[test]

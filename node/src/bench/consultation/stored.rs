@@ -64,7 +64,7 @@ impl<'de> Visitor<'de> for Rest {
 pub fn copy(node: &Path, list: (&str, &str), originals: &[String], count: u64, are_open: bool) -> anyhow::Result<()> {
     let (home, list, mut random) = (Home::new(node), (list.0.parse::<SiteId>()?, list.1), founding::rng());
     let vault = Vault::new(&home.load_secrets()?.site, founding::installed(&home)?.1.federation_id(), founding::rng());
-    let engine = databases::open_archive(&home)?;
+    let engine = databases::open_archive(&home, &home.load_secrets()?.site)?;
     let read = |id: &String| {
         let record = vault.get(&engine, Prefix::Consultations, id.parse::<ConsultationId>()?.as_bytes());
         record?.context("a case is not stored")

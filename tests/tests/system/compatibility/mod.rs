@@ -11,7 +11,7 @@ mod observation;
 mod wrong_links;
 
 use serde_json::Value;
-use tessera_tests::{A, B, Federation};
+use tessera_tests::{A, B, Federation, files_with, stored_below, stored_with};
 
 use self::fixture::Fixture;
 
@@ -23,11 +23,21 @@ fn a_federation_of_release_8905e2b_opens_and_answers_compatibly() {
     let fixture = Fixture::read();
     // One test for both, because the stored federation has fixed ports.
     let mut federation = fixture.unpack_in_place();
+    assert!(shows_a_name(&federation), "the release stored names in clear");
     assert_compatible(&fixture.answers["stored"], &observation::resume(&mut federation, &fixture.inputs));
     wrong_links::are_repaired(&federation);
     activates_protocol_2(&federation);
+    federation.nodes.iter_mut().filter(|node| node.is_running()).for_each(|node| node.kill());
+    assert!(!shows_a_name(&federation), "the migration left a name in clear");
     drop(federation);
     assert_compatible(&fixture.answers["restored"], &observation::restore(&mut fixture.unpack()));
+}
+
+fn shows_a_name(federation: &Federation) -> bool {
+    let name = "测试^".as_bytes();
+    federation.nodes.iter().any(|node| {
+        !stored_with(&stored_below(&node.directory), name).is_empty() || !files_with(&node.directory, name).is_empty()
+    })
 }
 
 /// `make test-upgrade` also does this with the released program running beside the current one.

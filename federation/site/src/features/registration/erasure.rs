@@ -4,7 +4,7 @@
 //! The study is disclosed to nobody from the moment of the decision, whether or not the core is reachable. Working
 //! copies elsewhere close when the entry reaches their site.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_consensus::Lane;
@@ -19,7 +19,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::registrations::ErasureDecision;
 use super::{RegistrationError, Registrations};
 use crate::clock::Clock;
-use crate::ledger::{AccessChanges, Ledger};
+use crate::ledger::{AccessChanges, ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::store::{Prefix, Store};
 use crate::submission::{CommandContext, Commands};
@@ -34,6 +34,14 @@ pub struct EraseStudy {
     /// Study Instance UID.
     pub study: String,
     pub reason: String,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Erased {
+    /// Revisions and amendments whose erasure is queued.
+    pub records: u64,
+    /// By node name: the records that this node may not erase, and that node must.
+    pub remaining: BTreeMap<String, u64>,
 }
 
 pub struct Erasure {
@@ -52,9 +60,9 @@ pub(super) fn erasure_draft(tag: Tag, lane: Lane) -> Draft {
 }
 
 impl Erasure {
-    /// Queues the erasure in the caller's name, and returns the number of records. After an error the study stays
-    /// undisclosed, and the request can be repeated.
-    pub async fn erase(&self, caller: &Caller, request: EraseStudy) -> Result<u64> {
+    /// Queues the erasure of the records that this node may erase, and fails if there are none. After an error the
+    /// study stays undisclosed, and the request can be repeated.
+    pub async fn erase(&self, caller: &Caller, request: EraseStudy) -> Result<Erased> {
         let EraseStudy { study, reason } = request;
         if reason.trim().is_empty() {
             return Err(RegistrationError::ReasonRequired.into());
@@ -78,9 +86,9 @@ impl Erasure {
         for identifier in records.iter().map(|(identifier, _)| identifier).collect::<BTreeSet<_>>() {
             keys.extend(self.keys.for_reading(identifier, Caching::Store).await?);
         }
-        let (count, ticket) = self.enqueue(&study, &records, &keys)?;
+        let (erased, ticket) = self.enqueue(&study, &records, &keys)?;
         self.store.durable(ticket).await?;
-        Ok(count)
+        Ok(erased)
     }
 
     fn enqueue(
@@ -88,7 +96,7 @@ impl Erasure {
         study: &str,
         records: &[(Identifier, RecordId)],
         keys: &[IdentifierKey],
-    ) -> Result<(u64, Ticket)> {
+    ) -> Result<(Erased, Ticket)> {
         // This keeps the registrar from queueing another revision meanwhile.
         let _allocator = self.commands.allocator();
         let known = self.registrations.get(study)?.ok_or_else(|| RegistrationError::NotRegistered(study.to_owned()))?;
@@ -111,12 +119,17 @@ impl Erasure {
         if tags.is_empty() {
             return Err(RegistrationError::AlreadyErased.into());
         }
-        for tag in &tags {
-            if let Some(foreign) = self.ledger.foreign(tag)? {
-                return Err(RegistrationError::ForeignRecord(foreign).into());
+        let (mut drafts, mut remaining) = (Vec::new(), BTreeMap::new());
+        for tag in tags {
+            match self.ledger.foreign(&tag)? {
+                Some(ForeignRecord { author }) => *remaining.entry(author).or_insert(0) += 1,
+                None => drafts.push(erasure_draft(tag, Lane::Urgent)),
             }
         }
-        let draft = |tag: &Tag| erasure_draft(*tag, Lane::Urgent);
-        Ok((tags.len() as u64, self.commands.enqueue(tags.iter().map(draft).collect(), Batch::new())?))
+        if drafts.is_empty() {
+            let author = remaining.into_keys().collect::<Vec<_>>().join(" and node ");
+            return Err(RegistrationError::ForeignRecord(ForeignRecord { author }).into());
+        }
+        Ok((Erased { records: drafts.len() as u64, remaining }, self.commands.enqueue(drafts, Batch::new())?))
     }
 }

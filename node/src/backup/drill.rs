@@ -1,0 +1,81 @@
+//! A restore drill: restores into a scratch directory and reads everything back, without opening any connection.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use serde::Serialize;
+use tessera_consensus::LedgerIndex;
+use tessera_consensus::audit::{StatePass, leaves};
+use tessera_consensus::replica::Replica;
+use tessera_site::catalogue::{self, ObjectRecord};
+use tessera_storage::pixels::{ObjectHash, SiteKey};
+
+use super::restore::{Backup, claim};
+use crate::archive::Archive;
+use crate::config::Config;
+use crate::databases::open_archive;
+use crate::founding::installed;
+use crate::home::Home;
+use crate::member::open_ledger;
+
+const PAGE_STUDIES: usize = 256;
+
+#[derive(Default, Serialize)]
+pub struct Drilled {
+    pub studies: u64,
+    pub objects: u64,
+    pub ledger_entries: u64,
+    /// The UIDs of studies with an object that cannot be read.
+    pub damaged_studies: Vec<String>,
+}
+
+pub fn run(backup: &Backup, scratch: &Path) -> anyhow::Result<Drilled> {
+    let directory = tempfile::Builder::new().prefix("tessera-drill-").tempdir_in(scratch);
+    let directory = directory.with_context(|| format!("cannot create a directory in {}", scratch.display()))?;
+    let home = Home::new(directory.path());
+    // The marker stays, so that nobody can start what a killed drill leaves behind.
+    let _claim = claim(&home)?;
+    backup.unpack(&home, false)?;
+    read_back(&home)
+}
+
+/// Audits the ledger of a stopped node, and decrypts every current object of its own studies.
+pub fn read_back(home: &Home) -> anyhow::Result<Drilled> {
+    let (config, secrets) = (Config::read(&home.config())?, home.load_secrets()?);
+    let replica = Arc::new(open_ledger(home, installed(home)?.1)?);
+    audit_ledger(&replica).context("the ledger in the backup is corrupt")?;
+    let engine = Arc::new(open_archive(home, &secrets.site)?);
+    let archive = Archive::open(engine, &home.pixels(), SiteKey::new(*secrets.site), config)?;
+    let (view, mut after) = (archive.catalogue().view(), String::new());
+    let mut drilled = Drilled { ledger_entries: replica.size().0, ..Drilled::default() };
+    while let page = catalogue::studies_after(view, &after, PAGE_STUDIES)?
+        && !page.is_empty()
+    {
+        for study in page {
+            after = study.description.study;
+            let objects = catalogue::objects_of(view, &after, None)?;
+            (drilled.studies, drilled.objects) = (drilled.studies + 1, drilled.objects + objects.len() as u64);
+            if !objects.iter().all(|object| is_readable(&archive, object)) {
+                drilled.damaged_studies.push(after.clone());
+            }
+        }
+    }
+    Ok(drilled)
+}
+
+fn audit_ledger(replica: &Arc<Replica>) -> anyhow::Result<()> {
+    let mut next = Some(LedgerIndex(0));
+    while let Some(from) = next {
+        next = leaves(replica, from)?.next;
+    }
+    let mut pass = StatePass::begin(replica);
+    while pass.step()?.is_some() {}
+    Ok(())
+}
+
+/// Whether the object decrypts to the bytes that were received.
+fn is_readable(archive: &Archive, object: &ObjectRecord) -> bool {
+    let Ok(reader) = archive.pixels().reader(&ObjectHash::blake3(object.hash)) else { return false };
+    blake3::Hasher::new().update_reader(reader).is_ok_and(|hasher| hasher.finalize() == object.hash)
+}

@@ -1,0 +1,15 @@
+//! Online, incremental backups of a node's directory.
+//!
+//! A backup is a [`snapshot`]: a list of files, each made of chunks that the [`repository`] stores once. [`source`]
+//! finds a consistent set of files, [`create`] copies what is new, and [`restore`] and [`drill`] read it back.
+
+pub mod create;
+pub mod drill;
+pub mod repository;
+pub mod restore;
+pub mod schedule;
+pub mod snapshot;
+pub mod source;
+#[cfg(test)]
+mod tests;
+mod workers;

@@ -1,0 +1,112 @@
+//! Runs the configured backups, and remembers how the last one ended.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use indicatif::ProgressBar;
+use serde::{Deserialize, Serialize};
+
+use super::create::{self, Created, Target};
+use super::repository::Repository;
+use super::source::{self, Pin};
+use crate::archive::ingest::now_ms;
+use crate::config::{BackupConfig, Config};
+use crate::home::{Home, replace};
+use crate::member::{Member, rfc3339};
+use crate::say;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_secs(15 * 60);
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupState {
+    /// When the last successful backup began, in Unix seconds.
+    pub last_success: Option<u64>,
+    /// Where it went.
+    pub directory: Option<PathBuf>,
+    /// Why the last attempt failed, if it did.
+    pub failure: Option<String>,
+}
+
+pub fn state(home: &Home) -> BackupState {
+    std::fs::read(home.backup_state()).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
+}
+
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+/// Records the outcome of a backup to the configured directory, or without one, to the directory in regular use.
+pub fn record(home: &Home, config: &Config, directory: &Path, began_ms: u64, outcome: &anyhow::Result<Created>) {
+    let (mut state, directory) = (state(home), absolute(directory));
+    let is_regular = match &config.backup {
+        Some(configured) => configured.to == directory,
+        None => outcome.is_ok() || state.directory.as_ref() == Some(&directory),
+    };
+    if !is_regular {
+        return;
+    }
+    state.failure = outcome.as_ref().map_or_else(|error| Some(say::whole(error)), |done| done.prune_failure.clone());
+    if outcome.is_ok() {
+        (state.last_success, state.directory) = (Some(began_ms / 1000), Some(directory));
+    }
+    let json = serde_json::to_vec_pretty(&state).unwrap_or_default();
+    if let Err(error) = replace(&home.backup_state(), &json, 0o644) {
+        tracing::warn!(%error, "failed to record the outcome of the backup");
+    }
+}
+
+/// For `tessera status`.
+pub fn warning(home: &Home) -> Option<String> {
+    let BackupState { last_success, failure, .. } = state(home);
+    let last = last_success.map_or("never".into(), |at| rfc3339(at * 1000));
+    Some(format!("the last backup failed: {}. Last success: {last}", failure?))
+}
+
+pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
+    let mut failed_at: Option<Instant> = None;
+    loop {
+        let may_retry = failed_at.is_none_or(|at| at.elapsed() >= RETRY_PAUSE);
+        let member = member.clone();
+        if let Err(error) = tokio::task::spawn_blocking(move || step(&member, may_retry)).await? {
+            tracing::error!(error = say::whole(&error), "backup failed; will retry");
+            failed_at = Some(Instant::now());
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+fn step(member: &Member, may_retry: bool) -> anyhow::Result<()> {
+    let home = &member.home;
+    // A backup command that was killed leaves its checkpoints.
+    if let Ok(Some(_pin)) = Pin::unless_backing_up(&home.pixels())
+        && let Err(error) = source::remove_checkpoints(home, member.replica.federation())
+    {
+        tracing::debug!(error = say::whole(&error), "failed to remove stale checkpoints");
+    }
+    let Some(configured) = member.config.backup.as_ref().filter(|_| may_retry) else { return Ok(()) };
+    let (state, began_ms) = (state(home), now_ms());
+    let last_success = state.last_success.filter(|_| state.directory.as_ref() == Some(&configured.to));
+    if !configured.is_due(last_success, began_ms / 1000) {
+        return Ok(());
+    }
+    let outcome = back_up(member, configured, last_success.is_some());
+    record(home, &member.config, &configured.to, began_ms, &outcome);
+    let Created { name, bytes, written_bytes, .. } = outcome?;
+    tracing::info!(name, bytes, written_bytes, "backup complete");
+    Ok(())
+}
+
+fn back_up(member: &Member, configured: &BackupConfig, was_used: bool) -> anyhow::Result<Created> {
+    // Starting again in an empty mount point would fill the system's disk.
+    anyhow::ensure!(
+        !was_used || Repository::exists(&configured.to),
+        "the earlier backups in {} are gone. Check that its disk is mounted, or run `tessera backup` to start again",
+        configured.to.display()
+    );
+    let (target, checkpoints): (Target, _) = (configured.target(), || source::write_checkpoints(member));
+    let Member { home, config, secrets, .. } = member;
+    create::run(home, config, &secrets.site, &target, Some(&checkpoints), &ProgressBar::hidden())
+}

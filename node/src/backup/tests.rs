@@ -1,0 +1,145 @@
+//! Repositories on a real file system: increments, pruning, passphrases and damage.
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use indicatif::ProgressBar;
+use rand::{RngCore, SeedableRng};
+
+use super::repository::{Passphrase, Repository};
+use super::restore::Backup;
+use super::snapshot::Snapshot;
+use super::{create, source};
+
+const PACK: &str = "archive/pixels/packs/0000000001.pack";
+const SITE_KEY: [u8; 32] = [7; 32];
+
+struct Bench(tempfile::TempDir);
+
+impl Bench {
+    fn new() -> Self {
+        let bench = Self(tempfile::tempdir().expect("a directory"));
+        fs::create_dir_all(bench.path("node").join(source::PACKS)).expect("created");
+        bench
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn append(&self, seed: u64, bytes: usize) {
+        let mut content = vec![0; bytes];
+        rand_chacha::ChaCha8Rng::seed_from_u64(seed).fill_bytes(&mut content);
+        let file = fs::File::options().append(true).create(true).open(self.path("node").join(PACK));
+        file.expect("a pack").write_all(&content).expect("written");
+    }
+
+    fn passphrase(&self, content: &[u8]) -> anyhow::Result<Passphrase> {
+        fs::write(self.path("passphrase"), content).expect("written");
+        Passphrase::read(&self.path("passphrase"))
+    }
+
+    fn open(&self, passphrase: Option<&Passphrase>) -> anyhow::Result<Repository> {
+        Repository::open_for_backup(&self.path("backup"), &SITE_KEY, passphrase)
+    }
+
+    /// Returns the bytes read and written, after checking that the backup holds the pack.
+    fn back_up(&self, repository: &Repository) -> (u64, u64) {
+        let (sources, progress) = (source::list(&self.path("node"), Path::new(""), &|_| false), ProgressBar::hidden());
+        let (files, written) = create::copy(repository, &sources.expect("files"), 0, &progress).expect("copied");
+        let name =
+            repository.write_snapshot(&Snapshot { node_name: "a".into(), created_ms: 0, files }).expect("written");
+        let (mut restored, mut content) = (Vec::new(), Vec::new());
+        for chunk in &repository.read_snapshot(&name).expect("a snapshot").files[0].chunks {
+            repository.read_chunk(chunk, &mut content).expect("a chunk");
+            restored.extend_from_slice(&content);
+        }
+        assert!(restored == fs::read(self.path("node").join(PACK)).expect("the pack"));
+        (progress.position(), written)
+    }
+
+    fn stored(&self) -> Vec<PathBuf> {
+        let files = source::list(&self.path("backup"), Path::new(""), &|path| path == Path::new("lock"));
+        files.expect("files").into_iter().map(|file| file.location).collect()
+    }
+}
+
+fn message<T>(result: anyhow::Result<T>) -> String {
+    result.err().map(|error| format!("{error:#}")).unwrap_or_default()
+}
+
+#[test]
+fn an_increment_reads_only_what_was_appended() {
+    let bench = Bench::new();
+    let repository = bench.open(None).expect("a repository");
+    bench.append(1, 100_000);
+    assert_eq!(bench.back_up(&repository), (100_000, 100_000));
+    assert_eq!(bench.back_up(&repository), (0, 0));
+    bench.append(2, 5_000);
+    assert_eq!(bench.back_up(&repository), (5_000, 5_000));
+    // After a restore of the first backup, the same pack grows differently.
+    let pack = fs::File::options().write(true).open(bench.path("node").join(PACK));
+    pack.expect("the pack").set_len(100_000).expect("truncated");
+    bench.append(3, 8_000);
+    assert_eq!(bench.back_up(&repository), (108_000, 8_000));
+    let third = bench.path("backup/snapshots").join(&repository.snapshots().expect("names")[2]);
+    fs::write(&third, b"damaged").expect("written");
+    assert!(message(repository.prune(2)).contains(&third.display().to_string()));
+    assert_eq!(repository.prune(1).expect("pruned"), 3);
+    let chunks = || bench.stored().into_iter().filter(|path| path.to_string_lossy().contains("/chunks/"));
+    assert_eq!(chunks().count(), 3);
+    chunks().for_each(|chunk| fs::remove_file(chunk).expect("removed"));
+    assert_eq!(bench.back_up(&repository), (108_000, 108_000), "deleted chunks are copied again");
+}
+
+#[test]
+fn damage_to_any_file_is_found_and_the_file_is_named() {
+    for is_encrypted in [false, true] {
+        let bench = Bench::new();
+        let passphrase = is_encrypted.then(|| bench.passphrase(b"a long passphrase").expect("valid"));
+        bench.append(1, 1_000);
+        bench.back_up(&bench.open(passphrase.as_ref()).expect("a repository"));
+        let check = || {
+            let repository = Repository::open(&bench.path("backup"), passphrase.as_ref())?;
+            let snapshot = repository.read_snapshot(&repository.snapshots()?[0])?;
+            let damaged = Backup { repository: &repository, snapshot, progress: ProgressBar::hidden() }.verify()?;
+            anyhow::ensure!(damaged.is_empty(), damaged.concat());
+            Ok(())
+        };
+        assert_eq!((bench.stored().len(), message(check())), (3, String::new()));
+        for path in bench.stored() {
+            let intact = fs::read(&path).expect("a file");
+            let mut flipped = intact.clone();
+            flipped[intact.len() / 2] ^= 1;
+            for damaged in [flipped, intact[..10].to_vec()] {
+                fs::write(&path, damaged).expect("written");
+                assert!(message(check()).contains(&path.display().to_string()), "{}", path.display());
+            }
+            fs::write(&path, intact).expect("written");
+        }
+    }
+}
+
+#[test]
+fn a_repository_accepts_only_its_own_node_and_passphrase() {
+    let bench = Bench::new();
+    let held = bench.open(Some(&bench.passphrase("测试 a long passphrase".as_bytes()).expect("valid")));
+    assert!(message(bench.open(None)).contains("in use"));
+    drop(held.expect("created"));
+    for (file, expected) in [
+        ("\u{feff}测试 a long passphrase \r\n".as_bytes(), ""),
+        (b"another long passphrase", "wrong passphrase"),
+        (b"short\n", "at least 12 characters"),
+        (b"a long passphrase\nand a comment", "one line"),
+        (b"\xb2\xe2\xca\xd4 a long passphrase", "as UTF-8"),
+    ] {
+        let said = message(bench.passphrase(file).and_then(|passphrase| bench.open(Some(&passphrase))));
+        assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{expected}: {said}");
+    }
+    assert!(message(bench.open(None)).contains("--passphrase-file"));
+    let open = |name: &str, key: u8| message(Repository::open_for_backup(&bench.path(name), &[key; 32], None));
+    assert_eq!(open("plain", 1), "");
+    assert!(open("plain", 2).contains("another node's"));
+    assert!(open("node", 1).contains("not empty"));
+}

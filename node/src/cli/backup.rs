@@ -1,0 +1,99 @@
+//! Arguments of the commands that back up, restore, move and protect a node's directory.
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::Dir;
+
+#[derive(Args)]
+#[command(after_help = "\
+    The node may be running. Backing up to the same directory again copies only what is new.\n\
+    To schedule backups, add a [backup] section to the configuration.\n\n\
+    Example:\n  \
+    tessera backup --to /mnt/backup/tessera --passphrase-file /etc/tessera/backup.passphrase")]
+pub struct Backup {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Directory for this node's backups [default: backup.to in the configuration]
+    #[arg(long, value_name = "DIR")]
+    pub to: Option<PathBuf>,
+    /// File with the passphrase that encrypts the backup: one line of at least 12 characters
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
+    /// Afterwards, delete all but this many backups [default: backup.keep for the configured directory, otherwise all]
+    #[arg(long, value_name = "COUNT")]
+    pub keep: Option<NonZeroUsize>,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Args)]
+#[command(after_help = "\
+    --list, --verify and --drill do not touch --dir or any node.\n\n\
+    Examples:\n  \
+    tessera restore --from /mnt/backup/tessera --drill\n  \
+    tessera restore --from /mnt/backup/tessera --dir /srv/tessera")]
+pub struct Restore {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Directory written by `tessera backup`
+    #[arg(long, value_name = "DIR")]
+    pub from: PathBuf,
+    /// File with the passphrase of an encrypted backup
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
+    /// Name or number of the backup, as --list shows it [default: the newest]
+    #[arg(long, value_name = "NAME")]
+    pub backup: Option<String>,
+    /// Only list the backups
+    #[arg(long, group = "mode")]
+    pub list: bool,
+    /// Only check the backup's checksums; needs no disk space
+    #[arg(long, group = "mode")]
+    pub verify: bool,
+    /// Only practise: restore into a scratch directory, read every image and ledger entry, and delete it
+    #[arg(long, group = "mode")]
+    pub drill: bool,
+    /// Where a drill restores to [default: the system's temporary directory]
+    #[arg(long, value_name = "DIR", requires = "drill")]
+    pub scratch: Option<PathBuf>,
+    /// Restore even if parts of the image files are damaged, and list the studies to send again
+    #[arg(long, group = "mode")]
+    pub skip_damaged_images: bool,
+}
+
+#[derive(Subcommand)]
+pub enum Move {
+    /// Step 1, on the stopped node: make the directory ready to be copied, and print a code
+    Prepare(Dir),
+    /// Step 2, in the new place: check the copy and let it start, with its seat in the core
+    Finish {
+        #[command(flatten)]
+        dir: Dir,
+        /// The code that `tessera move prepare` printed. Use it only once
+        #[arg(long, required_unless_present = "without_code")]
+        code: Option<String>,
+        /// The code is lost; a core node then has to be promoted again
+        #[arg(long, conflicts_with = "code")]
+        without_code: bool,
+    },
+}
+
+#[derive(Args)]
+#[command(after_help = "\
+    Stop the node first. TESSERA_KEY_FILE overrides the path later.\n\n\
+    Example:\n  \
+    tessera protect-keys --key-file /etc/tessera/node.key")]
+pub struct ProtectKeys {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Key file outside the node's directory; it is created if it does not exist
+    #[arg(long, value_name = "FILE", required_unless_present = "undo")]
+    pub key_file: Option<PathBuf>,
+    /// Store the keys in the node's directory again
+    #[arg(long, conflicts_with = "key_file")]
+    pub undo: bool,
+}

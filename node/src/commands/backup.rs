@@ -1,0 +1,164 @@
+//! `tessera backup` and `tessera restore`. The command copies the files, so the node needs no access to the backup.
+
+use anyhow::{Context, bail, ensure};
+use indicatif::{HumanBytes, ProgressBar, ProgressFinish, ProgressStyle};
+use tokio::runtime::Handle;
+use tokio::task::spawn_blocking;
+
+use crate::archive::ingest::now_ms;
+use crate::backup::create::{self, Created, Target};
+use crate::backup::repository::{Passphrase, Repository};
+use crate::backup::restore::{Backup, Restored};
+use crate::backup::source::{Checkpointing, lock_stopped};
+use crate::backup::{drill, schedule};
+use crate::cli;
+use crate::config::Config;
+use crate::control::client::call;
+use crate::home::Home;
+use crate::member::rfc3339;
+use crate::say::{self, say};
+
+fn progress() -> ProgressBar {
+    let style = ProgressStyle::with_template("{bar:32} {bytes}/{total_bytes}  {bytes_per_sec}  {eta}");
+    let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
+    ProgressBar::new(0).with_style(style).with_finish(ProgressFinish::AndClear)
+}
+
+/// The configuration supplies the defaults only for its own directory.
+fn target(options: &cli::Backup, config: &Config) -> anyhow::Result<Target> {
+    let asked = options.to.as_ref().map(std::path::absolute).transpose()?;
+    let configured = config.backup.as_ref().filter(|it| asked.as_ref().is_none_or(|to| *to == it.to));
+    let target = configured.map(|it| it.target());
+    let target = target.or(asked.map(|directory| Target { directory, passphrase_file: None, keep: None }));
+    let target = target.context("no backup directory: add --to DIR, or a [backup] section to the configuration")?;
+    Ok(Target {
+        passphrase_file: options.passphrase_file.clone().or(target.passphrase_file),
+        keep: options.keep.map(usize::from).or(target.keep),
+        directory: target.directory,
+    })
+}
+
+pub async fn backup(options: cli::Backup) -> anyhow::Result<()> {
+    spawn_blocking(move || back_up(&options)).await?
+}
+
+fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
+    let home = Home::new(&options.dir.dir);
+    let (config, secrets, began_ms) = (Config::read(&home.config())?, home.load_secrets()?, now_ms());
+    home.check_in_service()?;
+    let target = target(options, &config)?;
+    let is_running = std::os::unix::net::UnixStream::connect(home.socket()).is_ok();
+    let _stopped = if is_running { None } else { lock_stopped(&home)? };
+    let checkpoints = || Handle::current().block_on(call(&home.socket(), "/backup/checkpoints", &(), |_| {}));
+    let running = is_running.then_some::<Checkpointing>(&checkpoints);
+    let outcome = create::run(&home, &config, &secrets.site, &target, running, &progress());
+    schedule::record(&home, &config, &target.directory, began_ms, &outcome);
+    let created = outcome?;
+    if options.json {
+        return super::json(&created);
+    }
+    let Created { name, files, bytes, written_bytes, pruned, encrypted, prune_failure } = created;
+    let (bytes, written) = (HumanBytes(bytes), HumanBytes(written_bytes));
+    say!("Backup {name} in {}: {files} files, {bytes}, of which {written} are new.", target.directory.display());
+    prune_failure.iter().for_each(|why| say::error(why));
+    if pruned > 0 {
+        say!("Deleted {pruned} older backups.");
+    }
+    match &secrets.key_file {
+        Some(key_file) => {
+            say!("Restoring it needs the key file {}, which it does not contain.", key_file.path().display())
+        }
+        None if !encrypted => say!("It is not encrypted and contains the node's keys: restrict access to it."),
+        None => {}
+    }
+    Ok(())
+}
+
+pub async fn restore(options: cli::Restore) -> anyhow::Result<()> {
+    spawn_blocking(move || {
+        let passphrase = options.passphrase_file.as_deref().map(Passphrase::read).transpose()?;
+        let repository = Repository::open(&options.from, passphrase.as_ref())?;
+        if options.list {
+            return list(&repository);
+        }
+        let backup = choose(&repository, options.backup.as_deref())?;
+        match (options.verify, options.drill) {
+            (true, _) => verify(backup),
+            (_, true) => practise(backup, &options),
+            _ => restore_into(backup, &options),
+        }
+    })
+    .await?
+}
+
+fn list(repository: &Repository) -> anyhow::Result<()> {
+    for name in repository.snapshots()? {
+        match repository.read_snapshot(&name) {
+            Ok(it) => say!("{name}  {}  {} files, {}", it.node_name, it.files.len(), HumanBytes(it.bytes())),
+            Err(error) => say!("{name}  {}", say::whole(&error)),
+        }
+    }
+    Ok(())
+}
+
+fn choose<'r>(repository: &'r Repository, wanted: Option<&str>) -> anyhow::Result<Backup<'r>> {
+    let is_wanted = |name: &String| wanted.is_none_or(|it| name == it || name.starts_with(&format!("{it:0>6}-")));
+    let Some(name) = repository.snapshots()?.into_iter().rfind(is_wanted) else {
+        bail!("{} has no such backup: --list shows the complete ones", repository.root().display());
+    };
+    let snapshot = repository.read_snapshot(&name).context("the backup is damaged; choose another with --backup")?;
+    let (node, time) = (&snapshot.node_name, rfc3339(snapshot.created_ms));
+    say!("Backup {name} of {node}, taken at {time}: {}", HumanBytes(snapshot.bytes()));
+    Ok(Backup { repository, snapshot, progress: progress() })
+}
+
+fn verify(backup: Backup) -> anyhow::Result<()> {
+    let damaged = backup.verify()?;
+    drop(backup);
+    damaged.iter().for_each(|damage| say::error(damage));
+    ensure!(
+        damaged.is_empty(),
+        "{} files of the backup are damaged. If the node still works, delete them and back up again",
+        damaged.len()
+    );
+    say!("Every file matches its checksum.");
+    Ok(())
+}
+
+fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
+    let began = std::time::Instant::now();
+    let drilled = drill::run(&backup, &options.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
+    drop(backup);
+    ensure!(
+        drilled.damaged_studies.is_empty(),
+        "these studies were already damaged when they were backed up; send them to the node again: {}",
+        drilled.damaged_studies.join(", ")
+    );
+    say!(
+        "Drill passed in {:.0} s: restored and read {} studies, {} objects and {} ledger entries.",
+        began.elapsed().as_secs_f64(),
+        drilled.studies,
+        drilled.objects,
+        drilled.ledger_entries
+    );
+    Ok(())
+}
+
+fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
+    let (home, shown) = (Home::new(&options.dir.dir), options.dir.dir.display());
+    let restored = backup.restore(&home, options.skip_damaged_images).context("nothing was restored");
+    drop(backup);
+    let Restored { has_lost_seat, skipped } = restored?;
+    skipped.iter().for_each(|damage| say::error(&format!("skipped: {damage}")));
+    if !skipped.is_empty() {
+        say!("Reading all images to find the affected studies. Send these to the node again:");
+        drill::read_back(&home)?.damaged_studies.iter().for_each(|study| say!("  {study}"));
+    }
+    say!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
+    say!("  tessera node --dir {shown}");
+    if has_lost_seat {
+        say!("This core node starts as a member. If the core still certifies, run `tessera promote` for it.");
+        say!("Otherwise recover the core, beginning with `tessera recovery survey` on each restored core node.");
+    }
+    Ok(())
+}

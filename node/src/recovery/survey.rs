@@ -1,0 +1,162 @@
+//! `tessera recovery survey`: makes sure that a restored core node has every certified entry that a reachable node holds.
+//!
+//! A restored node has forgotten what it signed after its backup. Its statement would otherwise resume the ledger from
+//! the backup, and void what other nodes have long since applied.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail, ensure};
+use futures::StreamExt;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::wire::v1::SignedJoin;
+use tessera_consensus::{NodeId, kernel};
+use tessera_consensus::checkpoint::{Certificate, Checkpoint, SignedCheckpoint};
+use tessera_consensus::follow::{FollowReply, FollowRequest};
+
+use crate::archive::ingest::now_ms;
+use crate::cli;
+use crate::control::client::call;
+use crate::home::{Home, replace};
+use crate::member::{Member, locked, membership};
+use crate::member::following::active_peers;
+use crate::say::say;
+
+const PEERS_AT_ONCE: usize = 32;
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A working core certifies several times within this.
+const QUIET: Duration = Duration::from_secs(12);
+/// How long to wait for nodes that do not answer, or that have entries which do not arrive.
+const TIMEOUT: Duration = Duration::from_secs(45);
+const VALID_MS: u64 = 24 * 3_600_000;
+
+/// How far a ledger is certified. A later epoch is always newer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position {
+    epoch: u32,
+    entries: u64,
+}
+
+impl Position {
+    fn of(checkpoint: &Checkpoint) -> Self {
+        Self { epoch: checkpoint.epoch.0, entries: checkpoint.size.0 }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Answers {
+    own: Position,
+    certified_at_ms: u64,
+    /// By node name; `None` if the node did not answer.
+    peers: Vec<(String, Option<Position>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Completed {
+    at_ms: u64,
+    position: Position,
+}
+
+/// Asks every active node for its newest certificate. The connection also lets the follower download from that node.
+pub async fn ask_peers(member: &Member, tickets: Vec<Vec<u8>>) -> anyhow::Result<Answers> {
+    let tickets = tickets.iter().map(|ticket| SignedJoin::from_bytes(ticket)).collect::<Result<Vec<_>, _>>()?;
+    if std::mem::replace(&mut *locked(&member.surveyed), tickets.clone()) != tickets {
+        membership::admit(member).await?;
+    }
+    let nodes = active_peers(member)?.into_iter().map(|(_, record)| record.join).chain(unknown_nodes(member)?);
+    let nodes = nodes.map(|ticket| (ticket.node_id(), ticket.join.name));
+    let asked: Vec<_> = nodes.map(|(node, name)| async move { (name, position_at(member, node).await) }).collect();
+    let peers = futures::stream::iter(asked).buffered(PEERS_AT_ONCE).collect().await;
+    let own = member.replica.certificate();
+    Ok(Answers {
+        own: own.as_ref().map(|own| Position::of(own.checkpoint())).unwrap_or_default(),
+        certified_at_ms: own.map_or(0, |own| own.time().0),
+        peers,
+    })
+}
+
+/// The nodes named to the survey that the ledger has not admitted yet.
+pub fn unknown_nodes(member: &Member) -> anyhow::Result<Vec<SignedJoin>> {
+    let mut tickets = locked(&member.surveyed).clone();
+    if !tickets.is_empty() {
+        let known = kernel::nodes(member.replica.view())?;
+        tickets.retain(|ticket| known.iter().all(|node| node.join.node_id() != ticket.node_id()));
+    }
+    Ok(tickets)
+}
+
+async fn position_at(member: &Member, node: NodeId) -> Option<Position> {
+    let reply = member.peers().ok()?.follow(node, FollowRequest::Checkpoint).await;
+    let Ok(FollowReply::Checkpoint { note }) = reply else { return None };
+    let Some(note) = note else { return Some(Position::default()) };
+    Some(Position::of(SignedCheckpoint::parse(&note).ok()?.checkpoint()))
+}
+
+pub async fn run(options: &cli::RecoverySurvey) -> anyhow::Result<()> {
+    let home = Home::new(&options.dir.dir);
+    let read = |path: &std::path::PathBuf| {
+        let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
+        SignedJoin::from_bytes(&bytes).with_context(|| format!("{}: not a valid ticket", path.display()))?;
+        anyhow::Ok(bytes)
+    };
+    let tickets = options.ticket.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
+    say!("Asking every node for its newest certified entries. This takes up to a minute, plus the download.");
+    let answers = catch_up(&home, &tickets, &options.ignore).await?;
+    for (name, position) in &answers.peers {
+        match position {
+            Some(Position { epoch, entries }) => say!("  {name:<24} {entries} certified entries, epoch {epoch}"),
+            None => say!("  {name:<24} unreachable"),
+        }
+    }
+    replace(&home.survey(), &serde_json::to_vec(&Completed { at_ms: now_ms(), position: answers.own })?, 0o644)?;
+    say!("This node has {} certified entries, in epoch {}.", answers.own.entries, answers.own.epoch);
+    if answers.peers.iter().any(|(_, position)| position.is_none()) {
+        say!("Entries that only unreachable nodes hold will be lost. If one can be connected, repeat the survey then.");
+    }
+    say!("If a node that joined after the backup is missing above, repeat the survey with --ticket and its ticket.");
+    say!("Next, stop this node and run `tessera recovery statement --restored`.");
+    Ok(())
+}
+
+/// Polls until no node is ahead and nothing more is certified.
+async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyhow::Result<Answers> {
+    let (mut seen, mut changed, mut heartbeats) = (None, Instant::now(), 0);
+    loop {
+        let answers: Answers = call(&home.socket(), "/recovery/survey", &tickets, |_| {}).await?;
+        if let Some(name) = ignored.iter().find(|name| answers.peers.iter().all(|(peer, _)| peer != *name)) {
+            bail!("--ignore {name}: no other node has this name; `tessera members` lists them");
+        }
+        let counted = || answers.peers.iter().filter(|(name, _)| !ignored.contains(name));
+        let ahead = counted().find(|(_, position)| *position > Some(answers.own));
+        if seen.replace((answers.own, answers.certified_at_ms)) != seen {
+            changed = Instant::now();
+            heartbeats += u32::from(now_ms().abs_diff(answers.certified_at_ms) < QUIET.as_millis() as u64);
+            ensure!(
+                heartbeats < 5,
+                "the core is certifying, so it needs no recovery. To make this node a voter again, use `tessera promote`"
+            );
+        }
+        let wait = if ahead.is_none() && counted().all(|(_, position)| position.is_some()) { QUIET } else { TIMEOUT };
+        if changed.elapsed() >= wait {
+            let Some((name, _)) = ahead else { return Ok(answers) };
+            bail!(
+                "{name} reports newer certified entries, but they do not arrive. Check `tessera status` on both nodes and \
+                 repeat the survey. To give those entries up, add --ignore {name}"
+            );
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Fails unless a recent survey found nothing beyond this certificate.
+pub(super) fn check_done(home: &Home, certified: &Certificate) -> anyhow::Result<()> {
+    let done = std::fs::read(home.survey()).ok().and_then(|json| serde_json::from_slice::<Completed>(&json).ok());
+    let is_current = |done: Completed| {
+        now_ms().abs_diff(done.at_ms) < VALID_MS && done.position <= Position::of(certified.checkpoint())
+    };
+    ensure!(
+        done.is_some_and(is_current),
+        "this restored node may lack certified entries that other nodes hold. Start it and run `tessera recovery \
+         survey`, then stop it and write the statement within 24 hours"
+    );
+    Ok(())
+}
