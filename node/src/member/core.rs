@@ -382,14 +382,9 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
         };
         tasks.spawn_on(serving, &runtimes::of_raft());
     }
-    let has_moved = Arc::default();
-    let handle = CoreHandle {
-        raft: raft.clone(),
-        log_engine: raft_engine,
-        inputs: inputs.clone(),
-        transport: transport.clone(),
-        has_moved,
-    };
+    let (has_moved, log_engine) = (Arc::default(), raft_engine);
+    let handle =
+        CoreHandle { raft: raft.clone(), log_engine, inputs: inputs.clone(), transport: transport.clone(), has_moved };
     handle.update_addresses(member)?;
     member.network.set_core(Some(handle));
     let driver = Driver::new(member.clone(), raft.clone(), transport, inputs, ends, directory.join(GUARD))?;

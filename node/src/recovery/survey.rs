@@ -8,17 +8,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
-use tessera_consensus::wire::v1::SignedJoin;
-use tessera_consensus::{NodeId, kernel};
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SignedCheckpoint};
 use tessera_consensus::follow::{FollowReply, FollowRequest};
+use tessera_consensus::wire::v1::SignedJoin;
+use tessera_consensus::{NodeId, kernel};
 
 use crate::archive::ingest::now_ms;
 use crate::cli;
 use crate::control::client::call;
 use crate::home::{Home, replace};
-use crate::member::{Member, locked, membership};
 use crate::member::following::active_peers;
+use crate::member::{Member, locked, membership};
 use crate::say::say;
 
 const PEERS_AT_ONCE: usize = 32;
