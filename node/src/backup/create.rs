@@ -150,7 +150,8 @@ fn tail(source: &SourceFile, end: u64) -> anyhow::Result<[u8; 32]> {
 
 fn read(source: &SourceFile, offset: u64, bytes: usize, content: &mut Vec<u8>) -> anyhow::Result<()> {
     if content.len() < bytes {
-        *content = vec![0; bytes];
+        // With room for the authentication tag, so that encryption does not copy the chunk.
+        *content = vec![0; bytes + ring::aead::MAX_TAG_LEN];
     }
     content.truncate(bytes);
     match &source.content {
