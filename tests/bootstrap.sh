@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir|monitoring`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|lint|test|browser|network|fhir|monitoring|orthanc`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -51,7 +51,7 @@ have_libclang() {
         grep -qE '(^|/|\s)libclang(-[0-9.]+)?\.so'
 }
 
-# What compiles the program: a Rust toolchain, a C++ compiler, libclang for RocksDB's bindings.
+# What compiles the program: a Rust toolchain, a C++ compiler, libclang for RocksDB's bindings, CMake for CharLS.
 compilers() {
     have cargo || fail "there is no Rust toolchain: install the stable one from https://rustup.rs, then run this again"
     local minimum have_version
@@ -62,6 +62,7 @@ compilers() {
     claim_build_directory
     local missing=()
     have g++ || missing+=(g++)
+    have cmake || missing+=(cmake)
     have_libclang || missing+=(libclang-dev)
     [ ${#missing[@]} = 0 ] || install_packages "${missing[@]}" ||
         fail "missing to compile: ${missing[*]}. Install with: $advice"
@@ -142,6 +143,37 @@ monitoring_tools() {
     touch "$folder/.complete"
 }
 
+# Orthanc and its DICOMweb plugin: the tests' PACS and the benchmark's peer. Installing them would start a service, so
+# they are unpacked. Start it as $cache/orthanc/Orthanc, which confines it to loopback.
+orthanc_server() {
+    local folder="$cache/orthanc" packages=(orthanc orthanc-dicomweb) libraries stamp file
+    stamp=$(sha256sum <"$here/bind_loopback.c")
+    [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$stamp" ] && "$folder/Orthanc" --version >/dev/null 2>&1 && return 0
+    have apt-get || fail "the tests need Debian's ${packages[*]}: run them on Debian 12"
+    say "unpacking ${packages[*]} into $folder"
+    rm -rf "$folder"
+    mkdir -p "$folder/work"
+    may_install && logged apt as_root apt-get update -q
+    mapfile -t libraries < <(apt-get --simulate --no-install-recommends install "${packages[@]}" 2>/dev/null |
+        awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+    [ ${#libraries[@]} = 0 ] || install_packages "${libraries[@]}" || fail "Orthanc needs libraries. Install with: $advice"
+    (cd "$folder/work" && logged orthanc apt-get download "${packages[@]}") ||
+        fail "cannot download ${packages[*]}; run 'sudo apt-get update', and see $cache/logs/orthanc.log"
+    for file in "$folder"/work/*.deb; do
+        dpkg-deb --extract "$file" "$folder/work" || fail "cannot unpack $file"
+    done
+    mv "$folder/work/usr/sbin/Orthanc" "$folder/server" || fail "cannot find Orthanc in $folder/work"
+    cp -L "$folder/work/usr/share/orthanc/plugins/libOrthancDicomWeb.so" "$folder/" || fail "cannot find the plugin in $folder/work"
+    logged orthanc cc -Wall -Werror -shared -fPIC -o "$folder/bind_loopback.so" "$here/bind_loopback.c" ||
+        fail "cannot compile tests/bind_loopback.c; see $cache/logs/orthanc.log"
+    # shellcheck disable=SC2016 # The script expands them when it runs.
+    printf '#!/bin/sh\nLD_PRELOAD="${0%%/*}/bind_loopback.so" exec "${0%%/*}/server" "$@"\n' >"$folder/Orthanc"
+    chmod +x "$folder/Orthanc"
+    logged orthanc "$folder/Orthanc" --version || fail "Orthanc does not start; see $cache/logs/orthanc.log"
+    rm -rf "$folder/work"
+    printf '%s\n' "$stamp" >"$folder/.stamp"
+}
+
 # A toolchain of rustup's minimal profile lacks them.
 cargo_tools() {
     cargo fmt --version >/dev/null 2>&1 && cargo clippy --version >/dev/null 2>&1 && return 0
@@ -158,7 +190,7 @@ python_clients() {
     if ! python3 -c 'import venv, ensurepip' 2>/dev/null; then
         install_packages python3-venv || fail "the tests need Python with venv. Install with: $advice"
     fi
-    say "installing pydicom, pynetdicom and dicomweb-client into $venv"
+    say "installing pydicom, pynetdicom, dicomweb-client and hl7 into $venv"
     rm -rf "$venv"
     logged venv python3 -m venv "$venv" || fail "python3 -m venv $venv failed; see $cache/logs/venv.log"
     logged pip "$venv/bin/pip" install --disable-pip-version-check -q -r "$here/requirements.txt" ||
@@ -306,17 +338,19 @@ demo)
     ;;
 fhir) fhir_validator ;;
 monitoring) monitoring_tools ;;
+orthanc) orthanc_server ;;
 bench) compilers && console && dcmtk ;;
 bench-ledger) compilers && console && etcd_server ;;
+bench-gateway) compilers && console && dcmtk && orthanc_server ;;
 bench-followers) compilers && console && socket_statistics ;;
 # All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
 test)
     compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients && fhir_validator &&
-        monitoring_tools || exit
+        monitoring_tools && orthanc_server || exit
     for group in browser network; do
         "$group" || say "without the $group tests: $why"
     done
     ;;
-browser | network) compilers && console && dcmtk && small_tools && python_clients && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
-*) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|lint|test|browser|network|fhir|monitoring" ;;
+browser | network) compilers && console && dcmtk && small_tools && python_clients && orthanc_server && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
+*) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|lint|test|browser|network|fhir|monitoring|orthanc" ;;
 esac

@@ -15,6 +15,7 @@ mod files;
 mod kept;
 mod network;
 mod node;
+mod orthanc;
 mod port;
 mod process;
 mod program;
@@ -36,6 +37,7 @@ pub use files::{Stored, copy_directory, files_below, files_with, flip, largest, 
 pub use kept::{kept_exactly, registered_once};
 pub use network::{Network, Place};
 pub use node::{Node, Ports, Role, SMALL_DISKS, START_DEADLINE, Seat, WORK_DEADLINE, entries_of, warns};
+pub use orthanc::Orthanc;
 pub use port::free_port;
 pub use process::Process;
 pub use program::{Outcome, run, tessera, tessera_program, viewer_folder};
