@@ -14,6 +14,16 @@ const SHARED_STRING_BYTES_MIN: u64 = 5;
 /// [MS-XLS] 2.3: the size of a sheet, and records that start with a cell's row and column.
 const DIMENSIONS: u16 = 0x0200;
 const CELL_RECORDS: [u16; 8] = [0x0006, 0x00bd, 0x00d6, 0x00fd, 0x0203, 0x0204, 0x0205, 0x027e];
+const SEVERAL_NUMBERS: u16 = 0x00bd;
+const START_OF_SHEET: u16 = 0x0809;
+const END_OF_SHEET: u16 = 0x000a;
+/// [MS-XLS] 2.4.117: the records after this one are encrypted.
+const FILE_PASS: u16 = 0x002f;
+/// [MS-XLS] 2.4.28: starts with the offset of a sheet in the stream.
+const BOUND_SHEET: u16 = 0x0085;
+/// calamine holds every sheet as a rectangle of cells, empty ones included.
+const XLS_CELL_BYTES: u64 = size_of::<calamine::Data>() as u64;
+const XLS_SHEETS_BYTES_MAX: u64 = 256 << 20;
 const XLS_ROWS_MAX: u32 = 65_536;
 const XLS_COLUMNS_MAX: u16 = 256;
 
@@ -84,28 +94,68 @@ pub(crate) fn check_xls(input: &mut Box<dyn Input>) -> Result<(), TableError> {
     Ok(input.rewind()?)
 }
 
-fn check_records(mut records: &[u8]) -> Result<(), TableError> {
-    /// [MS-XLS] 2.4.117: the records after this one are encrypted.
-    const FILE_PASS: u16 = 0x002f;
-    /// [MS-XLS] 2.4.28: starts with the offset of a sheet in the stream.
-    const BOUND_SHEET: u16 = 0x0085;
-    let size = records.len();
-    while let [a, b, c, d, rest @ ..] = records {
-        let Some((body, after)) = rest.split_at_checked(usize::from(u16::from_le_bytes([*c, *d]))) else { break };
-        match u16::from_le_bytes([*a, *b]) {
-            FILE_PASS => return Err(TableError::Encrypted),
-            BOUND_SHEET if body.first_chunk().is_none_or(|offset| u32::from_le_bytes(*offset) as usize > size) => {
-                return Err(TableError::damaged("a sheet lies outside the file"));
-            }
-            kind if !is_within_sheet(kind, body) => return Err(TableError::damaged("a cell lies outside its sheet")),
-            _ => records = after,
+/// The type and body of each whole record.
+fn records(mut stream: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let [a, b, c, d, rest @ ..] = stream else { return None };
+        let (body, after) = rest.split_at_checked(usize::from(u16::from_le_bytes([*c, *d])))?;
+        stream = after;
+        Some((u16::from_le_bytes([*a, *b]), body))
+    })
+}
+
+/// Follows each sheet's offset, as calamine does: it may point into the middle of another record.
+fn check_records(stream: &[u8]) -> Result<(), TableError> {
+    let (mut bytes, mut cells) = (0, 0);
+    for (kind, body) in records(stream).take_while(|(kind, _)| *kind != END_OF_SHEET) {
+        if kind == FILE_PASS {
+            return Err(TableError::Encrypted);
+        }
+        if kind == BOUND_SHEET {
+            let sheet = body.first_chunk().and_then(|offset| stream.get(u32::from_le_bytes(*offset) as usize..));
+            let (own_bytes, own_cells) =
+                measure_sheet(sheet.ok_or(TableError::damaged("a sheet lies outside the file"))?)?;
+            (bytes, cells) = (bytes + own_bytes, cells + own_cells);
+        }
+        if bytes > stream.len() {
+            return Err(TableError::damaged("its sheets overlap"));
+        }
+        if cells * XLS_CELL_BYTES > XLS_SHEETS_BYTES_MAX {
+            return Err(TableError::TooLarge { what: "the area of the xls sheets", limit: XLS_SHEETS_BYTES_MAX });
         }
     }
     Ok(())
 }
 
+/// The bytes of a sheet's records, and the cells of the rectangle from A1 that holds its values.
+fn measure_sheet(sheet: &[u8]) -> Result<(usize, u64), TableError> {
+    let (mut bytes, mut rows, mut columns, mut depth) = (0, 0, 0, 0);
+    for (kind, body) in records(sheet) {
+        bytes += 4 + body.len();
+        match kind {
+            START_OF_SHEET => depth += 1,
+            END_OF_SHEET if depth <= 1 => break,
+            END_OF_SHEET => depth -= 1,
+            // An embedded chart, which calamine skips.
+            _ if depth > 1 => {}
+            _ if !is_within_sheet(kind, body) => return Err(TableError::damaged("a cell lies outside its sheet")),
+            _ if CELL_RECORDS.contains(&kind) => {
+                let width = if kind == SEVERAL_NUMBERS { body.len() as u64 / 6 } else { 1 };
+                rows = rows.max(u64::from(short_at(body, 0)) + 1);
+                columns = columns.max(u64::from(short_at(body, 2)) + width);
+            }
+            _ => {}
+        }
+    }
+    Ok((bytes, rows * columns))
+}
+
+fn short_at(body: &[u8], at: usize) -> u16 {
+    body.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |bytes| u16::from_le_bytes(*bytes))
+}
+
 fn is_within_sheet(kind: u16, body: &[u8]) -> bool {
-    let short = |at: usize| body.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |bytes| u16::from_le_bytes(*bytes));
+    let short = |at: usize| short_at(body, at);
     let long = |at: usize| u32::from(short(at)) | (u32::from(short(at + 2)) << 16);
     let fits = |first: u32, end: u32, columns: u16| {
         (first < end || end == 0 || columns == 0) && end <= XLS_ROWS_MAX && columns <= XLS_COLUMNS_MAX + 1

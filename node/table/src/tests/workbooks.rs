@@ -2,6 +2,7 @@
 
 use std::io::{Cursor, Write};
 
+use proptest::prelude::*;
 use zip::write::SimpleFileOptions;
 
 use super::{outline, read, rows, rows_of};
@@ -119,4 +120,42 @@ fn xls_files_are_read_or_refused_with_the_cause() {
     assert!(read(&xls(2)[..700]).contains("damaged"));
     assert!(read(compound_file("EncryptedPackage", b"secret")).contains("password"));
     assert!(read(compound_file("WordDocument", b"text")).contains("without worksheets"));
+}
+
+#[test]
+fn small_xls_files_cannot_demand_much_memory() {
+    let (begin, end) = (record(0x0809, &[&[0, 6, 5, 0], &[0; 12]]), record(0x000a, &[]));
+    let huge = record(0x0200, &[&[0; 4], &[0xff; 4], &[0, 0, 0xff, 0xff, 0, 0]]);
+    let number_at = |cell: [u8; 4]| record(0x0203, &[&cell, &[0; 10]]);
+    // Each sheet starts this many bytes after the global records.
+    let table = [
+        (vec![4], record(0x0057, &[&huge]), "outside its sheet"),
+        (vec![0], [number_at([0; 4]), number_at([0xff, 0xff, 0xff, 0])].concat(), "exceeds the limit of 256 MiB"),
+        (vec![0; 9], number_at([0; 4]).repeat(9), "overlap"),
+    ];
+    for (starts, sheets, expected) in table {
+        let sheet_at = |at: u32| record(0x0085, &[&at.to_le_bytes(), &[0, 0, 1, 0, b'A']]);
+        let globals = (begin.len() + starts.len() * sheet_at(0).len() + end.len()) as u32;
+        let list: Vec<u8> = starts.iter().flat_map(|start| sheet_at(globals + start)).collect();
+        let result = read(compound_file("Workbook", &[&begin[..], &list, &end, &sheets].concat()));
+        assert!(result.contains(expected), "{result}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(36), ..Default::default() })]
+
+    /// The sheet is edited before it is packed, because the archive's checksum would reject it otherwise.
+    #[test]
+    fn edited_workbooks_give_rows_or_an_error(edits in prop::collection::vec((any::<usize>(), 0..128_u8), 1..4)) {
+        let edited = |mut bytes: Vec<u8>| {
+            let length = bytes.len();
+            edits.iter().for_each(|(at, byte)| bytes[at % length] = *byte);
+            bytes
+        };
+        let sheet = edited(br#"<row r="3"><c r="B3" t="s"><v>0</v></c><c s="2"><v>32176</v></c></row>"#.into());
+        for file in [xlsx("", STRINGS, &[(r#"name="A""#, &String::from_utf8_lossy(&sheet))]), edited(xls(2))] {
+            prop_assert!(rows(file).unwrap_or_default().iter().all(|row| row.line > 0 && row.width() > 0));
+        }
+    }
 }
