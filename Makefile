@@ -19,20 +19,23 @@ endif
 TESSERA := $(CARGO_TARGET_DIR)/debug/tessera
 RELEASE := $(CARGO_TARGET_DIR)/release/tessera
 SIMNET := $(CARGO_TARGET_DIR)/debug/tessera-simnet
+# The fuzz crate is not in the workspace.
+FUZZ_SOURCES := fuzz/src/lib.rs $(wildcard fuzz/src/bin/*.rs)
 # The OHIF viewer as bootstrap unpacks it; without it everything works but the viewer.
 VIEWER ?= $(TESSERA_CACHE)/ohif/current/dist
 # Where `make install` puts the program and the viewer, and which build it installs: release or dev.
 PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
 PROFILE ?= release
 PROGRAM ?= $(if $(filter dev,$(PROFILE)),$(TESSERA),$(RELEASE))
-# Options for the demo, the benchmarks and the soak test: make demo ARGS=--once, make demo DATA=/path/to/dicom
+# Options for the demo, the benchmarks, fuzzing and the soak test: make demo ARGS=--once, make demo DATA=/path/to/dicom
 ARGS ?=
 DATA ?=
 
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
-	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access test-upgrade package test-package test-git-install \
-	lint style clippy doc simnet-alone fmt deny bootstrap
+	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
+	test-upgrade package test-package test-git-install fuzz \
+	lint style clippy clippy-fuzz doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -87,7 +90,7 @@ check: ## Before each commit: formatting, linters and the quick tests
 # Cheap checks come first.
 test: ## Everything that continuous integration checks
 	@tests/bootstrap.sh test
-	@$(MAKE) --no-print-directory style clippy doc simnet-alone
+	@$(MAKE) --no-print-directory style clippy clippy-fuzz doc simnet-alone
 	cargo build --locked --workspace --all-targets
 	@$(call campaign,$(SIMNET) --seeds 20 --twice)
 	@tests/run.sh workspace
@@ -129,6 +132,10 @@ soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --c
 	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
 	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 $(CARGO_TARGET_DIR)/soak/tessera-simnet $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)
 
+fuzz: ## Fuzz the parsers for ten minutes each (ARGS="--seconds 30 dicom hl7")
+	@tests/bootstrap.sh fuzz
+	fuzz/run.sh $(ARGS)
+
 # Each benchmark prints its method and hardware; docs/benchmarks.md records the results.
 bench-ingest: ## DICOM ingest rate, compared with DCMTK's storescp
 bench-query: ## History lookup among a million records
@@ -155,21 +162,30 @@ bench-access: ## Policy decision, a history of 200 studies at 20 sites, and time
 	$(RELEASE) bench decision
 	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_access
 
-bench: bench-access bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench-gateway: ## C-STORE, C-MOVE, queries and DICOMweb, compared with Orthanc (ARGS="--only store,query --rounds 3")
+	@tests/bootstrap.sh bench-gateway
+	cargo build --locked --release --workspace --bin tessera
+	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc" $(ARGS)
+
+bench: bench-access bench-gateway bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint
-	@$(MAKE) --no-print-directory style clippy doc simnet-alone
+	@$(MAKE) --no-print-directory style clippy clippy-fuzz doc simnet-alone
 	cargo test --locked --quiet --workspace --test tidy
 
 style:
 	cargo fmt --all --check
+	rustfmt --edition 2024 --check $(FUZZ_SOURCES)
 	tests/lint/run.sh
 	@# The house rules call `cargo tree --offline`.
 	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
 
 clippy:
 	cargo clippy --locked --workspace --all-targets -- -D warnings
+
+clippy-fuzz:
+	fuzz/run.sh --lint
 
 doc:
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items --quiet
@@ -180,6 +196,7 @@ simnet-alone:
 
 fmt: ## Format the code
 	cargo fmt --all
+	rustfmt --edition 2024 $(FUZZ_SOURCES)
 
 deny: ## Licences, sources and advisories of the dependencies (needs cargo-deny and, for advisories, a network)
 	@if cargo deny --version >/dev/null 2>&1; then cargo deny check; \

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|lint|test|browser|network|fhir|monitoring|orthanc`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|browser|network|fhir|monitoring|orthanc`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -52,20 +52,25 @@ have_libclang() {
 }
 
 # What compiles the program: a Rust toolchain, a C++ compiler, libclang for RocksDB's bindings, CMake for CharLS.
-compilers() {
+toolchain() {
     have cargo || fail "there is no Rust toolchain: install the stable one from https://rustup.rs, then run this again"
     local minimum have_version
     minimum=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' "$here/../Cargo.toml")
     have_version=$(cargo --version | cut -d' ' -f2)
     [ "$(printf '%s\n' "$minimum" "$have_version" | sort -V | head -n 1)" = "$minimum" ] ||
         fail "Rust $have_version is too old, $minimum is needed: run 'rustup update stable'"
-    claim_build_directory
     local missing=()
     have g++ || missing+=(g++)
     have cmake || missing+=(cmake)
     have_libclang || missing+=(libclang-dev)
     [ ${#missing[@]} = 0 ] || install_packages "${missing[@]}" ||
         fail "missing to compile: ${missing[*]}. Install with: $advice"
+}
+
+# The toolchain, and RocksDB compiled with it.
+compilers() {
+    toolchain
+    claim_build_directory
     local rocksdb
     rocksdb=$("$here/../storage/rocksdb.sh" path)
     [ -z "$rocksdb" ] || [ -f "$rocksdb/librocksdb.a" ] && return 0
@@ -339,9 +344,11 @@ demo)
 fhir) fhir_validator ;;
 monitoring) monitoring_tools ;;
 orthanc) orthanc_server ;;
+# pydicom's sample files are seeds.
+fuzz) toolchain && python_clients ;;
 bench) compilers && console && dcmtk ;;
 bench-ledger) compilers && console && etcd_server ;;
-bench-gateway) compilers && console && dcmtk && orthanc_server ;;
+bench-gateway) compilers && console && orthanc_server ;;
 bench-followers) compilers && console && socket_statistics ;;
 # All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
 test)
@@ -352,5 +359,5 @@ test)
     done
     ;;
 browser | network) compilers && console && dcmtk && small_tools && python_clients && orthanc_server && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
-*) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|lint|test|browser|network|fhir|monitoring|orthanc" ;;
+*) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|browser|network|fhir|monitoring|orthanc" ;;
 esac

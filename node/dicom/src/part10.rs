@@ -192,6 +192,8 @@ fn long_element(out: &mut Vec<u8>, element: u16, value: &[u8]) {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
     use crate::testing::DataSetBuilder;
 
@@ -254,6 +256,23 @@ mod tests {
         ];
         for (bytes, expected) in table {
             assert_eq!(Part10::locate(bytes).expect_err(expected).to_string(), expected);
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(36), ..Default::default() })]
+
+        #[test]
+        fn a_damaged_head_is_refused_or_leaves_a_data_set(
+            edits in prop::collection::vec((PREAMBLE_BYTES..400, any::<u8>()), 1..5),
+            length in 0..400_usize,
+        ) {
+            let mut file = [head(EXPLICIT_LITTLE), data_set(Encoding::EXPLICIT_LITTLE)].concat();
+            file.resize(400, 0);
+            edits.into_iter().for_each(|(at, byte)| file[at] = byte);
+            if let Ok(found) = Part10::locate(&file[..length]) {
+                prop_assert!(found.data_set_offset < length as u64);
+            }
         }
     }
 }

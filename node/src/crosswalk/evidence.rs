@@ -11,7 +11,7 @@ use super::layout::Choices;
 use super::report::Report;
 use super::store::Fields;
 use super::values::{self, is_missing, quoted};
-use crate::control::wire::CrosswalkLine;
+use super::wire::CrosswalkLine;
 
 /// From this many numbers on, a column in which all end in zeros is rounded rather than a coincidence.
 const ROUNDED_COLUMN_MIN: u64 = 5;

@@ -1,6 +1,6 @@
 //! Reads a crosswalk file for the command line and the API: its headers, spellings and spreadsheet damage.
 //!
-//! The site judges the identifiers.
+//! The site judges the identifiers. The fuzz target includes this module by its path, so it must not use `crate::`.
 
 mod cause;
 mod decoration;
@@ -16,6 +16,7 @@ mod survey;
 mod tests;
 pub mod upload;
 mod values;
+pub mod wire;
 
 pub use cause::Cause;
 pub use layout::Options;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::cause::Cause;
-use crate::control::wire::{CrosswalkDone, MAY_BE_REAL};
+use super::wire::{CrosswalkDone, MAY_BE_REAL};
 
 /// Lines that are printed for one kind of warning; the rest are counted.
 const SAME_WARNINGS_MAX: usize = 20;

@@ -1,6 +1,7 @@
 //! Tests of reading exports, up to the rows that the node would receive.
 
 use clap::Parser;
+use proptest::prelude::*;
 use tessera_table::Table;
 
 use super::cause::Cause;
@@ -213,5 +214,21 @@ fn an_upload_that_yields_no_rows_has_a_code() {
     ] {
         let rows = super::upload::read(text.into(), &Options::default()).and_then(|upload| upload.rows);
         assert_eq!(rows.err().map(|cause| cause.code), Some(code), "{text:.40}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(36), ..Default::default() })]
+
+    #[test]
+    fn a_row_is_found_among_any_columns_in_any_order(
+        order in Just(vec![0, 1, 2, 3, 4, 5]).prop_shuffle(),
+        separator in prop::sample::select(vec![",", ";", "\t"]),
+        remark in "[a-z张]{0,8}",
+    ) {
+        let line = |cells: [&str; 6]| order.iter().map(|at| cells[*at]).collect::<Vec<_>>().join(separator);
+        let header = line(["病人ID", "姓名", "性别", "出生日期", "身份证号", "备注"]);
+        let text = format!("{header}\n{}", line(["7", "张三", "男", "1950-01-01", "@", &remark]));
+        prop_assert_eq!(read(&text, ""), ["2:,7,resident,@,张三,M,19500101"]);
     }
 }

@@ -6,8 +6,8 @@ use anyhow::ensure;
 use tessera_table::{Table, TableError};
 
 use super::layout::{Choices, Options};
+use super::wire::CrosswalkLine;
 use super::{Cause, Outline, Report, reader, survey};
-use crate::control::wire::CrosswalkLine;
 
 pub const FILE_BYTES_MAX: usize = 16 << 20;
 const UNPACKED_BYTES_MAX: u64 = 128 << 20;

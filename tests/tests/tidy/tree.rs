@@ -9,8 +9,13 @@ use std::path::{Path, PathBuf};
 const CODE: [&str; 7] = ["policy", "storage", "consensus", "federation", "simnet", "node", "tests"];
 
 /// Crates inside another crate's folder: name, and folder.
-pub const NESTED: [(&str, &str); 4] =
-    [("clinical", "policy/clinical"), ("site", "federation/site"), ("dicom", "node/dicom"), ("table", "node/table")];
+pub const NESTED: [(&str, &str); 5] = [
+    ("clinical", "policy/clinical"),
+    ("site", "federation/site"),
+    ("dicom", "node/dicom"),
+    ("table", "node/table"),
+    ("hl7", "node/hl7"),
+];
 
 pub struct Tree {
     pub root: PathBuf,
@@ -26,6 +31,7 @@ impl Tree {
             read_folder(&root, &root.join(folder), &mut files);
         }
         read_folder(&root, &root.join("docs"), &mut files);
+        read_folder(&root, &root.join("fuzz"), &mut files);
         for name in ["Cargo.toml", "Makefile", "README.md", "README.zh-CN.md", "ARCHITECTURE.md", "CHANGELOG.md"] {
             files.insert(name.to_string(), std::fs::read_to_string(root.join(name)).expect(name));
         }

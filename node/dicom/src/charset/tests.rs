@@ -3,6 +3,8 @@
 //! The examples of PS3.5 annexes H to K (known from pydicom's character set files), misspelt and wrong
 //! declarations, and names in which one reading could pass for another.
 
+use proptest::prelude::*;
+
 use super::*;
 
 fn decode(declared: &str, bytes: &[u8], kind: TextKind) -> String {
@@ -361,4 +363,17 @@ fn verdicts_are_kept_as_text() {
     let json = serde_json::to_string(&verdict).expect("serializes");
     assert_eq!(json, r#"{"detected":{"declared":"ISO_IR 100","used":"GB18030"}}"#);
     assert_eq!(serde_json::from_str::<CharsetVerdict>(&json).expect("reads back"), verdict);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(36), ..Default::default() })]
+
+    #[test]
+    fn any_bytes_decode_to_at_most_one_character_each(
+        declared in prop::sample::select(vec!["", "ISO_IR 192", "GBK", "\\ISO 2022 IR 58", "\\ISO 2022 IR 87"]),
+        bytes in prop::collection::vec(prop_oneof![any::<u8>(), prop::sample::select(&b"\x1b$()AB^\\"[..])], 0..40),
+    ) {
+        let verdict = CharsetVerdict::of(declared.as_bytes(), &CharsetPolicy::Detect, &samples(&[bytes.to_vec()]));
+        prop_assert!(verdict.used().decode(&bytes, TextKind::Name).text.chars().count() <= bytes.len());
+    }
 }
