@@ -63,6 +63,7 @@ async fn create(root: &Path, dicom: SocketAddr, http: SocketAddr) -> anyhow::Res
 
 pub struct Alone {
     pub dicom: SocketAddr,
+    pub http: SocketAddr,
     dir: PathBuf,
     process: Child,
 }
@@ -70,12 +71,21 @@ pub struct Alone {
 impl Alone {
     /// Creates a node below `root`, starts it and waits until it answers.
     pub async fn start(root: &Path) -> anyhow::Result<Self> {
+        Self::start_prepared(root, async |_| Ok(())).await
+    }
+
+    /// As [`Self::start`], but `prepare` gets the node's directory before the node runs.
+    pub async fn start_prepared(
+        root: &Path,
+        prepare: impl AsyncFnOnce(&Path) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Self> {
         let ports = free_ports(2)?;
         let dir = create(root, ports[0], ports[1]).await?;
+        prepare(&dir).await?;
         let log = File::create(dir.join("node.log"))?;
         let mut node = node_until_we_end(&std::env::current_exe()?, &dir);
         let process = node.stdout(log.try_clone()?).stderr(log).spawn().context("cannot start a node")?;
-        let mut alone = Self { dicom: ports[0], dir, process };
+        let mut alone = Self { dicom: ports[0], http: ports[1], dir, process };
         alone.wait().await?;
         Ok(alone)
     }

@@ -13,7 +13,9 @@ mod decision;
 mod etcd;
 mod failover;
 mod fetch;
+mod fill;
 mod followers;
+mod gateway;
 mod ingest;
 mod join;
 mod ledger;
@@ -24,6 +26,7 @@ mod recognition;
 mod spread;
 mod study;
 
+pub use gateway::Options as GatewayOptions;
 pub use ledger::Pass;
 
 use crate::cli::Bench;
@@ -42,9 +45,13 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
     if let Bench::LightFollowers { genesis, keys, until_parent_ends } = &bench {
         return followers::light::run(genesis, keys, *until_parent_ends).await;
     }
+    if let Bench::Fill { dir, studies } = &bench {
+        return fill::run(dir, *studies).await;
+    }
     machine::describe()?;
     match bench {
         Bench::Ingest { objects, rounds } => ingest::run(objects, rounds).await,
+        Bench::Gateway(options) => gateway::run(options).await,
         Bench::Fetch { megabytes, rounds } => fetch::run(megabytes, rounds).await,
         Bench::Crosswalk { rows } => crosswalk::run(rows).await,
         Bench::Backup { megabytes } => backup::run(megabytes).await,
@@ -58,7 +65,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Parts { records } => parts::run(records).await,
         Bench::Failover { kills } => failover::run(kills).await,
         Bench::Followers { followers, entries, every_ms } => followers::run(&followers, entries, every_ms).await,
-        Bench::LightFollowers { .. } => Ok(()),
+        Bench::LightFollowers { .. } | Bench::Fill { .. } => Ok(()),
         Bench::Ledger { clients, seconds, rounds, only } => ledger::run(&clients, seconds, rounds, &only).await,
     }
 }

@@ -69,6 +69,17 @@ pub enum Bench {
         #[arg(long, default_value_t = 3)]
         rounds: u32,
     },
+    /// Measure C-STORE, C-MOVE, queries and DICOMweb, against Orthanc
+    Gateway(crate::bench::GatewayOptions),
+    /// Write generated studies without images into a new, stopped node, to measure searches; this cannot be undone
+    Fill {
+        /// The node's directory
+        #[arg(long, value_name = "DIR")]
+        dir: std::path::PathBuf,
+        /// Number of studies
+        #[arg(long, default_value_t = 200_000)]
+        studies: u32,
+    },
     /// Measure the time and memory of loading a crosswalk
     Crosswalk {
         /// Rows in the file

@@ -1,0 +1,144 @@
+//! Starts Tessera and Orthanc with comparable settings, and tells when they are idle. They are killed when dropped.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail, ensure};
+use serde_json::json;
+use tokio::process::{Child, Command};
+
+use super::dimse::{CLIENT_TITLE, PDU_BYTES, SERVER_TITLE};
+use super::web::Client;
+use crate::bench::alone::{Alone, peak_megabytes, tessera};
+use crate::demo::federation::free_ports;
+
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+/// A server is idle if it uses at most one tick of processor time, a hundredth of a second, in this interval.
+const IDLE_INTERVAL: Duration = Duration::from_millis(100);
+/// With the default of 30 s, Tessera would check and register a study during some later pass.
+const QUIET_PERIOD_MS: i64 = 1_000;
+
+pub struct Server {
+    pub dicom: SocketAddr,
+    pub http: SocketAddr,
+    process: Process,
+}
+
+enum Process {
+    Tessera(Alone),
+    Orthanc(Child),
+}
+
+impl Server {
+    /// A node without accounts. Its catalogue is empty, or filled with `studies`.
+    pub async fn tessera(root: &Path, destination: SocketAddr, studies: Option<u32>) -> anyhow::Result<Self> {
+        fs::create_dir(root)?;
+        let prepare = async |dir: &Path| {
+            shorten_quiet_period(&dir.join("tessera.toml"))?;
+            let Some(studies) = studies else { return Ok(()) };
+            tessera(root, &format!("bench fill --dir node --studies {studies}")).await
+        };
+        let node = Alone::start_prepared(root, prepare).await?;
+        let device = format!("{CLIENT_TITLE} --address {destination} --allow store,find,move");
+        tessera(root, &format!("ae add {device} --dir node")).await?;
+        Ok(Self { dicom: node.dicom, http: node.http, process: Process::Tessera(node) })
+    }
+
+    pub async fn orthanc(root: &Path, installation: &Path, destination: SocketAddr) -> anyhow::Result<Self> {
+        fs::create_dir(root)?;
+        let (ports, program) = (free_ports(2)?, installation.join("Orthanc"));
+        let settings = json!({
+            "StorageDirectory": root, "IndexDirectory": root, "SyncStorageArea": true, "SaveJobs": false,
+            "Plugins": [std::path::absolute(installation.join("libOrthancDicomWeb.so"))?], "DefaultEncoding": "Utf8",
+            "DicomAet": SERVER_TITLE, "DicomPort": ports[0].port(), "DicomThreadsCount": 16,
+            "DicomModalities": {"bench": [CLIENT_TITLE, destination.ip(), destination.port()]},
+            "MaximumPduLength": PDU_BYTES,
+            "HttpPort": ports[1].port(), "KeepAlive": true, "TcpNoDelay": true, "HttpCompressionEnabled": false,
+        });
+        let (settings_file, log_file) = (root.join("orthanc.json"), root.join("orthanc.log"));
+        fs::write(&settings_file, settings.to_string())?;
+        let (mut command, log) = (Command::new(&program), File::create(&log_file)?);
+        command.arg(settings_file).env("TCP_NODELAY", "1").stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        let missing = || format!("cannot start {}; `make bench-gateway` installs Orthanc", program.display());
+        let mut process = command.kill_on_drop(true).spawn().with_context(missing)?;
+        let begun = Instant::now();
+        while !fs::read_to_string(&log_file)?.contains("Orthanc has started") {
+            if process.try_wait()?.is_some() || begun.elapsed() > START_TIMEOUT {
+                bail!("Orthanc did not start; its log:\n{}", fs::read_to_string(&log_file)?);
+            }
+            tokio::time::sleep(IDLE_INTERVAL).await;
+        }
+        Ok(Self { dicom: ports[0], http: ports[1], process: Process::Orthanc(process) })
+    }
+
+    pub fn name(&self) -> &'static str {
+        match self.process {
+            Process::Tessera(_) => "Tessera",
+            Process::Orthanc(_) => "Orthanc",
+        }
+    }
+
+    pub async fn orthanc_version(&self) -> anyhow::Result<String> {
+        let mut client = Client::new(self.http, 0);
+        let (system, plugin) = (client.get_json("/system").await?, client.get_json("/plugins/dicom-web").await?);
+        let [system, plugin] = [&system, &plugin].map(|about| about["Version"].as_str().unwrap_or("unknown"));
+        Ok(format!("Orthanc {system} with SQLite, DICOMweb plugin {plugin}"))
+    }
+
+    fn process_id(&self) -> anyhow::Result<u32> {
+        let id = match &self.process {
+            Process::Tessera(node) => node.process_id(),
+            Process::Orthanc(process) => process.id(),
+        };
+        id.with_context(|| format!("{} has exited", self.name()))
+    }
+
+    pub fn peak_megabytes(&self) -> anyhow::Result<f64> {
+        peak_megabytes(self.process_id()?).with_context(|| format!("{} has exited", self.name()))
+    }
+
+    /// Processor time in user mode and in the kernel (proc_pid_stat(5)).
+    fn ticks(&self) -> anyhow::Result<u64> {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.process_id()?))?;
+        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+        Ok(fields.skip(11).take(2).map(str::parse::<u64>).sum::<Result<_, _>>()?)
+    }
+
+    async fn has_pending_studies(&self) -> anyhow::Result<bool> {
+        let Process::Tessera(node) = &self.process else { return Ok(false) };
+        let status = node.status().await?;
+        Ok(status.receiving + status.outbox_pending > 0)
+    }
+}
+
+fn shorten_quiet_period(file: &Path) -> anyhow::Result<()> {
+    let mut config: toml::Table = fs::read_to_string(file)?.parse()?;
+    let archive = config.entry("archive").or_insert_with(|| toml::Table::new().into());
+    archive
+        .as_table_mut()
+        .context("[archive] is not a table")?
+        .insert("quiet_period_ms".into(), QUIET_PERIOD_MS.into());
+    Ok(fs::write(file, config.to_string())?)
+}
+
+/// Waits until no server has background work that would slow another's pass.
+pub async fn wait_until_idle(servers: &[Server]) -> anyhow::Result<()> {
+    let ticks = || servers.iter().map(Server::ticks).sum::<anyhow::Result<u64>>();
+    let begun = Instant::now();
+    loop {
+        let mut is_pending = false;
+        for server in servers {
+            is_pending |= server.has_pending_studies().await?;
+        }
+        let before = ticks()?;
+        tokio::time::sleep(IDLE_INTERVAL).await;
+        if !is_pending && ticks()? - before <= 1 {
+            return Ok(());
+        }
+        ensure!(begun.elapsed() < IDLE_TIMEOUT, "a server is still busy after {} s", IDLE_TIMEOUT.as_secs());
+    }
+}
