@@ -7,8 +7,11 @@ mod access;
 mod backup;
 mod consent;
 mod consult;
+mod devices;
 mod federation;
+mod harvest;
 mod help;
+mod hl7;
 mod identity;
 mod ledger;
 mod node;
@@ -28,8 +31,11 @@ pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overr
 pub use backup::{Backup, Move, ProtectKeys, Restore};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
+pub use devices::{Ae, AeAdd, AeNamed, SendStudy};
 pub use federation::{Allowance, Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
+pub use harvest::{Harvest, OfDevice};
 pub use help::command;
+pub use hl7::Hl7;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
 pub use ledger::{
     Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDecide, RecoveryStatement, RecoverySurvey, Verify,
@@ -126,6 +132,14 @@ pub enum Command {
     /// Manage the tokens with which programs use the API and DICOMweb.
     #[command(subcommand)]
     Token(Token),
+    /// Register, list, remove and test DICOM devices
+    #[command(subcommand)]
+    Ae(Ae),
+    /// Send a study to a PACS or a workstation
+    Send(SendStudy),
+    /// Index an existing PACS; its images stay there until they are needed
+    #[command(subcommand)]
+    Harvest(Harvest),
     /// Import DICOM files and directories into the archive
     Import(Import),
     /// Map hospital patient IDs to resident ID numbers and other identifiers
@@ -175,6 +189,9 @@ pub enum Command {
     Contract(Contract),
     /// List, inspect, release or discard quarantined objects
     Quarantine(Quarantine),
+    /// Review the HL7 messages that were not applied, and list the orders
+    #[command(subcommand)]
+    Hl7(Hl7),
     /// Write this node's ticket, which the founder needs to create a federation
     Ticket(Ticket),
     /// Create a federation from its nodes' tickets

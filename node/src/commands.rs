@@ -8,6 +8,9 @@ mod backup;
 mod consent;
 mod consult;
 mod crosswalk;
+mod hl7;
+mod devices;
+mod harvest;
 mod identity;
 mod key_file;
 mod ledger;
@@ -83,6 +86,9 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::ProtectKeys(options) => key_file::run(&options),
         Command::User(command) => users::user(command).await,
         Command::Token(command) => users::token(command).await,
+        Command::Ae(command) => devices::ae(command).await,
+        Command::Send(options) => devices::send(options).await,
+        Command::Harvest(command) => harvest::run(command).await,
         Command::Import(options) => import(options).await,
         Command::Crosswalk(options) => crosswalk::run(options).await,
         Command::Identity(options) => identity::run(options).await,
@@ -101,6 +107,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Encounter(options) => access::encounter(options).await,
         Command::BreakGlass(options) => access::break_glass(options).await,
         Command::Contract(options) => contract(options).await,
+        Command::Hl7(command) => hl7::run(command).await,
         Command::Quarantine(options) => quarantine::run(options).await,
     }
 }
@@ -159,6 +166,7 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     say!("archive     {} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6);
     say!("copies      {} working copies from other sites", status.copies);
     say!("in progress {} studies being received, {} commands pending", status.receiving, status.outbox_pending);
+    status.harvests.iter().for_each(|it| say!("harvest     {}", harvest::summary(it)));
     status.lookup_budget.iter().for_each(|budget| say!("budget      {}", allowance::budget_text(budget)));
     for peer in &status.peers {
         let state = if peer.connected { "connected" } else { "not connected" };

@@ -11,6 +11,7 @@ pub mod address;
 mod backup;
 mod cds;
 mod consultation;
+mod hl7;
 pub mod keys;
 mod monitoring;
 mod oidc;
@@ -30,6 +31,7 @@ use tessera_federation::net::{RELAYS_MAX, RelayBudget};
 pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
 pub use self::consultation::ConsultationConfig;
+pub use self::hl7::{Hl7Config, Hl7SenderConfig};
 pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
 pub use self::oidc::{MappingConfig, OidcConfig};
 use crate::dicom::charset::{CharacterSet, CharacterSets};
@@ -86,6 +88,8 @@ pub struct Config {
     pub oidc: Option<OidcConfig>,
     /// CDS Hooks for the hospital information system (HIS). Without this section, it is served with these defaults.
     pub cds: Option<CdsConfig>,
+    /// HL7 v2 messages from the HIS over MLLP: patients, orders and reports. The section is optional.
+    pub hl7: Option<Hl7Config>,
     /// Alerts about remote consultations. The section is optional.
     pub consultation: Option<ConsultationConfig>,
     /// Scheduled backups. The section is optional.
@@ -115,6 +119,15 @@ pub struct SiteConfig {
 pub struct DicomConfig {
     /// Listen address for modalities and workstations. If unset, the DICOM service is disabled.
     pub listen: Option<SocketAddr>,
+    /// Listen address for the same service over TLS, with connection limits of its own. If unset, it is disabled.
+    pub tls_listen: Option<SocketAddr>,
+    /// PEM file with the certificate for `tls_listen`, followed by any intermediate ones. A relative path starts at the
+    /// node's directory.
+    pub tls_certificate: Option<PathBuf>,
+    /// PEM file with the certificate's unencrypted private key.
+    pub tls_key: Option<PathBuf>,
+    /// PEM file with the authorities that issue the devices' certificates. If set, a TLS client must present one.
+    pub tls_client_ca: Option<PathBuf>,
     /// The node's AE title: at most 16 printable ASCII characters.
     pub ae_title: String,
     /// Maximum number of concurrent associations (1 to 4096). Further ones are rejected with "local limit exceeded".
@@ -123,7 +136,7 @@ pub struct DicomConfig {
     /// others. Devices behind one NAT address share this limit.
     pub associations_per_address_max: usize,
     /// Registered senders: the devices whose images are indexed. Both AE title and address must match. Objects from
-    /// other senders are quarantined and not indexed.
+    /// other senders are quarantined and not indexed. `tessera ae add` registers a device without a restart.
     // An empty list is not written: `sender = []` would stand in the way of the tables that operators append.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sender: Vec<SenderConfig>,
@@ -144,6 +157,10 @@ impl Default for DicomConfig {
     fn default() -> Self {
         Self {
             listen: None,
+            tls_listen: None,
+            tls_certificate: None,
+            tls_key: None,
+            tls_client_ca: None,
             ae_title: "TESSERA".into(),
             associations_max: 64,
             associations_per_address_max: 16,
@@ -460,6 +477,9 @@ impl Config {
         if !(1..=8_784).contains(&self.policy.working_copy_hours) {
             return invalid("policy.working_copy_hours", "must be between 1 and 8784 (one year)");
         }
+        if self.dicom.tls_listen.is_some() && (self.dicom.tls_certificate.is_none() || self.dicom.tls_key.is_none()) {
+            return invalid("dicom.tls_listen", "TLS needs both tls_certificate and tls_key");
+        }
         if self.dicom.associations_max == 0 || self.dicom.associations_max > 4096 {
             return invalid("dicom.associations_max", "must be between 1 and 4096");
         }
@@ -469,6 +489,7 @@ impl Config {
         self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
         self.audit_export.as_ref().map(AuditExportConfig::server).transpose()?;
         self.cds.as_ref().map_or(Ok(()), |cds| cds.validate(self))?;
+        self.hl7.as_ref().map_or(Ok(()), |hl7| hl7.validate(self))?;
         self.oidc.as_ref().map_or(Ok(()), |oidc| oidc.validate(self))
     }
 

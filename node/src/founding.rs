@@ -58,7 +58,7 @@ pub fn init(options: cli::Init) -> anyhow::Result<()> {
     say!("Start it:           tessera node --dir {}", options.dir.dir.display());
     say!("Send images to:     {} (AE title {})", options.dicom, options.ae_title);
     say!("Open the console:   http://{}/", options.http);
-    say!("Register your devices in {} under [[dicom.sender]].", home.config().display());
+    say!("Once it runs, register your devices with `tessera ae add`.");
     if let Err(error) = config.check_announced(Role::Member) {
         say!("Before it joins a federation: {error}.");
     }
@@ -105,6 +105,7 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         people: PeopleConfig { role: options.users_role.clone(), ..Default::default() },
         oidc: None,
         cds: None,
+        hl7: None,
         consultation: None,
         backup: None,
         monitoring: None,

@@ -16,12 +16,17 @@ mod connections;
 mod control;
 mod crosswalk;
 mod databases;
+mod decoder;
 mod demo;
+mod devices;
 mod dicom;
 mod doctor;
 mod encryption;
 mod ending;
+mod fhir;
 mod founding;
+mod harvest;
+mod hl7;
 mod home;
 mod http;
 mod member;
@@ -47,6 +52,9 @@ use anyhow::Context;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    if let Some(exit) = decoder::run_if_asked() {
+        return exit;
+    }
     let cli = cli::parse();
     let format = if let cli::Command::Node(node) = &cli.command { node.log_format } else { cli::LogFormat::Text };
     monitoring::logs::init(format);

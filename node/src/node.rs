@@ -20,7 +20,6 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use crate::accounts_marker;
-use crate::archive::sink::ArchiveSink;
 use crate::archive::{Archive, scrubbing, space};
 use crate::cli;
 use crate::config::Config;
@@ -28,14 +27,14 @@ use crate::connections;
 use crate::control::routes;
 use crate::control::server::serve;
 use crate::databases;
-use crate::dicom::identifiers::AeTitle;
-use crate::dicom::scp::{self, ScpConfig};
+use crate::dicom::listeners;
 use crate::ending::{self, Ending};
 use crate::founding;
+use crate::harvest::Harvests;
 use crate::home::Home;
 use crate::member::rotation::{self, BeginAnew};
 use crate::member::{self, Member, core, following, membership, retention};
-use crate::monitoring::{self, CountingSink, Endpoints};
+use crate::monitoring::{self, Endpoints};
 use crate::operations;
 use crate::recovery;
 use crate::webhook::Webhook;
@@ -146,7 +145,8 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let endpoints = Endpoints::start(&member, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
-    let gateway = start_dicom(&member, stop.clone()).await?;
+    let gateway = listeners::start(&member, stop.clone()).await?;
+    crate::hl7::start(&member, stop.clone()).await?;
     accounts_marker::update(&member);
     serve(&home.socket(), routes::router(member.clone())).with_context(|| home.socket().display().to_string())?;
     member::web::start(&member, &endpoints).await?;
@@ -164,12 +164,16 @@ fn start_workers(member: &Arc<Member>, webhook: Option<Webhook>, stop: Cancellat
     }
     member.site.start();
     supervisor.spawn("report filing", &member.operations, operations::file_reports);
+    supervisor.spawn("device addresses", &member.registry, crate::devices::Registry::refresh_addresses);
+    supervisor.spawn("harvest", &member.harvests, Harvests::run);
+    supervisor.spawn("pinning", &member.harvests, Harvests::run_pins);
     supervisor.spawn("backup", member, crate::backup::schedule::run);
     supervisor.spawn("database purge", member, member::purging::run);
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
     supervisor.spawn("address announcement", member, member::addresses::publish);
     supervisor.spawn("protocol activation", member, member::activation::run);
+    supervisor.spawn("search index", archive, |archive| crate::archive::query::build_index(archive).map(anyhow::Ok));
     supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));
     supervisor.spawn("damage report", archive, |archive| scrubbing::name_damages(archive).map(anyhow::Ok));
     supervisor
@@ -183,21 +187,4 @@ async fn watch_disks(member: Arc<Member>) -> anyhow::Result<()> {
         member.archive.check_alive().context("archive storage failed")?;
         member.replica.engine().get(tessera_consensus::replica::TABLES[0], b"").context("ledger storage failed")?;
     }
-}
-
-async fn start_dicom(member: &Member, stop: CancellationToken) -> anyhow::Result<Option<JoinHandle<()>>> {
-    let config = &member.config;
-    let Some(listen) = config.dicom.listen else { return Ok(None) };
-    let listener =
-        tokio::net::TcpListener::bind(listen).await.with_context(|| format!("cannot bind [dicom] listen {listen}"))?;
-    let own = config.site.iter().map(|site| site.ae_title.as_str()).filter(|title| !title.is_empty());
-    let titles = own.chain([config.dicom.ae_title.as_str()]).map(AeTitle::parse).collect::<Result<_, _>>()?;
-    let scp = ScpConfig {
-        associations_max: config.dicom.associations_max,
-        associations_per_address_max: config.dicom.associations_per_address_max,
-        called_ae_titles: titles,
-        ..ScpConfig::default()
-    };
-    let sink = CountingSink(ArchiveSink(member.archive.clone()), member.monitoring.traffic.clone());
-    Ok(Some(tokio::spawn(scp::serve(listener, Arc::new(sink), scp, stop))))
 }

@@ -14,7 +14,13 @@ const PHONE = { width: 390, height: 800 };
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const field = (page, name) => page.getByLabel(name, { exact: true }).filter({ visible: true });
 export const see = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
-export const go = (page, name) => page.getByRole('navigation').getByRole('link', { name }).click();
+
+/** Also reaches a page that does not fit into the navigation bar and is in its overflow menu. */
+export async function go(page, name) {
+  const link = includeHidden => page.getByRole('navigation').getByRole('link', { name, includeHidden });
+  await link(true).first().waitFor({ state: 'attached' });
+  await ((await link(false).count()) ? link(false).click() : link(true).first().dispatchEvent('click'));
+}
 
 export async function enterCredentials(page, name, password) {
   await field(page, /^(User name|用户名)$/).fill(name);

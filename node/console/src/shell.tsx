@@ -8,7 +8,9 @@ import { LanguageSwitch } from './components/language_switch';
 import { Watermark } from './components/watermark';
 import { type TextKey, useText } from './i18n';
 import { Account } from './pages/account';
+import { Devices } from './pages/admin/devices';
 import { Health } from './pages/admin/health';
+import { Hl7Feed } from './pages/admin/hl7';
 import { Members } from './pages/admin/members';
 import { Quarantine } from './pages/admin/quarantine';
 import { Tokens } from './pages/admin/tokens';
@@ -35,6 +37,7 @@ import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
 import { Sensitivity } from './pages/sensitivity/page';
 import { Statistics } from './pages/statistics/overview';
+import { Upload } from './pages/upload/page';
 import { useRoute } from './route';
 import { useSession } from './session/state';
 
@@ -66,13 +69,16 @@ const PAGES: Page[] = [
   { id: 'peer-review', permission: 'peer-review', View: PeerReview, showsPatients: true, needsHospital: true },
   { id: 'identity', permission: 'desk', View: Identity, showsPatients: true, needsSingleSite: true },
   { id: 'crosswalk', permission: 'desk', View: Crosswalk, showsPatients: true, needsSingleSite: true },
+  { id: 'image-upload', permission: 'upload', View: Upload, showsPatients: true, needsHospital: true },
   { id: 'health', permission: 'administration', View: Health },
   { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
   { id: 'reviews', permission: 'audit', View: Reviews, Count: UnreviewedCount, showsPatients: true },
   { id: 'members', permission: 'administration', View: Members },
+  { id: 'devices', permission: 'administration', View: Devices, needsHospital: true },
   { id: 'users', permission: 'administration', View: Users },
   { id: 'tokens', permission: 'administration', View: Tokens },
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true, needsSingleSite: true },
+  { id: 'hl7', permission: 'administration', View: Hl7Feed, showsPatients: true, needsSingleSite: true, needsHospital: true },
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
   { id: 'indicators', permission: 'indicators', View: Indicators },

@@ -52,6 +52,9 @@ pub struct Correction {
     pub time: String,
     /// Recorded as Source of Previous Values.
     pub institution: String,
+    /// For a copy that another hospital shared: the disclosure's identifier. The copy then gets the sharing mark, and
+    /// the change is recorded as a coercion.
+    pub sharing_id: Option<String>,
 }
 
 impl std::fmt::Debug for Correction {

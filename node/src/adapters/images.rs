@@ -40,6 +40,7 @@ impl Images for ArchiveImages {
             is_move,
             time: format!("{}+0000", rfc3339(now_ms()).replace(|c: char| !c.is_ascii_digit(), "")),
             institution,
+            sharing_id: None,
         };
         self.0.correct(study, &correction, &justification, copied).map_err(failed)
     }

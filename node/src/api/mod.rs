@@ -11,7 +11,10 @@ mod context;
 mod crosswalk;
 pub mod csv;
 mod description;
+mod devices;
 mod encounters;
+mod harvest;
+mod hl7;
 mod identity;
 mod indicators;
 mod oidc;
@@ -69,6 +72,9 @@ fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
         (Images, routes!(patients::fetch)),
         (Images, routes!(patients::fetch_progress)),
         (Images, routes!(patients::restricted_studies)),
+        (Images, routes!(devices::destinations)),
+        (Images, routes!(devices::send_study)),
+        (Images, routes!(devices::send_progress)),
         (Encounters, routes!(encounters::open_encounter)),
         (Encounters, routes!(encounters::search_encounters)),
         (Encounters, routes!(encounters::close_encounter)),
@@ -97,6 +103,11 @@ fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
         (Administration, routes!(administration::approve)),
         (Administration, routes!(administration::quarantine)),
         (Administration, routes!(administration::decide_quarantine)),
+        (Administration, routes!(devices::list_devices, devices::add_device)),
+        (Administration, routes!(devices::remove_device)),
+        (Administration, routes!(devices::echo_device)),
+        (Administration, routes!(harvest::list_harvests, harvest::start_harvest)),
+        (Administration, routes!(harvest::change_harvest)),
         (Administration, routes!(users::list_users, users::add_user)),
         (Administration, routes!(users::change_user)),
         (Administration, routes!(users::list_tokens, users::create_token)),
@@ -125,6 +136,11 @@ fn recognition_table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
         (Catalogue, routes!(recognition::catalogue)),
         (Administration, routes!(recognition::import_table)),
         (OrderChecks, routes!(recognition::check_order)),
+        (Administration, routes!(hl7::list_hl7_messages)),
+        (Administration, routes!(hl7::hl7_message, hl7::discard_hl7_message)),
+        (Administration, routes!(hl7::retry_hl7_message)),
+        (Administration, routes!(hl7::list_orders)),
+        (Decisions, routes!(hl7::pending_prompts)),
         (Decisions, routes!(recognition::prompt)),
         (Decisions, routes!(recognition::record_view)),
         (Decisions, routes!(recognition::decide_order)),

@@ -58,7 +58,7 @@ pub fn warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<String>, Cat
     let (kept, bytes_max) = (catalogue::unlisted_bytes(view)?, dicom.unlisted_senders_bytes_max);
     let sentence = format!(
         "objects from unregistered senders use {kept} of {bytes_max} bytes of quarantine space; beyond that limit, \
-         every device missing from [dicom.sender] is refused, including your own"
+         every device missing from `tessera ae list` is refused, including your own"
     );
     Ok(Some(sentence).filter(|_| kept >= bytes_max / 10 * 9 && kept > 0).into_iter().collect())
 }

@@ -1,8 +1,10 @@
 //! Senders whose text does not fit the character set that they declare: noted by device, so that the operator hears
-//! which one to set right (`character_set` under `[[dicom.sender]]`), once and not for each image.
+//! which one to set right (its `character_set`), once and not for each image.
 //!
 //! Not here: the judgement, which is `dicom::charset`'s, and the note on the object itself, which its description keeps.
 //! What another site sent has no device here to set right, and is not noted; an import only if its text was ambiguous.
+
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord};
@@ -10,7 +12,7 @@ use tessera_storage::engine::{Batch, View};
 
 use super::charsets;
 use super::describe::ASSUMED_NOTE;
-use crate::config::DicomConfig;
+use crate::devices::Device;
 
 /// Lines that are shown.
 const SHOWN_MAX: usize = 20;
@@ -62,11 +64,11 @@ pub fn note(view: &dyn View, arriving: &ObjectRecord, batch: &mut Batch) -> Resu
 }
 
 /// What the operator should look at, in words; what a setting has answered since is left out.
-pub fn warnings(view: &dyn View, dicom: &DicomConfig, now_ms: u64) -> Result<Vec<String>, CatalogueError> {
+pub fn warnings(view: &dyn View, devices: &[Arc<Device>], now_ms: u64) -> Result<Vec<String>, CatalogueError> {
     // Each device may have one line more than are told apart.
     let flags: Vec<Flag> = catalogue::read_all(view, b"f", 2 * FLAGS_MAX)?;
     let answered =
-        |flag: &Flag| dicom.sender.iter().any(|s| s.ae_title == flag.calling_ae && s.character_set.is_some());
+        |flag: &Flag| devices.iter().any(|it| it.title.as_str() == flag.calling_ae && it.character_set.is_some());
     let current = flags
         .into_iter()
         .filter(|flag| !answered(flag) && now_ms.saturating_sub(flag.last_received_ms) < FLAG_SHOWN_MS);
@@ -86,8 +88,8 @@ fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> String {
         false => "do not match their declared character set",
     };
     format!(
-        "{objects} objects from {calling_ae} {problem} ({note}): {CHECK}, and set character_set for this sender under \
-         [[dicom.sender]]"
+        "{objects} objects from {calling_ae} {problem} ({note}): {CHECK}, and set character_set for this sender \
+         (`tessera ae add --character-set`)"
     )
 }
 
@@ -131,7 +133,7 @@ mod tests {
             note(&engine, &arrival, &mut batch).expect("a readable table");
             engine.submit(batch).expect("a working engine");
         }
-        let told = warnings(&engine, &DicomConfig::default(), 2_000).expect("a readable table");
+        let told = warnings(&engine, &[], 2_000).expect("a readable table");
         assert_eq!(told.len(), NOTES_PER_SENDER_MAX + 1, "{told:?}");
         let others = format!("{} objects from CT1", 2_000 - NOTES_PER_SENDER_MAX);
         assert!(told.iter().any(|line| line.starts_with(&others) && line.contains(OTHERS)), "{told:?}");
@@ -157,11 +159,11 @@ mod tests {
             address: "127.0.0.1".parse().expect("an address"),
             character_set: Some("GB18030".into()),
         };
-        let told = |dicom: &DicomConfig, now_ms: u64| warnings(&engine, dicom, now_ms).expect("a readable table");
-        let now = told(&DicomConfig::default(), 2_000);
+        let told = |devices: &[Arc<Device>], now_ms: u64| warnings(&engine, devices, now_ms).expect("a readable table");
+        let now = told(&[], 2_000);
         assert_eq!(now.len(), 1, "{now:?}");
         assert!(now[0].starts_with("2 objects from CT1") && now[0].contains(WRONG), "{now:?}");
-        assert!(told(&DicomConfig { sender: vec![set], ..Default::default() }, 2_000).is_empty());
-        assert!(told(&DicomConfig::default(), 2_000 + FLAG_SHOWN_MS).is_empty());
+        assert!(told(&[Arc::new(Device::of_sender(&set).expect("a sender"))], 2_000).is_empty());
+        assert!(told(&[], 2_000 + FLAG_SHOWN_MS).is_empty());
     }
 }

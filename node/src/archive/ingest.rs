@@ -8,17 +8,17 @@
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
-use tessera_site::catalogue::{self, Disposition, ObjectRecord, Receipt};
+use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Receipt, outside};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Receipt as PackReceipt, ReceiptId, StoreError};
 
 pub use super::charsets::charset_policy;
 use super::{Archive, ArchiveError, describe, flags};
-use crate::config::SenderConfig;
 use crate::dicom::charset::Observation;
 use crate::dicom::dataset::DataSetError;
-use crate::dicom::facts::ObjectFacts;
+use crate::dicom::facts::{Damage, ObjectFacts};
 use crate::dicom::identifiers::{ReceivedUid, Uid};
 use crate::dicom::source::{in_file, in_memory};
 use crate::dicom::syntax::TransferSyntax;
@@ -34,8 +34,12 @@ pub type Announced = (ReceivedUid, ReceivedUid);
 pub enum Origin {
     /// A DICOM association.
     Association { calling_ae: String, called_ae: String, address: std::net::IpAddr },
+    /// A PACS that answers this node's C-GET. It need not be allowed to store.
+    Retrieval { calling_ae: String, called_ae: String, address: std::net::IpAddr },
     /// An operator on this machine.
     Import,
+    /// A user or program, over STOW-RS.
+    Upload { site: SiteId },
 }
 
 /// Why an object was not taken. Nothing was kept.
@@ -80,6 +84,8 @@ pub struct Filed {
     pub disposition: Disposition,
     /// It is kept as it came, cut off or broken, whatever else is said of it.
     pub is_damaged: bool,
+    /// It counts as damaged because of how deep its sequences nest.
+    pub is_too_deep: bool,
     pub bytes: u64,
 }
 
@@ -111,19 +117,22 @@ impl Archive {
     ) -> Result<Filed, IngestError> {
         let _keeping = self.keeping.read().await;
         let (sender, receiver) = tokio::sync::oneshot::channel();
-        let archive = self.clone();
+        let (archive, bytes) = (self.clone(), data_set.len() as u64);
         let begun =
             tokio::task::spawn_blocking(move || archive.begin(origin, &transfer_syntax, announced, &data_set, sender));
-        let (record, observation) = begun.await.map_err(|error| died(&error.to_string()))??;
+        let Some((record, facts)) = begun.await.map_err(|error| died(&error.to_string()))?? else {
+            return Ok(Filed { disposition: Disposition::Known, is_damaged: false, is_too_deep: false, bytes });
+        };
         let receipt: PackReceipt = receiver.await.map_err(|_| died("the pack writer stopped"))??;
-        let (archive, is_damaged, bytes) = (self.clone(), record.is_damaged, record.size);
+        let (archive, is_damaged) = (self.clone(), record.is_damaged);
+        let (is_too_deep, observation) = (facts.damage == Some(Damage::TooDeep), facts.charset_observation);
         // Whoever closes a study holds the catalogue for as long as it takes to read it.
         let filed = tokio::task::spawn_blocking(move || archive.file_received(&record, receipt.id, observation));
         let disposition = filed.await.map_err(|error| died(&error.to_string()))??;
-        Ok(Filed { disposition, is_damaged, bytes })
+        Ok(Filed { disposition, is_damaged, is_too_deep, bytes })
     }
 
-    /// Reads, checks, hashes, seals and queues: the part that costs processor time.
+    /// Reads, checks, hashes, seals and queues: the part that costs processor time. `None` for a returned object.
     fn begin(
         &self,
         origin: Origin,
@@ -131,7 +140,7 @@ impl Archive {
         announced: Option<Announced>,
         data_set: &[u8],
         done: tokio::sync::oneshot::Sender<Result<PackReceipt, StoreError>>,
-    ) -> Result<(ObjectRecord, Option<Observation>), IngestError> {
+    ) -> Result<Option<(ObjectRecord, ObjectFacts)>, IngestError> {
         let syntax = TransferSyntax::of(transfer_syntax);
         let mut receipt = self.receipt(origin, transfer_syntax);
         let facts = self.read_facts(in_memory(data_set, &syntax), &syntax, &mut receipt)?;
@@ -139,12 +148,16 @@ impl Archive {
         receipt.sop_class = facts.sop_class.as_str().to_owned();
         receipt.sop_instance = facts.sop_instance.as_str().to_owned();
         let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
+        if self.is_returned(&description)? {
+            return Ok(None);
+        }
         // The receiver only goes away when the association did; the object is filed by the next start then.
         let done = Box::new(move |result| drop(done.send(result)));
         let hash = self.pixels.store(data_set, &encode(&receipt), done)?;
         let size = data_set.len() as u64;
         let is_damaged = describe::is_damaged(&facts);
-        Ok((ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged }, facts.charset_observation))
+        let record = ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged };
+        Ok(Some((record, facts)))
     }
 
     /// Ends an object that came in pieces: its facts are read back from the store once it is durable. One that is
@@ -174,23 +187,32 @@ impl Archive {
             Ok(facts) => facts,
             Err(error) => {
                 drop(keeping);
-                self.refuse(&error, &done);
+                self.give_up(error.is_of_the_bytes(), &done);
                 return Err(error);
             }
         };
         let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
+        if self.is_returned(&description)? {
+            drop(keeping);
+            self.give_up(true, &done);
+            return Ok(Filed {
+                disposition: Disposition::Known,
+                is_damaged: false,
+                is_too_deep: false,
+                bytes: done.object_bytes,
+            });
+        }
         let (hash, size) = (*done.hash.digest(), done.object_bytes);
         let record = ObjectRecord { description, receipt, hash, size, is_damaged: describe::is_damaged(&facts) };
+        let is_too_deep = facts.damage == Some(Damage::TooDeep);
         let disposition = self.file_received(&record, done.id, facts.charset_observation)?;
-        Ok(Filed { disposition, is_damaged: record.is_damaged, bytes: done.object_bytes })
+        Ok(Filed { disposition, is_damaged: record.is_damaged, is_too_deep, bytes: done.object_bytes })
     }
 
     /// Gives up bytes that were kept only to be looked at. Nothing else would: what is in no list can't be discarded,
     /// and any stranger may send it. The caller holds [`Archive::keeping`] no more.
-    fn refuse(&self, error: &IngestError, done: &PackReceipt) {
-        if error.is_of_the_bytes()
-            && let Err(error) = self.forget_refused(None, &done.hash)
-        {
+    fn give_up(&self, is_unwanted: bool, done: &PackReceipt) {
+        if is_unwanted && let Err(error) = self.forget_refused(None, &done.hash) {
             // Not settled, so that the next start hands it over, refuses it and tries again.
             return tracing::warn!(why = format!("{error:#}"), "failed to delete a rejected object; will retry");
         }
@@ -216,14 +238,18 @@ impl Archive {
     }
 
     fn receipt(&self, origin: Origin, transfer_syntax: &Uid) -> Receipt {
-        let mut receipt = self.receipt_here(transfer_syntax);
+        let (mut receipt, is_listed) = (self.receipt_here(transfer_syntax), self.is_listed(&origin));
         match origin {
             Origin::Import => {}
-            Origin::Association { calling_ae, called_ae, address } => {
-                receipt.known_sender = self.admits(&calling_ae, address);
-                let listed = self.listed(&calling_ae, address);
-                receipt.character_set = listed.and_then(|sender| sender.character_set.clone());
-                receipt.site = self.config.site_for(&called_ae).id.as_str().to_owned();
+            Origin::Upload { site } => receipt.site = site.as_str().to_owned(),
+            Origin::Association { calling_ae, called_ae, address }
+            | Origin::Retrieval { calling_ae, called_ae, address } => {
+                receipt.known_sender = is_listed;
+                let device = self.devices.sender(&calling_ae, address);
+                let device = device.or_else(|| self.devices.identify(&calling_ae, address));
+                receipt.character_set = device.as_ref().and_then(|device| device.character_set.clone());
+                let site = device.and_then(|device| device.site.clone());
+                receipt.site = site.as_ref().unwrap_or(&self.config.site_for(&called_ae).id).as_str().to_owned();
                 receipt.address = address.to_string();
                 (receipt.calling_ae, receipt.called_ae) = (calling_ae, called_ae);
             }
@@ -231,23 +257,24 @@ impl Archive {
         receipt
     }
 
-    pub(super) fn listed(&self, calling_ae: &str, address: std::net::IpAddr) -> Option<&SenderConfig> {
-        self.config.dicom.sender.iter().find(|sender| sender.ae_title == calling_ae && sender.address == address)
+    /// Whether an object is another site's that this node sent to a device. Its holder keeps it, so it is dropped.
+    fn is_returned(&self, description: &Description) -> Result<bool, ArchiveError> {
+        Ok(outside::is_returned(self.catalogue.view(), description)?)
     }
 
     fn admits(&self, calling_ae: &str, address: std::net::IpAddr) -> bool {
-        self.config.dicom.accept_unknown_senders || self.listed(calling_ae, address).is_some()
+        self.config.dicom.accept_unknown_senders || self.devices.sender(calling_ae, address).is_some()
     }
 
     /// Whether what comes from there is indexed.
     pub(super) fn is_listed(&self, origin: &Origin) -> bool {
         match origin {
-            Origin::Import => true,
+            Origin::Import | Origin::Upload { .. } | Origin::Retrieval { .. } => true,
             Origin::Association { calling_ae, address, .. } => self.admits(calling_ae, *address),
         }
     }
 
-    pub(super) fn issuer_of(&self, site: &str) -> &str {
+    pub fn issuer_of(&self, site: &str) -> &str {
         let site = self.config.site.iter().find(|known| known.id.as_str() == site);
         &site.unwrap_or_else(|| self.config.default_site()).issuer
     }

@@ -8,14 +8,22 @@ pub const COLLIDES: &str = "not opened: this archive has a study with the same S
                             another patient or is not linked to this identifier; notify both hospitals' operators, and \
                             save the study as files with tessera fetch --to";
 
+/// Why an object that may be sound is quarantined as damaged. A DICOM sender sees 64 characters.
+pub const TOO_DEEP: &str = "sequences are nested deeper than the limit of 32 levels";
+
 /// Explains why an object is quarantined.
 pub fn quarantine_sentence(quarantine: Quarantine) -> &'static str {
     match quarantine {
-        Quarantine::UnknownSender => "unregistered sender: its AE title and address are not listed in [dicom.sender]",
-        Quarantine::Damaged => "the data set is truncated or malformed; resend it",
+        Quarantine::UnknownSender => {
+            "unregistered sender: allow its AE title and address to store with `tessera ae add`"
+        }
+        Quarantine::Damaged => {
+            "the data set is truncated or malformed; resend it, unless it nests sequences more than 32 deep"
+        }
         Quarantine::StudyOfAnotherPatient => "its Study Instance UID belongs to another patient in this archive",
         Quarantine::ObjectOfAnotherStudy => "its SOP Instance UID belongs to another study in this archive",
         Quarantine::InvalidUid => "a UID is not valid: it must have at most 64 characters, only digits and dots",
+        Quarantine::OutsideStudy => "it was added to another hospital's study, which this node sent to a device",
         Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
     }
 }

@@ -41,6 +41,7 @@ pub mod messages;
 pub mod missed;
 #[cfg(test)]
 mod missed_tests;
+mod outside;
 #[cfg(test)]
 mod quarantine_tests;
 pub mod query;
@@ -52,6 +53,8 @@ pub mod sink;
 pub mod space;
 #[cfg(test)]
 pub mod testing;
+mod transcoding;
+pub mod upload;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -65,6 +68,7 @@ use tessera_storage::pixels::{PixelStore, Recovered, SiteKey, StoreError, StoreO
 use tokio::sync::RwLock;
 
 use crate::config::Config;
+use crate::devices::Devices;
 
 /// Commands on their way to the ledger; in the archive's database, so that a change and its command are one write.
 pub const OUTBOX: Table = "outbox";
@@ -110,6 +114,7 @@ impl ArchiveError {
 /// The archive of one node. Cheap to share; all methods may be called from any thread.
 pub struct Archive {
     catalogue: Arc<Catalogue>,
+    index: Arc<query::StudyIndex>,
     pixels: Arc<PixelStore>,
     pixels_directory: PathBuf,
     /// Shared from the writing of an object's bytes to the filing of it, alone while bytes are forgotten: what is being
@@ -119,6 +124,7 @@ pub struct Archive {
     emptied: Mutex<BTreeSet<u64>>,
     /// Bytes of objects of unlisted senders that are being received.
     coming_aside: AtomicU64,
+    devices: Arc<Devices>,
     config: Config,
     condition: scrubbing::Condition,
 }
@@ -136,6 +142,7 @@ impl Archive {
         config: Config,
     ) -> anyhow::Result<Arc<Self>> {
         let options = StoreOptions { free_bytes_min: config.archive.free_bytes_min, ..Default::default() };
+        let (index, engine) = query::StudyIndex::attach(engine)?;
         let catalogue = Catalogue::new(engine);
         let engine = catalogue.engine().clone();
         // Called before the store can read objects: what was missed is noted durably, and filed below.
@@ -148,11 +155,13 @@ impl Archive {
         let (store, report) = PixelStore::open(pixels, site_key, engine, options, &mut on_recovered)?;
         let archive = Arc::new(Self {
             catalogue,
+            index,
             pixels: Arc::new(store),
             pixels_directory: pixels.to_owned(),
             keeping: RwLock::new(()),
             emptied: Mutex::default(),
             coming_aside: AtomicU64::new(0),
+            devices: Devices::new(&config),
             config,
             condition: scrubbing::Condition::default(),
         });
@@ -174,6 +183,10 @@ impl Archive {
 
     pub fn pixels(&self) -> &Arc<PixelStore> {
         &self.pixels
+    }
+
+    pub fn devices(&self) -> &Arc<Devices> {
+        &self.devices
     }
 
     pub fn config(&self) -> &Config {

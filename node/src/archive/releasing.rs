@@ -140,7 +140,7 @@ impl Archive {
     fn as_from_known_sender(&self, record: &ObjectRecord) -> Result<ObjectRecord, Undecided> {
         let mut receipt = record.receipt.clone();
         let address = receipt.address.parse();
-        let listed = address.ok().and_then(|address| self.listed(&receipt.calling_ae, address));
+        let listed = address.ok().and_then(|address| self.devices.sender(&receipt.calling_ae, address));
         let character_set = listed.and_then(|sender| sender.character_set.clone());
         if character_set == receipt.character_set {
             return Ok(record.clone());

@@ -5,10 +5,11 @@ use clap::{Command, CommandFactory};
 use super::Cli;
 
 /// Headings and their commands, in display order. Every visible command is in exactly one group.
-pub(super) const GROUPS: [(&str, &[&str]); 10] = [
+pub(super) const GROUPS: [(&str, &[&str]); 11] = [
     ("Getting started", &["demo", "init", "node"]),
-    ("Node", &["status", "doctor", "config", "rotate-keys", "rebuild-archive"]),
+    ("Node", &["status", "doctor", "config", "hl7", "rotate-keys", "rebuild-archive"]),
     ("Backup and storage", &["backup", "restore", "move", "protect-keys"]),
+    ("Devices", &["ae", "send", "harvest"]),
     ("Users", &["user", "token"]),
     ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
     ("Recognition, quality and consultation", &["recognition", "quality", "report", "peer-review", "consult"]),

@@ -18,6 +18,9 @@ pub fn router(member: Arc<Member>) -> Router {
     site_routes(member.operations.clone())
         .merge(access_routes(member.operations.clone()))
         .merge(super::clinical_routes::router(&member))
+        .merge(super::hl7_routes::router(member.clone()))
+        .merge(super::devices::router(member.clone()))
+        .merge(super::harvest::router(member.clone()))
         .merge(archive_routes(member.archive.clone()))
         .merge(member_routes(member))
 }

@@ -62,7 +62,9 @@ use tokio::sync::{mpsc, watch};
 use crate::adapters::{NetTransfers, Network};
 use crate::archive::Archive;
 use crate::config::Config;
+use crate::devices::{Registry, Sends};
 use crate::founding::rng;
+use crate::harvest::Harvests;
 use crate::home::{Home, Secrets};
 use crate::monitoring::Monitoring;
 use crate::monitoring::warnings::{Disagreement, Recurring};
@@ -86,7 +88,13 @@ pub struct Member {
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
     pub operations: Arc<Operations>,
+    pub registry: Arc<Registry>,
+    pub sends: Sends,
+    pub harvests: Arc<Harvests>,
     pub monitoring: Monitoring,
+    pub hl7: crate::hl7::Gateway,
+    /// Weak, because it holds this member.
+    access: Mutex<std::sync::Weak<crate::archive::access::Access>>,
     network: Arc<Network>,
     transfers: Arc<NetTransfers>,
 
@@ -172,7 +180,12 @@ impl Member {
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
         Ok(Arc::new(Self {
             operations: Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?,
+            registry: Registry::open(archive.devices().clone(), &site, home.root())?,
+            sends: Sends::default(),
+            harvests: Harvests::new(archive.clone(), site.clone()),
             monitoring: Monitoring::default(),
+            hl7: crate::hl7::Gateway::open(&config, &site.base.store)?,
+            access: Mutex::default(),
             ledger_waits: Recurring::default(),
             certificates_fail: AtomicBool::new(false),
             arriving: Mutex::default(),

@@ -68,6 +68,7 @@ impl Member {
             relays: self.relays_shown()?,
             carried: self.carried_shown(),
             lookup_budget: self.operations.lookup_budget()?,
+            harvests: self.harvests.list()?,
             entries: self.entries_by_kind()?,
             warnings: warnings.sentences,
             volumes: self.operations.volumes(),
@@ -106,8 +107,10 @@ impl Member {
         warnings.add("access", operations.access_warnings()?);
         warnings.add("recognition", operations.recognition_warnings()?);
         warnings.add("consultation", operations.consultation_warnings());
+        warnings.add("harvest", self.harvests.warnings()?);
+        warnings.add("hl7", self.hl7.warnings());
         warnings.add("damage", missed::warnings(engine)?);
-        warnings.add("character_set", flags::warnings(engine, &self.config.dicom, now_ms())?);
+        warnings.add("character_set", flags::warnings(engine, &self.archive.devices().all(), now_ms())?);
         warnings.add("ledger", self.ledger_warning(caught_up, age_ms, outbox_pending));
         warnings.add("registration", operations.submission_warnings());
         warnings.add("lookup_budget", operations.lookup_budget_warnings()?);

@@ -6,13 +6,16 @@ use anyhow::Context;
 use axum::middleware::from_fn_with_state;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tessera_policy::Purpose;
+use tessera_consensus::SiteId;
+use tessera_federation::wire::v2::UNREGISTERED;
+use tessera_policy::{Purpose, Role};
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::disclosure::EXPORT_PURPOSES;
 
-use super::Member;
+use super::{Member, locked};
 use crate::archive::access::{Access, Federated};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
@@ -26,6 +29,24 @@ use crate::{accounts_marker, api, cds};
 struct Web {
     member: Arc<Member>,
     operations: Arc<Operations>,
+    is_device: bool,
+}
+
+impl Web {
+    /// A device may have a copy that every user of its site may open for the patient's care. That excludes one that is
+    /// limited to named users, and one of a hidden study, which only its short lifetime protects.
+    fn closed_to_device(&self, copy: &CopyRecord) -> anyhow::Result<Option<Closed>> {
+        let anybody = Caller { user: String::new(), role: Role::Physician, ..self.operations.caller("") };
+        let mut reason = Closed::OtherPurpose;
+        for purpose in EXPORT_PURPOSES.into_iter().filter(|_| copy.id.revision != UNREGISTERED) {
+            match self.member.site.disclosure.copies.why_closed_to(&anybody, copy, Some(purpose))? {
+                None => return Ok(None),
+                Some(Closed::OtherPurpose) => {}
+                Some(closed) => reason = closed,
+            }
+        }
+        Ok(Some(reason))
+    }
 }
 
 impl Federated for Web {
@@ -34,10 +55,16 @@ impl Federated for Web {
     }
 
     fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
+        if self.is_device {
+            return async { anyhow::bail!("a device cannot fetch from another site") }.boxed();
+        }
         self.operations.fetch_locked(call, Reporter::silent(), guard).boxed()
     }
 
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
+        if self.is_device {
+            return self.closed_to_device(copy);
+        }
         Ok(self.member.site.disclosure.copies.why_closed_to(&self.operations.caller(""), copy, purpose)?)
     }
 
@@ -54,12 +81,20 @@ impl Federated for Web {
     }
 
     fn for_caller(self: Arc<Self>, caller: &Caller) -> Arc<dyn Federated> {
-        Arc::new(Self { member: self.member.clone(), operations: self.operations.for_caller(caller) })
+        Arc::new(Self { member: self.member.clone(), operations: self.operations.for_caller(caller), is_device: false })
+    }
+
+    fn for_device(self: Arc<Self>, device: &Caller) -> Arc<dyn Federated> {
+        Arc::new(Self { member: self.member.clone(), operations: self.operations.for_caller(device), is_device: true })
     }
 
     fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>> {
         let (audit, caller) = (&self.member.site.users.audit, self.operations.caller(""));
         async move { Ok(audit.record_access(&caller, action, about, detail).await?) }.boxed()
+    }
+
+    fn site_name(&self, site: &SiteId) -> String {
+        self.member.ledger().site_name(site)
     }
 
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {
@@ -68,9 +103,15 @@ impl Federated for Web {
     }
 }
 
-/// The access checks for a caller who has not signed in.
+/// The access checks for a caller who has not signed in. All gateways get the same instance.
 pub fn access(member: &Arc<Member>) -> Arc<Access> {
-    Access::new(member.archive.clone(), Arc::new(Web { member: member.clone(), operations: member.operations.clone() }))
+    let mut shared = locked(&member.access);
+    shared.upgrade().unwrap_or_else(|| {
+        let web = Web { member: member.clone(), operations: member.operations.clone(), is_device: false };
+        let access = Access::new(member.archive.clone(), Arc::new(web));
+        *shared = Arc::downgrade(&access);
+        access
+    })
 }
 
 /// Serves the console, the API, CDS Hooks, DICOMweb and the viewer, if the configuration says so.
@@ -93,7 +134,7 @@ pub async fn start(member: &Arc<Member>, monitoring: &Endpoints) -> anyhow::Resu
     let gate = Gate::new(access(member), Some(authenticator.clone()));
     let metrics = monitoring.metrics_route(Some(authenticator.clone()));
     let api = api::router(api::Backend { member: member.clone(), authenticator, oidc }, &gate)?;
-    let api = api.merge(cds::router(member, &gate)?).merge(metrics);
+    let api = api.merge(cds::router(member, &gate)?).merge(crate::fhir::router(member, &gate)).merge(metrics);
     let counting = from_fn_with_state(member.monitoring.traffic.clone(), count_request);
     let viewer = config.viewer.clone().or_else(crate::web_files::viewer);
     let routes = router(&gate, api, viewer).layer(counting).merge(monitoring.health_routes());

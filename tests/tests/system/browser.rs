@@ -7,6 +7,8 @@
 mod access;
 mod consultation;
 mod desk;
+mod devices;
+mod hl7;
 mod oidc;
 mod recognition;
 

@@ -187,7 +187,7 @@ fn unknown_senders_are_put_aside_and_a_resend_never_jams_the_queue() {
     std::fs::write(&cut, &whole[..whole.len() - 1_001]).expect("written");
     let sent = python("store_all.py", &["--port", &port, &cut.display().to_string()]).success().json_lines();
     assert_eq!((&sent[0]["outcome"], &sent[0]["status"]), (&"stored".into(), &"B007".into()), "{sent:?}");
-    hospital.run(&["quarantine"]).success().says("[dicom.sender]; the data set is truncated or malformed");
+    hospital.run(&["quarantine"]).success().says("`tessera ae add`; the data set is truncated or malformed");
     hospital.run(&["import", &folder]).success().says("0 variants");
     hospital.run(&["import", &folder]).success().says("0 objects stored");
 }

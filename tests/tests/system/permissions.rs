@@ -16,7 +16,7 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 23] = [
+const API: [(&str, &str); 25] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (IMAGES, "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search"),
@@ -42,6 +42,8 @@ const API: [(&str, &str); 23] = [
         "GET /status, GET /members, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
          POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
+         GET /hl7/messages, GET /hl7/messages/{id}, DELETE /hl7/messages/{id}, POST /hl7/messages/{id}/retry, \
+         GET /hl7/orders, \
          POST /recognition/imports, POST /consultations/roster, GET /consultations/hosting, PUT /consultations/hosting",
     ),
     (
@@ -50,13 +52,19 @@ const API: [(&str, &str); 23] = [
          POST /disclosures/export, GET /sensitivity-rules, POST /sensitivity-rules, \
          DELETE /sensitivity-rules/{name}, GET /break-glass-reviews, POST /break-glass-reviews/{id}",
     ),
+    (
+        "administrator",
+        "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, \
+         GET /harvests, POST /harvests, POST /harvests/changes",
+    ),
+    (IMAGES, "GET /destinations, POST /sends, GET /sends/{study}"),
     ("regulator administrator", "GET /statistics"),
     ("token *", "GET /recognition/catalogue, GET /consultations/settings, GET /consultations/experts"),
     ("physician radiologist token", "POST /recognition/checks, POST /reports"),
     (
         "physician radiologist",
         "GET /recognition/prompts/{id}, POST /recognition/prompts/{id}/views, POST /recognition/prompts/{id}/decision, \
-         GET /recognition/alerts, POST /recognition/prompts/{id}/acknowledgement",
+         GET /recognition/alerts, GET /recognition/pending, POST /recognition/prompts/{id}/acknowledgement",
     ),
     (
         "radiologist quality-reviewer administrator",
@@ -98,7 +106,9 @@ const API: [(&str, &str); 23] = [
 const DICOMWEB: &str = "/studies /series /instances /studies/1/series /studies/1/instances /studies/1/series/2/instances \
     /studies/1 /studies/1/series/2 /studies/1/series/2/instances/3 /studies/1/metadata /studies/1/series/2/metadata \
     /studies/1/series/2/instances/3/metadata /studies/1/series/2/instances/3/frames/1 \
-    /studies/1/series/2/instances/3/bulkdata/7FE00010";
+    /studies/1/series/2/instances/3/bulkdata/7FE00010 /studies/1/rendered /studies/1/series/2/thumbnail \
+    /studies/1/series/2/instances/3/rendered /studies/1/series/2/instances/3/frames/1/thumbnail";
+const UPLOADS: (&str, &str) = ("radiologist technologist registrar token", "POST /studies, POST /studies/1");
 
 fn below(root: &str, table: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
     let each = |(allowed, routes): &(&'static str, &str)| -> Vec<_> {
@@ -133,7 +143,7 @@ fn every_route_admits_exactly_its_roles() {
     assert_eq!(described_routes(&clients[0].1), api.iter().map(|(_, route)| route.clone()).collect());
     let dicomweb = DICOMWEB.split(' ').map(|path| (IMAGES, format!("GET /dicom-web{path}")));
     let pages = below("/console", &[(IMAGES, "GET /status, POST /fetch"), (PATIENTS, "POST /history")]);
-    for (allowed, route) in dicomweb.chain(pages).chain(api) {
+    for (allowed, route) in dicomweb.chain(below("/dicom-web", &[UPLOADS])).chain(pages).chain(api) {
         let (method, path) = route.split_once(' ').expect("a method and a path");
         for (who, client) in &clients {
             let is_person = !["token", "anonymous"].contains(who);

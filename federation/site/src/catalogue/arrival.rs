@@ -46,6 +46,9 @@ pub fn classify_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<D
         return Ok(Disposition::Quarantined(Quarantine::InvalidUid));
     }
     let study = study(view, &description.study)?;
+    if study.is_none() && super::outside::is_study(view, &description.study)? {
+        return Ok(Disposition::Quarantined(Quarantine::OutsideStudy));
+    }
     if let Some(known) = &study
         && !summary::is_same_patient(view, known, description)?
     {
@@ -165,13 +168,18 @@ fn record_new(
     let series: Option<SeriesRecord> = read(view, &series_key)?;
     let new_series = series.is_none();
     let mut series = series.unwrap_or_else(|| SeriesRecord { description: d.clone(), objects: 0 });
-    series.objects += 1;
     let known = study(view, &d.study)?;
     totals.studies += u64::from(known.is_none());
     totals.objects += 1;
     totals.bytes += arriving.size;
     let mut study = known.unwrap_or_else(|| new_study(arriving));
-    study.objects += 1;
+    if study.is_declared() {
+        series.objects += u32::from(new_series);
+        super::declared::add_object(view, &mut study, arriving, batch)?;
+    } else {
+        series.objects += 1;
+        study.objects += 1;
+    }
     study.series += u32::from(new_series);
     study.bytes += arriving.size;
     mark_receiving(&mut study, arriving, at_ms, batch);

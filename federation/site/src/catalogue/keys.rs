@@ -17,6 +17,9 @@
 //! | `R<study>` | Receiving study that was reopened without a new object |
 //! | `A<study>` | Study that has changed since it was assessed |
 //! | `K<study>` | Study that has changed since the consultations last looked at it |
+//! | `O<study>`, `O<study>\0<sop>` | Another site's study and object that left as a marked copy: [`super::outside`] |
+//! | `D<study>`, `E<device>`, `F<study>` | Harvested studies: [`super::declared`] |
+//! | `H` | The harvests' settings and progress, kept by the node |
 //! | `n`, `u` | Totals, quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |

@@ -174,6 +174,8 @@ pub enum Quarantine {
     StudyFull,
     /// One of its UIDs cannot be written into a manifest.
     InvalidUid,
+    /// The study is another site's, and this node passed it on as a marked copy.
+    OutsideStudy,
 }
 
 /// Returns the normalised patient that a data set names.

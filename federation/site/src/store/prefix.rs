@@ -159,10 +159,27 @@ pub enum Prefix {
     KeysSpent = 111,
     /// The first audit record that has not been exported.
     AuditExport = 115,
+    /// Device and transaction: a storage commitment request, until its report is delivered.
+    Commitments = 120,
+    /// Device and transaction: the objects that such a request names.
+    CommitmentObjects = 121,
+    /// AE title: the registered DICOM device.
+    Devices = 123,
+    /// Order: itself, until it expires.
+    Orders = 132,
+    /// An HL7 message's digest: that it was applied.
+    Hl7Receipts = 133,
+    /// Slot: the digest in it. Also how many digests were ever written.
+    Hl7ReceiptRing = 134,
+    /// A kept HL7 message: its summary.
+    Hl7Kept = 135,
+    /// A kept HL7 message: its bytes.
+    Hl7KeptMessages = 136,
 }
 
 impl Prefix {
     /// Whether the records depend on one federation's ledger or blinding keys, and are invisible in another.
+    #[allow(clippy::too_many_lines, reason = "the match is exhaustive, so that every new prefix is decided")]
     pub(super) const fn is_per_federation(self) -> bool {
         match self {
             Self::PatientKeys
@@ -242,6 +259,14 @@ impl Prefix {
             | Self::Notices
             | Self::Filings
             | Self::AuditExport
+            | Self::Commitments
+            | Self::CommitmentObjects
+            | Self::Devices
+            | Self::Orders
+            | Self::Hl7Receipts
+            | Self::Hl7ReceiptRing
+            | Self::Hl7Kept
+            | Self::Hl7KeptMessages
             | Self::Tokens => false,
         }
     }

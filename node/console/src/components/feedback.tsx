@@ -10,7 +10,7 @@ export const missingFields = ({ code, message }: Schema['Problem']) =>
   code === 'consultation.incomplete' ? message.split(': ')[1]?.split(', ') ?? [] : [];
 
 /** Errors whose cause only the server's message gives. */
-const PARTICULAR = ['consultation.invalid', 'consultation.not_eligible'];
+const PARTICULAR = ['device.rejected', 'device.tls_failed', 'device.tls_files', 'consultation.invalid', 'consultation.not_eligible'];
 
 /** The translated error. The server's own message may add particulars, so it stays available. */
 export function Explanation({ error }: { error: unknown }) {

@@ -3,6 +3,8 @@ import type { Entry } from '.';
 import { ACCESS_ERRORS } from './access_errors';
 import { CONSULTATION_ERRORS } from './consultation_errors';
 import { CROSSWALK_ERRORS } from './crosswalk';
+import { DEVICE_ERRORS } from './devices';
+import { HL7_ERRORS } from './hl7';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 
 export const ERRORS = {
@@ -167,4 +169,6 @@ export const ERRORS = {
   ...ACCESS_ERRORS,
   ...RECOGNITION_ERRORS,
   ...CONSULTATION_ERRORS,
+  ...HL7_ERRORS,
+  ...DEVICE_ERRORS,
 } satisfies Record<string, Entry>;

@@ -1,12 +1,17 @@
 // Names for the server's codes, by group.
 import type { Entry } from '.';
 import { CONSULTATION_TERMS } from './consultation_terms';
+import { DEVICE_TERMS } from './devices';
 import { POLICY_TERMS } from './policy_terms';
 import { CROSSWALK_TERMS } from './crosswalk';
+import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
+import { HL7_TERMS } from './hl7';
 import { RECOGNITION_TERMS } from './recognition_terms';
 
 export const TERMS = {
   ...CROSSWALK_TERMS,
+  ...DEVICE_TERMS,
+  ...HARVEST_TERMS,
   role: {
     physician: ['Physician', '临床医师'],
     radiologist: ['Radiologist', '影像科医师'],
@@ -135,6 +140,7 @@ export const TERMS = {
     account_changed: ['Account changed', '修改账号'],
     token_created: ['Token created', '创建令牌'],
     token_revoked: ['Token revoked', '撤销令牌'],
+    device_changed: ['Device changed', '设备变更'],
     audit_search: ['Audit search', '查询审计记录'],
     audit_export: ['Audit export', '导出审计记录'],
     lookup_denied: ['Lookup refused', '查询被拒绝'],
@@ -166,6 +172,7 @@ export const TERMS = {
     consultation_list: ['Consultation list read', '查看会诊列表'],
   },
   reason: {
+    ...HARVEST_REASONS,
     'no-basis': [
       "No consent covers this access. The patient gets a code at the holding hospital's desk. If the patient has forbidden access, that must first be lifted where it was recorded.",
       '尚无有效的患者授权。请患者到影像所在医院登记处申领授权码。如患者曾禁止调阅，须先到原登记医院解除。',
@@ -237,4 +244,5 @@ export const TERMS = {
   ...POLICY_TERMS,
   ...RECOGNITION_TERMS,
   ...CONSULTATION_TERMS,
+  ...HL7_TERMS,
 } satisfies Record<string, Record<string, Entry>>;

@@ -2,12 +2,17 @@
 import type { Entry } from '.';
 import { ACCESS_TEXT } from './access_text';
 import { CONSULTATION_TEXT } from './consultation_text';
+import { DEVICE_TEXT } from './devices';
 import { POLICY_TEXT } from './policy_text';
 import { CROSSWALK_TEXT } from './crosswalk';
+import { HARVEST_TEXT } from './harvest';
+import { HL7_TEXT } from './hl7';
 import { QUALITY_TEXT } from './quality_text';
 import { RECOGNITION_TEXT } from './recognition_text';
+import { UPLOAD_TEXT } from './upload';
 
 export const TEXT = {
+  ...UPLOAD_TEXT,
   ...CROSSWALK_TEXT,
   // All pages
   required: ['This field is required.', '此项为必填项。'],
@@ -291,4 +296,7 @@ export const TEXT = {
   ...RECOGNITION_TEXT,
   ...QUALITY_TEXT,
   ...CONSULTATION_TEXT,
+  ...HL7_TEXT,
+  ...DEVICE_TEXT,
+  ...HARVEST_TEXT,
 } satisfies Record<string, Entry>;

@@ -13,12 +13,17 @@ use super::header::{Header, VALUE_BYTES_MAX};
 use super::transcode::{Transcoder, padded};
 use super::writer::{UNDEFINED_LENGTH, Writer};
 use super::{Correction, CorrectionError};
+use crate::charset::TextKind;
 use crate::elements;
 use crate::syntax::{ByteOrder, EXPLICIT_BIG, EXPLICIT_LITTLE, Encoding, IMPLICIT_LITTLE};
 
 const MODIFYING_SYSTEM: &str = "Tessera";
 /// The length limit of VR LO.
 const INSTITUTION_CHARS_MAX: usize = 64;
+/// The length limit of VR LT.
+const COMMENTS_CHARS_MAX: usize = 10_240;
+/// Stands for 共享 (shared). Chinese quality standards require it on an image from another hospital.
+const SHARING_MARK: &str = "GX";
 /// The one character that the GB18030 encoder rejects.
 const UNENCODABLE: char = '\u{E5E5}';
 
@@ -73,7 +78,8 @@ impl Changes {
         transcoder: &Transcoder,
         encoding: Encoding,
     ) -> Result<Self, CorrectionError> {
-        let values = new_values(correction, header);
+        let mut values = new_values(correction, header);
+        values.extend(marked_comments(correction, header, transcoder).map(|text| (tags::IMAGE_COMMENTS, Some(text))));
         let declaration = (tags::SPECIFIC_CHARACTER_SET, transcoder.declaration());
         let encoded = values.iter().filter_map(|(tag, value)| Some((*tag, transcoder.encode(value.as_deref()?))));
         let mut pending = BTreeMap::new();
@@ -82,7 +88,11 @@ impl Changes {
         }
         let previous = previous_values(values.keys().copied().collect(), correction, header, transcoder);
         let item = encode_item(original_attributes(previous, correction, transcoder), encoding)?;
-        let replaced = values.into_keys().chain([tags::SPECIFIC_CHARACTER_SET]).collect();
+        let mut replaced: BTreeSet<_> = values.into_keys().chain([tags::SPECIFIC_CHARACTER_SET]).collect();
+        if correction.sharing_id.is_some() && correction.issuer.is_some() {
+            // It describes the other hospital's issuer.
+            replaced.insert(tags::ISSUER_OF_PATIENT_ID_QUALIFIERS_SEQUENCE);
+        }
         Ok(Self { pending, replaced, item: Some(item), has_original_attributes: header.has_original_attributes })
     }
 
@@ -124,6 +134,17 @@ fn new_values(correction: &Correction, header: &Header) -> BTreeMap<Tag, Option<
     values
 }
 
+fn institution(correction: &Correction) -> String {
+    correction.institution.chars().filter(|c| is_allowed(*c)).take(INSTITUTION_CHARS_MAX).collect()
+}
+
+/// A shared copy's Image Comments, which viewers show on the image: the mark, and then the previous text.
+fn marked_comments(correction: &Correction, header: &Header, transcoder: &Transcoder) -> Option<String> {
+    let mark = format!("{SHARING_MARK} {} {}", institution(correction), correction.sharing_id.as_ref()?);
+    let previous = transcoder.source().text(header.bytes(tags::IMAGE_COMMENTS), TextKind::Lines);
+    Some(format!("{mark}\r\n{previous}").trim_end().chars().take(COMMENTS_CHARS_MAX).collect())
+}
+
 /// The item of the Modified Attributes Sequence. After a move it names the attributes but has no values.
 fn previous_values(
     mut changed: BTreeSet<Tag>,
@@ -146,14 +167,13 @@ fn original_attributes(
     correction: &Correction,
     transcoder: &Transcoder,
 ) -> InMemDicomObject {
-    let institution: String =
-        correction.institution.chars().filter(|c| is_allowed(*c)).take(INSTITUTION_CHARS_MAX).collect();
+    let reason = if correction.sharing_id.is_some() { "COERCE" } else { "CORRECT" };
     InMemDicomObject::from_element_iter([
         InMemElement::new(tags::MODIFIED_ATTRIBUTES_SEQUENCE, VR::SQ, DataSetSequence::from(vec![previous])),
         element(tags::ATTRIBUTE_MODIFICATION_DATE_TIME, transcoder.encode(&correction.time)),
         element(tags::MODIFYING_SYSTEM, transcoder.encode(MODIFYING_SYSTEM)),
-        element(tags::SOURCE_OF_PREVIOUS_VALUES, transcoder.encode(&institution)),
-        element(tags::REASON_FOR_THE_ATTRIBUTE_MODIFICATION, transcoder.encode("CORRECT")),
+        element(tags::SOURCE_OF_PREVIOUS_VALUES, transcoder.encode(&institution(correction))),
+        element(tags::REASON_FOR_THE_ATTRIBUTE_MODIFICATION, transcoder.encode(reason)),
     ])
 }
 

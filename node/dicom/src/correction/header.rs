@@ -13,10 +13,13 @@ use crate::walk::{Token, WalkError, Walker};
 
 pub const PATIENT_GROUP: u16 = 0x0010;
 
-/// Longer than any valid value of the attributes in `WANTED`.
+/// Longer than any valid value of the attributes in `WANTED`, except the comments.
 pub const VALUE_BYTES_MAX: usize = 1024;
 
-const WANTED: [Tag; 8] = [
+/// The 10,240 characters of VR LT, in any character set.
+const COMMENTS_BYTES_MAX: usize = 4 * 10_240;
+
+const WANTED: [Tag; 9] = [
     tags::SPECIFIC_CHARACTER_SET,
     tags::STUDY_DATE,
     tags::PATIENT_NAME,
@@ -25,6 +28,7 @@ const WANTED: [Tag; 8] = [
     tags::PATIENT_BIRTH_DATE,
     tags::PATIENT_SEX,
     tags::PATIENT_AGE,
+    tags::IMAGE_COMMENTS,
 ];
 
 /// Top-level values before the correction, undecoded.
@@ -59,7 +63,9 @@ impl Header {
                 Token::Element(element) if depth == 0 => {
                     self.is_past_patient_group |= element.tag.group() > PATIENT_GROUP;
                     if WANTED.contains(&element.tag) && !self.values.contains_key(&element.tag) {
-                        self.values.insert(element.tag, walker.value_head(VALUE_BYTES_MAX)?);
+                        let is_long = element.tag == tags::IMAGE_COMMENTS;
+                        let bytes_max = if is_long { COMMENTS_BYTES_MAX } else { VALUE_BYTES_MAX };
+                        self.values.insert(element.tag, walker.value_head(bytes_max)?);
                     }
                 }
                 Token::SequenceStart(element) => {

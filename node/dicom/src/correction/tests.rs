@@ -253,6 +253,41 @@ fn a_second_correction_keeps_the_first_record() {
 }
 
 #[test]
+fn a_shared_copy_has_the_mark_before_its_comments() {
+    let long = "注".repeat(3_000);
+    let shared = Correction {
+        patient_id: Some("B-7".into()),
+        issuer: Some("B".into()),
+        name: None,
+        sharing_id: Some("d1".into()),
+        ..rename()
+    };
+    for (uid, comments) in SYNTAXES.into_iter().flat_map(|uid| ["", "增强", &long].map(|comments| (uid, comments))) {
+        let source = build(uid, |out| {
+            out.text(0x0010, 0x0020, "LO", b"A-1").text(0x0010, 0x0021, "LO", b"A");
+            out.sequence(0x0010, 0x0024, |item| _ = item.text(0x0040, 0x0032, "UT", b"1.2.3"));
+            out.text(0x0020, 0x4000, "LT", &gb(comments));
+        });
+        let after = Values::read(&corrected(&source, uid, "GBK", &shared), uid);
+        let marked = format!("GX 甲县医院 d1\r\n{comments}");
+        let table = [
+            ("00100020", Some("B-7")),
+            ("00100021", Some("B")),
+            ("00100024.0/00400032", None),
+            ("00204000", Some(marked.trim_end())),
+            ("04000561.0/04000550.0/00100020", Some("A-1")),
+            ("04000561.0/04000550.0/00100021", Some("A")),
+            ("04000561.0/04000550.0/00204000", Some(comments)),
+            ("04000561.0/04000564", Some("甲县医院")),
+            ("04000561.0/04000565", Some("COERCE")),
+        ];
+        for (path, expected) in table {
+            assert_eq!(after.text(path), expected, "{uid} {path}");
+        }
+    }
+}
+
+#[test]
 fn a_move_leaves_nothing_of_the_previous_patient() {
     for uid in SYNTAXES {
         let earlier = Correction { name: Some("张三".into()), birth_date: Some("19800602".into()), ..rename() };

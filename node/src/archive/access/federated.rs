@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tessera_consensus::SiteId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
 use tessera_site::Caller;
@@ -31,8 +32,16 @@ pub trait Federated: Send + Sync + 'static {
     fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool;
     /// The same for a caller who has signed in: the user names in calls are then ignored.
     fn for_caller(self: Arc<Self>, caller: &Caller) -> Arc<dyn Federated>;
+    /// The same for a DICOM device, which may see fewer working copies than any user and cannot fetch.
+    fn for_device(self: Arc<Self>, device: &Caller) -> Arc<dyn Federated> {
+        self.for_caller(device)
+    }
     /// Adds an access to the audit trail. After an error the access must be refused.
     fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>>;
+    /// A site's legal name.
+    fn site_name(&self, site: &SiteId) -> String {
+        site.to_string()
+    }
     /// Reports this node's status.
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>>;
 }

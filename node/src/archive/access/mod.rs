@@ -14,9 +14,11 @@ mod error;
 mod federated;
 mod fetch;
 mod patient_match;
+mod pinning;
 mod presence;
 mod priors;
 mod proof;
+mod sharing;
 
 use std::sync::Arc;
 
@@ -79,9 +81,18 @@ impl Access {
 
     /// The checks for a caller who has signed in.
     pub fn for_caller(&self, caller: &Caller) -> Arc<Self> {
+        self.confined(caller, self.federated.clone().for_caller(caller))
+    }
+
+    /// The checks for a DICOM device.
+    pub fn for_device(&self, device: &Caller) -> Arc<Self> {
+        self.confined(device, self.federated.clone().for_device(device))
+    }
+
+    fn confined(&self, caller: &Caller, federated: Arc<dyn Federated>) -> Arc<Self> {
         Arc::new(Self {
             archive: self.archive.clone(),
-            federated: self.federated.clone().for_caller(caller),
+            federated,
             fetch_slots: self.fetch_slots.clone(),
             lookups: self.lookups.clone(),
             caller: Some(caller.clone()),

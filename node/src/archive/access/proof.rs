@@ -34,7 +34,15 @@ impl StudyAccess {
         &self.study_uid
     }
 
-    pub(super) fn concerning(&self) -> Concerning {
+    /// The purpose that the request for a working copy stated.
+    pub(super) fn purpose(&self) -> Option<Purpose> {
+        match &self.source {
+            Source::Own => None,
+            Source::Copy(_, purpose) => *purpose,
+        }
+    }
+
+    pub fn concerning(&self) -> Concerning {
         let uid = self.study_uid.clone();
         match self.copy() {
             None => Concerning::Study(uid),
@@ -43,7 +51,7 @@ impl StudyAccess {
     }
 
     /// The working copy, or `None` for one of this site's own studies.
-    pub(in crate::archive) fn copy(&self) -> Option<&CopyRecord> {
+    pub fn copy(&self) -> Option<&CopyRecord> {
         match &self.source {
             Source::Own => None,
             Source::Copy(copy, _) => Some(copy),

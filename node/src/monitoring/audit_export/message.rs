@@ -55,6 +55,7 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         PolicyChanged | ContractChanged | MembershipChanged => {
             (SECURITY_ALERT, "E", Some(("110129", "Security Configuration")))
         }
+        DeviceChanged => (SECURITY_ALERT, "E", Some(("110128", "Network Configuration"))),
         MappingChanged => (SECURITY_ALERT, "E", Some(("110131", "Software Configuration"))),
         SensitivityChanged => (SECURITY_ALERT, "E", Some(("110135", "Object Security Attributes Changed"))),
         AccountAdded | AccountChanged | TokenCreated | TokenRevoked => {

@@ -66,6 +66,7 @@ pub enum Action {
     ConsultationRead,
     ConsultationList,
     Disclosed,
+    DeviceChanged,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -88,6 +88,12 @@ impl Audit {
         Ok(())
     }
 
+    /// Records an export to a device durably, before it begins. Repeats are not merged, since each has its own
+    /// destination. An error must refuse the export.
+    pub async fn record_export(&self, caller: &Caller, about: &Concerning, detail: String) -> Result<()> {
+        self.append(caller, Action::Export, about, detail).await
+    }
+
     /// Records what has already happened, and so cannot be refused any more.
     pub async fn record_change(&self, caller: &Caller, action: Action, about: Concerning, detail: String) {
         if let Err(error) = self.append(caller, action, &about, detail).await {

@@ -12,12 +12,14 @@ mod case_access;
 mod copies;
 mod direct;
 mod explanation;
+mod export;
 mod grants;
 mod grounds;
 mod holder;
 mod offered_fetches;
 mod offers;
 mod origins;
+mod pinning;
 mod receipts;
 mod retrieval;
 
@@ -36,12 +38,14 @@ pub use copies::WorkingCopies;
 pub use direct::DirectLookups;
 pub(crate) use direct::Question;
 pub use explanation::{Explanation, SiteAccess, SupposedUser};
+pub use export::EXPORT_PURPOSES;
 #[cfg(test)]
 pub(crate) use grants::FetchScope;
 pub use grounds::Grounds;
 pub use holder::Holder;
 pub use offers::Offers;
 pub use origins::CopyOrigins;
+pub use pinning::PinStage;
 pub use receipts::Receipts;
 pub use retrieval::{FetchStudy, Fetched, Retrieval};
 

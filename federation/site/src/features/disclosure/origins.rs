@@ -129,6 +129,11 @@ impl CopyOrigins {
         Ok(self.get(copy)?.identifiers)
     }
 
+    /// The site that holds a copy's authorisation for a purpose, if there is one.
+    pub(super) fn site_for(&self, copy: &CopyId, purpose: Purpose) -> Result<SiteId> {
+        Ok(self.get(copy)?.sites.remove(&purpose).unwrap_or_else(|| self.config.default_site().id.clone()))
+    }
+
     /// A patient's copies that no ledger record names, newest first.
     pub(crate) fn unregistered_of(&self, patient: &Identifier) -> Result<Vec<CopyId>> {
         Ok(self.store.get(Prefix::UnregisteredCopies, &patient.canonical_bytes())?.unwrap_or_default())

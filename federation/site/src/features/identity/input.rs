@@ -76,7 +76,7 @@ impl PatientInput {
         Some((Some(self.config.sites.iter().find(|site| site.id.as_str() == id)?), typed))
     }
 
-    fn issuer_of(&self, site: &LocalSite) -> Issuer {
+    pub(super) fn issuer_of(&self, site: &LocalSite) -> Issuer {
         self.identities.issuers.of_study(site.id.as_str(), &catalogue::LocalPatient::of(&site.issuer, "").issuer)
     }
 

@@ -59,6 +59,11 @@ impl Issuers {
         self.scope(issuer, &suffix(site))
     }
 
+    /// Whether an issuer in the ledger is that of a device at `site`.
+    pub fn is_scoped_to(&self, site: &str, issuer: &Issuer) -> bool {
+        issuer.as_str().ends_with(&suffix(site))
+    }
+
     fn scope(&self, issuer: &str, suffix: &str) -> Issuer {
         match Issuer::parse(issuer) {
             Ok(issuer) if self.unscoped.contains(&issuer) => issuer,

@@ -5,15 +5,18 @@
 //! - [`Links`] writes links between a person's identifiers to the ledger
 //! - [`Reconciler`] finds studies whose ledger records no longer match their identity
 //! - [`CrosswalkLoader`] and [`IdentityReview`] are the operator's operations
+//! - [`IdentityFeed`] applies what a hospital information system says about its patients
 
 mod aliases;
 mod conflicts;
 mod crosswalk;
 mod decisions;
 mod error;
+mod feed;
 mod input;
 mod issuers;
 mod links;
+mod local_patients;
 mod lookalikes;
 mod reconcile;
 mod resolve;
@@ -24,6 +27,7 @@ mod stale_links;
 pub use crosswalk::{Contradiction, CrosswalkLoader, CrosswalkReport, LoadCrosswalk, RowWarning};
 pub use decisions::{Attributes, Decided, IdentityAction, IdentityDecision};
 pub use error::IdentityError;
+pub use feed::{FeedOutcome, IdentityFeed, PatientRecord};
 pub use input::{Hint, PatientInput};
 pub(crate) use links::CONFIRMED;
 pub use links::Links;

@@ -18,6 +18,7 @@ import { useCare } from './care';
 import { Opening, type Target } from './opening';
 import { PatientReports } from './reports';
 import { RestrictedStudies } from './restricted';
+import { Sending, useDestinations } from './sending';
 
 type Study = Schema['HistoryStudy'];
 
@@ -50,8 +51,11 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const { may } = useAbilities();
   const mayOpen = may('images');
   const [consulting, setConsulting] = useState<Study>();
+  const destinations = useDestinations(mayOpen);
+  const [sending, setSending] = useState<Study>();
   const [current, setCurrent] = useState<Study>();
   const [opening, setOpening] = useState<Study[]>();
+  const [saving, setSaving] = useState<Study>();
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
   const openable = new Set(studies.filter(study => study.study_uid && !study.collides));
@@ -68,6 +72,8 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       <>
         {may('consultations') && study.here && isUsable(study) && action('requestConsultation', () => setConsulting(study))}
         <ReportActions study={study} />
+        {!!destinations.length && action('sendToPacs', () => setSending(study))}
+        {action('downloadStudy', () => setSaving(study))}
         {action('open', () => setOpening([study]), true)}
         {openable.size > 1 && action('compare', () => setCurrent(study))}
       </>
@@ -107,6 +113,8 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       )}
       {mayOpen && <div><Button type="link" size="small" onClick={() => setAsking({})}>{t('askDirectly')}</Button></div>}
       {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
+      {sending && <Sending target={targetOf(sending)} destinations={destinations} onClose={() => setSending(undefined)} />}
+      {saving && <Opening targets={[targetOf(saving)]} isDownload onClose={() => setSaving(undefined)} />}
       {consulting && <RequestDialog study={consulting} history={studies} onClose={() => setConsulting(undefined)} />}
       {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}
     </>

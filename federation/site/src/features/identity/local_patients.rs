@@ -1,0 +1,53 @@
+//! Finds a site's own patient IDs of a person whom other sites know by shared identifiers.
+
+use std::collections::BTreeSet;
+
+use tessera_consensus::SiteId;
+use tessera_policy::{Identifier, Issuer};
+
+use super::PatientInput;
+use crate::Result;
+use crate::catalogue::LocalPatient;
+
+impl PatientInput {
+    /// The patient IDs that the crosswalk has for a person at `site`, as its devices write them. The result is narrowed
+    /// to the `typed` one if that is among them, and otherwise to those of the site's own issuer if there are any.
+    pub(crate) fn local_patients(
+        &self,
+        site: &SiteId,
+        person: &[Identifier],
+        typed: Option<&str>,
+    ) -> Result<Vec<LocalPatient>> {
+        let (identities, site) = (&self.identities, self.config.site_or_default(site.as_str()));
+        let is_shared =
+            |issuer: &Issuer| self.config.shared_issuers.iter().any(|it| Issuer::parse(it).as_ref() == Ok(issuer));
+        let mut found = BTreeSet::new();
+        for identifier in person {
+            if identifier.kind().is_person_wide() {
+                found.extend(identities.supported_pairs(identifier)?.filter(|it| !it.kind().is_person_wide()));
+            } else if is_shared(identifier.issuer()) && !identities.studies_of(identifier)?.is_empty() {
+                found.insert(identifier.clone());
+            }
+        }
+        let own = self.issuer_of(site);
+        found.retain(|it| {
+            *it.issuer() == own
+                || is_shared(it.issuer())
+                || identities.issuers.is_scoped_to(site.id.as_str(), it.issuer())
+        });
+        let meant = typed.and_then(|text| self.meanings(&self.parse(text).ok()?).ok()).unwrap_or_default();
+        if found.iter().any(|it| meant.contains(it)) {
+            found.retain(|it| meant.contains(it));
+        } else if found.iter().any(|it| *it.issuer() == own) {
+            found.retain(|it| *it.issuer() == own);
+        }
+        let in_images = |local: Identifier| {
+            let issuer = match *local.issuer() == own {
+                true => site.issuer.clone(),
+                false => identities.issuers.in_images(identities.catalogue.view(), local.issuer())?,
+            };
+            Ok(LocalPatient { issuer, patient_id: local.reveal().to_owned() })
+        };
+        found.into_iter().map(in_images).collect()
+    }
+}

@@ -1,0 +1,78 @@
+// The words of the device list and of "Send to PACS".
+import type { Entry } from '.';
+
+export const DEVICE_TEXT = {
+  devices: ['Devices', '设备'],
+  addDevice: ['Add device', '新增设备'],
+  editDevice: ['Edit the device', '编辑设备'],
+  removeDevice: ['Remove', '删除'],
+  askRemoveDevice: ['Remove this device? Images that it sends will be quarantined.', '删除此设备？此后其发送的影像将被隔离。'],
+  aeTitle: ['AE title', 'AE 名称'],
+  deviceAddress: ['Address', '地址'],
+  deviceAddressHelp: [
+    'Host name or IP address, with the port if studies are sent to it: 10.0.0.5:104',
+    '主机名或 IP 地址；需要向其发送影像时请带端口，如 10.0.0.5:104',
+  ],
+  deviceServices: ['Allowed', '允许的操作'],
+  destinationOnly: ['Only receives', '仅接收'],
+  deviceCharacterSet: ['Character set', '字符集'],
+  deviceCharacterSetHelp: ['Set it only if names from this device appear garbled.', '仅在该设备的姓名显示为乱码时设置。'],
+  usesTls: ['The device uses TLS', '该设备使用 TLS'],
+  tlsCa: ['Certificate authority', 'CA 证书'],
+  tlsCertificate: ["The node's client certificate", '本节点的客户端证书'],
+  tlsKey: ['Its private key', '客户端私钥'],
+  tlsFilesHelp: ["Optional PEM files, by their paths in the node's directory.", '均为可选的 PEM 文件，填写其在节点目录内的路径。'],
+  inConfiguration: ['In the configuration file', '在配置文件中设置'],
+  testDevice: ['Test', '测试连接'],
+  deviceAnswered: ['{title} answered in {ms} ms.', '{title} 连接正常，用时 {ms} 毫秒。'],
+  sendToPacs: ['Send to PACS', '发送到 PACS'],
+  destination: ['Destination', '目标设备'],
+  sendOutsideHelp: [
+    "The study is sent under this hospital's patient ID and marked GX. This is recorded as an export; if the patient later withdraws consent, it stays in the PACS.",
+    '该检查将以本院患者号发送，并带有 GX（共享）标识。此操作记为导出；患者此后撤销授权时，PACS 中的影像不会被删除。',
+  ],
+  sendingTo: ['Sending to {device}…', '正在发送到 {device}…'],
+  sentSoFar: ['{done} of {total} objects', '已发送 {done} / {total} 个对象'],
+  sentAll: ['All {total} objects were sent to {device}.', '全部 {total} 个对象已发送到 {device}。'],
+  sentPartly: ['{device} stored only {sent} of {total} objects. Tell an administrator.', '{device} 仅保存了 {sent} / {total} 个对象，请联系管理员。'],
+  sentUnder: ['Find the study there under patient ID {id}.', '请在该系统中用患者号 {id} 查找。'],
+  sentWithWarnings: ['It reported warnings for {count} objects.', '其中 {count} 个对象收到警告。'],
+} satisfies Record<string, Entry>;
+
+export const DEVICE_TERMS = {
+  deviceService: {
+    store: ['Store', '存储'],
+    find: ['Query', '查询'],
+    move: ['Retrieve (C-MOVE)', '调阅（C-MOVE）'],
+    get: ['Retrieve (C-GET)', '调阅（C-GET）'],
+    worklist: ['Worklist', '工作列表'],
+    commit: ['Storage commitment', '存储确认'],
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export const DEVICE_ERRORS = {
+  'device.exists': ['A device with this AE title exists. Edit it, or choose another title.', '该 AE 名称已存在，请编辑该设备或更换名称。'],
+  'device.not_found': ['The device is no longer registered. Reload the page.', '该设备已被删除，请刷新页面。'],
+  'device.unreachable': ['The device cannot be reached. Check that it is running, and retry.', '无法连接该设备，请确认其已开机联网后重试。'],
+  'device.busy': ['The device is busy. Retry later.', '该设备正忙，请稍后重试。'],
+  'device.rejected': ['The device refused the connection. Check the AE titles on both sides.', '该设备拒绝连接，请核对双方的 AE 名称。'],
+  'device.tls_failed': ['The TLS connection failed. Check the certificates on both sides.', 'TLS 连接失败，请检查双方的证书。'],
+  'device.tls_files': ['A certificate or key file cannot be used.', '证书或私钥文件无法使用。'],
+  'device.interrupted': ['The connection to the device ended early. Retry.', '与该设备的连接中断，请重试。'],
+  'device.*': ['The device cannot be used for this. Tell an administrator.', '无法对该设备执行此操作，请联系管理员。'],
+  'send.no_local_id': [
+    'The patient has no patient ID at this hospital. Have the desk register the patient, then retry.',
+    '该患者在本院没有患者号。请先到登记处建档并关联身份证件，再重试。',
+  ],
+  'send.several_local_ids': [
+    'The patient has several patient IDs at this hospital. Search by the one that the PACS should get, and send from there.',
+    '该患者在本院有多个患者号。请用 PACS 应使用的患者号查询后再发送。',
+  ],
+  'send.not_for_care': [
+    'A study is sent only for treatment or recognition. Change the purpose.',
+    '仅在用途为诊疗或互认时可以发送，请更改用途。',
+  ],
+  'send.already_running': ['You are already sending this study. Wait until that has finished.', '该检查正在发送，请等待完成。'],
+  'send.busy': ['Too many studies are being sent. Retry later.', '当前发送任务过多，请稍后重试。'],
+  'send.stopped': ['The transfer stopped: access has ended, or an image cannot be read.', '发送已中止：访问权限已失效，或影像无法读取。'],
+} satisfies Record<string, Entry>;

@@ -1,0 +1,57 @@
+//! Data sets as they leave the archive, and other sites' studies that left it with the sharing mark.
+
+use std::io::{self, BufReader, Read, Write};
+
+use tessera_site::catalogue::{CatalogueError, ObjectRecord, outside};
+use tessera_storage::engine::Batch;
+use tessera_storage::pixels::ObjectHash;
+
+use super::ingest::charset_policy;
+use super::{Archive, ArchiveError};
+use crate::dicom::correction::{Correction, correct};
+use crate::dicom::facts::ObjectFacts;
+use crate::dicom::identifiers::Uid;
+use crate::dicom::source::in_file;
+use crate::dicom::syntax::TransferSyntax;
+use crate::dicom::transcode::Target;
+
+const COPY_BYTES: usize = 64 << 10;
+
+impl Archive {
+    /// Whether this node passed the study on as another site's. It must then never be registered here.
+    pub fn is_outside_study(&self, study_uid: &str) -> Result<bool, CatalogueError> {
+        outside::is_study(self.catalogue.view(), study_uid)
+    }
+
+    /// Blocks until the note is durable.
+    pub(super) fn note_outside(&self, objects: &[ObjectRecord]) -> Result<(), ArchiveError> {
+        let mut batch = Batch::new();
+        objects.iter().for_each(|object| outside::note(&mut batch, &object.description));
+        Ok(self.wait_durable(self.catalogue.submit(batch)?)?)
+    }
+
+    /// Streams a data set, converted if there is a `target` and rewritten if there is a `mark`. Blocks for the disk.
+    pub fn write_data_set(
+        &self,
+        record: &ObjectRecord,
+        target: Option<Target>,
+        mark: Option<&Correction>,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        let stored = || self.pixels.reader(&ObjectHash::blake3(record.hash)).map_err(io::Error::other);
+        let source: Box<dyn Read> = match target {
+            Some(target) => Box::new(self.transcoded(record, target).map_err(io::Error::other)?),
+            None => Box::new(stored()?),
+        };
+        let Some(mark) = mark else {
+            return io::copy(&mut BufReader::with_capacity(COPY_BYTES, source), out).map(drop);
+        };
+        let syntax_of = |uid: &str| Uid::parse(uid).map(|uid| TransferSyntax::of(&uid)).map_err(io::Error::other);
+        let syntax = syntax_of(&record.receipt.transfer_syntax)?;
+        let policy = charset_policy(record.receipt.character_set.as_deref());
+        let facts = ObjectFacts::read(in_file(stored()?, record.size, &syntax), &syntax, &policy);
+        let facts = facts.map_err(io::Error::other)?;
+        let syntax = target.map_or(Ok(syntax), |target| syntax_of(target.uid()))?;
+        correct(source, &syntax, facts.charset.used(), mark, out).map_err(io::Error::other)
+    }
+}

@@ -1,0 +1,81 @@
+//! `tessera ae` and `tessera send`.
+
+use std::path::PathBuf;
+
+use super::{bar, call_as_operator, json, own_name, socket};
+use crate::cli::{self, Ae, AeNamed};
+use crate::control::client::call;
+use crate::control::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone};
+use crate::devices::TlsFiles;
+use crate::say::{self, say};
+
+pub async fn ae(command: Ae) -> anyhow::Result<()> {
+    match command {
+        Ae::Add(options) => add(*options).await?,
+        Ae::List { dir, json: as_json } => {
+            let devices: Vec<DeviceShown> = call_as_operator(&dir, "/ae/list", ()).await?;
+            if as_json {
+                return json(&devices);
+            }
+            devices.iter().for_each(show);
+            if devices.is_empty() {
+                say!("no devices; register one with `tessera ae add`");
+            }
+        }
+        Ae::Remove(AeNamed { dir, title }) => {
+            call_as_operator::<_, ()>(&dir, "/ae/remove", &title).await?;
+            say!("removed {title}");
+        }
+        Ae::Echo(AeNamed { dir, title }) => {
+            let done: EchoDone = call_as_operator(&dir, "/ae/echo", &title).await?;
+            say!("{title} answered in {} ms", done.elapsed_ms);
+        }
+    }
+    Ok(())
+}
+
+async fn add(options: cli::AeAdd) -> anyhow::Result<()> {
+    let cli::AeAdd { device: AeNamed { dir, title }, address, allow, site, character_set, replace, .. } = options;
+    // A file in the node's directory moves with it.
+    let home = std::path::absolute(&dir.dir)?;
+    let for_node = |path: PathBuf| std::path::absolute(path).map(|it| it.strip_prefix(&home).unwrap_or(&it).to_owned());
+    let [ca, certificate, key] =
+        [options.tls_ca, options.tls_certificate, options.tls_key].map(|path| path.map(for_node).transpose());
+    let files = TlsFiles { ca: ca?, certificate: certificate?, key: key? };
+    let tls = Some(files).filter(|files| options.tls || files.ca.is_some() || files.key.is_some());
+    let new = NewDevice { title, address, allow, site, character_set, tls, replace };
+    show(&call_as_operator(&dir, "/ae/add", new).await?);
+    Ok(())
+}
+
+fn show(device: &DeviceShown) {
+    let allow: Vec<_> = device.allow.iter().map(|service| service.name()).collect();
+    let allow = if allow.is_empty() { "-".to_owned() } else { allow.join(",") };
+    let flags = [device.tls.as_ref().map(|_| "TLS"), device.configured.then_some("in tessera.toml")];
+    let notes: Vec<_> =
+        [device.site.as_deref(), device.character_set.as_deref()].into_iter().chain(flags).flatten().collect();
+    say!("{:<16} {:<28} {allow:<20} {}", device.title, device.address, notes.join(", "));
+}
+
+pub async fn send(options: cli::SendStudy) -> anyhow::Result<()> {
+    let cli::SendStudy { dir, study, to: device, id, purpose, user, from: holder, json: as_json } = options;
+    let request = SendCall { study, device, patient: id.unwrap_or_default(), purpose, holder };
+    let done: SendDone = call(&socket(&dir), "/send", &(user.map_or_else(own_name, Ok)?, request), bar()).await?;
+    if as_json {
+        json(&done)?;
+    } else {
+        say!("{} of {} objects sent to {}, {} with a warning", done.sent, done.objects, done.device, done.warnings);
+        if let (Some(id), Some(issuer), Some(sharing_id)) = (&done.patient_id, &done.issuer, &done.sharing_id) {
+            say!("under patient ID {id} of {issuer}, marked GX with disclosure {sharing_id}");
+        }
+    }
+    for failure in &done.failures {
+        say::error(&format!("not stored: {}: status {} {}", failure.sop_instance, failure.status, failure.comment));
+    }
+    anyhow::ensure!(
+        done.failed == 0,
+        "{} objects were not stored; see the reasons above and the device's log",
+        done.failed
+    );
+    Ok(())
+}

@@ -1,0 +1,100 @@
+//! The devices in memory. Lookups never wait, so gateways repeat them for each operation and see a change at once.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+
+use tessera_consensus::SiteId;
+
+use super::{Device, DeviceError, Service, tls};
+use crate::config::Config;
+use crate::dicom::identifiers::AeTitle;
+use crate::dicom::scu::{Peer, RESPONSE_TIMEOUT};
+
+type ByTitle = BTreeMap<String, Arc<Device>>;
+
+pub struct Devices {
+    config: Config,
+    configured: Vec<Arc<Device>>,
+    registered: RwLock<ByTitle>,
+    /// The node's directory, known once the registry is loaded.
+    home: OnceLock<PathBuf>,
+}
+
+impl Devices {
+    /// With only the configuration's senders.
+    pub fn new(config: &Config) -> Arc<Self> {
+        let configured = config.dicom.sender.iter().filter_map(Device::of_sender).map(Arc::new).collect();
+        Arc::new(Self { config: config.clone(), configured, registered: RwLock::default(), home: OnceLock::new() })
+    }
+
+    pub(super) fn load(&self, home: &Path, stored: Vec<Device>) {
+        self.home.get_or_init(|| home.to_owned());
+        for device in stored {
+            self.set(&device.title.to_string(), Some(device));
+        }
+    }
+
+    pub(super) fn set(&self, title: &str, device: Option<Device>) {
+        let mut registered = self.registered.write().unwrap_or_else(PoisonError::into_inner);
+        match device {
+            Some(device) => registered.insert(title.to_owned(), Arc::new(device)),
+            None => registered.remove(title),
+        };
+    }
+
+    pub(super) fn registered(&self) -> RwLockReadGuard<'_, ByTitle> {
+        self.registered.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The registered devices by title, then the configuration's senders.
+    pub fn all(&self) -> Vec<Arc<Device>> {
+        self.registered().values().chain(&self.configured).cloned().collect()
+    }
+
+    /// A registered device. It is ignored if its site has left this node.
+    pub fn named(&self, title: &str) -> Option<Arc<Device>> {
+        let device = self.registered().get(title.trim()).cloned();
+        device.filter(|device| self.config.site.iter().any(|site| device.site.as_ref() == Some(&site.id)))
+    }
+
+    fn matching(&self, calling_ae: &str, address: IpAddr) -> impl Iterator<Item = Arc<Device>> {
+        let configured = self.configured.iter().filter(move |device| device.title.as_str() == calling_ae).cloned();
+        let titled = self.named(calling_ae).into_iter().chain(configured);
+        titled.filter(move |device| device.addresses.contains(&address.to_canonical()))
+    }
+
+    /// The device that has both this title and this address. A registered one comes first.
+    pub fn identify(&self, calling_ae: &str, address: IpAddr) -> Option<Arc<Device>> {
+        self.matching(calling_ae, address).next()
+    }
+
+    /// The same among the devices whose objects are indexed.
+    pub fn sender(&self, calling_ae: &str, address: IpAddr) -> Option<Arc<Device>> {
+        self.matching(calling_ae, address).find(|device| device.allows(Service::Store))
+    }
+
+    pub fn site_of(&self, device: &Device, called_ae: &str) -> SiteId {
+        device.site.clone().unwrap_or_else(|| self.config.site_for(called_ae).id.clone())
+    }
+
+    /// How to call a registered device. Reads its TLS files, so renewed ones apply at once.
+    pub fn peer(&self, title: &str) -> Result<Peer, DeviceError> {
+        let device = self.named(title).ok_or_else(|| DeviceError::Unknown(title.to_owned()))?;
+        let site = self.config.site.iter().find(|site| device.site.as_ref() == Some(&site.id));
+        let own = site.map(|site| &site.ae_title).filter(|it| !it.is_empty()).unwrap_or(&self.config.dicom.ae_title);
+        Ok(Peer {
+            calling: AeTitle::parse(own).map_err(|error| DeviceError::invalid("ae_title", error))?,
+            called: device.title.clone(),
+            host: device.host.clone(),
+            port: device.port.ok_or_else(|| DeviceError::NoPort(title.to_owned()))?,
+            tls: device.tls.as_ref().map(|files| tls::connector(files, self.home())).transpose()?,
+            response_timeout: RESPONSE_TIMEOUT,
+        })
+    }
+
+    pub(super) fn home(&self) -> &Path {
+        self.home.get().map_or(Path::new(""), PathBuf::as_path)
+    }
+}

@@ -1,0 +1,148 @@
+//! Prepares stored objects for a device. Another site's study gets the local patient ID and the sharing mark.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use tessera_consensus::SiteId;
+use tessera_site::SiteError;
+use tessera_site::catalogue::ObjectRecord;
+use tessera_site::catalogue::copies::CopyRecord;
+
+use crate::archive::access::{Access, AccessError, StudyAccess};
+use crate::dicom::correction::Correction;
+use crate::dicom::scu::Outgoing;
+use crate::dicom::syntax::DEFLATED;
+use crate::dicom::transcode::{Target, can_transcode};
+use crate::member::Member;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    #[error("another hospital's study is sent to a device only for treatment, recognition or an emergency at its site")]
+    NotForCare,
+    #[error(
+        "the patient has no patient ID at this hospital; register the patient, add the ID to the crosswalk, and retry"
+    )]
+    NoLocalId,
+    #[error("the patient has {0} patient IDs at this hospital; name the patient by the one that the device should get")]
+    SeveralLocalIds(usize),
+    #[error(transparent)]
+    Access(#[from] AccessError),
+    #[error(transparent)]
+    Site(#[from] SiteError),
+}
+
+/// A patient as this site's devices know them.
+#[derive(Clone)]
+pub struct LocalPatient {
+    pub id: String,
+    pub issuer: String,
+}
+
+/// The identity under which the devices of `site` get a working copy. Blocks for the disk.
+pub fn local_patient(member: &Member, copy: &CopyRecord, site: &SiteId) -> Result<LocalPatient, ExportError> {
+    choose_patient(member, copy, site, None)
+}
+
+/// `typed` is how the user named the patient. It decides among several patient IDs.
+fn choose_patient(
+    member: &Member,
+    copy: &CopyRecord,
+    site: &SiteId,
+    typed: Option<&str>,
+) -> Result<LocalPatient, ExportError> {
+    match &member.site.disclosure.copies.local_patients(&member.site.identity.input, copy, site, typed)?[..] {
+        [] => Err(ExportError::NoLocalId),
+        [only] => Ok(LocalPatient { id: only.patient_id.clone(), issuer: only.issuer.clone() }),
+        several => Err(ExportError::SeveralLocalIds(several.len())),
+    }
+}
+
+/// The objects as a device of `site` gets them. The caller records the export.
+pub async fn prepare(
+    member: &Arc<Member>,
+    access: &Arc<Access>,
+    proof: &StudyAccess,
+    site: &SiteId,
+    objects: Vec<ObjectRecord>,
+) -> Result<Vec<Arc<dyn Outgoing>>, ExportError> {
+    let (member, access, proof, site) = (member.clone(), access.clone(), proof.clone(), site.clone());
+    blocking(move || Ok(Export::new(&member, access, proof, &site, None, &objects)?.outgoing(objects))).await
+}
+
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ExportError> + Send + 'static,
+) -> Result<T, ExportError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| AccessError::Internal(error.to_string()))?
+}
+
+/// What the objects of one study share on their way to a device.
+pub(super) struct Export {
+    access: Arc<Access>,
+    proof: StudyAccess,
+    /// `None` for an own study.
+    pub rewriting: Option<Correction>,
+}
+
+impl Export {
+    /// Blocks for the disk.
+    pub fn new(
+        member: &Member,
+        access: Arc<Access>,
+        proof: StudyAccess,
+        site: &SiteId,
+        typed: Option<&str>,
+        objects: &[ObjectRecord],
+    ) -> Result<Self, ExportError> {
+        let Some(copy) = proof.copy() else { return Ok(Self { access, proof, rewriting: None }) };
+        if !member.site.disclosure.copies.may_export(copy, site)? {
+            return Err(ExportError::NotForCare);
+        }
+        let LocalPatient { id, issuer } = choose_patient(member, copy, site, typed)?;
+        let mark = access.sharing_mark(&proof, objects)?;
+        let rewriting = mark.map(|mark| Correction { patient_id: Some(id), issuer: Some(issuer), ..mark });
+        Ok(Self { access, proof, rewriting })
+    }
+
+    pub fn outgoing(self, objects: Vec<ObjectRecord>) -> Vec<Arc<dyn Outgoing>> {
+        let export = Arc::new(self);
+        objects.into_iter().map(|record| Arc::new(Stored { export: export.clone(), record }) as _).collect()
+    }
+}
+
+struct Stored {
+    export: Arc<Export>,
+    record: ObjectRecord,
+}
+
+impl Outgoing for Stored {
+    fn sop_class(&self) -> &str {
+        &self.record.description.sop_class
+    }
+
+    fn sop_instance(&self) -> &str {
+        &self.record.description.sop_instance
+    }
+
+    fn syntaxes(&self) -> Vec<&str> {
+        let stored = self.record.receipt.transfer_syntax.as_str();
+        let targets = [Target::ExplicitLittle, Target::ImplicitLittle].map(Target::uid).into_iter();
+        std::iter::once(stored).chain(targets.filter(|target| *target != stored && can_transcode(stored))).collect()
+    }
+
+    fn write(&self, syntax: &str, out: &mut dyn Write) -> io::Result<()> {
+        // DCMTK aborts on a data set of odd length. Conversion pads the values, and a deflate stream may be padded.
+        let is_odd = !self.record.size.is_multiple_of(2);
+        let target = match syntax == self.record.receipt.transfer_syntax {
+            true => Target::of(syntax).filter(|_| is_odd),
+            false => Some(Target::of(syntax).ok_or_else(|| io::Error::other(format!("cannot convert to {syntax}")))?),
+        };
+        let rewriting = self.export.rewriting.as_ref();
+        self.export.access.archive().write_data_set(&self.record, target, rewriting, out)?;
+        if is_odd && syntax == DEFLATED && rewriting.is_none() { out.write_all(&[0]) } else { Ok(()) }
+    }
+
+    fn check(&self) -> io::Result<()> {
+        let ended = |reason| io::Error::other(format!("access to the study has ended: {reason}"));
+        self.export.access.recheck(&self.export.proof).map_err(ended)
+    }
+}

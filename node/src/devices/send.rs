@@ -1,0 +1,156 @@
+//! "Send to PACS": opens a study in a user's name, records the export, and stores the study on a device.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use tessera_policy::{Purpose, Uid};
+use tessera_site::Caller;
+use tessera_site::features::audit::Action;
+use tessera_site::features::disclosure::EXPORT_PURPOSES;
+
+use super::DeviceError;
+use super::outgoing::{Export, ExportError, blocking};
+use crate::archive::access::{Access, RequestContext};
+use crate::control::devices::{FailedObject, SendCall, SendDone};
+use crate::control::server::Reporter;
+use crate::control::wire::Progress;
+use crate::dicom::scu::{ScuError, Storer};
+use crate::member::{Member, locked};
+
+const SENDS_MAX: usize = 8;
+/// Failed objects that a result names.
+const FAILURES_LISTED_MAX: usize = 20;
+
+#[derive(Debug, thiserror::Error)]
+pub enum SendError {
+    #[error("you are already sending this study; wait until that has finished")]
+    AlreadyRunning,
+    #[error("{SENDS_MAX} studies are being sent, which is the limit; retry later")]
+    Busy,
+    #[error(transparent)]
+    Device(#[from] DeviceError),
+    #[error(transparent)]
+    Export(#[from] ExportError),
+    #[error("{cause} ({sent} of {objects} objects were sent)")]
+    Transfer { cause: ScuError, sent: u64, objects: u64 },
+}
+
+/// The user and the Study Instance UID.
+type Key = (String, String);
+
+/// The sends that are running.
+#[derive(Default)]
+pub struct Sends(Mutex<BTreeMap<Key, Progress>>);
+
+/// Lists a send's progress until it is dropped.
+struct Running<'a> {
+    sends: &'a Sends,
+    key: Key,
+    reporter: Reporter,
+}
+
+impl Running<'_> {
+    fn report(&self, done: &SendDone) {
+        let (objects_done, objects_total) = (done.sent + done.failed, done.objects);
+        let progress = Progress { stage: "sending".into(), objects_done, objects_total, ..Progress::default() };
+        locked(&self.sends.0).insert(self.key.clone(), progress.clone());
+        self.reporter.step(progress);
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        locked(&self.sends.0).remove(&self.key);
+    }
+}
+
+impl Sends {
+    pub fn progress(&self, caller: &Caller, study: &str) -> Option<Progress> {
+        locked(&self.0).get(&(caller.user.clone(), study.to_owned())).cloned()
+    }
+
+    fn begin(&self, key: Key, reporter: Reporter) -> Result<Running<'_>, SendError> {
+        let mut running = locked(&self.0);
+        if running.contains_key(&key) {
+            return Err(SendError::AlreadyRunning);
+        }
+        if running.len() >= SENDS_MAX {
+            return Err(SendError::Busy);
+        }
+        running.insert(key.clone(), Progress { stage: "opening".into(), ..Progress::default() });
+        Ok(Running { sends: self, key, reporter })
+    }
+
+    /// Fetches the study if necessary. The node's operator acts for the device's site.
+    pub async fn send(
+        &self,
+        member: &Arc<Member>,
+        access: &Access,
+        caller: Caller,
+        call: SendCall,
+        reporter: Reporter,
+    ) -> Result<SendDone, SendError> {
+        validate(&call)?;
+        let SendCall { study, device, patient, purpose, holder } = call;
+        let device = member.registry.get(&caller, &device)?;
+        let peer = member.archive.devices().peer(device.title.as_str())?;
+        let caller = Caller { site: member.archive.devices().site_of(&device, ""), ..caller };
+        let running = self.begin((caller.user.clone(), study.clone()), reporter)?;
+
+        let (access, typed) = (access.for_caller(&caller), member.site.identity.input.qualify(&caller, &patient));
+        let context = RequestContext { patient, purpose, user: caller.user.clone(), holder };
+        let proof = access.open(&study, &context).await.map_err(ExportError::from)?;
+        let about = proof.concerning();
+        let (node, site) = (member.clone(), caller.site.clone());
+        let (export, objects) = blocking(move || {
+            let objects = access.objects(&proof, None, None)?;
+            Ok((Export::new(&node, access, proof, &site, Some(&typed), &objects)?, objects))
+        })
+        .await?;
+
+        let rewriting = export.rewriting.clone().unwrap_or_default();
+        let mut done = SendDone {
+            device: device.title.to_string(),
+            objects: objects.len() as u64,
+            patient_id: rewriting.patient_id,
+            issuer: rewriting.issuer,
+            sharing_id: rewriting.sharing_id,
+            ..SendDone::default()
+        };
+        let (audit, destination) = (&member.site.users.audit, format!("to {} at {}", device.title, device.address()));
+        let detail = format!("{destination}: {} objects", done.objects);
+        audit.record_export(&caller, &about, detail).await.map_err(ExportError::from)?;
+        let transferred = transfer(Storer::new(peer, export.outgoing(objects), None), &mut done, &running).await;
+        if done.sent < done.objects {
+            let detail = format!("{destination}: incomplete, {} of {} objects were stored", done.sent, done.objects);
+            audit.record_change(&caller, Action::Export, about, detail).await;
+        }
+        let (sent, objects) = (done.sent, done.objects);
+        transferred.map(|()| done).map_err(|cause| SendError::Transfer { cause, sent, objects })
+    }
+}
+
+fn validate(call: &SendCall) -> Result<(), SendError> {
+    Uid::parse(&call.study).map_err(|error| DeviceError::invalid("study", error))?;
+    let purpose: Purpose = call.purpose.parse().map_err(|error| DeviceError::invalid("purpose", error))?;
+    if EXPORT_PURPOSES.contains(&purpose) { Ok(()) } else { Err(ExportError::NotForCare.into()) }
+}
+
+async fn transfer(mut storer: Storer, done: &mut SendDone, running: &Running<'_>) -> Result<(), ScuError> {
+    running.report(done);
+    while let Some((object, status)) = storer.next().await.transpose()? {
+        if status.is_success() || status.is_warning() {
+            done.sent += 1;
+            done.warnings += u64::from(status.is_warning());
+        } else {
+            done.failed += 1;
+            let sop_instance = object.sop_instance().to_owned();
+            let failure =
+                FailedObject { sop_instance, status: format!("0x{:04X}", status.code), comment: status.comment };
+            done.failures.extend((done.failures.len() < FAILURES_LISTED_MAX).then_some(failure));
+        }
+        running.report(done);
+    }
+    storer.release().await;
+    Ok(())
+}
