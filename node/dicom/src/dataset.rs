@@ -7,10 +7,13 @@
 //! Damage behind the UIDs (cut off, lengths that contradict) is reported in `damage`, and the caller
 //! decides: a modality's queue must not jam for it, but a manifest should not speak of such an object as sound.
 
+mod matches;
+
 use std::collections::BTreeMap;
 
 use dicom_core::header::{Tag, VR};
 
+pub use self::matches::MatchFacts;
 use super::charset::{CharsetPolicy, CharsetVerdict, Observation, Samples, TextKind, name_groups};
 use super::elements::{self, SPECIFIC_CHARACTER_SET};
 use super::facts::{
@@ -20,7 +23,7 @@ use super::identifiers::ReceivedUid;
 use super::source::{self, Source};
 use super::syntax::{ByteOrder, TransferSyntax};
 use super::values;
-use super::walk::{Element, Token, WalkError, Walker};
+use super::walk::{DEPTH_MAX, Element, Token, WalkError, Walker};
 
 /// Bytes of one value that are looked at; the longest VR used here (LO in multi-byte sets) stays below.
 const VALUE_BYTES_MAX: usize = 1024;
@@ -36,6 +39,8 @@ pub enum DataSetError {
         #[source]
         source: WalkError,
     },
+    #[error("sequences are nested deeper than the limit of {DEPTH_MAX} levels")]
+    TooDeep,
     #[error("the data set has no {name}")]
     MissingUid { name: &'static str },
     /// The disk failed, so nothing can be said of the data set.
@@ -114,13 +119,17 @@ impl ObjectFacts {
 
 impl Damage {
     fn broken(error: &WalkError) -> Self {
-        Self::Broken { reason: error.to_string(), truncated: matches!(error, WalkError::Truncated { .. }) }
+        match error {
+            WalkError::TooDeep { .. } => Self::TooDeep,
+            _ => Self::Broken { reason: error.to_string(), truncated: matches!(error, WalkError::Truncated { .. }) },
+        }
     }
 }
 
 fn explain(missing: DataSetError, error: Option<WalkError>, saw_known: bool) -> DataSetError {
     match (missing, error) {
         (_, error) if !saw_known => DataSetError::NotADataSet(error),
+        (_, Some(WalkError::TooDeep { .. })) => DataSetError::TooDeep,
         (DataSetError::MissingUid { name }, Some(source)) => DataSetError::Broken { missing: name, source },
         (missing, _) => missing,
     }
@@ -153,11 +162,14 @@ fn is_wanted(tag: Tag) -> bool {
                 | 0x0016
                 | 0x0018
                 | 0x0020
+                | 0x0021
                 | 0x0022
                 | 0x0030
+                | 0x0031
                 | 0x0032
                 | 0x0050
                 | 0x0060
+                | 0x0061
                 | 0x0070
                 | 0x0080
                 | 0x0090
@@ -168,6 +180,7 @@ fn is_wanted(tag: Tag) -> bool {
         ),
         0x0010 => matches!(tag.1, 0x0010 | 0x0020 | 0x0021 | 0x0030 | 0x0040 | 0x1010),
         0x0018 => matches!(tag.1, 0x0015 | 0x1000 | 0x1030),
+        0x0020 if matches!(tag.1, 0x1206 | 0x1208 | 0x1209 | 0x4000) => true,
         0x0020 => matches!(tag.1, 0x000D | 0x000E | 0x0010 | 0x0011 | 0x0013 | 0x0060 | 0x0062),
         0x0028 => matches!(tag.1, 0x0002 | 0x0004 | 0x0008 | 0x0010 | 0x0011 | 0x0100 | 0x0101 | 0x0103),
         0x0070 => tag.1 == 0x0080,
@@ -372,6 +385,8 @@ impl Values {
             manufacturer: self.text(0x0008, 0x0070),
             model: self.text(0x0008, 0x1090),
             device_serial_number: self.text(0x0018, 0x1000),
+            date: self.date(0x0008, 0x0021),
+            time: self.text(0x0008, 0x0031),
         }
     }
 

@@ -11,8 +11,9 @@ use super::ingest::IngestError;
 use super::{Archive, ArchiveError};
 use crate::dicom::charset::{CharacterSet, CharacterSets, CharsetPolicy, CharsetVerdict, Observation, SenderHistory};
 use crate::dicom::facts::ObjectFacts;
+use crate::dicom::identifiers::Uid;
 use crate::dicom::source::Source;
-use crate::dicom::syntax::TransferSyntax;
+use crate::dicom::syntax::{IMPLICIT_LITTLE, TransferSyntax};
 
 const HISTORY: u8 = b'b';
 /// Senders whose history is kept. The one whose history changed longest ago is evicted first.
@@ -64,6 +65,17 @@ impl Archive {
             receipt.character_set = Some(format!("{ASSUMED}{used}"));
         }
         Ok(facts)
+    }
+
+    /// The policy for the query answers of a device with this `setting`, which is that for its objects.
+    pub fn charset_policy_of(
+        &self,
+        title: &str,
+        address: &str,
+        setting: Option<String>,
+    ) -> Result<CharsetPolicy, CatalogueError> {
+        let blank = self.receipt_here(&Uid::parse(IMPLICIT_LITTLE).map_err(|_| CatalogueError::Damaged)?);
+        self.policy_for(&Receipt { calling_ae: title.into(), address: address.into(), character_set: setting, ..blank })
     }
 
     fn policy_for(&self, receipt: &Receipt) -> Result<CharsetPolicy, CatalogueError> {

@@ -22,7 +22,7 @@ use crate::dicom::identifiers::Uid;
 use crate::dicom::source::in_file;
 use crate::dicom::syntax::TransferSyntax;
 
-struct PackWriter(LargeWriter);
+pub(super) struct PackWriter(pub LargeWriter);
 
 impl Write for PackWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -44,6 +44,10 @@ impl Archive {
         mut progress: impl FnMut(u64),
     ) -> anyhow::Result<Corrected> {
         let originals = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
+        if study.is_declared() {
+            ensure!(originals.is_empty(), "some of the study's images are still in the PACS; correct it there");
+            return self.correct_declared(study, correction, justification);
+        }
         let (mut stored, mut copies) = (Vec::new(), Vec::new());
         let copied = originals.iter().try_for_each(|original| {
             let copy = self.corrected_copy(original, correction, &mut stored);
@@ -63,6 +67,22 @@ impl Archive {
         }
         replaced.context("the study was not changed")?;
         self.release_resends(&study.description.study, justification, copies.len() as u64)
+    }
+
+    /// Corrects a harvested study whose retrieved objects were all quarantined as another patient's.
+    fn correct_declared(
+        &self,
+        study: &StudyRecord,
+        to: &Correction,
+        justification: &Justification,
+    ) -> anyhow::Result<Corrected> {
+        let mut new = study.description.clone();
+        let fields = [&mut new.patient_id, &mut new.issuer, &mut new.patient_name, &mut new.sex, &mut new.birth_date];
+        for (field, value) in fields.into_iter().zip([&to.patient_id, &to.issuer, &to.name, &to.sex, &to.birth_date]) {
+            value.iter().for_each(|value| field.clone_from(value));
+        }
+        self.wait_durable(self.catalogue.correct_declared(new, justification, now_ms())?)?;
+        self.release_resends(&study.description.study, justification, 0)
     }
 
     fn corrected_copy(

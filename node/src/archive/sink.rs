@@ -14,14 +14,15 @@ use tessera_storage::pixels::LargeWriter;
 use super::Archive;
 use super::aside::Room;
 use super::ingest::{Filed, IngestError, Origin};
-use super::messages::quarantine_sentence;
-use crate::dicom::sink::{Incoming, LargeObject, StoreOutcome, StoreSink};
+use super::messages::{TOO_DEEP, quarantine_sentence};
+use crate::dicom::sink::{Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
 
 /// The archive as the receiver sees it.
 pub struct ArchiveSink(pub Arc<Archive>);
 
 pub fn outcome(result: Result<Filed, IngestError>) -> StoreOutcome {
     match result {
+        Ok(filed) if filed.is_too_deep => StoreOutcome::Damaged { reason: TOO_DEEP.into() },
         // Whatever it is put aside for besides: the sender may hold a whole one.
         Ok(filed) if filed.is_damaged => {
             StoreOutcome::Damaged { reason: quarantine_sentence(Quarantine::Damaged).into() }
@@ -54,33 +55,60 @@ fn origin(incoming: &Incoming) -> Origin {
     }
 }
 
+/// The archive as a PACS sees it that answers this node's C-GET.
+pub struct RetrievalSink(pub Arc<Archive>);
+
+fn retrieval_origin(incoming: &Incoming) -> Origin {
+    let Sender { calling_ae, called_ae, address } = &incoming.sender;
+    Origin::Retrieval { calling_ae: calling_ae.to_string(), called_ae: called_ae.to_string(), address: *address }
+}
+
 impl StoreSink for ArchiveSink {
     fn store(&self, incoming: Incoming, data_set: Bytes) -> BoxFuture<'_, StoreOutcome> {
-        let announced = Some((incoming.sop_class.clone(), incoming.sop_instance.clone()));
-        async move {
-            let origin = origin(&incoming);
-            let mut room = self.0.room_for(&origin);
-            let taken = match room.take(data_set.len() as u64) {
-                Ok(()) => self.0.take(origin, incoming.transfer_syntax, announced, data_set).await,
-                Err(error) => Err(error),
-            };
-            if let Err(error) = &taken {
-                tracing::warn!(%error, "failed to ingest an object");
-            }
-            outcome(taken)
-        }
-        .boxed()
+        store(&self.0, origin(&incoming), incoming, data_set).boxed()
     }
 
     fn begin_large(&self, incoming: Incoming) -> Result<Box<dyn LargeObject>, StoreOutcome> {
-        let writer = self.0.pixels().begin_large(&[]).map_err(|error| refused(&error.into()))?;
-        let room = self.0.room_for(&origin(&incoming));
-        Ok(Box::new(Large { archive: self.0.clone(), incoming, room, writer: Some(writer) }))
+        begin_large(&self.0, origin(&incoming), incoming)
     }
+}
+
+impl StoreSink for RetrievalSink {
+    fn store(&self, incoming: Incoming, data_set: Bytes) -> BoxFuture<'_, StoreOutcome> {
+        store(&self.0, retrieval_origin(&incoming), incoming, data_set).boxed()
+    }
+
+    fn begin_large(&self, incoming: Incoming) -> Result<Box<dyn LargeObject>, StoreOutcome> {
+        begin_large(&self.0, retrieval_origin(&incoming), incoming)
+    }
+}
+
+async fn store(archive: &Arc<Archive>, origin: Origin, incoming: Incoming, data_set: Bytes) -> StoreOutcome {
+    let announced = Some((incoming.sop_class, incoming.sop_instance));
+    let mut room = archive.room_for(&origin);
+    let taken = match room.take(data_set.len() as u64) {
+        Ok(()) => archive.take(origin, incoming.transfer_syntax, announced, data_set).await,
+        Err(error) => Err(error),
+    };
+    if let Err(error) = &taken {
+        tracing::warn!(%error, "failed to ingest an object");
+    }
+    outcome(taken)
+}
+
+fn begin_large(
+    archive: &Arc<Archive>,
+    origin: Origin,
+    incoming: Incoming,
+) -> Result<Box<dyn LargeObject>, StoreOutcome> {
+    let writer = archive.pixels().begin_large(&[]).map_err(|error| refused(&error.into()))?;
+    let room = archive.room_for(&origin);
+    Ok(Box::new(Large { archive: archive.clone(), origin, incoming, room, writer: Some(writer) }))
 }
 
 struct Large {
     archive: Arc<Archive>,
+    origin: Origin,
     incoming: Incoming,
     room: Room,
     /// Taken out while a blocking write has it.
@@ -111,10 +139,10 @@ impl LargeObject for Large {
     fn finish(mut self: Box<Self>) -> BoxFuture<'static, StoreOutcome> {
         async move {
             let Some(writer) = self.writer.take() else { return gone() };
-            let (archive, incoming) = (self.archive.clone(), self.incoming.clone());
+            let (archive, origin, incoming) = (self.archive.clone(), self.origin.clone(), self.incoming.clone());
             let finished = tokio::task::spawn_blocking(move || {
                 let announced = (incoming.sop_class.clone(), incoming.sop_instance.clone());
-                archive.finish_large(origin(&incoming), &incoming.transfer_syntax, Some(announced), writer)
+                archive.finish_large(origin, &incoming.transfer_syntax, Some(announced), writer)
             });
             match finished.await {
                 Ok(result) => outcome(result),
@@ -142,7 +170,7 @@ mod tests {
             (Disposition::Quarantined(Quarantine::UnknownSender), true, 0xB007),
             (Disposition::Quarantined(Quarantine::Damaged), true, 0xB007),
         ] {
-            let told = outcome(Ok(Filed { disposition, is_damaged, bytes: 1 })).outcome();
+            let told = outcome(Ok(Filed { disposition, is_damaged, is_too_deep: false, bytes: 1 })).outcome();
             assert_eq!(told.dimse(), expected, "{told:?}");
         }
     }

@@ -7,7 +7,7 @@ use tessera_site::features::assessment::AssessmentError;
 use tessera_site::features::consent::{BlockingDenial, ConsentError};
 use tessera_site::features::consultation::ConsultationError;
 use tessera_site::features::contracts::ContractError;
-use tessera_site::features::disclosure::DisclosureError;
+use tessera_site::features::disclosure::{DisclosureError, PinStage};
 use tessera_site::features::encounters::EncounterError;
 use tessera_site::features::governance::DocumentError;
 use tessera_site::features::identity::IdentityError;
@@ -176,7 +176,7 @@ impl Operations {
             DisclosureError::Refused { holder, code, reasons, denials } => HolderRefused {
                 code: *code,
                 by: self.site_name(holder),
-                why: code.advice().to_owned(),
+                why: PinStage::of(reasons).map_or(code.advice(), |_| "the images cannot be sent now").to_owned(),
                 reasons: with_advice(reasons.clone(), denials),
             },
             DisclosureError::RevokedHere { denials, .. } => {

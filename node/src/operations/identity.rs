@@ -107,6 +107,9 @@ impl Operations {
         call: IdentityDecideCall,
         reporter: Reporter,
     ) -> anyhow::Result<IdentityDecideDone> {
+        if let IdentityAction::Correct { study, .. } | IdentityAction::Move { study, .. } = &call.action {
+            self.pin_to_correct(&self.caller(&call.by), study).await?;
+        }
         let (verb, concerned) = concerned(&call.action);
         let detail = format!("{verb}: {}", call.reason);
         let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };

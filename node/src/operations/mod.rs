@@ -18,6 +18,7 @@ mod indicators;
 mod lookup_budget;
 mod mapping;
 mod peer_review;
+mod pinning;
 mod policy;
 mod quality;
 mod recognition;

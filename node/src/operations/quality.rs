@@ -71,12 +71,14 @@ impl Operations {
     }
 
     pub async fn study_quality(&self, user: &str, study: &str, again: bool) -> anyhow::Result<StudyQuality> {
+        self.pin_own(&self.caller(user), study).await?;
         let reviewed = self.site.quality.review.study(&self.caller(user), study, again).await;
         Ok(shown(self.answer(reviewed)?, &self.item_names()))
     }
 
     pub async fn grade_study(&self, user: &str, study: &str, call: NewGrade) -> anyhow::Result<StudyQuality> {
         let (caller, grade) = (self.caller(user), parse_field("grade", &call.grade)?);
+        self.pin_own(&caller, study).await?;
         let graded = self.site.quality.review.grade(&caller, study, grade, &call.note).await;
         Ok(shown(self.answer(graded)?, &self.item_names()))
     }

@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 
 use super::catalogue::decode_file;
 use super::{InvalidField, Operations, parse_field};
-use crate::archive::access::{Access, AccessError, RequestContext};
+use crate::archive::access::{Access, AccessError, RequestContext, StudyAccess};
 use crate::archive::ingest::now_ms;
 use crate::archive::reports::StoredReport;
 use crate::control::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportQuery};
@@ -97,15 +97,23 @@ impl Operations {
         let user = access.user(user.to_owned());
         let context =
             RequestContext { patient: patient.trim().into(), purpose: purpose.unwrap_or_default(), user, holder };
-        let reports = match access.open_current(study.trim(), &context).await? {
-            Some(proof) => {
-                let access = access.clone();
-                let read =
-                    move || access.objects(&proof, None, None).map(|objects| access.archive().read_reports(objects));
-                spawn_blocking(read).await.map_err(|error| AccessError::Internal(error.to_string()))??
-            }
-            None => self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)?,
+        if let Some(proof) = access.open_current(study.trim(), &context).await? {
+            access.pin_for_reports(&proof).await?;
+            return Self::read_reports(access, proof).await;
+        }
+        let reports = self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)?;
+        Ok(reports.into_iter().map(shown).collect())
+    }
+
+    /// The reports of a study that [`Access::open_current`] has opened.
+    pub async fn read_reports(access: &Arc<Access>, proof: StudyAccess) -> Result<Vec<Report>, AccessError> {
+        let access = access.clone();
+        let read = move || match access.objects(&proof, None, None) {
+            // All of its objects are in the PACS.
+            Err(AccessError::ObjectNotFound) if proof.copy().is_none() => Ok(Vec::new()),
+            objects => objects.map(|objects| access.archive().read_reports(objects)),
         };
+        let reports = spawn_blocking(read).await.map_err(|error| AccessError::Internal(error.to_string()))??;
         Ok(reports.into_iter().map(shown).collect())
     }
 

@@ -7,6 +7,7 @@ use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, View};
 
 use super::events::{Events, NotifyingEngine};
+use super::pins::Pins;
 use super::study_locks::{StudyGuard, StudyLocks};
 use super::{CatalogueError, Disposition, ObjectRecord, classify_and_record, holds, quarantine, summary};
 
@@ -16,6 +17,7 @@ pub struct Catalogue {
     events: Arc<Events>,
     writer: Mutex<()>,
     study_locks: StudyLocks,
+    pins: Pins,
 }
 
 impl Catalogue {
@@ -23,7 +25,13 @@ impl Catalogue {
     pub fn new(engine: Arc<dyn Engine>) -> Arc<Self> {
         let events = Arc::new(Events::default());
         let engine = Arc::new(NotifyingEngine { engine, events: events.clone() });
-        Arc::new(Self { engine, events, writer: Mutex::new(()), study_locks: StudyLocks::default() })
+        Arc::new(Self {
+            engine,
+            events,
+            writer: Mutex::new(()),
+            study_locks: StudyLocks::default(),
+            pins: Pins::default(),
+        })
     }
 
     /// Adds the keys that earlier releases did not write, and stores each site's default issuer. Call it at startup,
@@ -40,6 +48,10 @@ impl Catalogue {
 
     pub fn view(&self) -> &dyn View {
         &*self.engine
+    }
+
+    pub fn pins(&self) -> &Pins {
+        &self.pins
     }
 
     /// Takes the writer lock. Hold it from reading the catalogue until the change is submitted, so that two

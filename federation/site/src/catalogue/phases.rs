@@ -81,6 +81,7 @@ pub fn close(record: &mut StudyRecord, batch: &mut Batch) -> u32 {
     record.phase = Phase::Complete { revision };
     batch.delete(CATALOGUE, receiving_key(&record.description.study));
     batch.delete(CATALOGUE, reopened_key(&record.description.study));
+    batch.delete(CATALOGUE, super::declared::pinned_key(&record.description.study));
     put_study(batch, record);
     revision
 }

@@ -134,6 +134,31 @@ pub(super) fn rebuild(study: &mut StudyRecord, patient: LocalPatient, objects: &
     reindex(batch, before, study);
 }
 
+/// Gives a declared study without objects the attributes that its PACS or an operator states. The caller stores it.
+pub(super) fn replace_description(study: &mut StudyRecord, description: Description, batch: &mut Batch) {
+    let before = index_keys(study);
+    (study.patient, study.description) = (patient_of(&description), description);
+    reindex(batch, before, study);
+}
+
+/// Like [`rebuild`], for a study that is being pinned. What the PACS stated fills the blanks, and its demographics
+/// still count, so that objects which contradict them are a conflict.
+pub(super) fn rebuild_declared(
+    view: &dyn View,
+    study: &mut StudyRecord,
+    objects: &[ObjectRecord],
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    let (stated, mut declared) = (statements(view, study)?, study.description.clone());
+    (declared.patient_name, declared.sex, declared.birth_date) = Default::default();
+    rebuild(study, study.patient.clone(), objects, batch);
+    let before = index_keys(study);
+    merge(&mut study.description, &declared);
+    store_statements(batch, study, &stated);
+    reindex(batch, before, study);
+    Ok(())
+}
+
 fn merge(study: &mut Description, object: &Description) {
     let (known, stated) = (demographics(study), demographics(object));
     let is_identified_now = known.is_unidentified() && !stated.is_unidentified() && stated.name().is_some();
@@ -216,7 +241,7 @@ impl Catalogue {
             for (mark, _) in stale {
                 let _writing = self.lock();
                 let (uid, mut batch) = (String::from_utf8_lossy(&mark[1..]).into_owned(), Batch::new());
-                if let Some(mut study) = queries::study(self.view(), &uid)? {
+                if let Some(mut study) = queries::study(self.view(), &uid)?.filter(|it| !it.is_declared()) {
                     let (patient, before) = (study.patient.clone(), statements(self.view(), &study)?);
                     rebuild(&mut study, patient, &queries::objects_of(self.view(), &uid, None)?, &mut batch);
                     match before == [demographics(&study.description)] {

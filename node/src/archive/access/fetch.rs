@@ -15,7 +15,21 @@ use crate::control::wire::{FetchCall, FetchDone};
 impl Access {
     /// Returns the proof that a study is complete here and may be shown. If it is not, and the request states patient,
     /// purpose and user, fetches it. That includes a closed or expired copy, on which the holder then decides again.
+    /// An own study whose images are in the PACS is retrieved from there.
     pub async fn open(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<StudyAccess, AccessError> {
+        let mut proof = self.find_or_fetch(study, context).await?;
+        if self.pin(&proof).await? {
+            proof = self.find_or_fetch(study, context).await?;
+        }
+        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+    }
+
+    /// Opens a study to list its series, for which its images can stay in the PACS.
+    pub async fn open_listing(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
         let proof = self.find_or_fetch(study, context).await?;
         self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
     }

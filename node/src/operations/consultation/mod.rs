@@ -147,11 +147,17 @@ impl Operations {
             accepts_associate: call.accepts_associate,
         };
         let caller = self.caller(user);
+        for study in std::iter::once(&new.study).chain(&new.material.priors) {
+            self.pin_own(&caller, study).await?;
+        }
         self.consultation_shown(&caller, &*self.answer(self.consultations().request(&caller, new).await)?)
     }
 
     pub async fn supplement_case(&self, user: &str, call: NewMaterial) -> anyhow::Result<Consultation> {
         let (caller, new) = (self.caller(user), self.material(call.text, call.priors, call.attachments)?);
+        for study in &new.priors {
+            self.pin_own(&caller, study).await?;
+        }
         self.consultation_shown(
             &caller,
             &*self.answer(self.consultations().supplement(&caller, &call.case, new).await)?,

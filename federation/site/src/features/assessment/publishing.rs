@@ -136,7 +136,7 @@ impl Assessor {
 
     fn is_awaited(&self, uid: &str) -> Result<bool> {
         let view = self.catalogue.view();
-        let Some(study) = catalogue::study(view, uid)? else { return Ok(false) };
+        let Some(study) = catalogue::study(view, uid)?.filter(|it| !it.is_declared()) else { return Ok(false) };
         let _writing = self.catalogue.lock();
         let last = self.last_publication(uid)?;
         Ok(catalogue::is_changed(view, uid)?

@@ -64,6 +64,11 @@ impl Remaining {
     }
 }
 
+/// A declared study is assessed when it is pinned.
+fn is_assessable(study: &StudyRecord) -> bool {
+    study.fetched_from.is_none() && !study.is_declared()
+}
+
 impl Assessor {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
@@ -99,7 +104,7 @@ impl Assessor {
         {
             after.clone_from(last);
             for uid in &page {
-                match catalogue::study(view, uid)?.filter(|study| study.fetched_from.is_none()) {
+                match catalogue::study(view, uid)?.filter(is_assessable) {
                     Some(study) => match self.settles_in_ms(&study) {
                         0 => drop(remaining.note(self.assess(&study, Cause::Change, |_| Ok(())))?),
                         ms => remaining.again_in(ms),
@@ -120,7 +125,10 @@ impl Assessor {
 
     fn forget_change(&self, uid: &str) -> Result<()> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        catalogue::clear_changed(&mut batch, uid);
+        // It may have been pinned meanwhile.
+        if catalogue::study(self.catalogue.view(), uid)?.is_none_or(|study| !is_assessable(&study)) {
+            catalogue::clear_changed(&mut batch, uid);
+        }
         self.store.submit(batch).map(drop)
     }
 
@@ -165,7 +173,7 @@ impl Assessor {
                 break;
             }
             let next = catalogue::studies_after(self.catalogue.view(), last, 1)?.pop();
-            if let Some(study) = next.as_ref().filter(|it| it.fetched_from.is_none() && self.settles_in_ms(it) == 0)
+            if let Some(study) = next.as_ref().filter(|it| is_assessable(it) && self.settles_in_ms(it) == 0)
                 && !remaining.note(self.assess(study, Cause::Scan, |_| Ok(())))?
             {
                 let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());

@@ -16,7 +16,7 @@ use super::{Answer, BreakGlassError, Case, Cases, Review};
 use crate::catalogue::StudyGuard;
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::{DirectLookups, DisclosureError, Fetched, Question, Retrieval};
+use crate::features::disclosure::{DirectLookups, DisclosureError, Fetched, PinStage, Question, Retrieval};
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{OnProgress, Runtime};
 use crate::submission::{CommandContext, Commands};
@@ -123,8 +123,10 @@ impl BreakGlass {
     pub async fn fetch(&self, caller: &Caller, id: &str, progress: OnProgress, lock: &StudyGuard) -> Result<Fetched> {
         let case = self.active_case(caller, id)?;
         match self.retrieval.fetch_in_emergency(caller, &case, progress.clone(), lock).await {
-            // In an emergency, images often still arrive at the holder after it has offered the study.
-            Err(SiteError::Disclosure(DisclosureError::Refused { code: RefusalCode::NOT_HERE, .. })) => {
+            // In an emergency, images often still arrive at the holder after it has offered the study, also from its PACS.
+            Err(SiteError::Disclosure(DisclosureError::Refused { code, reasons, .. }))
+                if PinStage::of(&reasons).map_or(code == RefusalCode::NOT_HERE, |it| it == PinStage::PacsRetrieved) =>
+            {
                 self.retrieval.fetch_in_emergency(caller, &self.ask_holder(case).await?, progress, lock).await
             }
             fetched => fetched,

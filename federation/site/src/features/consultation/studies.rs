@@ -15,7 +15,7 @@ use tessera_storage::engine::Batch;
 use super::wire::{Event, Patient, Person, Source, Study, StudyChange};
 use super::writer::Change;
 use super::{Case, Consultations, NewCase};
-use crate::catalogue::{self, Phase, StudyRecord};
+use crate::catalogue::{self, Phase, StudyRecord, declared};
 use crate::features::policy::PolicyDocument;
 use crate::retry::{ROUND_PAUSE, Round, retry_on_error};
 use crate::store::Prefix;
@@ -196,6 +196,11 @@ impl Consultations {
         let (site, modalities) = (study.site.parse()?, Vec::from_iter(study.modalities.iter().cloned()));
         let hosting = self.standards.hosting(&site)?;
         let Some(entry) = hosting.value.entry_for(&modalities) else { return Ok(None) };
+        // A study that is only in the hospital's PACS is read there.
+        let harvested = declared::entry(self.catalogue.view(), &study.description.study)?;
+        if harvested.is_some_and(|it| matches!(it.state, declared::State::Declared | declared::State::Retrieved)) {
+            return Ok(None);
+        }
         let versions = self.standards.documents.versions(&PolicyDocument::Hosting.subject(&site))?;
         let was_hosted = match versions.iter().find(|it| it.time.0 <= study.first_received_ms) {
             Some(then) if then.number() == hosting.version => true,

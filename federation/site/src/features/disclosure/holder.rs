@@ -14,15 +14,15 @@ use tessera_federation::retrieve::wire::v1::{
 };
 use tessera_federation::retrieve::{Allowed, HolderView, NewDisclosure, RequesterRecord, Ruling, SESSIONS_MAX};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, Manifest};
+use tessera_federation::wire::v1::{self, Manifest, ObjectStatus};
 use tessera_federation::wire::v2::{self, DisclosureBasisPublic, UNREGISTERED};
 use tessera_policy::{Action, Decision, Reason, ReasonCode};
 use tessera_storage::engine::Batch;
 
 use super::grounds::{named_assignment, named_case, named_consultation, names_encounter};
 use super::offers::break_glass_of;
-use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, Review, Verdict};
-use crate::catalogue::{self, Catalogue};
+use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, PinStage, Review, Verdict};
+use crate::catalogue::{self, Catalogue, declared};
 use crate::clock::Clock;
 use crate::features::audit::{self, Event};
 use crate::features::break_glass::Cases;
@@ -92,6 +92,8 @@ impl Holder {
             return Ok(denial(&[Reason::of(code)]));
         };
         let Some(held) = self.held(wanted)? else { return no_basis() };
+        // Before the decision, so that none on a PACS's attributes alone discloses a study that is pinned meanwhile.
+        let was_declared = declared::is_declared(self.catalogue.view(), &held.uid)?;
         let (user, requester) = (request.user.clone(), request.requester_site.clone());
         let access = AccessRequest { user, requester, purpose: request.purpose, action: Action::Fetch, claim };
         let Verdict { decision, until, review, versions } = self.authoriser.decide(&access, &held).await?;
@@ -110,8 +112,18 @@ impl Holder {
         if self.held(wanted)?.is_none() {
             return no_basis();
         }
-        let Some((manifest, salt)) = self.registrations.manifest_for(wanted)? else {
-            return Ok(refusal(RefusalCode::NOT_HERE, REVISION_GONE));
+        let (view, uid) = (self.catalogue.view(), wanted.study_uid.as_str());
+        if was_declared {
+            return self.pin(uid).await;
+        }
+        let verified = self.registrations.manifest_for(wanted)?.filter(|(it, _)| it.status() == ObjectStatus::Verified);
+        let Some((manifest, salt)) = verified else {
+            let is_pinned = declared::entry(view, uid)?.is_some_and(|it| it.state != declared::State::Held);
+            return Ok(if is_pinned {
+                PinStage::PacsRetrieved.refusal()
+            } else {
+                refusal(RefusalCode::NOT_HERE, REVISION_GONE)
+            });
         };
         self.remember(request, Grounds { basis, versions });
         let (readings, until) = (self.character_sets(&manifest)?, until.into_iter().chain(case_ends).min());

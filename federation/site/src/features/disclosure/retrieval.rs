@@ -18,7 +18,8 @@ use tessera_policy::{Identifier, Purpose, Uid};
 use super::grants::FetchScope;
 use super::grounds::in_encounter;
 use super::origins::Limit;
-use super::{DirectLookups, DisclosureError, Question, Receipts, WorkingCopies};
+use super::pinning::{REPEAT_PAUSE, RETRIEVING_MAX_MS};
+use super::{DirectLookups, DisclosureError, PinStage, Question, Receipts, WorkingCopies};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::CopyId;
 use crate::clock::Clock;
@@ -96,9 +97,9 @@ impl Retrieval {
         progress: OnProgress,
         lock: &StudyGuard,
     ) -> Result<Fetched> {
-        let Prepared { person, intent, denials, encounter } = self.prepare(caller, request, lock).await?;
-        let (study, purpose, seen) = (intent.study.clone(), request.purpose, intent.seen.size.0);
-        let fetched = self.download(intent, denials, progress, false).await?;
+        let (Prepared { person, intent, encounter, .. }, fetched) =
+            self.prepare_and_download(caller, request, (progress, false), lock).await?;
+        let (study, purpose, seen) = (intent.study, request.purpose, intent.seen.size.0);
         let is_approved = encounter.is_some() && self.policy.in_force(&caller.site)?.settings.encounter_access;
         // An encounter does not take a copy away from colleagues who read it under a consent.
         let (copy, is_shared) = (&fetched.copy, self.copies.is_open_to_site(&fetched.copy, caller, purpose)?);
@@ -118,8 +119,27 @@ impl Retrieval {
     /// Fetches only a study's reports, under the same decision as its images. Nothing is authorised for later: the
     /// caller reads them from the copy while it holds the lock, and the holder decides again at the next reading.
     pub async fn fetch_reports(&self, caller: &Caller, request: &FetchStudy, lock: &StudyGuard) -> Result<Fetched> {
-        let Prepared { intent, denials, .. } = self.prepare(caller, request, lock).await?;
-        self.download(intent, denials, Arc::new(drop), true).await
+        Ok(self.prepare_and_download(caller, request, (Arc::new(drop), true), lock).await?.1)
+    }
+
+    /// Starts again with the verified revision if the holder had to retrieve the study from its PACS.
+    async fn prepare_and_download(
+        &self,
+        caller: &Caller,
+        request: &FetchStudy,
+        (progress, is_reports_only): (OnProgress, bool),
+        lock: &StudyGuard,
+    ) -> Result<(Prepared, Fetched)> {
+        let download =
+            |it: &Prepared| self.download(it.intent.clone(), it.denials.clone(), progress.clone(), is_reports_only);
+        let mut prepared = self.prepare(caller, request, lock).await?;
+        let mut fetched = download(&prepared).await;
+        if fetched.as_ref().err().and_then(PinStage::of_error) == Some(PinStage::PacsRetrieved) {
+            self.await_verified_revision(&prepared.person, &prepared.intent.study).await;
+            prepared = self.prepare(caller, request, lock).await?;
+            fetched = download(&prepared).await;
+        }
+        Ok((prepared, fetched?))
     }
 
     /// Finds the study, and refuses what this node knows that the holder would or should refuse.
@@ -364,10 +384,22 @@ impl Retrieval {
     ) -> Result<Summary, Failure> {
         let _eviction = FireOnDrop(&self.copies.fetched);
         let (ledger, runtime) = (self.ledger.clone(), self.runtime.clone());
-        let next_intent = Box::new(move || renewed(intent.clone(), &ledger, &*runtime));
+        let next_intent = move || renewed(intent.clone(), &ledger, &*runtime);
         let (started, started_monotonic, runtime) = (self.clock.now(), self.runtime.monotonic(), self.runtime.clone());
         let now = Arc::new(move || started.plus_ms(runtime.monotonic().since(started_monotonic)));
-        self.transfers.fetch(Transfer { copy, is_reports_only, next_intent, now, progress }).await
+        loop {
+            let (copy, next_intent, now) = (copy.clone(), Box::new(next_intent.clone()), now.clone());
+            let transfer = Transfer { copy, is_reports_only, next_intent, now, progress: progress.clone() };
+            match self.transfers.fetch(transfer).await {
+                Err(Failure::Refused(signed))
+                    if PinStage::of(&signed.refusal.reasons) == Some(PinStage::PacsRetrieving)
+                        && self.runtime.monotonic().since(started_monotonic) < RETRIEVING_MAX_MS =>
+                {
+                    self.runtime.sleep(REPEAT_PAUSE).await;
+                }
+                ended => return ended,
+            }
+        }
     }
 }
 

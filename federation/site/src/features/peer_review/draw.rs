@@ -94,7 +94,7 @@ impl PeerReview {
     fn is_eligible(&self, study: &StudyRecord, site: &SiteId, modality: Option<&String>) -> Result<bool> {
         let has_modality =
             modality.is_none_or(|wanted| study.modalities.iter().any(|it| it.eq_ignore_ascii_case(wanted.trim())));
-        if study.site != site.as_str() || !has_modality {
+        if study.site != site.as_str() || !has_modality || study.is_declared() {
             return Ok(false);
         }
         let (uid, class) = (&study.description.study, self.classifier.classify(study)?.class);

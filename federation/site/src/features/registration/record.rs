@@ -42,6 +42,9 @@ pub(super) fn manifest(
             },
         })
     };
+    if study.is_declared() {
+        return declared_manifest(study, site, record, revision);
+    }
     let manifest = Manifest {
         version: v1::VERSION,
         site: site.clone(),
@@ -54,6 +57,30 @@ pub(super) fn manifest(
     let manifest = manifest.sorted();
     manifest.validate()?;
     Ok(manifest)
+}
+
+/// The manifest of a study in a PACS. It is never sent, so its one entry stands for all objects, which spares the PACS a
+/// listing of every instance.
+fn declared_manifest(study: &StudyRecord, site: &SiteId, record: RecordId, revision: u32) -> Result<Manifest> {
+    let uid = Uid::parse(&study.description.study)?;
+    let (series_uid, sop_class, sop_instance) = (uid.clone(), uid.clone(), uid.clone());
+    let objects = vec![ManifestObject { series_uid, sop_class, sop_instance, content: ObjectContent::Declared }];
+    let created = UnixMillis(study.first_received_ms);
+    Ok(Manifest { version: v1::VERSION, site: site.clone(), study_uid: uid, record, revision, created, objects })
+}
+
+/// The series and objects that a record states.
+fn counts(study: &StudyRecord, manifest: &Manifest) -> (u32, u32) {
+    match manifest.status() {
+        ObjectStatus::Declared => (study.series, study.objects),
+        ObjectStatus::Verified => (manifest.series() as u32, manifest.objects.len() as u32),
+    }
+}
+
+/// Whether a declared study's record shows what the PACS states now, which its manifest does not commit to.
+pub(super) fn shows_declared(details: &StudyDetails, study: &StudyRecord) -> bool {
+    let now = shown(study, study.series, study.objects, ObjectStatus::Declared).ok();
+    details.shown.is_none() || details.shown == now
 }
 
 /// What an open record says of a study.
@@ -79,7 +106,8 @@ pub(super) fn details(
     unlinked: bool,
     visibility: VisibilityClass,
 ) -> Result<StudyDetails> {
-    let shown = shown(study, manifest.series() as u32, manifest.objects.len() as u32, manifest.status())?;
+    let (series, objects) = counts(study, manifest);
+    let shown = shown(study, series, objects, manifest.status())?;
     let details = StudyDetails {
         version: v1::VERSION,
         record: manifest.record,
@@ -110,7 +138,7 @@ pub(super) fn statistics(
         site: manifest.site.clone(),
         month: month_of(&study.description.study_date),
         modalities: modalities(study),
-        objects: manifest.objects.len() as u32,
+        objects: counts(study, manifest).1,
         bytes: manifest.bytes(),
         grade: None,
         device: (!device.is_empty()).then_some(device),

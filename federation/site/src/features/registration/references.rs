@@ -6,7 +6,7 @@
 use tessera_federation::RecordId;
 use tessera_federation::retrieve::wire::v1::StudyRef;
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::Manifest;
+use tessera_federation::wire::v1::{Manifest, ObjectStatus};
 use tessera_federation::wire::v2::UNREGISTERED;
 
 use super::{Registrations, record};
@@ -25,7 +25,11 @@ impl Registrations {
         let uid = &study.description.study;
         let known = self.get(uid)?.filter(|_| !self.is_awaited(uid).unwrap_or(true));
         let stored = known.map(|known| self.stored_manifest(known.record, known.revision)).transpose()?.flatten();
-        let (manifest, salt) = match stored.filter(|(manifest, _)| manifest.objects.len() == study.objects as usize) {
+        let is_current = |manifest: &Manifest| match manifest.status() {
+            ObjectStatus::Declared => study.is_declared(),
+            ObjectStatus::Verified => manifest.objects.len() == study.objects as usize,
+        };
+        let (manifest, salt) = match stored.filter(|(manifest, _)| is_current(manifest)) {
             Some(stored) => stored,
             None => self.unregistered_manifest(study)?,
         };

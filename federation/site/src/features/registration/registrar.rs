@@ -19,7 +19,7 @@ use tessera_storage::engine::Batch;
 
 use super::worker::WorkerState;
 use super::{Registration, Registrations, RestoreCheck, is_conflict, record};
-use crate::catalogue::{self, Catalogue, StudyRecord, holds};
+use crate::catalogue::{self, Catalogue, StudyRecord, declared, holds};
 use crate::clock::Clock;
 use crate::features::identity::{Identities, Links};
 use crate::features::sensitivity::Classifier;
@@ -86,6 +86,9 @@ impl Registrar {
         if study.fetched_from.is_some() {
             return self.close_unregistered(uid);
         }
+        if self.catalogue.pin_if_received(&study)? {
+            return Ok(());
+        }
         // The next revision supersedes the pending one, so it needs that one's outcome.
         if let Some(known) = self.registrations.get(uid)?
             && self.registrations.is_pending(&known.tag)?
@@ -112,7 +115,8 @@ impl Registrar {
             return self.close_unregistered(uid);
         }
         // Only here, so that withdrawing and concealing an old study never wait.
-        let priority = self.keys.priority_of(&study);
+        let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
+        let priority = if is_awaited { Priority::Live } else { self.keys.priority_of(&study) };
         if priority == Priority::Backfill && !self.has_room_for_backfill()? {
             return Ok(());
         }
@@ -185,7 +189,11 @@ impl Registrar {
         self.classifier.put_published(&mut batch, &uid, target.visibility);
         let objects = catalogue::objects_of(self.catalogue.view(), &uid, None)?;
         let manifest = record::manifest(&study, &objects, &target.site, target.record, target.revision)?;
-        let is_current = |found: &&FoundStudy| found.is_of(&manifest) && found.details.visibility == target.visibility;
+        let is_current = |found: &&FoundStudy| {
+            found.is_of(&manifest)
+                && found.details.visibility == target.visibility
+                && (!study.is_declared() || record::shows_declared(&found.details, &study))
+        };
         if let Some(found) = target.previous.as_ref().filter(is_current) {
             // The ledger has these very objects already, so this node serves that revision.
             let manifest = Manifest { record: found.details.record, revision: found.details.revision, ..manifest };

@@ -8,7 +8,7 @@ use futures::future::{self, select_all};
 use tessera_consensus::UnixMillis;
 
 use super::{BackfillPause, Registrar, RegistrationError};
-use crate::catalogue::{self, Phase, RECEIVING_MAX, StudyRecord};
+use crate::catalogue::{self, Phase, RECEIVING_MAX, StudyRecord, declared};
 use crate::patient_keys::{KeyError, Priority};
 use crate::retry::{Backoff, RETRY_PAUSE_MAX, ROUND_PAUSE};
 use crate::{Caller, Result, SiteError, lock};
@@ -17,6 +17,8 @@ use crate::{Caller, Result, SiteError, lock};
 pub(crate) const FAILURES_MAX: usize = 64;
 /// From this many quiet studies on, new ones are registered first.
 const BACKLOG_MIN: usize = 64;
+/// Newly pinned studies that go ahead in one round.
+const PINNED_MAX: usize = 32;
 /// How often a backlog is interrupted for new studies.
 const NEW_STUDIES_EVERY_MS: u64 = 10_000;
 /// How long a study's registration is awaited beyond the quiet period.
@@ -116,6 +118,13 @@ impl Registrar {
         let quiet = self.catalogue.quiet_studies(self.clock.wall().0, self.config.quiet_period_ms, &cursor)?;
         let (mut attempts, mut next_quiet) = (Attempts::default(), quiet.next_ms.map(UnixMillis));
         let (count, mut studies) = (quiet.studies.len(), quiet.studies);
+        // Somebody waits for a study that was just pinned, and it is known to be complete.
+        for uid in declared::newly_pinned(self.catalogue.view(), PINNED_MAX)? {
+            if let Some(study) = catalogue::study(self.catalogue.view(), &uid)? {
+                studies.retain(|it| it.description.study != uid);
+                self.attempt(study, &mut attempts).await?;
+            }
+        }
         let are_new_due = || count >= BACKLOG_MIN && self.runtime.monotonic() >= lock(&self.worker).new_studies_due;
         if are_new_due() {
             for study in self.quiet_urgent_studies()? {

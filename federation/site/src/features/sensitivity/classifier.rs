@@ -9,6 +9,7 @@ use tessera_storage::engine::Batch;
 
 use super::rule::{Attributes, folded};
 use super::{Class, Rule};
+use crate::catalogue::declared::State;
 use crate::catalogue::{self, Catalogue, StudyRecord};
 use crate::store::{Prefix, Store};
 use crate::{Result, lock};
@@ -80,13 +81,15 @@ impl Classifier {
         let (view, first) = (self.catalogue.view(), &study.description);
         let series = catalogue::series_of(view, &first.study)?;
         let descriptions = series.iter().map(|it| &it.description.series_description).chain([&first.study_description]);
-        let sender = catalogue::object(view, &first.sop_instance)?.map(|object| folded(&object.receipt.calling_ae));
+        let sender = catalogue::object(view, &first.sop_instance)?.map(|object| object.receipt.calling_ae);
+        let pacs =
+            catalogue::declared::entry(view, &first.study)?.filter(|it| it.state != State::Held).map(|it| it.device);
         Ok([
             descriptions.map(|text| folded(text)).collect(),
             study.modalities.iter().map(|text| folded(text)).collect(),
             study.body_parts.iter().map(|text| folded(text)).collect(),
             vec![folded(&first.referring_physician)],
-            Vec::from_iter(sender),
+            sender.iter().chain(&pacs).map(|title| folded(title)).collect(),
         ])
     }
 }

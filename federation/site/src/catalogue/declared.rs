@@ -1,0 +1,316 @@
+//! Declared studies, whose images are still in a harvested PACS, and their pinning.
+//!
+//! A declared study has a study record and series records with the attributes and counts that the PACS states. It stays
+//! declared while objects arrive, and is pinned once they are all here. Catalogue keys: `D<study>` what became of a
+//! listed study, `E<device>` a PACS's counts, `F<study>` a pinned study that is not registered again yet.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::facts::is_report;
+use tessera_storage::engine::{Batch, Ticket, View};
+
+use super::keys::{CATALOGUE, key, read, receiving_key, store};
+use super::quarantine::Justification;
+use super::records::insert_bounded;
+use super::{
+    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, STUDY_OBJECTS_MAX, SeriesRecord,
+    StudyRecord, copies, corrections, holds, objects_of, outside, patient_of, put_study, put_totals, reopen, series_of,
+    study, summary, totals,
+};
+
+/// What a PACS states about a study. A count is 0 if the PACS does not give it.
+#[derive(Clone, Default)]
+pub struct Listing {
+    /// Has no series or instance attributes.
+    pub description: Description,
+    pub modalities: Vec<String>,
+    pub series_count: u32,
+    pub objects: u32,
+    pub series: Vec<SeriesRecord>,
+    /// A hash of the study-level answer, to recognise an unchanged study without listing its series.
+    pub fingerprint: [u8; 16],
+}
+
+/// What became of a study that a PACS lists. The order of the variants is frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum State {
+    Declared,
+    /// Pinned by retrieving it from the PACS.
+    Retrieved,
+    /// Pinned because a device sent all of its objects.
+    Received,
+    /// This archive had it already.
+    Held,
+    /// Another site's study.
+    Outside,
+    /// Its UID is invalid, it is too large, or the PACS does not list its series.
+    Unusable,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Entry {
+    /// The PACS's AE title.
+    pub device: String,
+    pub state: State,
+    /// The patient that the PACS last named.
+    pub patient: LocalPatient,
+    pub fingerprint: [u8; 16],
+    /// Objects, other than attached reports, that have arrived while the study was declared.
+    pub arrived: u32,
+}
+
+/// A PACS's studies in each [`State`].
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Counts([u64; 6]);
+
+impl Counts {
+    pub fn of(&self, state: State) -> u64 {
+        self.0[state as usize]
+    }
+}
+
+impl StudyRecord {
+    /// Whether some or all of the study's images are still in a PACS.
+    pub fn is_declared(&self) -> bool {
+        self.description.sop_instance.is_empty()
+    }
+}
+
+fn entry_key(study: &str) -> Vec<u8> {
+    key(b'D', &[study.as_bytes()])
+}
+
+pub(super) fn pinned_key(study: &str) -> Vec<u8> {
+    key(b'F', &[study.as_bytes()])
+}
+
+fn series_key(series: &Description) -> Vec<u8> {
+    key(b'r', &[series.study.as_bytes(), series.series.as_bytes()])
+}
+
+pub fn entry(view: &dyn View, study: &str) -> Result<Option<Entry>, CatalogueError> {
+    read(view, &entry_key(study))
+}
+
+pub fn counts(view: &dyn View, device: &str) -> Result<Counts, CatalogueError> {
+    Ok(read(view, &key(b'E', &[device.as_bytes()]))?.unwrap_or_default())
+}
+
+pub fn is_declared(view: &dyn View, uid: &str) -> Result<bool, CatalogueError> {
+    Ok(study(view, uid)?.is_some_and(|study| study.is_declared()))
+}
+
+/// Whether a study was pinned after its last revision was closed. Somebody is then waiting for the next one.
+pub fn is_newly_pinned(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
+    Ok(view.get(CATALOGUE, &pinned_key(study))?.is_some())
+}
+
+/// The UIDs of at most `limit` such studies.
+pub fn newly_pinned(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueError> {
+    let pairs = view.scan_prefix(CATALOGUE, b"F", limit)?;
+    Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
+}
+
+/// The objects of a series that are here.
+pub fn objects_held(view: &dyn View, series: &Description) -> Result<u32, CatalogueError> {
+    let prefix = key(b'i', &[series.study.as_bytes(), series.series.as_bytes(), b""]);
+    Ok(view.scan_prefix(CATALOGUE, &prefix, STUDY_OBJECTS_MAX)?.len() as u32)
+}
+
+/// Whether an object is a report that was attached at this node, and that the PACS therefore does not count.
+pub fn is_attached(object: &ObjectRecord) -> bool {
+    object.receipt.address.is_empty() && is_report(&object.description.sop_class)
+}
+
+/// Stores an entry, and moves the study between the counts.
+fn put_entry(view: &dyn View, study: &str, new: &Entry, batch: &mut Batch) -> Result<(), CatalogueError> {
+    let old = entry(view, study)?;
+    for device in old.iter().chain([new]).map(|it| &it.device).collect::<BTreeSet<_>>() {
+        let Counts(mut counts) = counts(view, device)?;
+        if let Some(old) = old.as_ref().filter(|old| old.device == *device) {
+            counts[old.state as usize] = counts[old.state as usize].saturating_sub(1);
+        }
+        counts[new.state as usize] += u64::from(new.device == *device);
+        store(batch, key(b'E', &[device.as_bytes()]), &Counts(counts));
+    }
+    store(batch, entry_key(study), new);
+    Ok(())
+}
+
+/// Counts an object that arrives for a declared study. The PACS's count stands unless more have arrived.
+pub(super) fn add_object(
+    view: &dyn View,
+    study: &mut StudyRecord,
+    object: &ObjectRecord,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    if let Some(mut entry) = entry(view, &study.description.study)?.filter(|_| !is_attached(object)) {
+        entry.arrived += 1;
+        study.objects = study.objects.max(entry.arrived);
+        store(batch, entry_key(&study.description.study), &entry);
+    }
+    Ok(())
+}
+
+/// Gives a declared study the PACS's attributes and series.
+fn apply(view: &dyn View, study: &mut StudyRecord, listing: &Listing, batch: &mut Batch) -> Result<(), CatalogueError> {
+    let mut series = BTreeSet::new();
+    for old in series_of(view, &study.description.study)? {
+        match objects_held(view, &old.description)? {
+            0 => _ = batch.delete(CATALOGUE, series_key(&old.description)),
+            _ => _ = series.insert(old.description.series),
+        }
+    }
+    // Once objects are here, only an operator changes the patient.
+    if series.is_empty() {
+        if patient_of(&listing.description) != study.patient {
+            holds::add_correction(batch, &study.description.study);
+        }
+        (study.modalities, study.body_parts) = Default::default();
+        summary::replace_description(study, listing.description.clone(), batch);
+    }
+    listing.modalities.iter().for_each(|modality| insert_bounded(&mut study.modalities, modality));
+    for record in &listing.series {
+        insert_bounded(&mut study.modalities, &record.description.modality);
+        insert_bounded(&mut study.body_parts, &record.description.body_part);
+        series.insert(record.description.series.clone());
+        store(batch, series_key(&record.description), record);
+    }
+    study.series = listing.series_count.max(series.len() as u32);
+    study.objects = listing.objects_stated();
+    Ok(())
+}
+
+fn new_study(site: &str, listing: &Listing, now_ms: u64) -> StudyRecord {
+    StudyRecord {
+        description: listing.description.clone(),
+        patient: patient_of(&listing.description),
+        site: site.to_owned(),
+        modalities: BTreeSet::new(),
+        body_parts: BTreeSet::new(),
+        series: 0,
+        objects: 0,
+        bytes: 0,
+        first_received_ms: now_ms,
+        last_received_ms: now_ms,
+        phase: Phase::Receiving { revision: 0 },
+        fetched_from: None,
+    }
+}
+
+impl Listing {
+    /// The study's objects, by its own count or by its series'.
+    pub fn objects_stated(&self) -> u32 {
+        self.series.iter().map(|series| series.objects).fold(0, u32::saturating_add).max(self.objects)
+    }
+
+    fn entry(&self, device: &str, state: State, arrived: u32) -> Entry {
+        let (patient, fingerprint) = (patient_of(&self.description), self.fingerprint);
+        Entry { device: device.to_owned(), state, patient, fingerprint, arrived }
+    }
+}
+
+impl Catalogue {
+    /// Declares or updates a study of `site`, unless it is here already or another site's. Takes the writer lock.
+    pub fn declare(&self, device: &str, site: &str, listing: &Listing, now_ms: u64) -> Result<State, CatalogueError> {
+        let (_writing, mut batch) = (self.lock(), Batch::new());
+        let (view, uid) = (self.view(), &listing.description.study);
+        let (before, arrived) = entry(view, uid)?.map_or((None, 0), |it| (Some(it.state), it.arrived));
+        let state = match study(view, uid)? {
+            Some(known) if known.is_declared() => {
+                let mut study = known.clone();
+                apply(view, &mut study, listing, &mut batch)?;
+                study.objects = study.objects.max(arrived);
+                if study != known || series_of(view, uid)? != listing.series {
+                    reopen(&mut study, &mut batch);
+                }
+                State::Declared
+            }
+            Some(_) => before.filter(|it| matches!(it, State::Retrieved | State::Received)).unwrap_or(State::Held),
+            // A working copy may have left as a file, which has no mark.
+            None if before == Some(State::Outside)
+                || outside::is_study(view, uid)?
+                || !copies::of_study(view, uid)?.is_empty() =>
+            {
+                State::Outside
+            }
+            None => {
+                let (mut study, mut totals) = (new_study(site, listing, now_ms), totals(view)?);
+                apply(view, &mut study, listing, &mut batch)?;
+                totals.studies += 1;
+                put_totals(&mut batch, &totals);
+                batch.put(CATALOGUE, receiving_key(uid), []);
+                put_study(&mut batch, &study);
+                State::Declared
+            }
+        };
+        put_entry(view, uid, &listing.entry(device, state, arrived), &mut batch)?;
+        self.submit(batch)?;
+        Ok(state)
+    }
+
+    /// Records why a study that is not in the catalogue is not declared either. Takes the writer lock.
+    pub fn skip_listed(&self, device: &str, listing: &Listing, state: State) -> Result<(), CatalogueError> {
+        let (_writing, mut batch, uid) = (self.lock(), Batch::new(), &listing.description.study);
+        if study(self.view(), uid)?.is_none() {
+            put_entry(self.view(), uid, &listing.entry(device, state, 0), &mut batch)?;
+            self.submit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// Ends a study's declaration: its objects now describe it, and it is registered again. The caller has checked that
+    /// they are all here. Takes the writer lock.
+    pub fn pin(&self, uid: &str, state: State) -> Result<Ticket, CatalogueError> {
+        let (_writing, mut batch, view) = (self.lock(), Batch::new(), self.view());
+        let (mut study, objects) = (study(view, uid)?.ok_or(CatalogueError::Damaged)?, objects_of(view, uid, None)?);
+        if objects.iter().all(is_attached) {
+            return Err(CatalogueError::EmptyStudy);
+        }
+        if study.is_declared() {
+            series_of(view, uid)?.iter().for_each(|it| _ = batch.delete(CATALOGUE, series_key(&it.description)));
+            summary::rebuild_declared(view, &mut study, &objects, &mut batch)?;
+            study.series = objects.chunk_by(|a, b| a.description.series == b.description.series).count() as u32;
+            study.objects = objects.len() as u32;
+            batch.put(CATALOGUE, pinned_key(uid), []);
+            reopen(&mut study, &mut batch);
+        }
+        if let Some(entry) = entry(view, uid)? {
+            put_entry(view, uid, &Entry { state, ..entry }, &mut batch)?;
+        }
+        Ok(self.submit(batch)?)
+    }
+
+    /// Pins a declared study if devices have sent all that the PACS counts, and returns whether it did.
+    pub fn pin_if_received(&self, study: &StudyRecord) -> Result<bool, CatalogueError> {
+        let (view, uid) = (self.view(), &study.description.study);
+        if !study.is_declared() || study.bytes == 0 || entry(view, uid)?.is_none_or(|it| it.arrived < study.objects) {
+            return Ok(false);
+        }
+        for series in series_of(view, uid)? {
+            if series.objects == 0 || objects_held(view, &series.description)? < series.objects {
+                return Ok(false);
+            }
+        }
+        self.pin(uid, State::Received).map(|_| true)
+    }
+
+    /// Gives another patient to a declared study that has no objects. Takes the writer lock.
+    pub fn correct_declared(
+        &self,
+        corrected: Description,
+        justification: &Justification,
+        now_ms: u64,
+    ) -> Result<Ticket, CatalogueError> {
+        let (_writing, mut batch, uid) = (self.lock(), Batch::new(), corrected.study.clone());
+        let study = study(self.view(), &uid)?.filter(|study| study.is_declared() && study.bytes == 0);
+        let mut study = study.ok_or(CatalogueError::ChangedDuringCorrection)?;
+        let [old, new] = [&study.description, &corrected].map(corrections::patient_line);
+        summary::replace_description(&mut study, corrected, &mut batch);
+        holds::add_correction(&mut batch, &uid);
+        reopen(&mut study, &mut batch);
+        corrections::log(&mut batch, now_ms, justification, &uid, format!("moved from {old} to {new}"));
+        Ok(self.submit(batch)?)
+    }
+}

@@ -1,0 +1,43 @@
+// The words of the PACS harvests.
+import type { Entry } from '.';
+
+export const HARVEST_TEXT = {
+  harvests: ['PACS index', 'PACS 历史检查索引'],
+  harvestHelp: [
+    'Indexing a PACS makes its studies findable here and at other hospitals. Images stay in the PACS until somebody opens them.',
+    '建立索引后，本院和其他医院即可查到 PACS 中的检查。影像仍保存在 PACS 中，首次调阅时才取回。',
+  ],
+  harvestStart: ['Index a PACS', '建立索引'],
+  harvestRate: ['Queries a second', '每秒查询次数'],
+  harvestHours: ['Hours', '运行时段'],
+  harvestHoursHelp: ['For example 20-6 for nights only. Leave it empty for the whole day.', '例如 20-6 表示仅在夜间运行；留空表示全天。'],
+  harvestStudies: ['Studies', '检查数'],
+  harvestCounts: ['{indexed} indexed, {pinned} retrieved', '已索引 {indexed} 例，已取回 {pinned} 例'],
+  harvestAt: ['Now at {date}', '当前进度：{date}'],
+  harvestUndated: ['Studies without a date or time', '正在查找无日期或时间的检查'],
+  harvestIncomplete: [
+    'Some studies in {device} may not be indexed. Raise its limit on query results, and list it again.',
+    '{device} 中的部分检查可能未被索引。请调高其查询结果上限后重新扫描。',
+  ],
+  harvestUnusable: ['{count} studies are invalid or cannot be read.', '{count} 例检查数据无效或无法读取。'],
+  harvestPause: ['Pause', '暂停'],
+  harvestResume: ['Resume', '继续'],
+  harvestRescan: ['List again', '重新扫描'],
+} satisfies Record<string, Entry>;
+
+export const HARVEST_TERMS = {
+  harvestState: {
+    listing: ['Listing', '正在扫描'],
+    following: ['Following new studies', '已完成，持续同步中'],
+    waiting: ['Waiting for its hours', '等待运行时段'],
+    interrupted: ['Interrupted; retrying', '已中断，正在重试'],
+    paused: ['Paused', '已暂停'],
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export const HARVEST_REASONS = {
+  'pacs-retrieving': ['The images are being retrieved from the PACS. Retry shortly.', '正在从 PACS 取回影像，请稍后重试。'],
+  'pacs-retrieved': ['The images were retrieved from the PACS and are being registered. Retry shortly.', '影像已从 PACS 取回，正在登记，请稍后重试。'],
+  'pacs-unavailable': ["The hospital's PACS, which has the images, is unavailable. Retry later.", '保存影像的 PACS 暂时不可用，请稍后重试。'],
+  'pacs-failed': ["The hospital's PACS cannot supply the study. Contact that hospital.", '该医院的 PACS 无法提供此检查，请联系该医院。'],
+} satisfies Record<string, Entry>;

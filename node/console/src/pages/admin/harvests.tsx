@@ -1,0 +1,103 @@
+// The harvests that index the hospital's PACS.
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Button, Input, InputNumber, Select } from 'antd';
+import { useState } from 'react';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Failure, Notice } from '../../components/feedback';
+import { Field, FormDialog } from '../../components/form';
+import { DataTable } from '../../components/table';
+import { halfWidth } from '../../format';
+import { useText } from '../../i18n';
+
+type Harvest = Schema['Harvest'];
+
+const POLL_MS = 2_000;
+const DEFAULT_RATE = 10;
+
+export function Harvests({ devices }: { devices: string[] }) {
+  const { t, term } = useText();
+  const { data: harvests = [], error, refetch } = useQuery({
+    queryKey: ['harvests'],
+    queryFn: () => call(api.GET('/harvests', BACKGROUND)),
+    refetchInterval: POLL_MS,
+  });
+  const [editing, setEditing] = useState<{ harvest?: Harvest }>();
+  const change = useMutation({
+    mutationFn: (body: Schema['ChangeHarvest']) => call(api.POST('/harvests/changes', { body })),
+    onSettled: () => refetch(),
+  });
+  const state = ({ state, position, error }: Harvest) => (
+    <>
+      {term('harvestState', state)}
+      {position && <p className="muted">{position === 'undated' ? t('harvestUndated') : t('harvestAt', { date: position })}</p>}
+      {error && <p className="muted prose">{error}</p>}
+    </>
+  );
+  const actions = (harvest: Harvest) => {
+    const { device } = harvest;
+    const isPaused = harvest.state === 'paused';
+    return (
+      <div className="row">
+        <Button size="small" onClick={() => change.mutate({ device, change: isPaused ? 'resume' : 'pause' })}>
+          {t(isPaused ? 'harvestResume' : 'harvestPause')}
+        </Button>
+        <Button size="small" onClick={() => change.mutate({ device, change: 'rescan' })}>{t('harvestRescan')}</Button>
+        <Button size="small" onClick={() => setEditing({ harvest })}>{t('edit')}</Button>
+      </div>
+    );
+  };
+  function close() {
+    setEditing(undefined);
+    void refetch();
+  }
+  return (
+    <section className="stack">
+      <h2>{t('harvests')}</h2>
+      <p className="muted">{t('harvestHelp')}</p>
+      <div><Button disabled={!devices.length} onClick={() => setEditing({})}>{t('harvestStart')}</Button></div>
+      <Failure error={error ?? change.error} />
+      {harvests.map(harvest => <Omissions key={harvest.device} harvest={harvest} />)}
+      {!!harvests.length && (
+        <DataTable
+          rows={harvests}
+          keyOf={row => row.device}
+          columns={[
+            ['device', row => row.device],
+            ['state', state],
+            ['harvestStudies', row => t('harvestCounts', { indexed: row.declared + row.pinned, pinned: row.pinned })],
+            ['actions', actions],
+          ]}
+        />
+      )}
+      {editing && <HarvestDialog harvest={editing.harvest} devices={devices} onClose={close} />}
+    </section>
+  );
+}
+
+function Omissions({ harvest: { device, gaps, unusable, unreadable } }: { harvest: Harvest }) {
+  const { t } = useText();
+  const count = unusable + unreadable;
+  const lines = [...new Set(gaps.map(({ dates, times, example }) => `${dates} ${times} ${example}`.trim()))].filter(Boolean);
+  return (
+    <>
+      {!!gaps.length && <Notice type="warning" title={t('harvestIncomplete', { device })} lines={lines} />}
+      {!!count && <Notice type="warning" title={`${device}: ${t('harvestUnusable', { count })}`} />}
+    </>
+  );
+}
+
+function HarvestDialog({ harvest, devices, onClose }: { harvest?: Harvest; devices: string[]; onClose: () => void }) {
+  const { t } = useText();
+  async function start({ device, rate, hours }: Schema['StartHarvest']) {
+    await call(api.POST('/harvests', { body: { device, rate, hours: halfWidth(hours ?? '') } }));
+    onClose();
+  }
+  const initial = { device: harvest?.device ?? devices[0], rate: harvest?.rate ?? DEFAULT_RATE, hours: harvest?.hours };
+  return (
+    <FormDialog<Schema['StartHarvest']> title={t('harvestStart')} submit="save" action={start} initial={initial} onCancel={onClose}>
+      <Field name="device" label="device" required><Select disabled={!!harvest} options={devices.map(value => ({ value }))} /></Field>
+      <Field name="rate" label="harvestRate" required><InputNumber min={1} precision={0} /></Field>
+      <Field name="hours" label="harvestHours" extra={t('harvestHoursHelp')}><Input /></Field>
+    </FormDialog>
+  );
+}

@@ -1,0 +1,94 @@
+//! `tessera harvest`.
+
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+
+use super::{call_as_operator, ignore, json, socket};
+use crate::cli::{self, Dir, OfDevice};
+use crate::control::client::call;
+use crate::control::harvest::{ChangeHarvest, Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
+use crate::say::say;
+
+const POLL_PAUSE: Duration = Duration::from_millis(200);
+
+pub async fn run(command: cli::Harvest) -> anyhow::Result<()> {
+    let (OfDevice { dir, device }, change, wait) = match command {
+        cli::Harvest::Status(options) => return status(options).await,
+        cli::Harvest::Start { of: OfDevice { dir, device }, rate, hours, poll_seconds, rescan_hours, wait } => {
+            let request = StartHarvest { device, rate, hours, poll_seconds, rescan_hours };
+            return follow(&dir, call_as_operator(&dir, "/harvest/start", request).await?, wait).await;
+        }
+        cli::Harvest::Pause(of) => (of, HarvestChange::Pause, false),
+        cli::Harvest::Resume(of) => (of, HarvestChange::Resume, false),
+        cli::Harvest::Rescan { of, wait } => (of, HarvestChange::Rescan, wait),
+    };
+    follow(&dir, call_as_operator(&dir, "/harvest/change", ChangeHarvest { device, change }).await?, wait).await
+}
+
+async fn list(dir: &Dir) -> anyhow::Result<Vec<Harvest>> {
+    call(&socket(dir), "/harvest/list", &(), ignore).await
+}
+
+async fn follow(dir: &Dir, mut harvest: Harvest, wait: bool) -> anyhow::Result<()> {
+    while wait && harvest.state == HarvestState::Listing {
+        tokio::time::sleep(POLL_PAUSE).await;
+        harvest = list(dir).await?.into_iter().find(|it| it.device == harvest.device).context("the harvest is gone")?;
+    }
+    print(&harvest);
+    if wait && harvest.state != HarvestState::Following {
+        bail!("the PACS is not listed completely yet; `tessera harvest status` shows the progress");
+    }
+    Ok(())
+}
+
+async fn status(options: cli::Status) -> anyhow::Result<()> {
+    let harvests = list(&options.dir).await?;
+    if options.json {
+        return json(&harvests);
+    }
+    if harvests.is_empty() {
+        say!("no PACS is harvested; see `tessera harvest start --help`");
+    }
+    harvests.iter().for_each(print);
+    Ok(())
+}
+
+pub(super) fn summary(harvest: &Harvest) -> String {
+    let Harvest { device, declared, pinned, .. } = harvest;
+    let state = match (harvest.state, harvest.position.as_deref()) {
+        (HarvestState::Listing, None) => "listing".into(),
+        (HarvestState::Listing, Some("undated")) => "listing the studies without a date or time".into(),
+        (HarvestState::Listing, Some(date)) => format!("listing, now at {date} and going back"),
+        (HarvestState::Following, _) => "listed, and following new studies".into(),
+        (HarvestState::Waiting, _) => format!("waiting for its hours ({})", harvest.hours.as_deref().unwrap_or("all")),
+        (HarvestState::Interrupted, _) => "interrupted".into(),
+        (HarvestState::Paused, _) => "paused".into(),
+    };
+    format!("{device}: {state}; {} studies indexed, {pinned} of them pinned", declared + pinned)
+}
+
+fn print(harvest: &Harvest) {
+    let Harvest { already_held, outside, unusable, unreadable, queries, rate, gap_count, .. } = harvest;
+    say!("{}", summary(harvest));
+    harvest.error.iter().for_each(|error| say!("  error     {error}"));
+    say!("  skipped   {already_held} studies already held here, {outside} from other hospitals");
+    say!("  queries   {queries}, at most {rate} a second, hours {}", harvest.hours.as_deref().unwrap_or("all"));
+    let [listed, polled] = [&harvest.listed_at, &harvest.polled_at].map(|time| time.as_deref().unwrap_or("not yet"));
+    say!("  listed    all dates {listed}, recent studies {polled}");
+    if unusable + unreadable > 0 {
+        say!(
+            "  unusable  {unusable} studies have an invalid UID, too many objects or no series; {unreadable} unreadable matches"
+        );
+    }
+    for HarvestGap { dates, times, example } in &harvest.gaps {
+        let part = if dates.is_empty() { "without a date or time".into() } else { format!("of {dates} {times}") };
+        let like = if example.is_empty() { String::new() } else { format!(", like {example},") };
+        say!("  gap       studies {}{like} may be missing", part.trim_end());
+    }
+    if *gap_count > 0 {
+        say!(
+            "  {gap_count} gaps: the PACS caps or refuses these queries; raise its limit, then run `tessera harvest rescan`"
+        );
+    }
+}

@@ -1,0 +1,112 @@
+//! Harvests, as the control socket, `--json` and the API show them. Fields are added, never renamed.
+
+use std::sync::Arc;
+
+use axum::Router;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::server::route;
+use crate::member::Member;
+
+/// An absent setting keeps its value, or gets its default.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StartHarvest {
+    /// The AE title of a registered device.
+    pub device: String,
+    /// Queries a second.
+    pub rate: Option<u32>,
+    /// The hours with queries, such as `20-6`, or `all`.
+    pub hours: Option<String>,
+    /// Between two searches for new studies.
+    pub poll_seconds: Option<u32>,
+    /// Between two passes over all dates.
+    pub rescan_hours: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum HarvestChange {
+    Pause,
+    Resume,
+    /// Lists the whole archive again.
+    Rescan,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChangeHarvest {
+    pub device: String,
+    pub change: HarvestChange,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum HarvestState {
+    /// A pass over the whole archive is running.
+    Listing,
+    /// The archive is listed, and new studies are added.
+    Following,
+    /// It is outside the harvest's hours.
+    Waiting,
+    /// The PACS does not answer; it is retried.
+    Interrupted,
+    Paused,
+}
+
+/// A part of the archive whose answer was capped and could not be split further.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct HarvestGap {
+    /// A DICOM date range; empty for the studies without a date or time.
+    pub dates: String,
+    pub times: String,
+    /// The UID of a listed study that is like the missing ones, usually of the same patient. May be empty.
+    pub example: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Harvest {
+    pub device: String,
+    pub site: String,
+    pub state: HarvestState,
+    /// The date that a pass has reached, going back in time, and finally `undated`.
+    pub position: Option<String>,
+    pub error: Option<String>,
+    /// Indexed studies whose images are still in the PACS.
+    pub declared: u64,
+    /// Indexed studies whose images are here too.
+    pub pinned: u64,
+    pub already_held: u64,
+    /// Other hospitals' studies, which are not indexed.
+    pub outside: u64,
+    /// Studies with an invalid UID, too many objects or no listed series, which are not indexed.
+    pub unusable: u64,
+    /// Matches that could not be read.
+    pub unreadable: u64,
+    pub queries: u64,
+    /// The first of `gap_count`.
+    pub gaps: Vec<HarvestGap>,
+    pub gap_count: u64,
+    /// When all dates were last listed.
+    pub listed_at: Option<String>,
+    /// When recent studies were last listed.
+    pub polled_at: Option<String>,
+    pub rate: u32,
+    pub hours: Option<String>,
+    pub poll_seconds: u32,
+    pub rescan_hours: u32,
+}
+
+pub(super) fn router(member: Arc<Member>) -> Router {
+    type M = Arc<Member>;
+    let start = |m: M, (by, it): (String, _), _| async move { m.harvests.start(&m.operations.caller(&by), it).await };
+    let change = |m: M, (by, it): (String, ChangeHarvest), _| async move {
+        m.harvests.change(&m.operations.caller(&by), &it.device, it.change).await
+    };
+    Router::new()
+        .route("/harvest/list", route(|m: M, (): (), _| async move { Ok(m.harvests.list()?) }))
+        .route("/harvest/start", route(start))
+        .route("/harvest/change", route(change))
+        .with_state(member)
+}

@@ -1,0 +1,147 @@
+//! Runs the harvests: sends each plan's queries, and declares the studies that they find.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tessera_policy::Uid;
+use tessera_site::catalogue::declared::{self, Entry, Listing, State};
+use tessera_site::catalogue::{STUDY_OBJECTS_MAX, patient_of, study};
+
+use super::job::{Progress, Scope, Settings};
+use super::pacs::{Pacs, row};
+use super::{HarvestError, Harvests};
+use crate::archive::ingest::now_ms;
+use crate::member::locked;
+
+const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(300);
+/// How often an idle harvest looks whether a pass is due.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
+
+impl Harvests {
+    /// A change of any settings restarts all harvests from their stored progress.
+    pub async fn run(self: Arc<Self>) -> anyhow::Result<()> {
+        loop {
+            let all = Settings::all(self.archive.catalogue().view())?;
+            let running = join_all(all.iter().filter(|it| !it.is_paused).map(|settings| self.keep_running(settings)));
+            tokio::select! {
+                _ = running => self.changed.notified().await,
+                () = self.changed.notified() => {}
+            }
+        }
+    }
+
+    async fn keep_running(&self, settings: &Settings) {
+        let mut retry_pause = RETRY_PAUSE_MIN;
+        loop {
+            let Err(error) = self.run_due_passes(settings).await else {
+                retry_pause = RETRY_PAUSE_MIN;
+                tokio::time::sleep(IDLE_PAUSE).await;
+                continue;
+            };
+            match locked(&self.errors).insert(settings.device.clone(), error.to_string()) {
+                Some(_) => retry_pause = RETRY_PAUSE_MAX.min(retry_pause * 2),
+                None => {
+                    tracing::warn!(device = settings.device, %error, "the harvest is interrupted; will retry");
+                    retry_pause = RETRY_PAUSE_MIN;
+                }
+            }
+            tokio::time::sleep(retry_pause).await;
+        }
+    }
+
+    async fn run_due_passes(&self, settings: &Settings) -> Result<(), HarvestError> {
+        let (catalogue, device) = (self.archive.catalogue(), &settings.device);
+        let mut progress = Progress::read(catalogue.view(), device)?;
+        progress.start_due(settings, now_ms());
+        if progress.passes.is_empty() || !self.is_within_hours(settings) {
+            return Ok(());
+        }
+        let interval = Duration::from_secs(1) / settings.queries_per_second.max(1);
+        let mut pacs = Pacs::new(&self.archive, device, &settings.site, interval)?;
+        while let Some(pass) = progress.passes.last_mut() {
+            self.archive.engine().check_room()?;
+            match pass.plan.next() {
+                None => progress.finish(now_ms()),
+                Some(window) => {
+                    let (listings, end) = pacs.studies(&window).await?;
+                    locked(&self.errors).remove(device);
+                    let rows: Vec<_> = listings.iter().map(row).collect();
+                    for listing in listings.into_iter().filter(|it| !it.description.study.is_empty()) {
+                        self.take(&mut pacs, settings, listing, pass.scope).await?;
+                    }
+                    pass.plan.record(&rows, end);
+                }
+            }
+            progress.queries += std::mem::take(&mut pacs.queries);
+            progress.unreadable += std::mem::take(&mut pacs.unreadable);
+            progress.start_due(settings, now_ms());
+            catalogue.submit(progress.batch(device))?;
+            if !self.is_within_hours(settings) {
+                break;
+            }
+        }
+        pacs.release().await;
+        Ok(())
+    }
+
+    /// Brings the catalogue up to date with one listed study.
+    async fn take(
+        &self,
+        pacs: &mut Pacs,
+        settings: &Settings,
+        mut listing: Listing,
+        scope: Scope,
+    ) -> Result<(), HarvestError> {
+        let (catalogue, device, uid) = (self.archive.catalogue(), &settings.device, listing.description.study.clone());
+        let entry = declared::entry(catalogue.view(), &uid)?;
+        if self.is_settled(device, entry.as_ref(), &listing, scope)? {
+            return Ok(());
+        }
+        match (study(catalogue.view(), &uid)?, entry) {
+            (Some(study), Some(entry)) if !study.is_declared() && entry.state != State::Held => {
+                let patient = patient_of(&listing.description);
+                let has_moved = patient != entry.patient && patient != study.patient;
+                // It may have grown. A failure leaves the entry as it is, so that the next pass tries again.
+                if (has_moved || patient == study.patient) && catalogue.pins().request(&uid).await.is_err() {
+                    return Ok(());
+                }
+            }
+            (Some(study), _) if !study.is_declared() => {}
+            (None, _) if self.archive.is_outside_study(&uid)? => {}
+            (study, _) => {
+                let is_usable = Uid::parse(&uid).is_ok()
+                    && pacs.add_series(&mut listing).await?
+                    && (listing.objects_stated() as usize) < STUDY_OBJECTS_MAX;
+                if !is_usable {
+                    return Ok(catalogue.skip_listed(device, &listing, State::Unusable)?);
+                }
+                if study.is_none() && pacs.has_sharing_mark(&listing).await? {
+                    return Ok(catalogue.skip_listed(device, &listing, State::Outside)?);
+                }
+            }
+        }
+        Ok(catalogue.declare(device, &settings.site, &listing, now_ms()).map(drop)?)
+    }
+
+    /// Whether a listed study needs no further query.
+    fn is_settled(
+        &self,
+        device: &str,
+        entry: Option<&Entry>,
+        listing: &Listing,
+        scope: Scope,
+    ) -> Result<bool, HarvestError> {
+        let Some(entry) = entry else { return Ok(false) };
+        // Without a count, only its series show that a study has grown.
+        let may_have_grown = listing.objects == 0 && scope == Scope::Recent && entry.state == State::Declared;
+        let is_unchanged = entry.fingerprint == listing.fingerprint && !may_have_grown;
+        Ok(match entry.state {
+            State::Unusable => false,
+            State::Held | State::Outside => true,
+            _ if entry.device != device => self.archive.devices().named(&entry.device).is_some(),
+            _ => is_unchanged || self.site.registration.registrations.is_withdrawn(&listing.description.study)?,
+        })
+    }
+}
