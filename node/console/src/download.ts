@@ -6,6 +6,12 @@ export function download(name: string, content: Blob) {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
+/** The browser streams the archive to its disk, and shows the progress. */
+export function downloadStudy(uid: string, holder: string) {
+  const query = new URLSearchParams({ accept: 'application/zip', holder });
+  Object.assign(document.createElement('a'), { href: `/dicom-web/studies/${encodeURIComponent(uid)}?${query.toString()}`, download: '' }).click();
+}
+
 /** An apostrophe keeps a spreadsheet from running text as a formula. */
 function csvCell(value: string | number): string {
   if (typeof value === 'number') return Number.isNaN(value) ? '' : String(value);

@@ -106,6 +106,8 @@ pub struct SeriesFacts {
     pub manufacturer: String,
     pub model: String,
     pub device_serial_number: String,
+    pub date: Option<DicomDate>,
+    pub time: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -142,6 +144,8 @@ pub struct PixelFacts {
 pub enum Damage {
     /// The walk ended in an error; the text says where.
     Broken { reason: String, truncated: bool },
+    /// Sequences are nested deeper than the walker follows them.
+    TooDeep,
     /// Native pixel data holds fewer bytes than rows, columns and frames ask for.
     ShortPixels { expected_bytes: u64, found_bytes: u64 },
 }

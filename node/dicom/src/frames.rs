@@ -149,6 +149,21 @@ impl FrameTable {
         })
     }
 
+    /// Where frame `number` lies, if it is served exactly as it is stored and in at most `ranges_max` pieces.
+    pub fn unchanged_ranges(&self, number: usize, ranges_max: usize) -> Option<Vec<Range<u64>>> {
+        let index = self.index(number).ok()?;
+        match &self.layout {
+            Layout::Native(it) => (it.swap_bytes == 1 && it.frame_bits % 8 == 0).then(|| [it.range(index)].into()),
+            Layout::Encapsulated(_) => Some(self.ranges(index)).filter(|it| it.len() <= ranges_max).map(Vec::from),
+        }
+    }
+
+    /// About how much memory the table takes.
+    pub fn memory_bytes(&self) -> usize {
+        let Layout::Encapsulated(frames) = &self.layout else { return 0 };
+        frames.iter().map(|ranges| size_of_val(ranges) + ranges.capacity() * size_of::<Range<u64>>()).sum()
+    }
+
     /// Gives the bytes of frame `number` as they are served, in pieces: fragments joined, or native pixels in little endian
     /// order. The source is left at or before the frame that follows.
     pub fn read<E: From<FrameReadError> + From<SourceError>>(

@@ -30,16 +30,17 @@ fn metadata(
     syntax: &TransferSyntax,
     verdict: &CharsetVerdict,
     bulk: &dyn Fn(&BulkPath) -> String,
-) -> Result<JsonDataSet, JsonError> {
-    let (found, error) = metadata_so_far(in_memory(bytes, syntax), syntax, verdict, bulk);
-    error.map_or(Ok(found), Err)
+) -> Result<Value, JsonError> {
+    let mut text = Vec::new();
+    write(in_memory(bytes, syntax), &Context { syntax, verdict, bulk, defaults: &[] }, &mut text)?;
+    Ok(serde_json::from_slice(&text).expect("JSON"))
 }
 
 fn convert(bytes: &[u8], uid: &str, sets: &str) -> Value {
     let syntax = syntax(uid);
     let bulk = |path: &BulkPath| format!("bulk/{path}");
     let found = metadata(bytes, &syntax, &declared(sets), &bulk);
-    Value::Object(found.expect("converts"))
+    found.expect("converts")
 }
 
 #[test]
@@ -127,7 +128,7 @@ fn what_was_detected_is_declared_afterwards() {
     let found = metadata(&bytes, &syntax, &verdict, &|_| String::new()).expect("converts");
     assert_eq!(found["00080005"]["Value"][0], "ISO_IR 192");
     assert_eq!(found["00100010"]["Value"][0]["Alphabetic"], "王^小东");
-    assert_eq!(found.keys().next().map(String::as_str), Some("00080005"));
+    assert_eq!(found.as_object().expect("an object").keys().next().map(String::as_str), Some("00080005"));
 }
 
 #[test]
@@ -151,44 +152,28 @@ fn large_values_and_pixels_are_bulk_data() {
 }
 
 #[test]
-fn what_elements_and_values_cost_is_counted() {
-    let one = |vr: &str, value: &[u8]| {
-        let mut out = DataSetBuilder::new(syntax(EXPLICIT_LITTLE).encoding());
-        out.text(0x0009, 0x1010, vr, value);
-        out.into_bytes()
-    };
-    let cost = |bytes: &[u8]| {
-        let (verdict, syntax) = (declared(""), syntax(EXPLICIT_LITTLE));
-        let uri = |_: &BulkPath| String::new();
-        let mut builder = Builder::new(&verdict, &uri);
-        builder.run(&mut Walker::new(in_memory(bytes, &syntax), syntax.encoding())).expect("walks");
-        builder.bytes
-    };
-    let value = size_of::<Value>();
-    // (what, at least so much): an element alone, values by their number.
-    let table = [
-        (one("LO", b""), 400),
-        (one("US", &[0; 2000]), 400 + 1000 * value),
-        (one("AT", &[0; 4000]), 400 + 1000 * value),
-        (one("CS", &[b'\\'; 2000]), 400 + 2001 * value),
-        (one("PN", &[b'\\'; 2000]), 400 + 2001 * value),
-    ];
-    for (bytes, least) in table {
-        let found = cost(&bytes);
-        assert!(found >= least && found < 2 * least + 2000 * 500, "{found} {least}");
-    }
+fn defaults_fall_into_place_and_repetitions_are_dropped() {
+    let syntax = syntax(EXPLICIT_LITTLE);
+    let mut out = DataSetBuilder::new(syntax.encoding());
+    out.text(0x0010, 0x0020, "LO", b"A").text(0x0010, 0x0020, "LO", b"B").text(0x0010, 0x0040, "CS", b"");
+    let defaults = [0x0010, 0x0020, 0x0050].map(|element| (Tag(0x0010, element), VR::LO, "C"));
+    let context = Context { syntax: &syntax, verdict: &declared(""), bulk: &|_| String::new(), defaults: &defaults };
+    let mut text = Vec::new();
+    write(in_memory(&out.into_bytes(), &syntax), &context, &mut text).expect("converts");
+    let expected = concat!(
+        r#"{"00100010":{"vr":"LO","Value":["C"]},"00100020":{"vr":"LO","Value":["A"]},"00100040":{"vr":"CS"},"#,
+        r#""00100050":{"vr":"LO","Value":["C"]}}"#
+    );
+    assert_eq!(String::from_utf8_lossy(&text), expected);
 }
 
 #[test]
-fn a_damaged_data_set_gives_what_is_sound() {
+fn a_damaged_data_set_is_an_error() {
     let mut out = DataSetBuilder::new(syntax(EXPLICIT_LITTLE).encoding());
     out.header(0x0008, 0x1140, "SQ", u32::MAX).header(0xFFFE, 0xE000, "", u32::MAX);
     out.text(0x0010, 0x0020, "LO", b"H-1").header(0x0010, 0x0010, "PN", 40).raw(b"A");
-    let bytes = out.into_bytes();
-    let syntax = syntax(EXPLICIT_LITTLE);
-    let (found, error) = metadata_so_far(in_memory(&bytes, &syntax), &syntax, &declared(""), &|_| String::new());
-    assert!(matches!(error, Some(JsonError::Walk(WalkError::Truncated { .. }))));
-    assert_eq!(found["00081140"]["Value"][0]["00100020"]["Value"][0], "H-1");
+    let found = metadata(&out.into_bytes(), &syntax(EXPLICIT_LITTLE), &declared(""), &|_| String::new());
+    assert!(matches!(found, Err(JsonError::Walk(WalkError::Truncated { .. }))));
 }
 
 proptest! {
@@ -214,7 +199,7 @@ proptest! {
         bytes[at] = with;
         bytes.truncate(bytes.len() - cut);
         let source = || in_memory(&bytes, &syntax);
-        let _ = metadata_so_far(source(), &syntax, &declared("GB18030"), &|path| path.to_string());
+        let _ = metadata(&bytes, &syntax, &declared("GB18030"), &|path| path.to_string());
         if let Ok(table) = FrameTable::locate(source(), &syntax) {
             for number in 0..=table.len().min(9) {
                 let _ = table.read(source().as_mut(), number, |_| Ok::<_, FrameReadError>(()));

@@ -47,8 +47,10 @@ pub fn word_bytes(vr: VR) -> usize {
 
 /// Reverses the bytes of each word.
 pub fn swap_words(bytes: &mut [u8], word_bytes: usize) {
-    for word in bytes.chunks_exact_mut(word_bytes.max(1)) {
-        word.reverse();
+    match word_bytes {
+        0 | 1 => {}
+        2 => bytes.as_chunks_mut::<2>().0.iter_mut().for_each(|word| word.reverse()),
+        _ => bytes.chunks_exact_mut(word_bytes).for_each(<[u8]>::reverse),
     }
 }
 
@@ -62,10 +64,9 @@ pub fn inline(vr: VR, value: &[u8], order: ByteOrder) -> Value {
     Value::from(BASE64.encode(&value))
 }
 
-/// All whole numbers of a binary value; `None` when there is not even one.
-pub fn numbers(vr: VR, value: &[u8], order: ByteOrder) -> Option<Value> {
-    let list: Vec<Value> = value.chunks_exact(word_bytes(vr)).map(|word| number(vr, word, order)).collect();
-    (!list.is_empty()).then_some(Value::Array(list))
+/// All whole numbers of a binary value.
+pub fn numbers(vr: VR, value: &[u8], order: ByteOrder) -> impl Iterator<Item = Value> {
+    value.chunks_exact(word_bytes(vr)).map(move |word| number(vr, word, order))
 }
 
 fn number(vr: VR, word: &[u8], order: ByteOrder) -> Value {
@@ -98,25 +99,24 @@ fn float(text: String, value: f64) -> Value {
 }
 
 /// Attribute tags as eight hexadecimal digits.
-pub fn tags(value: &[u8], order: ByteOrder) -> Value {
-    let tag = |bytes: &[u8]| {
+pub fn tags(value: &[u8], order: ByteOrder) -> impl Iterator<Item = Value> {
+    let tag = move |bytes: &[u8]| {
         let [group, element] = [[bytes[0], bytes[1]], [bytes[2], bytes[3]]].map(|half| order.u16(half));
         Value::from(format!("{group:04X}{element:04X}"))
     };
-    Value::Array(value.chunks_exact(4).map(tag).collect())
+    value.chunks_exact(4).map(tag)
 }
 
 /// Decoded text of any VR, parted into its values; `None` when there is nothing but padding.
 pub fn texts(vr: VR, text: &str) -> Option<Value> {
-    let text = text.trim_end_matches(['\0', ' ']);
-    if text.is_empty() {
-        return None;
-    }
-    if elements::is_single_valued_text(vr) {
-        return Some(Value::Array(vec![Value::from(text)]));
-    }
-    let list = text.split('\\').map(|part| one(vr, part.trim_matches([' ', '\0']))).collect();
-    Some(Value::Array(list))
+    let list: Vec<Value> = each_text(vr, text).collect();
+    (!list.is_empty()).then_some(Value::Array(list))
+}
+
+pub(crate) fn each_text(vr: VR, text: &str) -> impl Iterator<Item = Value> {
+    let (text, is_single) = (text.trim_end_matches(['\0', ' ']), elements::is_single_valued_text(vr));
+    let parts = text.split(move |c| c == '\\' && !is_single).filter(move |_| !text.is_empty());
+    parts.map(move |part| if is_single { Value::from(part) } else { one(vr, part.trim_matches([' ', '\0'])) })
 }
 
 fn one(vr: VR, text: &str) -> Value {

@@ -190,6 +190,20 @@ impl<'a> Walker<'a> {
         self.source.skip(bytes).map_err(|e| walk_error(e, offset))
     }
 
+    /// Skips the rest of the attribute that `start`, the last token, opens.
+    pub fn skip_attribute(&mut self, start: &Token) -> Result<(), WalkError> {
+        let mut depth = usize::from(!matches!(start, Token::Element(_)));
+        while depth > 0 {
+            match self.next()? {
+                Some(Token::SequenceStart(_) | Token::FragmentsStart(_)) => depth += 1,
+                Some(Token::SequenceEnd | Token::FragmentsEnd) => depth -= 1,
+                Some(_) => {}
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
     fn level(&self) -> &Level {
         // The data set's own level is never closed, so there is always one.
         self.levels.last().unwrap_or_else(|| unreachable!("the data set's level stays open"))

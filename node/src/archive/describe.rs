@@ -40,7 +40,7 @@ fn code(value: &str) -> String {
 
 /// Whether the data set can't be read to its end.
 pub fn is_damaged(facts: &ObjectFacts) -> bool {
-    matches!(facts.damage, Some(Damage::Broken { .. }))
+    matches!(facts.damage, Some(Damage::Broken { .. } | Damage::TooDeep))
 }
 
 pub fn from_facts(facts: &ObjectFacts, default_issuer: &str) -> Description {
@@ -66,8 +66,8 @@ pub fn from_facts(facts: &ObjectFacts, default_issuer: &str) -> Description {
         body_part: code(&facts.series.body_part),
         series_number: number(facts.series.number),
         series_description: text(&facts.series.description),
-        series_date: date(facts.instance.acquisition_date),
-        series_time: code(&facts.instance.acquisition_time),
+        series_date: date(facts.series.date),
+        series_time: code(&facts.series.time),
         instance_number: number(facts.instance.number),
         rows: facts.instance.rows.unwrap_or(0).into(),
         columns: facts.instance.columns.unwrap_or(0).into(),

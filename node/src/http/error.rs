@@ -11,6 +11,7 @@ use tessera_storage::pixels::StoreError;
 use crate::archive::ArchiveError;
 use crate::archive::access::{AccessError, HolderRefused};
 use crate::archive::query::QueryError;
+use crate::dicom::pixels::PixelError;
 
 /// When a transfer is likely to have ended.
 const BUSY_SECONDS: u32 = 5;
@@ -27,6 +28,8 @@ pub enum HttpError {
     NotFound(String),
     #[error("{0}")]
     NotAcceptable(String),
+    #[error("{0}")]
+    UnsupportedMedia(String),
     /// Something else here has the same name.
     #[error("{0}")]
     Conflict(String),
@@ -73,6 +76,7 @@ impl HttpError {
             Self::BadRequest(_) => StatusCode::BAD_REQUEST,
             Self::NotFound(_) => StatusCode::NOT_FOUND,
             Self::NotAcceptable(_) => StatusCode::NOT_ACCEPTABLE,
+            Self::UnsupportedMedia(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             Self::Conflict(_) => StatusCode::CONFLICT,
             Self::Refused(_) => StatusCode::FORBIDDEN,
             Self::HolderRefused(refused) => Self::of_refusal(refused),
@@ -122,9 +126,7 @@ impl From<QueryError> for HttpError {
         tracing::debug!(code = error.code(), "search failed");
         let text = error.to_string();
         match error {
-            QueryError::UnknownAttribute(_) | QueryError::InvalidValue { .. } | QueryError::OffsetTooLarge => {
-                Self::BadRequest(text)
-            }
+            QueryError::UnknownAttribute(_) | QueryError::InvalidValue { .. } => Self::BadRequest(text),
             QueryError::OpenStudyCount => Self::BadRequest(format!("{text}, separated by commas")),
             QueryError::Cancelled => Self::ClientLeft,
             QueryError::Access(error) => error.into(),
@@ -139,6 +141,27 @@ impl From<StoreError> for HttpError {
             StoreError::Damaged { damage } => Self::Damaged(damage.to_string()),
             other => Self::Internal(other.to_string()),
         }
+    }
+}
+
+impl From<PixelError> for HttpError {
+    fn from(error: PixelError) -> Self {
+        match error {
+            PixelError::Unsupported(_) => Self::NotAcceptable(error.to_string()),
+            PixelError::Malformed(_) => Self::Unprocessable(error.to_string()),
+            PixelError::Busy => Self::Busy,
+            PixelError::Read(error) => error.into(),
+            PixelError::Worker(_) => Self::Internal(error.to_string()),
+        }
+    }
+}
+
+/// Readers of stored objects wrap the cause of their failure.
+impl From<std::io::Error> for HttpError {
+    fn from(error: std::io::Error) -> Self {
+        let known = error.downcast::<StoreError>().map(Self::from);
+        let known = known.or_else(|error| error.downcast::<PixelError>().map(Self::from));
+        known.unwrap_or_else(|error| Self::Internal(error.to_string()))
     }
 }
 

@@ -19,7 +19,7 @@ pub mod problem;
 mod server;
 mod stream;
 #[cfg(test)]
-mod testing;
+pub mod testing;
 pub mod tls;
 mod viewer;
 
@@ -46,13 +46,22 @@ struct Service {
     access: Arc<Access>,
     streams: Arc<stream::Streams>,
     frame_tables: Arc<dicomweb::FrameTables>,
+    metadata: Arc<dicomweb::MetadataCache>,
+    uploads: Arc<dicomweb::UploadMemory>,
 }
 
 type Shared = Arc<Service>;
 
 impl Service {
     fn new(access: Arc<Access>) -> Self {
-        Self { archive: access.archive().clone(), access, streams: Arc::default(), frame_tables: Arc::default() }
+        Self {
+            archive: access.archive().clone(),
+            access,
+            streams: Arc::default(),
+            frame_tables: Arc::default(),
+            metadata: Arc::default(),
+            uploads: Arc::default(),
+        }
     }
 
     fn for_caller(&self, caller: &Caller) -> Shared {
@@ -60,14 +69,15 @@ impl Service {
     }
 
     /// Streams data of a study from a blocking thread, and aborts as soon as `proof` no longer holds.
-    fn body(
-        &self,
+    async fn stream(
+        self: &Arc<Self>,
         turn: OwnedSemaphorePermit,
         proof: StudyAccess,
-        write: impl FnOnce(&mut Sink) -> Result<(), StreamError> + Send + 'static,
-    ) -> Body {
-        let access = self.access.clone();
-        self.streams.body(turn, move || access.recheck(&proof).map_err(StreamError::Closed), write)
+        write: impl FnOnce(&Self, &StudyAccess, &mut Sink) -> Result<(), StreamError> + Send + 'static,
+    ) -> Result<Body, error::HttpError> {
+        let (service, access, checked) = (self.clone(), self.access.clone(), proof.clone());
+        let judge = move || access.recheck(&checked).map_err(StreamError::Closed);
+        self.streams.body(turn, judge, move |sink| write(&service, &proof, sink)).await
     }
 }
 

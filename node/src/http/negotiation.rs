@@ -1,8 +1,8 @@
 //! What a client accepts (RFC 9110 section 12.5.1, PS3.18 section 8.7): ranges with weights, and multipart ranges with
 //! the type and transfer syntax of their parts.
 //!
-//! The stored transfer syntax is never changed: what can be chosen is only the packaging. A range without a transfer
-//! syntax takes whatever is stored, except where the standard's default would mislead (pixels as octet stream).
+//! A range without a transfer syntax takes whatever is stored, except where the standard's default would mislead (pixels
+//! as octet stream).
 
 use axum::http::{HeaderMap, header};
 

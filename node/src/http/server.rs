@@ -12,7 +12,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
@@ -24,6 +24,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
+use super::origin;
 use crate::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 
 /// Bytes of a request's body: a form.
@@ -96,12 +97,13 @@ async fn answer(
     tls: Option<TlsAcceptor>,
     _place: Place,
 ) {
-    if let Err(error) = cut_off_after(&stream, limits.answer_patience) {
-        tracing::debug!(%peer, %error, "failed to set the timeout of an HTTP connection");
+    if let Err(error) = configure(&stream, limits) {
+        tracing::debug!(%peer, %error, "failed to set the options of an HTTP connection");
     }
-    let Some(tls) = tls else { return exchange(stream, peer, false, routes, limits).await };
+    let port = stream.local_addr().map_or(0, |local| local.port());
+    let Some(tls) = tls else { return exchange(stream, peer, port, false, routes, limits).await };
     match tokio::time::timeout(limits.request_patience, tls.accept(stream)).await {
-        Ok(Ok(stream)) => exchange(stream, peer, true, routes, limits).await,
+        Ok(Ok(stream)) => exchange(stream, peer, port, true, routes, limits).await,
         Ok(Err(error)) => tracing::debug!(%peer, %error, "a TLS handshake failed"),
         Err(_) => tracing::debug!(%peer, "a TLS handshake timed out"),
     }
@@ -110,6 +112,7 @@ async fn answer(
 async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     peer: SocketAddr,
+    port: u16,
     is_tls: bool,
     routes: Router,
     limits: Limits,
@@ -117,6 +120,7 @@ async fn exchange(
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: hyper::Request<Incoming>| {
         request.extensions_mut().insert(ClientAddress(peer.ip()));
+        origin::complete_host(request.headers_mut(), port, is_tls);
         if is_tls {
             // Links and cookies then follow one rule, with or without a proxy.
             request.headers_mut().insert("x-forwarded-proto", HeaderValue::from_static("https"));
@@ -135,6 +139,12 @@ async fn exchange(
     }
 }
 
+/// Without TCP_NODELAY, the end of a response waits for the client's delayed acknowledgement.
+fn configure(stream: &TcpStream, limits: Limits) -> std::io::Result<()> {
+    stream.set_nodelay(true)?;
+    cut_off_after(stream, limits.answer_patience)
+}
+
 /// Of what was sent nothing was acknowledged for so long (RFC 5482), or the other machine no longer answers. What the
 /// client has not taken waits here and not in the kernel, which would hide for minutes that a slow one is taking it.
 fn cut_off_after(stream: &TcpStream, patience: Duration) -> std::io::Result<()> {
@@ -150,7 +160,8 @@ async fn whole_request(
     request: Request,
     next: Next,
 ) -> Response {
-    if UPLOAD_PATHS.contains(&request.uri().path()) {
+    let path = request.uri().path();
+    if UPLOAD_PATHS.contains(&path) || (request.method() == Method::POST && path.starts_with("/dicom-web/studies")) {
         return next.run(request).await;
     }
     let (head, body) = request.into_parts();
@@ -211,6 +222,13 @@ mod tests {
             }
         };
         tokio::time::timeout(DEADLINE, answered).await.expect("a place is free again");
+    }
+
+    #[tokio::test]
+    async fn small_responses_are_not_delayed() {
+        let stream = sends(server(DEADLINE, DEADLINE).await, "").await;
+        configure(&stream, Limits::default()).expect("the options are set");
+        assert!(stream.nodelay().expect("the option is read"));
     }
 
     #[tokio::test]

@@ -7,7 +7,7 @@
 
 use std::io::{self, Read};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -15,24 +15,23 @@ use futures::future::ready;
 use futures::stream::{self, StreamExt};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::error::HttpError;
 use crate::archive::access::CopyUnavailable;
 use crate::dicom::frames::FrameReadError;
+use crate::dicom::pixels::PixelError;
 use crate::dicom::source::SourceError;
 
-/// Transfers at one time; each holds a blocking thread and at most two chunks.
+/// Transfers at one time; each holds a blocking thread and about three chunks.
 const STREAMS_MAX: usize = 96;
 /// Bytes of a chunk; the pixel store reads as much at once.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Bytes that are queued as one: a slow client is not taken for one that takes nothing.
-const PIECE_BYTES: usize = 64 << 10;
-/// Pieces between writer and client: a chunk.
-const QUEUE_PIECES: usize = CHUNK_BYTES / PIECE_BYTES;
-/// A client may take so many times [`Streams::client_wait`] for a chunk, or else it only holds a place.
-const WAITS_MAX: u32 = 5;
+/// Bytes that are queued as one. A client must take as much within [`CLIENT_WAIT`]: some 35 kbit/s.
+const PIECE_BYTES: usize = 256 << 10;
+/// Pieces between writer and client: two chunks.
+const QUEUE_PIECES: usize = 2 * CHUNK_BYTES / PIECE_BYTES;
 /// How long a request waits for its turn.
 const TURN_WAIT: Duration = Duration::from_secs(20);
 /// How long a client may take nothing of what waits for it.
@@ -58,25 +57,25 @@ pub enum StreamError {
     Idle(Duration),
     #[error("access to the working copy ended during the transfer: {0}")]
     Closed(CopyUnavailable),
-    #[error("{0}")]
-    Source(String),
-}
-
-impl StreamError {
-    pub fn source(error: impl std::fmt::Display) -> Self {
-        Self::Source(error.to_string())
-    }
+    #[error(transparent)]
+    Failed(#[from] HttpError),
 }
 
 impl From<SourceError> for StreamError {
     fn from(error: SourceError) -> Self {
-        Self::source(error)
+        Self::Failed(PixelError::from(error).into())
     }
 }
 
 impl From<FrameReadError> for StreamError {
     fn from(error: FrameReadError) -> Self {
-        Self::source(error)
+        Self::Failed(PixelError::from(error).into())
+    }
+}
+
+impl From<io::Error> for StreamError {
+    fn from(error: io::Error) -> Self {
+        error.downcast().unwrap_or_else(|error| Self::Failed(error.into()))
     }
 }
 
@@ -94,15 +93,11 @@ impl Sink {
             return Ok(());
         }
         (self.judge)()?;
-        let begun = Instant::now();
         while !bytes.is_empty() {
             let piece = bytes.split_to(bytes.len().min(PIECE_BYTES));
             match self.pieces.try_send(Ok(piece)) {
                 Ok(()) => {}
                 Err(TrySendError::Closed(_)) => return Err(StreamError::Gone),
-                Err(TrySendError::Full(_)) if begun.elapsed() > WAITS_MAX * self.client_wait => {
-                    return Err(StreamError::Idle(WAITS_MAX * self.client_wait));
-                }
                 Err(TrySendError::Full(piece)) => {
                     self.send_when_there_is_room(piece)?;
                     // While it waited the patient may have taken back what it rests on.
@@ -122,16 +117,15 @@ impl Sink {
         })
     }
 
-    /// All `length` bytes of a reader, chunk by chunk.
-    pub fn copy(&mut self, reader: &mut dyn Read, length: u64) -> Result<(), StreamError> {
-        let mut left = length;
-        while left > 0 {
-            let mut chunk = vec![0; usize::try_from(left).map_or(CHUNK_BYTES, |left| left.min(CHUNK_BYTES))];
-            reader.read_exact(&mut chunk).map_err(StreamError::source)?;
-            left -= chunk.len() as u64;
+    /// All of a reader, chunk by chunk.
+    pub fn copy(&mut self, reader: &mut dyn Read) -> Result<(), StreamError> {
+        loop {
+            let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+            if reader.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? == 0 {
+                return Ok(());
+            }
             self.send(chunk)?;
         }
-        Ok(())
     }
 }
 
@@ -147,57 +141,34 @@ impl Streams {
     }
 
     /// A body that `write` writes on a blocking thread; `judge` says before each chunk whether it may still go out.
-    pub fn body(
+    /// Returns when the first piece is ready, so that a failure before it still becomes a status.
+    pub async fn body(
         &self,
         turn: OwnedSemaphorePermit,
         judge: impl FnMut() -> Result<(), StreamError> + Send + 'static,
         write: impl FnOnce(&mut Sink) -> Result<(), StreamError> + Send + 'static,
-    ) -> Body {
-        let (pieces, receiver) = mpsc::channel(QUEUE_PIECES);
-        let (broken, ending) = oneshot::channel();
+    ) -> Result<Body, HttpError> {
+        let (pieces, mut receiver) = mpsc::channel(QUEUE_PIECES);
         let mut sink = Sink { judge: Box::new(judge), pieces, client_wait: self.client_wait };
-        tokio::task::spawn_blocking(move || {
-            match write(&mut sink) {
-                Ok(()) | Err(StreamError::Gone) => {}
-                Err(error) => {
-                    tracing::warn!(%error, "transfer aborted");
-                    // The client may be gone as well; then nobody needs to know.
-                    drop(broken.send(io::Error::other("transfer aborted")));
-                }
-            }
-            drop(turn);
+        let writing = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            write(&mut sink).inspect_err(|error| match error {
+                StreamError::Gone => {}
+                StreamError::Failed(HttpError::Internal(cause)) => tracing::warn!(cause, "transfer aborted"),
+                error => tracing::warn!(%error, "transfer aborted"),
+            })
         });
         // The end is told apart from the pieces: their queue may be full, and the writer waits no longer.
-        let ending = stream::once(ending).filter_map(|ending| ready(ending.ok().map(Err)));
-        Body::from_stream(ReceiverStream::new(receiver).chain(ending))
-    }
-}
-
-/// The parts of a multipart/related answer (RFC 2387).
-pub struct Multipart {
-    boundary: String,
-}
-
-impl Multipart {
-    pub fn new() -> Self {
-        // 128 random bits do not occur in what is sent.
-        Self { boundary: format!("tessera-{:032x}", rand::random::<u128>()) }
-    }
-
-    /// The value of Content-Type for parts of type `kind`.
-    pub fn content_type(&self, kind: &str) -> String {
-        format!("multipart/related; type=\"{kind}\"; boundary={}", self.boundary)
-    }
-
-    /// What stands before a part's bytes.
-    pub fn head(&self, content_type: &str, length: Option<u64>, first: bool) -> String {
-        let break_before = if first { "" } else { "\r\n" };
-        let length = length.map_or(String::new(), |length| format!("Content-Length: {length}\r\n"));
-        format!("{break_before}--{}\r\nContent-Type: {content_type}\r\n{length}\r\n", self.boundary)
-    }
-
-    pub fn end(&self) -> String {
-        format!("\r\n--{}--\r\n", self.boundary)
+        let ending = async { writing.await.unwrap_or_else(|panic| Err(HttpError::Internal(panic.to_string()).into())) };
+        let Some(first) = receiver.recv().await else {
+            return ending.await.map(|()| Body::empty()).map_err(|error| match error {
+                StreamError::Failed(error) => error,
+                StreamError::Closed(_) => HttpError::Refused(error.to_string()),
+                StreamError::Gone | StreamError::Idle(_) => HttpError::ClientLeft,
+            });
+        };
+        let failure = stream::once(ending).filter_map(|ending| ready(ending.err().map(|it| Err(io::Error::other(it)))));
+        Ok(Body::from_stream(stream::once(ready(first)).chain(ReceiverStream::new(receiver)).chain(failure)))
     }
 }
 
@@ -214,7 +185,7 @@ mod tests {
         let endless = |sink: &mut Sink| loop {
             sink.send(vec![0; 16])?;
         };
-        let body = streams.body(streams.turn().await.expect("a place"), || Ok(()), endless);
+        let body = streams.body(streams.turn().await.expect("a place"), || Ok(()), endless).await.expect("a body");
         let place = tokio::time::timeout(DEADLINE, streams.turn()).await.expect("in time");
         drop(place.expect("the place is free again"));
         // And the client, should it come back, sees that the answer is not whole.
@@ -226,10 +197,10 @@ mod tests {
     async fn a_slow_client_gets_everything_and_one_that_all_but_stops_loses_its_place() {
         let wait = Duration::from_millis(200);
         let chunk = || vec![7; 4 * QUEUE_PIECES * PIECE_BYTES];
-        for (pause, is_whole) in [(wait / 100, true), (wait / 2, false)] {
+        for (pause, is_whole) in [(wait / 100, true), (2 * wait, false)] {
             let streams = Streams::new(1, wait);
             let turn = streams.turn().await.expect("a place");
-            let body = streams.body(turn, || Ok(()), move |sink| sink.send(chunk()));
+            let body = streams.body(turn, || Ok(()), move |sink| sink.send(chunk())).await.expect("a body");
             let mut pieces = body.into_data_stream();
             let mut taken = 0;
             while let Some(Ok(piece)) = pieces.next().await {
@@ -245,7 +216,7 @@ mod tests {
         let streams = Streams::new(1, DEADLINE);
         let turn = streams.turn().await.expect("a place");
         let body = streams.body(turn, || Ok(()), |sink| (0..100u8).try_for_each(|number| sink.send(vec![number; 10])));
-        let bytes = axum::body::to_bytes(body, 1 << 20).await.expect("all");
+        let bytes = axum::body::to_bytes(body.await.expect("a body"), 1 << 20).await.expect("all");
         assert_eq!((bytes.len(), bytes[999]), (1000, 99));
     }
 }

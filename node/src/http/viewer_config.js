@@ -35,9 +35,21 @@ function tesseraScopeToOpenStudies(address) {
   return url.href;
 }
 
+// OHIF does not know the fragmentable video syntaxes, whose streams the node serves like the others'.
+function tesseraNameVideosPlainly() {
+  const instances = this.readyState === XMLHttpRequest.DONE && this.response;
+  if (!Array.isArray(instances)) return;
+  // Chromium parses the response anew each time that it is read.
+  Object.defineProperty(this, 'response', { value: instances });
+  for (const values of instances.map(instance => instance['00083002']?.Value)) {
+    if (values) values[0] = values[0].replace(/(\.1\.2\.4\.10\d)\.1$/, '$1');
+  }
+}
+
 // OHIF's settings have no hook for searches. The address is read for each request, so in-app navigation is covered.
 const tesseraOpenRequest = XMLHttpRequest.prototype.open;
 XMLHttpRequest.prototype.open = function (method, address, ...options) {
+  if (String(address).endsWith('/metadata')) this.addEventListener('readystatechange', tesseraNameVideosPlainly);
   return tesseraOpenRequest.call(this, method, tesseraScopeToOpenStudies(address), ...options);
 };
 

@@ -141,6 +141,7 @@ fn a_patients_study_elsewhere_is_listed_and_once_the_patient_agrees_it_is_fetche
     assert_eq!(status, "200");
     assert!(content_type.starts_with("multipart/related; type=\"application/dicom\"; boundary="), "{content_type}");
     assert_eq!(entries_of(&case.federation.settle()[A], "disclosure"), 1);
+    python("web_services.py", &[&case.node().url("/dicom-web"), &case.at_a.study, "sharing_mark"]).success();
 }
 
 /// By the number at B, with its holder and an address at B, and as of a certified state that is no older than this one.

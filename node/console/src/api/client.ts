@@ -26,6 +26,9 @@ export function setCsrfToken(token: string) {
   csrfToken = token;
 }
 
+/** For requests that do not go through `api`. */
+export const csrfHeader = () => ({ 'X-CSRF-Token': csrfToken });
+
 export const api = createClient<paths>({ baseUrl: '/api/v1' });
 api.use({
   onRequest({ request }) {

@@ -84,7 +84,9 @@ impl<'a> Rewriter<'a> {
                     changes.append_item(&mut self.writer)?;
                     self.writer.sequence_end()?;
                 }
-                _ if tag == tags::ORIGINAL_ATTRIBUTES_SEQUENCE || changes.replaces(tag) => skip(walker, &token)?,
+                _ if tag == tags::ORIGINAL_ATTRIBUTES_SEQUENCE || changes.replaces(tag) => {
+                    walker.skip_attribute(&token)?
+                }
                 _ => self.attribute(walker, &token, transcoder)?,
             }
         }
@@ -96,7 +98,7 @@ impl<'a> Rewriter<'a> {
         match token {
             _ if tag_of(token).is_some_and(|tag| self.context.drops(tag)) => {
                 self.has_changed = true;
-                skip(walker, token)
+                Ok(walker.skip_attribute(token)?)
             }
             Token::Element(element) => self.element(walker, element, transcoder),
             Token::SequenceStart(element) => {
@@ -216,18 +218,4 @@ fn tag_of(token: &Token) -> Option<Tag> {
         Token::Element(element) | Token::SequenceStart(element) | Token::FragmentsStart(element) => Some(element.tag),
         _ => None,
     }
-}
-
-/// Skips the attribute that `start` opens.
-fn skip(walker: &mut Walker<'_>, start: &Token) -> Rewritten {
-    let mut depth = usize::from(!matches!(start, Token::Element(_)));
-    while depth > 0 {
-        match walker.next()? {
-            Some(Token::SequenceStart(_) | Token::FragmentsStart(_)) => depth += 1,
-            Some(Token::SequenceEnd | Token::FragmentsEnd) => depth -= 1,
-            Some(_) => {}
-            None => break,
-        }
-    }
-    Ok(())
 }

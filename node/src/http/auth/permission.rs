@@ -16,6 +16,8 @@ pub enum Permission {
     Patients,
     /// View, fetch and download images.
     Images,
+    /// Add images to this site's archive.
+    Upload,
     /// List a patient's consents, and enter a code that the patient brings.
     Consents,
     /// Issue codes, attest and revoke consents, and resolve identity conflicts.
@@ -56,11 +58,12 @@ pub enum Permission {
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
         Self::Images,
+        Self::Upload,
         Self::Consents,
         Self::Desk,
         Self::Administration,
@@ -89,6 +92,7 @@ impl Permission {
             Self::Public | Self::OwnAccount | Self::Catalogue => true,
             Self::Patients => is_clinician || matches!(role, Role::Registrar | Role::Service),
             Self::Images => is_clinician || matches!(role, Role::Service | Role::QualityReviewer),
+            Self::Upload => matches!(role, Role::Radiologist | Role::Technologist | Role::Registrar | Role::Service),
             Self::Consents => is_clinician || role == Role::Registrar,
             Self::Desk => role == Role::Registrar,
             Self::Administration => role == Role::Administrator,
@@ -120,6 +124,9 @@ impl Permission {
 
     /// Whether a node without accounts grants it to everybody who can reach the node.
     pub fn is_open_without_accounts(self) -> bool {
-        matches!(self, Self::Public | Self::Patients | Self::Images | Self::Catalogue | Self::OrderChecks)
+        matches!(
+            self,
+            Self::Public | Self::Patients | Self::Images | Self::Upload | Self::Catalogue | Self::OrderChecks
+        )
     }
 }

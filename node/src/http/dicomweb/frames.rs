@@ -1,126 +1,61 @@
-//! WADO-RS frames and bulk data (PS3.18 sections 10.4.1.1.5 and 10.4.1.1.6): single frames and values, found by ranges, so that
-//! an object of gigabytes is never loaded for one of its pictures.
+//! WADO-RS frames (PS3.18 section 10.4.1.1.6), found by ranges, so that a large object is never loaded for one of them.
 //!
-//! Compressed frames go out as they are stored, under the media type of their codec or as octet stream with the
-//! transfer syntax named; native ones as little endian octets. A video, and pixels whose frames can't be told apart, are
-//! bulk data only: their fragments, joined.
+//! Compressed frames go out as they are stored, under their codec's media type or as octets with the transfer syntax named.
+//! They are decoded for a client that accepts only uncompressed ones. Uncompressed frames are little endian.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use axum::extract::{Extension, Path};
-use axum::http::{HeaderMap, header};
-use axum::response::{IntoResponse, Response};
-use tessera_site::catalogue::ObjectRecord;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use bytes::Bytes;
 
-use super::metadata::syntax_of;
-use super::retrieve::{reader, source};
-use super::{Pairs, Target, open_study};
-use crate::archive::Archive;
+use super::object::Object;
+use super::packaging::Packaging;
+use super::{Pairs, Target, open_study, root};
 use crate::archive::access::StudyAccess;
-use crate::dicom::bulk::{self, BulkPath, BulkValue};
 use crate::dicom::frames::FrameTable;
-use crate::dicom::json_values::{swap_words, word_bytes};
-use crate::dicom::source::{Source, in_file, pieces};
-use crate::dicom::syntax::{ByteOrder, EXPLICIT_LITTLE, TransferSyntax};
+use crate::dicom::pixels::{Image, can_decode};
+use crate::dicom::syntax::EXPLICIT_LITTLE;
 use crate::http::error::HttpError;
-use crate::http::negotiation::{self, Offer, Packing};
-use crate::http::stream::{Multipart, Sink, StreamError};
+use crate::http::negotiation::{self, Offer};
+use crate::http::stream::{Sink, StreamError};
 use crate::http::{Service, Shared, blocking};
 
-const OCTETS: &str = "application/octet-stream";
-/// Frames of one request.
+pub const OCTETS: &str = "application/octet-stream";
+/// Frames that one request can list.
 const LIST_MAX: usize = 10_000;
-/// Objects whose frame tables are remembered, and frames of such an object.
-const TABLES_MAX: usize = 64;
-const TABLE_FRAMES_MAX: usize = 20_000;
 /// How often a request may go back in a deflated object, which is inflated from its start each time.
 const STEPS_BACK_MAX: usize = 8;
-
-/// Frame tables of the objects asked for last: a viewer asks for one frame at a time.
-#[derive(Default)]
-pub struct FrameTables(Mutex<VecDeque<([u8; 32], Arc<FrameTable>)>>);
-
-impl FrameTables {
-    fn get(&self, hash: &[u8; 32]) -> Option<Arc<FrameTable>> {
-        let tables = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        tables.iter().find(|(known, _)| known == hash).map(|(_, table)| table.clone())
-    }
-
-    fn put(&self, hash: [u8; 32], table: Arc<FrameTable>) {
-        if table.len() > TABLE_FRAMES_MAX {
-            return;
-        }
-        let mut tables = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        tables.truncate(TABLES_MAX - 1);
-        tables.push_front((hash, table));
-    }
-}
-
-/// One object and how to read it.
-struct Object {
-    record: ObjectRecord,
-    syntax: TransferSyntax,
-}
-
-impl Object {
-    fn find(service: &Service, target: &Target, proof: &StudyAccess) -> Result<Self, HttpError> {
-        let found = target.objects(service, proof)?.into_iter().next();
-        let record = found.ok_or_else(|| HttpError::NotFound("instance not found".into()))?;
-        Ok(Self { syntax: syntax_of(&record)?, record })
-    }
-
-    fn open(&self, archive: &Archive) -> Result<Box<dyn Source>, HttpError> {
-        Ok(in_file(reader(archive, &self.record)?, self.record.size, &self.syntax))
-    }
-
-    fn table(&self, service: &Service) -> Result<Arc<FrameTable>, HttpError> {
-        if let Some(table) = service.frame_tables.get(&self.record.hash) {
-            return Ok(table);
-        }
-        let table = FrameTable::locate(self.open(&service.archive)?, &self.syntax);
-        let table = Arc::new(table.map_err(|error| HttpError::Unprocessable(error.to_string()))?);
-        service.frame_tables.put(self.record.hash, table.clone());
-        Ok(table)
-    }
-}
+/// A frame of more fragments is read through a buffer, since each direct read decrypts a whole segment.
+const DIRECT_READS_MAX: usize = 4;
 
 #[derive(serde::Deserialize)]
 pub struct FramesPath {
-    study: String,
-    series: String,
-    instance: String,
-    frames: String,
+    pub frames: Option<String>,
+}
+
+/// Frames of one object, all of which exist.
+pub struct Frames {
+    pub object: Object,
+    pub table: Arc<FrameTable>,
+    /// `None` for all.
+    list: Option<Vec<usize>>,
 }
 
 pub async fn frames(
     Extension(service): Extension<Shared>,
+    Path(target): Path<Target>,
     Path(path): Path<FramesPath>,
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
-    let target = Target { study: path.study, series: Some(path.series), instance: Some(path.instance) };
     let proof = open_study(&service, &target, &headers, &pairs).await?;
-    let numbers = parse_list(&path.frames)?;
     let (shared, found) = (service.clone(), proof.clone());
-    let (object, table) = blocking(move || {
-        let object = Object::find(&shared, &target, &found)?;
-        let table = object.table(&shared).map_err(|error| match error {
-            HttpError::Unprocessable(why) => {
-                HttpError::Unprocessable(format!("{why}; bulkdata/7FE00010 returns all of the pixel data"))
-            }
-            other => other,
-        })?;
-        Ok((object, table))
-    })
-    .await?;
-    let starts: Result<Vec<u64>, _> = numbers.iter().map(|number| table.start(*number)).collect();
-    let starts = starts.map_err(|error| HttpError::NotFound(error.to_string()))?;
-    let back = starts.windows(2).filter(|pair| pair[1] <= pair[0]).count();
-    if object.syntax.is_deflated() && back > STEPS_BACK_MAX {
-        return Err(HttpError::BadRequest("the object is deflated; request its frames in ascending order".into()));
-    }
-    send_frames(&service, &headers, proof, object, table, numbers).await
+    let select = move || Frames::select(&shared, Object::find(&shared, &target, &found)?, path.frames.as_deref());
+    let frames = blocking(select).await?;
+    let form = Form::choose(&headers, &frames, frames.numbers().count() == 1)?;
+    frames.respond(&service, &headers, proof, form).await
 }
 
 fn parse_list(text: &str) -> Result<Vec<usize>, HttpError> {
@@ -134,85 +69,131 @@ fn parse_list(text: &str) -> Result<Vec<usize>, HttpError> {
     if numbers.len() > LIST_MAX || numbers.contains(&0) { Err(wrong()) } else { Ok(numbers) }
 }
 
-/// How pixels are given: as they are stored, under their codec's media type or as octets with the transfer syntax.
-fn pixel_packing(headers: &HeaderMap, syntax: &str, codec: &str, single: bool) -> Result<Packed, HttpError> {
-    let offers = [
-        Offer { media: codec, transfer_syntax: syntax, default_syntax: None, single },
-        Offer { media: OCTETS, transfer_syntax: syntax, default_syntax: Some(EXPLICIT_LITTLE), single },
-    ];
-    let packing = negotiation::choose(&negotiation::accepted(headers), &offers).ok_or_else(|| {
-        HttpError::NotAcceptable(format!(
-            "the pixel data is stored in transfer syntax {syntax} and is not transcoded; request multipart/related; \
-             type=\"{codec}\" or multipart/related; type=\"{OCTETS}\"; transfer-syntax=*"
-        ))
-    })?;
-    Ok(Packed::new(packing, |media| format!("{media}; transfer-syntax={syntax}")))
+/// How frames are sent.
+pub struct Form {
+    packaging: Packaging,
+    transfer_syntax: String,
+    is_decoded: bool,
 }
 
-/// The packaging of an answer that was chosen.
-struct Packed {
-    multipart: Option<Multipart>,
-    part_type: String,
-    content_type: String,
-}
-
-impl Packed {
-    fn new(packing: Packing, part_type: impl Fn(&str) -> String) -> Self {
-        match packing {
-            Packing::Single(media) => {
-                Self { multipart: None, part_type: String::new(), content_type: part_type(&media) }
+impl Form {
+    pub fn choose(headers: &HeaderMap, frames: &Frames, single: bool) -> Result<Self, HttpError> {
+        let is_compressed = frames.table.is_encapsulated();
+        let syntax = if is_compressed { frames.object.syntax_uid.as_str() } else { EXPLICIT_LITTLE };
+        match Self::stored(headers, syntax, codec_media(syntax), single) {
+            Ok(packaging) => Ok(Self { packaging, transfer_syntax: syntax.into(), is_decoded: false }),
+            Err(refusal) if is_compressed && can_decode(syntax) => {
+                let packaging = Self::stored(headers, EXPLICIT_LITTLE, OCTETS, single).map_err(|_| refusal)?;
+                Ok(Self { packaging, transfer_syntax: EXPLICIT_LITTLE.into(), is_decoded: true })
             }
-            Packing::Multipart(media) => {
-                let multipart = Multipart::new();
-                let content_type = multipart.content_type(&media);
-                Self { multipart: Some(multipart), part_type: part_type(&media), content_type }
-            }
+            Err(refusal) => Err(refusal),
         }
     }
 
-    fn begin_part(&self, sink: &mut Sink, bytes: u64, first: bool) -> Result<(), StreamError> {
-        let begin = |multipart: &Multipart| sink.send(multipart.head(&self.part_type, Some(bytes), first));
-        self.multipart.as_ref().map_or(Ok(()), begin)
+    /// Offers pixels as they are: under their codec's media type, or as octets with the transfer syntax.
+    pub fn stored(headers: &HeaderMap, syntax: &str, codec: &str, single: bool) -> Result<Packaging, HttpError> {
+        let offers = [
+            Offer { media: codec, transfer_syntax: syntax, default_syntax: None, single },
+            Offer { media: OCTETS, transfer_syntax: syntax, default_syntax: Some(EXPLICIT_LITTLE), single },
+        ];
+        negotiation::choose(&negotiation::accepted(headers), &offers).map(Packaging::new).ok_or_else(|| {
+            HttpError::NotAcceptable(format!(
+                "the pixel data is stored in transfer syntax {syntax} and cannot be given in the requested form; \
+                 request multipart/related; type=\"{OCTETS}\"; transfer-syntax=*"
+            ))
+        })
     }
 
-    fn end(&self, sink: &mut Sink) -> Result<(), StreamError> {
-        self.multipart.as_ref().map_or(Ok(()), |multipart| sink.send(multipart.end()))
+    fn head(&self, url: &str, index: usize, number: usize, bytes: u64) -> Vec<u8> {
+        self.packaging.head(index, Some(&self.transfer_syntax), &format!("{url}/frames/{number}"), Some(bytes))
     }
 }
 
-async fn send_frames(
-    service: &Shared,
-    headers: &HeaderMap,
-    proof: StudyAccess,
-    object: Object,
-    table: Arc<FrameTable>,
-    numbers: Vec<usize>,
-) -> Result<Response, HttpError> {
-    // Native frames are served in little endian order whatever the object's.
-    let syntax =
-        if table.is_encapsulated() { object.record.receipt.transfer_syntax.clone() } else { EXPLICIT_LITTLE.into() };
-    let codec = if table.is_encapsulated() { codec_media(&syntax) } else { OCTETS };
-    let packed = pixel_packing(headers, &syntax, codec, numbers.len() == 1)?;
-    let content_type = packed.content_type.clone();
-    let archive = service.archive.clone();
-    let write = move |sink: &mut Sink| {
-        let mut opened: Option<Box<dyn Source>> = None;
-        for (place, number) in numbers.iter().enumerate() {
-            // Sources go forward only. Frames may be asked for in any order, and those in the object's own cost one pass.
-            let start = table.start(*number)?;
-            let ahead = opened.take().filter(|opened| opened.position() <= start);
-            let opened = opened.insert(ahead.map_or_else(|| object.open(&archive).map_err(source), Ok)?);
-            packed.begin_part(sink, table.bytes(*number)?, place == 0)?;
-            table.read(&mut **opened, *number, |piece| sink.send(piece))?;
+impl Frames {
+    /// Blocks for the disk.
+    pub fn select(service: &Service, object: Object, list: Option<&str>) -> Result<Self, HttpError> {
+        let (list, table) = (list.map(parse_list).transpose()?, object.table(service)?);
+        let starts: Result<Vec<u64>, _> = list.iter().flatten().map(|number| table.start(*number)).collect();
+        let starts = starts.map_err(|error| HttpError::NotFound(error.to_string()))?;
+        if object.syntax.is_deflated() && starts.windows(2).filter(|pair| pair[1] <= pair[0]).count() > STEPS_BACK_MAX {
+            return Err(HttpError::BadRequest("the object is deflated; request its frames in ascending order".into()));
         }
-        packed.end(sink)
-    };
-    let body = service.body(service.streams.turn().await?, proof, write);
-    Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
+        Ok(Self { object, table, list })
+    }
+
+    pub fn all(object: Object, table: Arc<FrameTable>) -> Self {
+        Self { object, table, list: None }
+    }
+
+    pub fn numbers(&self) -> impl Iterator<Item = usize> {
+        let count = if self.list.is_some() { 0 } else { self.table.len() };
+        self.list.iter().flatten().copied().chain(1..=count)
+    }
+
+    pub async fn respond(
+        self,
+        service: &Shared,
+        headers: &HeaderMap,
+        proof: StudyAccess,
+        form: Form,
+    ) -> Result<Response, HttpError> {
+        let url = self.object.url(&root(headers));
+        let (packaging, syntax) = (form.packaging.clone(), form.transfer_syntax.clone());
+        let length = match self.list.as_deref() {
+            Some(&[number]) if !form.is_decoded => {
+                self.table.bytes(number).ok().map(|bytes| form.head(&url, 0, number, bytes).len() as u64 + bytes)
+            }
+            _ => None,
+        };
+        let write = move |service: &Service, _: &_, sink: &mut Sink| {
+            match form.is_decoded {
+                true => self.send_decoded(service, &form, &url, sink)?,
+                false => self.send_stored(service, &form, &url, sink)?,
+            }
+            sink.send(form.packaging.end())
+        };
+        let body = service.stream(service.streams.turn().await?, proof, write).await?;
+        Ok(packaging.respond(Some(&syntax), length, body))
+    }
+
+    fn send_stored(&self, service: &Service, form: &Form, url: &str, sink: &mut Sink) -> Result<(), StreamError> {
+        let (Self { object, table, .. }, mut open) = (self, None);
+        for (index, number) in self.numbers().enumerate() {
+            let head = form.head(url, index, number, table.bytes(number)?);
+            let ranges = table.unchanged_ranges(number, DIRECT_READS_MAX).filter(|_| !object.syntax.is_deflated());
+            if let Some(ranges) = ranges {
+                object.send_stored(service, head, &ranges, sink)?;
+            } else {
+                sink.send(head)?;
+                table
+                    .read(object.source_before(service, &mut open, table.start(number)?), number, |it| sink.send(it))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Without a list, the frames are one value.
+    fn send_decoded(&self, service: &Service, form: &Form, url: &str, sink: &mut Sink) -> Result<(), StreamError> {
+        let (Self { object, table, .. }, mut open) = (self, None);
+        let image = Image::read(object.source(service), &object.syntax_uid).map_err(HttpError::from)?;
+        for (index, number) in self.numbers().enumerate() {
+            let source = object.source_before(service, &mut open, table.start(number)?);
+            let frame = image.frame(table, source, number).map_err(HttpError::from)?;
+            if self.list.is_some() {
+                sink.send(form.head(url, index, number, image.frame_bytes()))?;
+            } else if index == 0 {
+                let length = image.frame_bytes() * table.len() as u64;
+                let location = format!("{url}/bulkdata/7FE00010");
+                sink.send(form.packaging.head(0, Some(EXPLICIT_LITTLE), &location, Some(length)))?;
+            }
+            sink.send(Bytes::from_owner(frame))?;
+        }
+        Ok(())
+    }
 }
 
 /// Media types of compressed frames, PS3.18 tables 8.7.3-4 and 8.7.3-5.
-fn codec_media(transfer_syntax: &str) -> &'static str {
+pub fn codec_media(transfer_syntax: &str) -> &'static str {
     match transfer_syntax.strip_prefix("1.2.840.10008.1.2.") {
         Some("5") => "image/dicom-rle",
         Some("4.50" | "4.51" | "4.57" | "4.70") => "image/jpeg",
@@ -225,88 +206,4 @@ fn codec_media(transfer_syntax: &str) -> &'static str {
         Some(text) if text.starts_with("4.10") => "video/mp4",
         _ => OCTETS,
     }
-}
-
-#[derive(serde::Deserialize)]
-pub struct BulkDataPath {
-    study: String,
-    series: String,
-    instance: String,
-    value: String,
-}
-
-pub async fn bulk_data(
-    Extension(service): Extension<Shared>,
-    Path(path): Path<BulkDataPath>,
-    headers: HeaderMap,
-    pairs: Pairs,
-) -> Result<Response, HttpError> {
-    let wanted = BulkPath::parse(&path.value).map_err(|error| HttpError::BadRequest(error.to_string()))?;
-    let target = Target { study: path.study, series: Some(path.series), instance: Some(path.instance) };
-    let proof = open_study(&service, &target, &headers, &pairs).await?;
-    let (shared, found) = (service.clone(), proof.clone());
-    let (object, value) = blocking(move || {
-        let object = Object::find(&shared, &target, &found)?;
-        let found = bulk::find(object.open(&shared.archive)?, &object.syntax, &wanted);
-        let found = found.map_err(|error| HttpError::Unprocessable(error.to_string()))?;
-        let value = found.ok_or_else(|| HttpError::NotFound("the object has no value at this path".into()))?;
-        Ok((object, value))
-    })
-    .await?;
-    let pixels = path.value.eq_ignore_ascii_case("7FE00010") && object.syntax.is_encapsulated();
-    if !pixels {
-        let offer = Offer { media: OCTETS, transfer_syntax: EXPLICIT_LITTLE, default_syntax: None, single: true };
-        let packing = negotiation::choose(&negotiation::accepted(&headers), &[offer])
-            .ok_or_else(|| HttpError::NotAcceptable(format!("bulk data is available only as {OCTETS}")))?;
-        return send_value(&service, proof, object, value, Packed::new(packing, str::to_owned)).await;
-    }
-    // Compressed pixels are frames to whoever asks for bulk data, fragments mean nothing to him; unless the frames can't be
-    // told apart, as in a video.
-    let shared = service.clone();
-    let (object, table) = blocking(move || match object.table(&shared) {
-        Ok(table) => Ok((object, Some(table))),
-        Err(HttpError::Unprocessable(_)) => Ok((object, None)),
-        Err(other) => Err(other),
-    })
-    .await?;
-    if let Some(table) = table {
-        let numbers = (1..=table.len().min(LIST_MAX)).collect();
-        return send_frames(&service, &headers, proof, object, table, numbers).await;
-    }
-    let syntax = &object.record.receipt.transfer_syntax;
-    // Several images in one part are no image.
-    let media = if object.syntax.is_video() { codec_media(syntax) } else { OCTETS };
-    let packed = pixel_packing(&headers, syntax, media, true)?;
-    send_value(&service, proof, object, value, packed).await
-}
-
-async fn send_value(
-    service: &Shared,
-    proof: StudyAccess,
-    object: Object,
-    value: BulkValue,
-    packed: Packed,
-) -> Result<Response, HttpError> {
-    let length = value.ranges.iter().map(|range| range.end - range.start).sum();
-    let (archive, content_type) = (service.archive.clone(), packed.content_type.clone());
-    let write = move |sink: &mut Sink| {
-        packed.begin_part(sink, length, true)?;
-        let mut opened = object.open(&archive).map_err(source)?;
-        write_value(&mut *opened, &value, sink)?;
-        packed.end(sink)
-    };
-    let body = service.body(service.streams.turn().await?, proof, write);
-    Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
-}
-
-/// A value's bytes in little endian order.
-fn write_value(opened: &mut dyn Source, value: &BulkValue, sink: &mut Sink) -> Result<(), StreamError> {
-    value.ranges.iter().try_for_each(|range| {
-        pieces(opened, range.clone(), |mut piece| {
-            if value.order == ByteOrder::Big {
-                swap_words(&mut piece, word_bytes(value.vr));
-            }
-            sink.send(piece)
-        })
-    })
 }

@@ -1,30 +1,32 @@
-//! WADO-RS metadata: the JSON of every object of a study, series or instance, one after the other.
-//!
-//! Of a damaged object comes what is sound, as it is read elsewhere too: a viewer shows the rest of the study.
+//! WADO-RS metadata: the JSON of every object of a study, series or instance, streamed one after the other.
+
+use std::io::{self, Seek, Write};
 
 use axum::extract::{Extension, Path};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use serde_json::json;
-use tessera_site::catalogue::ObjectRecord;
-use tessera_storage::pixels::ObjectHash;
+use bytes::Bytes;
+use dicom_core::header::VR;
+use dicom_dictionary_std::tags;
 
-use super::retrieve::{reader, source};
+use super::cache::{self, Cache};
+use super::object::Object;
 use super::{Pairs, Target, must_take_json, open_study, root};
-use crate::archive::Archive;
 use crate::archive::ingest::charset_policy;
 use crate::dicom::bulk::BulkPath;
+use crate::dicom::dataset::DataSetError;
 use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::json::{JsonDataSet, metadata_so_far};
-use crate::dicom::source::{Source, in_file, in_memory};
-use crate::dicom::syntax::TransferSyntax;
+use crate::dicom::json::{self, JsonError};
+use crate::dicom::source::in_file;
+use crate::dicom::walk::WalkError;
 use crate::http::error::HttpError;
 use crate::http::stream::{Sink, StreamError};
-use crate::http::{Shared, blocking};
+use crate::http::{Service, Shared};
 
-/// Objects up to this size are read once into memory and walked twice there, in bytes.
-const READ_WHOLE_BYTES_MAX: u64 = 4 << 20;
+/// Enough for some 6,000 slices.
+pub type MetadataCache = Cache<Bytes, { 48 << 20 }>;
+/// The JSON of an object is cached up to this size. More is sent as it is produced.
+const CACHED_BYTES_MAX: usize = 256 << 10;
 
 pub async fn metadata(
     Extension(service): Extension<Shared>,
@@ -33,55 +35,72 @@ pub async fn metadata(
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
     must_take_json(&headers)?;
-    let proof = open_study(&service, &target, &headers, &pairs).await?;
-    let turn = service.streams.turn().await?;
-    let (shared, found) = (service.clone(), proof.clone());
-    let records = blocking(move || target.objects(&shared, &found)).await?;
-    let (archive, root) = (service.archive.clone(), root(&headers));
-    let body = service.body(turn, proof, move |sink| write(&archive, &records, &root, sink));
+    let (proof, root) = (open_study(&service, &target, &headers, &pairs).await?, root(&headers));
+    let write = move |service: &Service, proof: &_, sink: &mut Sink| {
+        for (index, record) in target.objects(service, proof)?.into_iter().enumerate() {
+            let (key, separator) = (cache::key(&record, &root), if index == 0 { b"[" } else { b"," });
+            if let Some(json) = service.metadata.get(&key) {
+                sink.send([&separator[..], &json].concat())?;
+                continue;
+            }
+            let mut out = Output { sink, pending: separator.to_vec(), is_whole: true };
+            write_object(service, &Object::new(record)?, &root, &mut out)?;
+            if out.is_whole {
+                service.metadata.put(key, Bytes::copy_from_slice(&out.pending[1..]), out.pending.len());
+            }
+            out.sink.send(out.pending)?;
+        }
+        sink.send("]")
+    };
+    let body = service.stream(service.streams.turn().await?, proof, write).await?;
     Ok(([(header::CONTENT_TYPE, "application/dicom+json")], body).into_response())
 }
 
-fn write(archive: &Archive, records: &[ObjectRecord], root: &str, sink: &mut Sink) -> Result<(), StreamError> {
-    for (number, record) in records.iter().enumerate() {
-        let mut text = if number == 0 { b"[".to_vec() } else { b",\n".to_vec() };
-        let data_set = of_object(archive, record, root).map_err(source)?;
-        serde_json::to_writer(&mut text, &data_set).map_err(StreamError::source)?;
-        sink.send(text)?;
-    }
-    sink.send("]")
+/// Holds one object's JSON back for as long as it could be cached.
+struct Output<'a> {
+    sink: &'a mut Sink,
+    pending: Vec<u8>,
+    is_whole: bool,
 }
 
-/// The transfer syntax of a stored object.
-pub fn syntax_of(record: &ObjectRecord) -> Result<TransferSyntax, HttpError> {
-    let uid = Uid::parse(&record.receipt.transfer_syntax).map_err(|error| HttpError::Internal(error.to_string()))?;
-    Ok(TransferSyntax::of(&uid))
-}
-
-fn of_object(archive: &Archive, record: &ObjectRecord, root: &str) -> Result<JsonDataSet, HttpError> {
-    let syntax = syntax_of(record)?;
-    let whole = match record.size <= READ_WHOLE_BYTES_MAX {
-        true => Some(archive.pixels().read(&ObjectHash::blake3(record.hash))?),
-        false => None,
-    };
-    let open = || -> Result<Box<dyn Source + '_>, HttpError> {
-        match &whole {
-            Some(bytes) => Ok(in_memory(bytes, &syntax)),
-            None => Ok(in_file(reader(archive, record)?, record.size, &syntax)),
+impl Write for Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.pending.extend_from_slice(bytes);
+        if self.pending.len() > CACHED_BYTES_MAX {
+            self.flush()?;
         }
-    };
-    let policy = charset_policy(record.receipt.character_set.as_deref());
-    let facts = ObjectFacts::read(open()?, &syntax, &policy).map_err(|error| HttpError::Internal(error.to_string()))?;
-    let d = &record.description;
-    let bulk = |path: &BulkPath| {
-        format!("{root}/studies/{}/series/{}/instances/{}/bulkdata/{path}", d.study, d.series, d.sop_instance)
-    };
-    let (mut data_set, damage) = metadata_so_far(open()?, &syntax, &facts.charset, &bulk);
-    if let Some(error) = damage {
-        tracing::warn!(%error, "an object's metadata is incomplete");
+        Ok(bytes.len())
     }
-    // What frames will come in, for viewers that ask before they fetch (PS3.18 table 8.7.3).
-    let stored = json!({"vr": "UI", "Value": [record.receipt.transfer_syntax]});
-    data_set.entry("00083002").or_insert(stored);
-    Ok(data_set)
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.is_whole = false;
+        self.sink.send(std::mem::take(&mut self.pending)).map_err(io::Error::other)
+    }
+}
+
+/// Walks the object twice, because all of its text decides on the character set.
+fn write_object(service: &Service, object: &Object, root: &str, out: &mut Output<'_>) -> Result<(), StreamError> {
+    let (Object { record, syntax, .. }, url) = (object, object.url(root));
+    let unusable = |error: &dyn std::fmt::Display| {
+        let instance = &record.description.sop_instance;
+        HttpError::Unprocessable(format!("instance {instance} has no metadata: {error}; retrieve it as a file")).into()
+    };
+    let (mut reader, policy) = (service.archive.sparse_reader(record), record.receipt.character_set.as_deref());
+    let facts = match ObjectFacts::read(in_file(&mut reader, record.size, syntax), syntax, &charset_policy(policy)) {
+        Ok(facts) => facts,
+        Err(DataSetError::Unreadable(error)) => return Err(error.into()),
+        Err(error) => return Err(unusable(&error)),
+    };
+    reader.rewind()?;
+    let context = json::Context {
+        syntax,
+        verdict: &facts.charset,
+        bulk: &|path: &BulkPath| format!("{url}/bulkdata/{path}"),
+        // For viewers that ask what frames will come in (PS3.18 table 8.7.3).
+        defaults: &[(tags::AVAILABLE_TRANSFER_SYNTAX_UID, VR::UI, record.receipt.transfer_syntax.as_str())],
+    };
+    json::write(in_file(reader, record.size, syntax), &context, out).map_err(|error| match error {
+        JsonError::Write(error) | JsonError::Walk(WalkError::Read(error)) => error.into(),
+        error => unusable(&error),
+    })
 }

@@ -1,26 +1,35 @@
-//! DICOMweb: QIDO-RS and WADO-RS (PS3.18 sections 10.4 and 10.6) under `/dicom-web`.
+//! DICOMweb under `/dicom-web`: WADO-RS, STOW-RS and QIDO-RS (PS3.18 sections 10.4 to 10.6).
 //!
 //! - [`qido`], [`parameters`], [`items`]: searches, their parameters, and their results as JSON
-//! - [`retrieve`], [`metadata`], [`frames`]: objects, their JSON, their pixels
+//! - [`retrieve`], [`download`], [`metadata`], [`frames`], [`bulk_data`], [`rendered`]: objects, their JSON, their pixels
+//! - [`stow`] stores uploads
 //!
-//! All text is UTF-8; objects go out byte for byte as they came in.
+//! All text is UTF-8. A response is complete, has an error status, or breaks off before its end.
 
+mod bulk_data;
+mod cache;
 #[cfg(test)]
 mod copies_tests;
+mod download;
 mod frames;
 mod items;
 mod metadata;
+mod object;
+mod packaging;
 mod parameters;
 #[cfg(test)]
 mod priors_tests;
 mod qido;
+mod rendered;
 mod retrieve;
+mod stow;
 #[cfg(test)]
 mod tests;
 
-use axum::extract::Query as Parameters;
-use axum::http::HeaderMap;
-use axum::routing::get;
+use axum::extract::{Extension, Query as Parameters, Request};
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::middleware::map_request;
+use axum::routing::{get, post};
 use tessera_site::catalogue::ObjectRecord;
 
 use super::auth::{Gate, Permission};
@@ -29,35 +38,60 @@ use super::{Service, negotiation, origin};
 use crate::archive::access::{RequestContext, StudyAccess};
 use crate::dicom::identifiers::Uid;
 
-pub use frames::FrameTables;
+pub use metadata::MetadataCache;
+pub use object::FrameTables;
+pub use stow::UploadMemory;
 
 type Pairs = Parameters<Vec<(String, String)>>;
 
 pub fn routes(gate: &Gate) -> axum::Router {
     const INSTANCE: &str = "/studies/{study}/series/{series}/instances/{instance}";
     let guarded = |route| gate.require(Permission::Images, route);
-    axum::Router::new()
-        .route("/studies", guarded(get(qido::studies)))
+    let upload = || gate.require(Permission::Upload, post(stow::store));
+    let frames = format!("{INSTANCE}/frames/{{frames}}");
+    let resources = ["/studies/{study}", "/studies/{study}/series/{series}", INSTANCE, &frames];
+    let with_pictures = |router: axum::Router, resource: &&str| {
+        let thumbnail = get(rendered::rendered).layer(Extension(rendered::Thumbnail));
+        let router = router.route(&format!("{resource}/rendered"), guarded(get(rendered::rendered)));
+        router.route(&format!("{resource}/thumbnail"), guarded(thumbnail))
+    };
+    resources
+        .iter()
+        .fold(axum::Router::new(), with_pictures)
+        .route("/studies", guarded(get(qido::studies)).merge(upload()))
         .route("/series", guarded(get(qido::series)))
         .route("/instances", guarded(get(qido::instances)))
         .route("/studies/{study}/series", guarded(get(qido::series)))
         .route("/studies/{study}/instances", guarded(get(qido::instances)))
         .route("/studies/{study}/series/{series}/instances", guarded(get(qido::instances)))
-        .route("/studies/{study}", guarded(get(retrieve::objects)))
+        .route("/studies/{study}", guarded(get(retrieve::objects)).merge(upload()))
         .route("/studies/{study}/series/{series}", guarded(get(retrieve::objects)))
         .route(INSTANCE, guarded(get(retrieve::objects)))
         .route("/studies/{study}/metadata", guarded(get(metadata::metadata)))
         .route("/studies/{study}/series/{series}/metadata", guarded(get(metadata::metadata)))
         .route(&format!("{INSTANCE}/metadata"), guarded(get(metadata::metadata)))
-        .route(&format!("{INSTANCE}/frames/{{frames}}"), guarded(get(frames::frames)))
-        .route(&format!("{INSTANCE}/bulkdata/{{*value}}"), guarded(get(frames::bulk_data)))
+        .route(&frames, guarded(get(frames::frames)))
+        .route(&format!("{INSTANCE}/bulkdata/{{*value}}"), guarded(get(bulk_data::bulk_data)))
         .fallback(unknown)
+        .layer(map_request(accept_parameter))
+}
+
+/// The `accept` parameter replaces the header, which a link cannot set (PS3.18 section 8.3.3.1).
+async fn accept_parameter(pairs: Pairs, mut request: Request) -> Result<Request, HttpError> {
+    let values: Vec<&str> = pairs.iter().filter(|(name, _)| name == "accept").map(|(_, it)| it.as_str()).collect();
+    if !values.is_empty() {
+        // A plus sign that the client did not escape has become a space.
+        let value = HeaderValue::try_from(values.join(",").replace("dicom json", "dicom+json"));
+        let value = value.map_err(|_| HttpError::BadRequest("accept must be a list of media types".into()))?;
+        request.headers_mut().insert(header::ACCEPT, value);
+    }
+    Ok(request)
 }
 
 async fn unknown(uri: axum::http::Uri) -> HttpError {
     let text = format!(
-        "unknown resource {}; supported are studies, series, instances, and an instance's metadata, frames and \
-         bulkdata",
+        "unknown resource {}; supported are studies, series and instances, with their metadata, frames, bulkdata, \
+         rendered and thumbnail",
         uri.path()
     );
     HttpError::NotFound(text)

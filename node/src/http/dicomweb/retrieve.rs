@@ -1,27 +1,32 @@
-//! WADO-RS of whole objects (PS3.18 section 10.4.1.1): each a DICOM file with a fresh head and the data set's bytes as they
-//! came, one after the other, in constant memory.
-//! Not here: frames and metadata, which have their own handlers. Follows PS3.18 section 10.4.
-
-use std::io::Read;
+//! WADO-RS of whole objects (PS3.18 section 10.4.1.1.1): each a DICOM file with a fresh header, in constant memory.
+//!
+//! An object keeps its bytes if the client accepts its stored transfer syntax at all. Otherwise it is transcoded.
 
 use axum::extract::{Extension, Path};
-use axum::http::{HeaderMap, header};
-use axum::response::{IntoResponse, Response};
+use axum::http::HeaderMap;
+use axum::response::Response;
 use tessera_site::catalogue::ObjectRecord;
+use tessera_storage::pixels::ObjectHash;
 
-use super::{Pairs, Target, open_study};
+use super::object::Object;
+use super::packaging::Packaging;
+use super::{Pairs, Target, download, open_study, root};
 use crate::archive::Archive;
 use crate::dicom::identifiers::Uid;
 use crate::dicom::part10::file_head;
+use crate::dicom::transcode::{self, can_transcode};
 use crate::http::error::HttpError;
-use crate::http::negotiation::{self, Offer, Packing};
-use crate::http::stream::{Multipart, Sink, StreamError};
-use crate::http::{Shared, blocking};
-use tessera_storage::pixels::{ObjectHash, ObjectReader, StoreError};
+use crate::http::negotiation::{self, Offer, Packing, Range};
+use crate::http::stream::{Sink, StreamError};
+use crate::http::{Service, Shared, blocking};
 
 pub const DICOM: &str = "application/dicom";
-/// What is read of an object before it is answered for.
-const BEGINNING_BYTES: usize = 1 << 20;
+
+/// An object, and the transfer syntax to convert it to.
+pub struct Outgoing {
+    pub object: Object,
+    pub target: Option<transcode::Target>,
+}
 
 pub async fn objects(
     Extension(service): Extension<Shared>,
@@ -32,111 +37,89 @@ pub async fn objects(
     let proof = open_study(&service, &target, &headers, &pairs).await?;
     service.access.record_export(&proof).await?;
     let turn = service.streams.turn().await?;
-    let (shared, one, found) = (service.clone(), target.instance.is_some(), proof.clone());
-    let records = blocking(move || target.objects(&shared, &found)).await?;
-    let archive = service.archive.clone();
-    let records = blocking({
-        let archive = archive.clone();
-        move || sound(&archive, records)
-    })
-    .await?;
-    match packing(&headers, &records, one)? {
-        Packing::Single(media) => {
-            let record = records.into_iter().next();
-            let record = record.ok_or_else(|| HttpError::NotFound("instance not found".into()))?;
-            let length = head(&record)?.len() as u64 + record.size;
-            let body = service.body(turn, proof, move |sink| write_object(&archive, &record, sink));
-            let headers = [(header::CONTENT_TYPE, media), (header::CONTENT_LENGTH, length.to_string())];
-            Ok((headers, body).into_response())
-        }
-        Packing::Multipart(_) => {
-            let multipart = Multipart::new();
-            let content_type = multipart.content_type(DICOM);
-            let body = service.body(turn, proof, move |sink| write_parts(&archive, &records, &multipart, sink));
-            Ok(([(header::CONTENT_TYPE, content_type)], body).into_response())
-        }
+    let (shared, found, is_one) = (service.clone(), proof.clone(), target.instance.is_some());
+    let records = blocking(move || sound(&shared.archive, target.objects(&shared, &found)?)).await?;
+    let (ranges, root) = (negotiation::accepted(&headers), root(&headers));
+    if ranges.first().is_some_and(|range| range.media == download::ZIP) {
+        return download::respond(&service, turn, proof, records, &ranges).await;
     }
+    let (packing, files) = negotiate(&ranges, records, DICOM, is_one)?;
+    let packaging = Packaging::new(packing);
+    let length = match files.as_slice() {
+        [file] if packaging.is_single() => file.length(&file.head()?),
+        _ => None,
+    };
+    let parts = packaging.clone();
+    let write = move |service: &Service, _: &_, sink: &mut Sink| {
+        for (index, file) in files.iter().enumerate() {
+            let head = file.head()?;
+            let part = parts.head(index, Some(file.syntax()), &file.object.url(&root), file.length(&head));
+            file.send(service, [part, head].concat(), sink)?;
+        }
+        sink.send(parts.end())
+    };
+    Ok(packaging.respond(None, length, service.stream(turn, proof, write).await?))
 }
 
-/// All objects must be acceptable: part of a study without a word would be a study with a hole.
-fn packing(headers: &HeaderMap, records: &[ObjectRecord], one: bool) -> Result<Packing, HttpError> {
-    let ranges = negotiation::accepted(headers);
-    let mut chosen = None;
+/// All objects must be acceptable, since leaving one out would truncate the study.
+pub fn negotiate(
+    ranges: &[Range],
+    records: Vec<ObjectRecord>,
+    media: &str,
+    single: bool,
+) -> Result<(Packing, Vec<Outgoing>), HttpError> {
+    let choose = |transfer_syntax: &str| {
+        negotiation::choose(ranges, &[Offer { media, transfer_syntax, default_syntax: None, single }])
+    };
+    let targets = [transcode::Target::ExplicitLittle, transcode::Target::ImplicitLittle];
+    let converted = targets.into_iter().find_map(|target| Some((choose(target.uid())?, Some(target))));
+    let (mut chosen, mut files) = (None, Vec::with_capacity(records.len()));
     for record in records {
-        let transfer_syntax = record.receipt.transfer_syntax.as_str();
-        let offer = Offer { media: DICOM, transfer_syntax, default_syntax: None, single: one };
-        let packing = negotiation::choose(&ranges, &[offer]).ok_or_else(|| {
+        let stored = record.receipt.transfer_syntax.as_str();
+        let kept = choose(stored).map(|packing| (packing, None));
+        let (packing, target) = kept.or_else(|| converted.clone().filter(|_| can_transcode(stored))).ok_or_else(|| {
             HttpError::NotAcceptable(format!(
-                "the object is stored in transfer syntax {transfer_syntax} and is not transcoded; request \
-                 multipart/related; type=\"application/dicom\"; transfer-syntax=*{}",
-                if one { " or application/dicom; transfer-syntax=*" } else { "" }
+                "an object is stored in transfer syntax {stored} and cannot be given in the requested form; request \
+                 multipart/related; type=\"application/dicom\"; transfer-syntax=*"
             ))
         })?;
         chosen.get_or_insert(packing);
+        files.push(Outgoing { object: Object::new(record)?, target });
     }
-    chosen.ok_or_else(|| HttpError::NotFound("no instances found".into()))
+    Ok((chosen.ok_or_else(|| HttpError::NotFound("no instances found".into()))?, files))
 }
 
-/// The same records, unless one is known to be damaged: then its error is the answer, and not an answer that breaks off.
+/// The same records, unless one is known to be damaged: then its error is the response, and not one that breaks off.
 fn sound(archive: &Archive, records: Vec<ObjectRecord>) -> Result<Vec<ObjectRecord>, HttpError> {
-    for record in &records {
-        if !archive.pixels().contains(&ObjectHash::blake3(record.hash))? {
-            reader(archive, record)?;
+    for hash in records.iter().map(|record| ObjectHash::blake3(record.hash)) {
+        if !archive.pixels().contains(&hash)? {
+            archive.pixels().reader(&hash)?;
         }
-    }
-    // Of one object its beginning is read too: most damage is found before a status is sent.
-    if let [record] = records.as_slice() {
-        let mut beginning =
-            vec![0; usize::try_from(record.size).map_or(BEGINNING_BYTES, |size| size.min(BEGINNING_BYTES))];
-        reader(archive, record)?.read_exact(&mut beginning).map_err(|error| unreadable(&error))?;
     }
     Ok(records)
 }
 
-/// What a stored object's reader says of damage.
-fn unreadable(error: &std::io::Error) -> HttpError {
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<StoreError>()) {
-        Some(error) => error.clone().into(),
-        None => HttpError::Internal(error.to_string()),
+impl Outgoing {
+    fn syntax(&self) -> &str {
+        self.target.map_or(self.object.syntax_uid.as_str(), |target| target.uid())
     }
-}
 
-fn head(record: &ObjectRecord) -> Result<Vec<u8>, HttpError> {
-    let uid = |text: &str| Uid::parse(text).map_err(|error| HttpError::Internal(error.to_string()));
-    let d = &record.description;
-    Ok(file_head(&uid(&d.sop_class)?, &uid(&d.sop_instance)?, &uid(&record.receipt.transfer_syntax)?, None))
-}
-
-/// The data set of an object as a stream.
-pub fn reader(archive: &Archive, record: &ObjectRecord) -> Result<ObjectReader, HttpError> {
-    Ok(archive.pixels().reader(&ObjectHash::blake3(record.hash))?)
-}
-
-fn write_object(archive: &Archive, record: &ObjectRecord, sink: &mut Sink) -> Result<(), StreamError> {
-    sink.send(head(record).map_err(StreamError::source)?)?;
-    let mut reader = reader(archive, record).map_err(source)?;
-    sink.copy(&mut reader, record.size)
-}
-
-fn write_parts(
-    archive: &Archive,
-    records: &[ObjectRecord],
-    multipart: &Multipart,
-    sink: &mut Sink,
-) -> Result<(), StreamError> {
-    for (number, record) in records.iter().enumerate() {
-        let length = head(record).map_err(source)?.len() as u64 + record.size;
-        let content_type = format!("{DICOM}; transfer-syntax={}", record.receipt.transfer_syntax);
-        sink.send(multipart.head(&content_type, Some(length), number == 0))?;
-        write_object(archive, record, sink)?;
+    /// The preamble and the file meta information.
+    pub fn head(&self) -> Result<Vec<u8>, HttpError> {
+        let syntax = Uid::parse(self.syntax()).map_err(|error| HttpError::Internal(error.to_string()))?;
+        let description = &self.object.record.description;
+        Ok(file_head(&description.sop_class, &description.sop_instance, &syntax, None))
     }
-    sink.send(multipart.end())
-}
 
-/// The cause for the log, where the client gets less.
-pub fn source(error: HttpError) -> StreamError {
-    match error {
-        HttpError::Internal(cause) => StreamError::Source(cause),
-        other => StreamError::source(other),
+    fn length(&self, head: &[u8]) -> Option<u64> {
+        self.target.is_none().then_some(head.len() as u64 + self.object.record.size)
+    }
+
+    fn send(&self, service: &Service, head: Vec<u8>, sink: &mut Sink) -> Result<(), StreamError> {
+        let Some(target) = self.target else {
+            return self.object.send_stored(service, head, std::slice::from_ref(&(0..self.object.record.size)), sink);
+        };
+        let data_set = service.archive.transcoded(&self.object.record, target).map_err(HttpError::from)?;
+        sink.copy(&mut std::io::Read::chain(head.as_slice(), data_set))
     }
 }

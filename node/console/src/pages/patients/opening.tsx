@@ -1,9 +1,10 @@
-// Fetches one study, or two for a comparison, and opens the viewer.
+// Fetches one study, or two for a comparison, and opens the viewer or saves the study.
 import { useMutation } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { useEffect, useState } from 'react';
 import { api, call } from '../../api/client';
 import { Dialog } from '../../components/form';
+import { downloadStudy } from '../../download';
 import { useText } from '../../i18n';
 import { useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
@@ -27,15 +28,17 @@ export interface Errand {
 interface Props {
   targets: Target[];
   errand?: Errand;
+  /** Saves the study as a ZIP archive instead. */
+  isDownload?: boolean;
   onClose: () => void;
 }
 
-export function Opening({ targets, errand, onClose }: Props) {
+export function Opening({ targets, errand, isDownload, onClose }: Props) {
   const { t } = useText();
   const care = useCare();
   const ordinary = targets.find(target => !target.isOwn && !target.isFetched && !target.isRestricted);
   const [isAsking, setAsking] = useState(!care.reliesOnConsent && wouldEncounterHelp(care));
-  if (!isAsking || !ordinary) return <Fetching targets={targets} errand={errand} onClose={onClose} />;
+  if (!isAsking || !ordinary) return <Fetching targets={targets} errand={errand} isDownload={isDownload} onClose={onClose} />;
 
   function continueWithConsent() {
     care.relyOnConsent();
@@ -51,7 +54,7 @@ export function Opening({ targets, errand, onClose }: Props) {
   );
 }
 
-function Fetching({ targets, errand, onClose }: Props) {
+function Fetching({ targets, errand, isDownload, onClose }: Props) {
   const { patient, purpose } = useCare();
   const [target, setTarget] = useState(targets[0]!);
   const [error, setError] = useState<unknown>();
@@ -68,7 +71,12 @@ function Fetching({ targets, errand, onClose }: Props) {
   });
   // Only the first purpose starts a fetch; a retry starts the others.
   useEffect(() => mutate(purpose), []);
-  useViewer(isSuccess, targets.map(it => it.uid), onClose, errand?.returnRoute);
+  useViewer(isSuccess && !isDownload, targets.map(it => it.uid), onClose, errand?.returnRoute);
+  useEffect(() => {
+    if (!isSuccess || !isDownload) return;
+    downloadStudy(target.uid, target.site);
+    onClose();
+  }, [isSuccess]);
   return (
     <Dialog title={target.title} onClose={onClose}>
       {!isError && !target.isOwn && <Transfer study={target.uid} siteName={target.siteName} />}

@@ -1,0 +1,88 @@
+//! A study, series or instance as one ZIP archive of DICOM files (PS3.18 section 8.6.1.3), streamed.
+//!
+//! The files of another hospital's study carry the sharing mark.
+
+use std::cell::Cell;
+use std::io::{self, BufWriter, Write};
+
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use tessera_site::catalogue::ObjectRecord;
+use tokio::sync::OwnedSemaphorePermit;
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, ZipWriter};
+
+use super::retrieve::{Outgoing, negotiate};
+use crate::archive::access::StudyAccess;
+use crate::dicom::correction::Correction;
+use crate::http::error::HttpError;
+use crate::http::negotiation::Range;
+use crate::http::stream::{Sink, StreamError};
+use crate::http::{Service, Shared, blocking};
+
+pub const ZIP: &str = "application/zip";
+const BUFFER_BYTES: usize = 256 << 10;
+/// A larger file may pass 4 GiB when it is marked, and then needs ZIP64.
+const SMALL_FILE_BYTES_MAX: u64 = 1 << 30;
+
+pub async fn respond(
+    service: &Shared,
+    turn: OwnedSemaphorePermit,
+    proof: StudyAccess,
+    records: Vec<ObjectRecord>,
+    ranges: &[Range],
+) -> Result<Response, HttpError> {
+    let (access, study, ranges) = (service.access.clone(), proof.clone(), ranges.to_vec());
+    let (mark, (_, files)) =
+        blocking(move || Ok((access.sharing_mark(&study, &records)?, negotiate(&ranges, records, ZIP, true)?))).await?;
+    // A UID has only digits and dots.
+    let disposition = format!("attachment; filename=\"{}.zip\"", proof.study_uid());
+    let write = move |service: &Service, _: &_, sink: &mut Sink| {
+        let has_failed = Cell::new(false);
+        let mut zip = ZipWriter::new_stream(BufWriter::with_capacity(BUFFER_BYTES, Output(sink, &has_failed)));
+        let written = files.iter().try_for_each(|file| add(service, file, mark.as_ref(), &mut zip));
+        written.inspect_err(|_| has_failed.set(true))?;
+        Ok(zip.finish().map_err(zip_error)?.flush()?)
+    };
+    let body = service.stream(turn, proof, write).await?;
+    Ok(([(header::CONTENT_TYPE, ZIP), (header::CONTENT_DISPOSITION, disposition.as_str())], body).into_response())
+}
+
+fn add(
+    service: &Service,
+    file: &Outgoing,
+    mark: Option<&Correction>,
+    zip: &mut ZipWriter<impl Write + io::Seek>,
+) -> Result<(), StreamError> {
+    let record = &file.object.record;
+    let is_large = record.size > SMALL_FILE_BYTES_MAX || file.target.is_some();
+    // Always deflated, because some readers cannot find the end of a stored entry whose size follows it.
+    let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
+    let name = format!("{}/{}.dcm", record.description.series, record.description.sop_instance);
+    zip.start_file(name, options.compression_level(Some(1)).large_file(is_large)).map_err(zip_error)?;
+    zip.write_all(&file.head()?)?;
+    Ok(service.archive.write_data_set(record, file.target, mark, zip)?)
+}
+
+fn zip_error(error: zip::result::ZipError) -> StreamError {
+    match error {
+        zip::result::ZipError::Io(error) => error.into(),
+        error => HttpError::Internal(error.to_string()).into(),
+    }
+}
+
+/// Discards everything after a failure. A dropped `ZipWriter` writes its directory, and the archive would look complete.
+struct Output<'a>(&'a mut Sink, &'a Cell<bool>);
+
+impl Write for Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if !self.1.get() {
+            self.0.send(bytes.to_vec()).inspect_err(|_| self.1.set(true)).map_err(io::Error::other)?;
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

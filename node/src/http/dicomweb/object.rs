@@ -1,0 +1,110 @@
+//! One stored object, and the ways in which WADO-RS reads it.
+
+use std::ops::Range;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use tessera_site::catalogue::ObjectRecord;
+use tessera_storage::pixels::ObjectHash;
+
+use super::Target;
+use super::cache::{self, Cache};
+use crate::archive::access::StudyAccess;
+use crate::dicom::frames::{FrameTable, FramesError};
+use crate::dicom::identifiers::Uid;
+use crate::dicom::source::Source;
+use crate::dicom::syntax::TransferSyntax;
+use crate::dicom::walk::WalkError;
+use crate::http::Service;
+use crate::http::error::HttpError;
+use crate::http::stream::{Sink, StreamError};
+
+/// Bytes that are decrypted at once; a multiple of the store's segment.
+const CHUNK_BYTES: u64 = 1 << 20;
+/// Objects of more frames are indexed one at a time, so that concurrent requests share the table.
+const CONCURRENT_FRAMES_MAX: u32 = 10_000;
+
+/// A viewer asks for one frame at a time.
+#[derive(Default)]
+pub struct FrameTables {
+    tables: Cache<Arc<FrameTable>, { 32 << 20 }>,
+    locating: Mutex<()>,
+}
+
+pub struct Object {
+    pub record: ObjectRecord,
+    pub syntax_uid: Uid,
+    pub syntax: TransferSyntax,
+}
+
+impl Object {
+    pub fn new(record: ObjectRecord) -> Result<Self, HttpError> {
+        let syntax_uid = Uid::parse(&record.receipt.transfer_syntax);
+        let syntax_uid = syntax_uid.map_err(|error| HttpError::Internal(error.to_string()))?;
+        Ok(Self { syntax: TransferSyntax::of(&syntax_uid), syntax_uid, record })
+    }
+
+    /// Blocks for the catalogue.
+    pub fn find(service: &Service, target: &Target, proof: &StudyAccess) -> Result<Self, HttpError> {
+        let found = target.objects(service, proof)?.into_iter().next();
+        Self::new(found.ok_or_else(|| HttpError::NotFound("instance not found".into()))?)
+    }
+
+    pub fn url(&self, root: &str) -> String {
+        let d = &self.record.description;
+        format!("{root}/studies/{}/series/{}/instances/{}", d.study, d.series, d.sop_instance)
+    }
+
+    pub fn source(&self, service: &Service) -> Box<dyn Source> {
+        service.archive.source(&self.record, &self.syntax_uid)
+    }
+
+    /// A source that is not past `offset`: the open one if possible, since sources only go forward.
+    pub fn source_before<'a>(
+        &self,
+        service: &Service,
+        open: &'a mut Option<Box<dyn Source>>,
+        offset: u64,
+    ) -> &'a mut (dyn Source + 'static) {
+        open.take_if(|source| source.position() > offset);
+        &mut **open.get_or_insert_with(|| self.source(service))
+    }
+
+    /// An object that cannot be split into frames is [`HttpError::Unprocessable`].
+    pub fn table(&self, service: &Service) -> Result<Arc<FrameTable>, HttpError> {
+        let (FrameTables { tables, locating }, key) = (&*service.frame_tables, cache::key(&self.record, ""));
+        let is_large = self.record.description.frames > CONCURRENT_FRAMES_MAX;
+        let _alone = is_large.then(|| locating.lock().unwrap_or_else(PoisonError::into_inner));
+        if let Some(table) = tables.get(&key) {
+            return Ok(table);
+        }
+        let table = Arc::new(FrameTable::locate(self.source(service), &self.syntax).map_err(|error| match error {
+            FramesError::Walk(WalkError::Read(error)) => error.into(),
+            error => HttpError::Unprocessable(format!("{error}; bulkdata/7FE00010 returns all of the pixel data")),
+        })?);
+        tables.put(key, table.clone(), table.memory_bytes());
+        Ok(table)
+    }
+
+    /// Sends stored bytes as they are. `head` goes out only after the first of them has been read, so that most damage is
+    /// found while the response can still have a status.
+    pub fn send_stored(
+        &self,
+        service: &Service,
+        head: Vec<u8>,
+        ranges: &[Range<u64>],
+        sink: &mut Sink,
+    ) -> Result<(), StreamError> {
+        let (hash, mut head) = (ObjectHash::blake3(self.record.hash), head);
+        for range in ranges {
+            let mut start = range.start;
+            while start < range.end {
+                let end = (start + 1).next_multiple_of(CHUNK_BYTES).min(range.end);
+                let chunk = service.archive.pixels().read_range(&hash, start, end - start).map_err(HttpError::from)?;
+                sink.send(std::mem::take(&mut head))?;
+                sink.send(chunk)?;
+                start = end;
+            }
+        }
+        sink.send(head)
+    }
+}

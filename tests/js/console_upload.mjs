@@ -1,0 +1,61 @@
+// Uploads, downloads and plays a video: `node console_upload.mjs URL PASSWORD FILE_DIR SCREENSHOT_DIR`.
+//
+// tests/tests/system/web_services.rs prepares the node, and tests/py/web_samples.py the files.
+
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+
+import { button, downloaded, row, search, see, startDriver } from './console_driver.mjs';
+
+const [url, password, files, shots] = process.argv.slice(2);
+const { signIn, capture, captureBoth, run } = await startDriver(shots, []);
+
+async function upload(page, origin, control, name) {
+  await page.getByRole('radio', { name: origin }).check();
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(page, control).click()]);
+  await chooser.setFiles(join(files, name));
+}
+
+const hasResult = (page, name, result) => row(page, name).getByText(result, { exact: true }).waitFor();
+
+async function uploadAndView() {
+  const page = await signIn({ url, name: 'technologist', password }, 'en-US');
+  await page.goto(`${url}#/image-upload`);
+  await upload(page, /^At this hospital/, 'Upload files or ZIP archives', 'study.zip');
+  await hasResult(page, 'study.zip/影像/1.dcm', 'Stored');
+  await hasResult(page, 'study.zip/影像/2.dcm', 'Stored');
+  await hasResult(page, 'damaged.dcm', 'Cannot be read');
+  await captureBoth(page, 'upload-zip');
+  await upload(page, /^At this hospital/, 'Upload files or ZIP archives', 'namesake.dcm');
+  await hasResult(page, 'namesake.dcm', "Another patient's ID");
+  await capture(page, 'upload-conflict');
+  await upload(page, /^At another institution/, 'Upload a folder', 'disc');
+  await hasResult(page, 'disc/IMAGES/VIDEO', 'Stored');
+  await hasResult(page, 'viewer.exe', 'Skipped: not an image');
+
+  await page.goto(`${url}#/patients`);
+  await search(page, '测试甲');
+  await button(page, /测试\s*甲/).click();
+  const archive = await downloaded(page, button(page, 'Download'));
+  assert(archive.startsWith('PK') && archive.includes('2.25.2.1/2.25.2.1.2.dcm'));
+  await capture(page, 'download');
+  await search(page, '测试乙');
+  await button(page, /测试\s*乙/).click();
+  await button(page, 'Open').waitFor();
+
+  // The viewer draws from a video element that is not in the document.
+  await page.addInitScript(() => {
+    const create = document.createElement.bind(document);
+    document.createElement = (name, options) => (name === 'video' ? (window.clip = create(name)) : create(name, options));
+  });
+  await page.goto(new URL('/viewer?StudyInstanceUIDs=2.25.1', url).href);
+  await page.waitForFunction(() => window.clip?.videoWidth === 128);
+  await see(page, '1/50');
+  for (const control of ['MoreTools-split-button-secondary', 'Cine', 'cine-player-play-pause']) {
+    await page.locator(`[data-cy=${control}]`).first().click();
+  }
+  await page.waitForFunction(() => !window.clip.paused && window.clip.currentTime > 0.5);
+  await page.screenshot({ path: join(shots, 'video.png') });
+}
+
+await run([uploadAndView]);

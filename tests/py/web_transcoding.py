@@ -1,0 +1,139 @@
+"""Uploads pydicom's real files to the service at URL, and compares what it transcodes and renders with pydicom.
+
+Usage: web_transcoding.py URL FOLDER [PIXELS_MAX]. DCMTK decodes what pydicom cannot without plugins.
+Prints one JSON object: each file's name with "same", "refused: ..." or how it differs.
+"""
+
+import io
+import json
+import logging
+import subprocess
+import sys
+import warnings
+from pathlib import Path
+
+import numpy as np
+import pydicom
+import requests
+from dicomweb_client import DICOMwebClient
+from PIL import Image
+from pydicom import uid
+from pydicom.data import get_testdata_file
+from pydicom.pixels import apply_color_lut, apply_modality_lut, pixel_array
+from store_all import carried_files
+
+warnings.simplefilter("ignore")
+logging.disable(logging.CRITICAL)
+
+LOSSY = (uid.JPEGBaseline8Bit, uid.JPEGExtended12Bit, uid.JPEG2000)
+# Photometric Interpretation, Planar Configuration, the lossy flags and the pixels.
+CHANGED = (0x00280004, 0x00280006, 0x00282110, 0x00282114, 0x7FE00010, 0x7FE00001, 0x7FE00002, 0xFFFCFFFC)
+
+
+def reference(path, folder):
+    """The file's data set and its pixels, colours as RGB."""
+    ds = pydicom.dcmread(path)
+    syntax = ds.file_meta.TransferSyntaxUID
+    if syntax in (*uid.JPEGLSTransferSyntaxes, uid.JPEGLossless, uid.JPEGLosslessSV1, uid.JPEGExtended12Bit):
+        tool = "dcmdjpls" if syntax in uid.JPEGLSTransferSyntaxes else "dcmdjpeg"
+        subprocess.run([tool, path, folder / "decoded.dcm"], check=True, capture_output=True)
+        return ds, pixel_array(folder / "decoded.dcm")
+    return ds, pixel_array(ds)
+
+
+def attributes(ds):
+    """Values by tag. Words are compared by their length only, since their bytes depend on the byte order."""
+    elements = (it for it in ds.iterall() if it.tag not in CHANGED and it.tag.element and not it.tag.is_private)
+    return [(it.tag, len(it.value or "") if it.VR in ("SQ", "OW", "OB", "UN") else it.value) for it in elements]
+
+
+def rendered(ds, frame):
+    """The window to ask for, and the 8-bit picture that it should give."""
+    if ds.PhotometricInterpretation == "PALETTE COLOR":
+        # pydicom reads a plain palette as little endian.
+        for tag in (0x00281201, 0x00281202, 0x00281203):
+            if tag in ds and not ds.file_meta.TransferSyntaxUID.is_little_endian:
+                ds[tag].value = np.frombuffer(ds[tag].value, ">u2").astype("<u2").tobytes()
+        colours = apply_color_lut(frame, ds)
+        return None, colours / np.iinfo(colours.dtype).max * 255
+    if ds.SamplesPerPixel == 3:
+        return None, frame / (2**ds.BitsStored - 1) * 255
+    shared = ds.get("SharedFunctionalGroupsSequence", [{}])[0].get("PixelValueTransformationSequence", [ds])[0]
+    values = apply_modality_lut(frame, shared).astype(float)
+    center, width = values.mean(), max(values.std() * 2, 1)
+    grey = np.clip((values - center) / width + 0.5, 0, 1) * 255
+    return f"{center},{width},linear-exact", 255 - grey if ds.PhotometricInterpretation == "MONOCHROME1" else grey
+
+
+def compare(client, ds, expected):
+    uids = (ds.StudyInstanceUID, ds.SeriesInstanceUID, ds.SOPInstanceUID)
+    syntax = ds.file_meta.TransferSyntaxUID
+    # Decoders of lossy streams round and upsample differently.
+    tolerance = 1 if syntax in LOSSY else 0
+    # dicomweb-client refuses to ask for implicit VR.
+    path = "{}/studies/{}/series/{}/instances/{}".format(client.base_url, *uids)
+    implicit = requests.get(path, {"accept": f"application/dicom; transfer-syntax={uid.ImplicitVRLittleEndian}"})
+    implicit.raise_for_status()
+    explicit = client.retrieve_instance(*uids, media_types=(("application/dicom", uid.ExplicitVRLittleEndian),))
+    results = {uid.ImplicitVRLittleEndian: pydicom.dcmread(io.BytesIO(implicit.content))}
+    for target, found in {**results, uid.ExplicitVRLittleEndian: explicit}.items():
+        assert found.file_meta.TransferSyntaxUID == target, "transfer syntax"
+        error = np.abs(pixel_array(found).astype(float) - expected).mean()
+        assert error <= tolerance, f"pixels differ by {error:.2f}"
+    assert attributes(found) == attributes(ds), "attributes"
+    if syntax.is_compressed:
+        assert found.get("PlanarConfiguration", 0) == 0, "planar configuration"
+        is_lossy = syntax in (uid.JPEGBaseline8Bit, uid.JPEGLSNearLossless) or ds.get("LossyImageCompression") == "01"
+        assert syntax == uid.JPEG2000 or (found.get("LossyImageCompression") == "01") == is_lossy, "lossy flag"
+        count = int(ds.get("NumberOfFrames") or 1)
+        [last] = client.retrieve_instance_frames(*uids, [count], media_types=("application/octet-stream",))
+        assert found.PixelData[len(last) * (count - 1) :].startswith(last), "last frame"
+    window, picture = rendered(ds, expected[0] if int(ds.get("NumberOfFrames") or 1) > 1 else expected)
+    png = client.retrieve_instance_frames_rendered(*uids, [1], ("image/png",), {"window": window} if window else None)
+    error = np.abs(np.asarray(Image.open(io.BytesIO(png))) - picture).mean()
+    assert error <= 1 + 4 * tolerance, f"rendering differs by {error:.2f}"
+
+
+def variants(folder):
+    """Encodings that pydicom's files lack: JPEG-LS by plane, and signed lossless JPEG with 12 of 16 bits."""
+    signed = pydicom.dcmread(get_testdata_file("CT_small.dcm"))
+    signed.PixelData, signed.BitsStored, signed.HighBit = (signed.pixel_array // 2 - 500).tobytes(), 12, 11
+    signed.save_as(folder / "signed")
+    table = [
+        ("dcmcjpls", "+in", get_testdata_file("examples_rgb_color.dcm")),
+        ("dcmcjpls", "+pr", folder / "signed"),
+        ("dcmcjpeg", "+e1", folder / "signed"),
+    ]
+    for tool, option, source in table:
+        subprocess.run([tool, option, source, folder / f"{tool}{option}.dcm"], check=True)
+        yield folder / f"{tool}{option}.dcm"
+
+
+def main():
+    client, folder, results = DICOMwebClient(sys.argv[1]), Path(sys.argv[2]), {}
+    pixels_max = int(sys.argv[3]) if sys.argv[3:] else sys.maxsize
+    for number, path in enumerate(path for path in (*carried_files(), *variants(folder)) if path.suffix == ".dcm"):
+        try:
+            head = pydicom.dcmread(path, stop_before_pixels=True)
+            if head.Rows * head.Columns * int(head.get("NumberOfFrames") or 1) > pixels_max:
+                continue
+            ds, expected = reference(path, folder)
+            # Many are one image in several encodings.
+            ds.StudyInstanceUID, ds.SeriesInstanceUID, ds.SOPInstanceUID = (f"2.25.{n}.{number}" for n in (1, 2, 3))
+            ds.PatientID, ds.SOPClassUID = f"P{number}", ds.get("SOPClassUID") or uid.SecondaryCaptureImageStorage
+            ds.save_as(io.BytesIO())
+        except Exception:  # No image, or none that the references can read.
+            continue
+        try:
+            client.store_instances([ds])
+            compare(client, ds, expected)
+            results[path.name] = "same"
+        except requests.HTTPError as error:
+            results[path.name] = f"refused: {error.response.status_code} {error.response.text.strip()}"
+        except AssertionError as error:
+            results[path.name] = str(error)
+    print(json.dumps(results))
+
+
+if __name__ == "__main__":
+    main()
