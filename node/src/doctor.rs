@@ -5,6 +5,7 @@
 //! machine. What is wrong comes with what to do.
 //! Not here: what the running node notices by itself, which `status` says and this repeats.
 
+mod hl7;
 mod setup;
 
 use std::io::{self, ErrorKind};
@@ -106,6 +107,7 @@ async fn examine(home: &Home) -> Vec<Check> {
     checks.push(clock(home));
     let unusable = crate::monitoring::check_files(&config, home.root()).err();
     checks.extend(unusable.map(|error| found("monitoring", Finding::Wrong, say::whole(&error))));
+    checks.extend(hl7::check(&config));
     let status = ask(&home.socket()).await;
     checks.extend(places(&config).into_iter().map(|(key, place)| (key, place, status.is_some())).map(listens));
     let others = match status {
@@ -213,8 +215,10 @@ type Place = (String, u16);
 fn places(config: &Config) -> Vec<(&'static str, Place)> {
     let fixed = [
         ("[dicom] listen", config.dicom.listen),
+        ("[dicom] tls_listen", config.dicom.tls_listen),
         ("[http] listen", config.http.listen),
         ("[monitoring] listen", config.monitoring.as_ref().and_then(|it| it.listen)),
+        ("[hl7] listen", config.hl7.as_ref().and_then(|it| it.listen)),
         (CORE_LISTEN, config.core.listen),
     ];
     let fixed = fixed

@@ -27,6 +27,7 @@ use crate::features::governance::DocumentError;
 use crate::features::history::LookupError;
 use crate::features::identity::IdentityError;
 use crate::features::messages::MessageError;
+use crate::features::orders::OrderError;
 use crate::features::peer_review::PeerReviewError;
 use crate::features::policy::PolicyError;
 use crate::features::recognition::RecognitionError;
@@ -80,6 +81,8 @@ pub enum SiteError {
     Message(#[from] MessageError),
     #[error(transparent)]
     Consultation(#[from] ConsultationError),
+    #[error(transparent)]
+    Order(#[from] OrderError),
 }
 
 /// A value in a request is invalid.
@@ -162,6 +165,7 @@ impl SiteError {
             Self::PeerReview(error) => error.into(),
             Self::Message(error) => error.into(),
             Self::Consultation(error) => error.into(),
+            Self::Order(error) => error.into(),
         }
     }
 
@@ -188,6 +192,7 @@ impl SiteError {
             PeerReviewError::VARIANTS,
             MessageError::VARIANTS,
             ConsultationError::VARIANTS,
+            OrderError::VARIANTS,
         ]
         .concat()
     }

@@ -29,8 +29,8 @@ pub use caller::Caller;
 pub use config::{LocalSite, SiteConfig};
 pub use error::{InputError, Result, SiteError, StorageError};
 pub use site::{
-    AccessServices, Base, ConsentServices, DisclosureServices, ExchangeServices, IdentityServices, LookupServices,
-    Ports, QualityServices, RecognitionServices, RegistrationServices, Site, SiteSetup, UserServices,
+    AccessServices, Base, ConsentServices, DisclosureServices, ExchangeServices, FeedServices, IdentityServices,
+    LookupServices, Ports, QualityServices, RecognitionServices, RegistrationServices, Site, SiteSetup, UserServices,
 };
 
 const DAY_MS: u64 = 86_400_000;

@@ -23,6 +23,7 @@ address = "10.0.0.5"
 "#;
 /// The required keys of the optional sections.
 const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
+    [hl7]\nsender = [{ application = '', address = '10.0.0.6' }]\n\
     [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[backup]\n[monitoring]\n[audit_export]\naddress = ''\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 

@@ -192,7 +192,9 @@ impl Config {
         let fixed =
             [("dicom.listen", self.dicom.listen), ("http.listen", self.http.listen), ("core.listen", self.core.listen)];
         let monitoring = ("monitoring.listen", self.monitoring.as_ref().and_then(|section| section.listen));
-        let fixed = fixed.into_iter().chain([monitoring]).filter_map(|(key, socket)| Some((key, socket?)));
+        let hl7 = ("hl7.listen", self.hl7.as_ref().and_then(|section| section.listen));
+        let tls = ("dicom.tls_listen", self.dicom.tls_listen);
+        let fixed = fixed.into_iter().chain([tls, hl7, monitoring]).filter_map(|(key, socket)| Some((key, socket?)));
         let sockets: Vec<_> = fixed.chain(self.peer.sockets().map(|socket| ("peer.listen", socket))).collect();
         for (index, &(key, socket)) in sockets.iter().enumerate() {
             if let Some((other, _)) = sockets[..index].iter().find(|(_, earlier)| overlap(*earlier, socket)) {

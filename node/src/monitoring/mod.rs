@@ -14,6 +14,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use endpoints::Endpoints;
+pub use exposition::Exposition;
 pub use traffic::{CountingSink, count_request};
 pub use voters::own_report;
 

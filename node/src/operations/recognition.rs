@@ -62,6 +62,11 @@ impl Operations {
         })
     }
 
+    pub async fn pending_prompts(&self) -> anyhow::Result<Vec<Prompt>> {
+        let prompts = self.answer(self.site.feeds.follow_up.pending_prompts(&self.caller("")).await)?;
+        prompts.into_iter().map(|prompt| self.prompt_shown(prompt)).collect()
+    }
+
     fn check_gap_text(&self, gap: &CheckGap) -> String {
         match gap {
             CheckGap::History(gap) => self.gap_text(gap),

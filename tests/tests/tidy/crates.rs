@@ -8,7 +8,7 @@ use std::process::Command;
 use crate::tree::{NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 11] = [
+const MAY_KNOW: [(&str, &[&str]); 12] = [
     ("policy", &[]),
     ("clinical", &[]),
     ("storage", &[]),
@@ -18,7 +18,8 @@ const MAY_KNOW: [(&str, &[&str]); 11] = [
     ("simnet", &["policy", "clinical", "storage", "consensus", "federation", "site"]),
     ("dicom", &["policy", "clinical"]),
     ("table", &[]),
-    ("node", &["policy", "clinical", "storage", "consensus", "federation", "site", "dicom", "table"]),
+    ("hl7", &[]),
+    ("node", &["policy", "clinical", "storage", "consensus", "federation", "site", "dicom", "table", "hl7"]),
     ("tests", &[]),
 ];
 

@@ -7,12 +7,13 @@
 use crate::tree::Tree;
 
 /// Crate sources, and the modules in them that are drivers (compiled only with the feature of that name).
-const PURE: [(&str, &str); 5] = [
+const PURE: [(&str, &str); 6] = [
     ("policy/src/", "-"),
     ("policy/clinical/src/", "-"),
     ("consensus/src/", "grpc"),
     ("federation/src/", "net"),
     ("federation/site/src/", "-"),
+    ("node/hl7/src/", "-"),
 ];
 
 const FORBIDDEN: [(&str, &str); 17] = [

@@ -15,6 +15,7 @@ pub mod history;
 pub mod identity;
 pub mod indicators;
 pub mod messages;
+pub mod orders;
 pub mod peer_review;
 pub mod policy;
 pub mod recognition;

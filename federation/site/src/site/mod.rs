@@ -2,6 +2,7 @@
 
 mod access_wiring;
 mod clinical_wiring;
+mod feed_wiring;
 mod wiring;
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use tessera_policy::Rules;
 
 pub use access_wiring::{AccessServices, DisclosureServices};
 pub use clinical_wiring::{ExchangeServices, QualityServices, RecognitionServices};
+pub use feed_wiring::FeedServices;
 pub use wiring::{Base, ConsentServices, IdentityServices, LookupServices, RegistrationServices, UserServices};
 
 use crate::catalogue::Catalogue;
@@ -29,6 +31,7 @@ use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::messages::Messages;
+use crate::features::orders::Orders;
 use crate::features::recognition::Alerts;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
 use crate::features::sensitivity::Sensitivity;
@@ -81,6 +84,8 @@ pub struct Site {
     pub quality: QualityServices,
     pub recognition: RecognitionServices,
     pub exchange: ExchangeServices,
+    pub feeds: FeedServices,
+    pub orders: Arc<Orders>,
     pub activity: Arc<Activity>,
     pub history: Arc<History>,
     pub contracts: Arc<Contracts>,
@@ -124,6 +129,7 @@ impl Site {
             clock: clock.clone(),
             runtime: ports.runtime.clone(),
         });
+        let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history)?;
         let contracts = Arc::new(Contracts {
             config: config.clone(),
             commands: commands.clone(),
@@ -160,6 +166,8 @@ impl Site {
             quality,
             recognition,
             exchange,
+            orders: feeds.follow_up.orders.clone(),
+            feeds,
             activity,
             history,
             contracts,

@@ -7,11 +7,13 @@
 
 mod book;
 mod service;
+mod visits;
 
 use strum::{IntoStaticStr, VariantNames};
 
 pub use book::{Encounter, EncounterBook, EncounterId};
 pub use service::{Encounters, OpenEncounter};
+pub use visits::Visit;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "encounter.", serialize_all = "snake_case")]

@@ -31,6 +31,7 @@ pub struct OpenEncounter {
     pub reference: String,
 }
 
+#[derive(Clone)]
 pub struct Encounters {
     pub(crate) book: Arc<EncounterBook>,
     pub(crate) accounts: Arc<Accounts>,
@@ -99,7 +100,7 @@ impl Encounters {
         }
     }
 
-    fn clinician_named(&self, caller: &Caller, name: &str) -> Result<Caller> {
+    pub(super) fn clinician_named(&self, caller: &Caller, name: &str) -> Result<Caller> {
         let principal = self.accounts.enabled(name)?.filter(|it| caller.may_see(it.site.as_str()));
         let acting =
             principal.and_then(|it| Some(it.acting_as(it.roles.iter().copied().find(|it| is_clinician(*it))?)));

@@ -1,5 +1,6 @@
 //! Loads and removes crosswalk rows, and reports each row that is refused or contradicts the images.
 
+mod amend;
 mod merge;
 
 use std::collections::BTreeMap;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use tessera_policy::{Defect, Disagreement, Identifier, Issuer};
 use tessera_storage::engine::Ticket;
 
+pub(super) use self::amend::Amendment;
 use super::links::Unlinked;
 use super::lookalikes::Lookalikes;
 use super::resolve::links_for;

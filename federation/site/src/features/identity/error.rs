@@ -34,6 +34,8 @@ pub enum IdentityError {
     RowNotStored(Box<SiteError>),
     #[error("the row was removed, but its link was not: {0}")]
     LinkNotRemoved(ForeignRecord),
+    #[error("the merged patients have different {0} identifiers; remove the wrong one from the crosswalk first")]
+    MergeDisputed(IdentifierKind),
 
     #[error("this archive has no study {0}; only the hospital that holds a study can change it")]
     StudyNotFound(String),

@@ -67,7 +67,7 @@ impl PromptBook {
         lock(&self.updating)
     }
 
-    pub(super) fn get(&self, id: &RecognitionId) -> Result<Option<Prompt>> {
+    pub(crate) fn get(&self, id: &RecognitionId) -> Result<Option<Prompt>> {
         self.store.get(Prefix::Prompts, id.as_bytes())
     }
 

@@ -10,6 +10,7 @@ import { formatId, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { promptRoute } from './link';
+import { PendingPrompts, usePendingPrompts } from './pending';
 
 type Prompt = Schema['Prompt'];
 
@@ -28,8 +29,9 @@ function useAlerts() {
 
 export function AlertCount() {
   const { t } = useText();
-  const count = useAlerts().data?.length ?? 0;
-  return <Badge className="count" count={count} title={t('alertCount', { count })} />;
+  const pending = usePendingPrompts().data?.length ?? 0;
+  const count = (useAlerts().data?.length ?? 0) + pending;
+  return <Badge className="count" count={count} title={t(pending ? 'pendingCount' : 'alertCount', { count })} />;
 }
 
 export function Alerts() {
@@ -56,6 +58,7 @@ export function Alerts() {
   );
   return (
     <>
+      <PendingPrompts />
       <p className="muted">{t('alertsHelp')}</p>
       <Loaded query={query}>{table}</Loaded>
     </>

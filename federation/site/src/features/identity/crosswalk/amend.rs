@@ -1,0 +1,60 @@
+//! Changes one patient's rows as a feed states them. It never waits for the core: the registrar updates the links.
+
+use std::sync::Arc;
+
+use tessera_policy::Identifier;
+
+use super::{CrosswalkLoader, CrosswalkReport, merge};
+use crate::Result;
+use crate::features::identity::rows::Row;
+
+/// What is to change for one patient ID.
+pub(in crate::features::identity) struct Amendment {
+    pub local: Identifier,
+    /// Rows, with the fields of [`super::LoadCrosswalk`].
+    pub added: Vec<Vec<String>>,
+    pub dropped: Vec<Identifier>,
+}
+
+impl CrosswalkLoader {
+    /// Returns the report, and whether any row has changed. The change is durable when this returns.
+    pub(in crate::features::identity) async fn amend(
+        self: &Arc<Self>,
+        amendment: Amendment,
+    ) -> Result<(CrosswalkReport, bool)> {
+        let this = self.clone();
+        let (report, is_changed) = self.runtime.offload(move || this.store_amendment(amendment)).await?;
+        if is_changed {
+            self.store.sync().await?;
+        }
+        Ok((report, is_changed))
+    }
+
+    fn store_amendment(&self, Amendment { local, added, dropped }: Amendment) -> Result<(CrosswalkReport, bool)> {
+        let (identities, mut report) = (&self.identities, CrosswalkReport::default());
+        let given: Vec<_> =
+            self.parse_rows((1..).zip(added).collect(), false, &mut report).into_values().flatten().collect();
+        let mut edit = identities.rows.edit();
+        let before = identities.rows.of(&local)?;
+        // A feed corrects what it said earlier. A file's rows have no order, so there both statements stay.
+        let is_corrected = |stored: &Row| {
+            let mut same = given.iter().filter(|(_, row)| row.parsed.identifier() == stored.parsed.identifier());
+            same.any(|(_, row)| !row.parsed.demographics().disagreements(stored.parsed.demographics()).is_empty())
+        };
+        let is_kept = |row: &&Row| !dropped.contains(&row.parsed.identifier().unified()) && !is_corrected(row);
+        let kept: Vec<Row> = before.iter().filter(is_kept).cloned().collect();
+        let after = merge::with(&kept, &given, &identities.studies_of(&local)?, &mut report)?;
+        let is_changed = !before.iter().map(|row| &row.parsed).eq(after.iter().map(|row| &row.parsed));
+        if is_changed {
+            self.remember_dropped(&local, &before, &after)?;
+            edit.replace(&before, &after);
+            edit.submit()?;
+            self.changes.local_change();
+        } else {
+            drop(edit);
+        }
+        // Also if nothing has changed, since an earlier attempt may have ended just before this.
+        self.reconciler.check_patient(&local)?;
+        Ok((report, is_changed))
+    }
+}

@@ -1,0 +1,199 @@
+//! Applies what a hospital information system says about its patients: their documents, and merges of their IDs.
+//!
+//! A merge rewrites no image of an identified patient. The retired ID gets crosswalk rows for the surviving ID and for
+//! its documents, so the usual checks decide which of its studies are linked.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
+use tessera_policy::{Demographics, Identifier, is_placeholder_patient_id};
+
+use super::crosswalk::Amendment;
+use super::{
+    Attributes, Contradiction, CrosswalkLoader, IdentityAction, IdentityDecision, IdentityError, IdentityReview,
+    PatientInput,
+};
+use crate::catalogue::{LocalPatient, summary};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::{Caller, Result, SiteError};
+
+/// Retired IDs of one patient that follow the patient's changes.
+const RETIRED_MAX: usize = 64;
+
+/// A patient of this hospital, with values as DICOM has them. It is part of a stored order.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PatientRecord {
+    pub issuer: String,
+    pub patient_id: String,
+    pub name: String,
+    pub sex: String,
+    pub birth_date: String,
+}
+
+impl PatientRecord {
+    pub(crate) fn demographics(&self) -> Demographics {
+        Demographics::read(&self.name, &self.sex, &self.birth_date)
+    }
+
+    fn rows(&self, local: &Identifier, identifiers: &[String]) -> Vec<Vec<String>> {
+        let row = |identifier: &String| {
+            let (kind, value) = identifier.split_once(':').unwrap_or_default();
+            let fields =
+                [local.issuer().as_str(), local.reveal(), kind, value, &self.name, &self.sex, &self.birth_date];
+            fields.map(str::to_owned).to_vec()
+        };
+        identifiers.iter().map(row).collect()
+    }
+}
+
+/// What a change left unlinked.
+#[derive(Debug, Default)]
+pub struct FeedOutcome {
+    /// Why documents were not taken, or are disputed.
+    pub refused: Vec<SiteError>,
+    pub contradicted: Vec<Contradiction>,
+    /// Studies of the unidentified patient that keep their ID, because a harvested PACS holds them.
+    pub left_in_pacs: usize,
+}
+
+pub struct IdentityFeed {
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) crosswalk: Arc<CrosswalkLoader>,
+    pub(crate) review: Arc<IdentityReview>,
+    pub(crate) audit: Arc<Audit>,
+}
+
+impl PatientInput {
+    /// A site's patient ID as the ledger names it. An empty issuer is the site's. A placeholder is refused.
+    pub fn local_patient(&self, site: &SiteId, issuer: &str, patient_id: &str) -> Result<Identifier> {
+        let issuer = if issuer.is_empty() { &self.config.site_or_default(site.as_str()).issuer } else { issuer };
+        let issuer = self.identities.issuers.of_study(site.as_str(), &LocalPatient::of(issuer, "").issuer);
+        let local = Identifier::hospital(issuer, patient_id)?;
+        match local.defect() {
+            Some(defect) => Err(IdentityError::NotIdentifying { kind: local.kind(), defect }.into()),
+            None => Ok(local),
+        }
+    }
+}
+
+fn valid(documents: &[String]) -> Vec<Identifier> {
+    let parsed = documents.iter().filter_map(|it| Identifier::parse(it).ok());
+    parsed.map(|it| it.unified()).filter(|it| it.defect().is_none()).collect()
+}
+
+/// Whether they are different numbers of a kind of which a person has one.
+fn compete(one: &Identifier, other: &Identifier) -> bool {
+    one != other && (one.kind(), one.issuer()) == (other.kind(), other.issuer())
+}
+
+impl IdentityFeed {
+    fn local(&self, caller: &Caller, issuer: &str, patient_id: &str) -> Result<Identifier> {
+        self.input.local_patient(self.input.config.site_of(caller)?, issuer, patient_id)
+    }
+
+    /// The IDs that were merged into this one.
+    fn retired(&self, local: &Identifier) -> Result<Vec<Identifier>> {
+        let crosswalk = self.input.identities.rows.crosswalk_around(local)?;
+        let is_merged = |other: &&Identifier| other.issuer() == local.issuer() && crosswalk.states(other, local);
+        Ok(crosswalk.locals_of(local).filter(is_merged).take(RETIRED_MAX).cloned().collect())
+    }
+
+    /// Gives a patient these documents, which are written as `KIND:NUMBER`. It is durable when this returns.
+    pub async fn update(&self, caller: &Caller, patient: &PatientRecord, documents: &[String]) -> Result<FeedOutcome> {
+        let (local, mut outcome) = (self.local(caller, &patient.issuer, &patient.patient_id)?, FeedOutcome::default());
+        if documents.is_empty() {
+            return Ok(outcome);
+        }
+        for local in [vec![local.clone()], self.retired(&local)?].concat() {
+            let amendment = Amendment { added: patient.rows(&local, documents), local, dropped: Vec::new() };
+            self.amend(caller, amendment, &mut outcome).await?;
+        }
+        Ok(outcome)
+    }
+
+    async fn amend(&self, caller: &Caller, amendment: Amendment, outcome: &mut FeedOutcome) -> Result<()> {
+        let about = Concerning::Patient(amendment.local.reveal_command_form());
+        let (report, is_changed) = self.crosswalk.amend(amendment).await?;
+        if is_changed {
+            self.audit.record_change(caller, Action::CrosswalkChanged, about, "from the patient feed".into()).await;
+        }
+        outcome.refused.extend(report.refused.into_iter().map(|(_, why)| why));
+        outcome.contradicted.extend(report.contradicted.into_iter().map(|(_, why)| why));
+        Ok(())
+    }
+
+    /// Retires a patient ID, documents or both in favour of the survivor's. It changes nothing if the two patients would
+    /// be left with different numbers of one kind.
+    pub async fn merge(
+        &self,
+        caller: &Caller,
+        (survivor, documents): (&PatientRecord, &[String]),
+        (prior_id, prior_documents): (Option<&str>, &[String]),
+    ) -> Result<FeedOutcome> {
+        let local = self.local(caller, &survivor.issuer, &survivor.patient_id)?;
+        let prior = prior_id.map(|id| self.local(caller, &survivor.issuer, id)).transpose()?.filter(|it| *it != local);
+        let mut retired = BTreeSet::from_iter(self.retired(&local)?);
+        if let Some(prior) = &prior {
+            retired.extend(self.retired(prior)?.into_iter().chain([prior.clone()]).filter(|it| *it != local));
+        }
+        let (stated, mut dropped) = (valid(documents), valid(prior_documents));
+        // Beside a retired ID, a document only describes that patient, unless another takes its place.
+        dropped.retain(|it| !stated.contains(it) && (prior.is_none() || stated.iter().any(|new| compete(it, new))));
+        let mut all = BTreeSet::from_iter(stated.iter().cloned());
+        for patient in retired.iter().chain([&local]) {
+            let rows = self.input.identities.rows.of(patient)?;
+            let held =
+                rows.iter().filter(|row| row.parsed.defect().is_none()).map(|row| row.parsed.identifier().unified());
+            all.extend(held.filter(|it| it.kind().is_person_wide() && !dropped.contains(it)));
+        }
+        if let Some(disputed) = all.iter().find(|one| all.iter().any(|other| compete(one, other))) {
+            return Err(IdentityError::MergeDisputed(disputed.kind()).into());
+        }
+        // The invalid ones too, so that the outcome names them.
+        let mut numbers = documents.to_vec();
+        numbers.extend(all.iter().filter(|it| !stated.contains(it)).map(Identifier::reveal_command_form));
+        dropped.extend(retired.iter().cloned());
+        let mut outcome = FeedOutcome::default();
+        let own = Amendment { added: survivor.rows(&local, &numbers), local: local.clone(), dropped: dropped.clone() };
+        self.amend(caller, own, &mut outcome).await?;
+        numbers.push(local.reveal_command_form());
+        if let Some(prior) = &prior {
+            outcome.left_in_pacs = self.move_unidentified(caller, prior, survivor).await?;
+        }
+        for local in retired {
+            let amendment = Amendment { added: survivor.rows(&local, &numbers), local, dropped: dropped.clone() };
+            self.amend(caller, amendment, &mut outcome).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// No row links the study of an unidentified patient, so it is moved. An ID such as 9999 may be many patients'.
+    /// Returns how many were left because their PACS says whose they are.
+    async fn move_unidentified(&self, caller: &Caller, prior: &Identifier, survivor: &PatientRecord) -> Result<usize> {
+        let (named, mut left) = (survivor.demographics(), 0);
+        if is_placeholder_patient_id(prior.reveal()) || named.name().is_none() || named.is_unidentified() {
+            return Ok(0);
+        }
+        for study in self.input.identities.studies_of(prior)? {
+            let seen = summary::demographics(&study.description);
+            let is_other_sex = seen.sex().zip(named.sex()).is_some_and(|(one, other)| one != other);
+            if !seen.is_unidentified() || is_other_sex || study.site != caller.site.as_str() {
+                continue;
+            }
+            if study.is_declared() {
+                left += 1;
+                continue;
+            }
+            let (PatientRecord { issuer, patient_id, name, sex, birth_date }, uid) =
+                (survivor.clone(), study.description.study);
+            let attributes = Attributes { name: Some(name), sex: Some(sex), birth_date: Some(birth_date) };
+            let action = IdentityAction::Move { study: uid.clone(), patient_id, issuer: Some(issuer), attributes };
+            let reason = "the hospital information system merged the unidentified patient".to_owned();
+            self.review.decide(caller, IdentityDecision { action, reason: reason.clone() }, Arc::new(drop)).await?;
+            self.audit.record_change(caller, Action::IdentityDecided, Concerning::Study(uid), reason).await;
+        }
+        Ok(left)
+    }
+}

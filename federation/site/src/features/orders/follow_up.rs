@@ -1,0 +1,196 @@
+//! Runs each order's recognition check and then prefetches its priors. The next step is stored with the order, so it
+//! survives a restart. The two have separate workers, so that no transfer delays a prompt.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tessera_policy::{Purpose, Role, VisibilityClass};
+
+use super::service::is_open;
+use super::{Order, Orders, Step};
+use crate::features::audit::{Action, Concerning};
+use crate::features::disclosure::{DisclosureError, FetchStudy, Retrieval};
+use crate::features::history::{History, HistoryEntry};
+use crate::features::recognition::{CheckGap, OrderChecks, Prompt};
+use crate::retry::{ROUND_PAUSE, retry_on_error};
+use crate::{Caller, Result, SiteError};
+
+/// Orders at a time.
+const CHECKS_MAX: usize = 8;
+const PREFETCHES_MAX: usize = 2;
+/// The pause triples after each failure, so the last attempt comes after three hours.
+const ATTEMPTS_MAX: u32 = 8;
+const RETRY_MS_MIN: u64 = 10_000;
+const IDLE_MS_MAX: u64 = 3_600_000;
+const CANDIDATES_MAX: usize = 16;
+const PROMPTS_MAX: usize = 200;
+
+pub struct OrderFollowUp {
+    pub(crate) orders: Arc<Orders>,
+    pub(crate) checks: Arc<OrderChecks>,
+    pub(crate) history: Arc<History>,
+    pub(crate) retrieval: Arc<Retrieval>,
+}
+
+/// Whether the same request will be refused again.
+fn is_final(error: &SiteError) -> bool {
+    use DisclosureError::{HolderUnreachable, Incomplete, NotCaughtUp, Refused, TransferFailed};
+    match error {
+        SiteError::Disclosure(Refused { code, .. }) => code.passes_in_s().is_none(),
+        SiteError::Disclosure(error) => {
+            !matches!(error, NotCaughtUp | HolderUnreachable { .. } | TransferFailed { .. } | Incomplete { .. })
+        }
+        _ => matches!(
+            error,
+            SiteError::Input(_) | SiteError::Identity(_) | SiteError::Recognition(_) | SiteError::Policy(_)
+        ),
+    }
+}
+
+/// The UID and holder of the studies that are worth having: those that the check found, and then the newest of the
+/// ordered modality. Studies that their holder restricts are left to the clinician.
+fn priors(order: &Order, studies: &[HistoryEntry]) -> Vec<(String, String)> {
+    let mut ranked = Vec::new();
+    for entry in studies.iter().filter(|it| !it.is_own && !it.collides && it.class.visibility == VisibilityClass::Open)
+    {
+        let Some(shown) = &entry.study else { continue };
+        let rank = order.candidates.iter().position(|uid| uid == shown.study_uid.as_str());
+        if rank.is_some() || shown.modalities.iter().any(|it| it.as_str() == order.details.modality) {
+            ranked.push(((rank.unwrap_or(usize::MAX), Reverse(shown.study_date)), shown.study_uid.to_string(), entry));
+        }
+    }
+    ranked.sort_by_key(|(rank, ..)| *rank);
+    let wanted = ranked.into_iter().take(order.prefetch_max.into()).filter(|(_, _, entry)| !entry.has_copy);
+    wanted.map(|(_, uid, entry)| (uid, entry.site.to_string())).collect()
+}
+
+impl OrderFollowUp {
+    /// The undecided prompts for the caller's own open orders, newest first.
+    pub async fn pending_prompts(&self, caller: &Caller) -> Result<Vec<Prompt>> {
+        let user = caller.user.to_lowercase();
+        let is_own = |it: &Order| it.site == caller.site && it.details.clinician.to_lowercase() == user;
+        let orders = self.orders.book.all(|it| it.prompt.is_some() && is_open(it) && is_own(it));
+        let mut prompts = Vec::new();
+        for id in std::collections::BTreeSet::from_iter(orders.iter().filter_map(|it| it.prompt)) {
+            prompts.extend(self.checks.book.get(&id)?.filter(|it| it.decision.is_none()));
+        }
+        prompts.sort_by_key(|it| Reverse(it.at));
+        prompts.truncate(PROMPTS_MAX);
+        if !prompts.is_empty() {
+            let detail = "prompts for own orders".to_owned();
+            self.orders.audit.record_access(caller, Action::AlertList, Concerning::Nobody, detail).await?;
+        }
+        Ok(prompts)
+    }
+
+    /// Returns whether the answer was complete.
+    async fn check(&self, order: &Order, clinician: &Caller) -> Result<bool> {
+        let texts = [&order.details.procedure_text, &order.details.procedure_code];
+        let resolved = texts.into_iter().rev().find(|it| self.checks.resolves(clinician, it));
+        let Some(item) = resolved.or(texts.into_iter().find(|it| !it.is_empty())) else { return Ok(true) };
+        let check = self.checks.check(clinician, &order.patient.reveal_command_form(), item).await?;
+        self.update(order, |it| {
+            it.prompt = check.prompt.as_ref().map(|prompt| prompt.id);
+            it.candidates = check.candidates.iter().take(CANDIDATES_MAX).map(|it| it.study.uid.to_string()).collect();
+        })?;
+        let is_transient = |gap: &CheckGap| {
+            matches!(gap, CheckGap::Failed(_) | CheckGap::TimedOut | CheckGap::Stale | CheckGap::PromptNotStored(_))
+        };
+        Ok(!check.gaps.iter().any(is_transient))
+    }
+
+    /// Returns whether every prior is here or was refused. Each fetch is decided by its holder, as the clinician's own.
+    async fn prefetch(&self, order: &Order, clinician: &Caller) -> Result<bool> {
+        let (patient, mut is_complete) = (order.patient.reveal_command_form(), true);
+        for (study, holder) in priors(order, &self.history.of(clinician, &patient).await?.studies) {
+            let lock = self.orders.catalogue.lock_study(&study).await;
+            if !self.orders.book.get(order.id).is_some_and(|it| is_open(&it)) {
+                break;
+            }
+            let detail = format!("{study} from {holder} for treatment, prefetched for an order");
+            let request =
+                FetchStudy { patient: patient.clone(), study, purpose: Purpose::Treatment, holder: Some(holder) };
+            let (action, about, detail) = match self.retrieval.fetch(clinician, &request, Arc::new(drop), &lock).await {
+                Ok(fetched) => {
+                    self.update(order, |it| it.prefetched.push(request.study.clone()))?;
+                    (Action::Fetch, Concerning::Copy(fetched.copy, request.study), detail)
+                }
+                Err(error) => {
+                    is_complete &= is_final(&error);
+                    (Action::FetchFailed, Concerning::Patient(request.patient), format!("{detail}: {}", error.code()))
+                }
+            };
+            self.orders.audit.record_change(clinician, action, about, detail).await;
+        }
+        Ok(is_complete)
+    }
+
+    /// Does nothing if the order has started over in the meantime.
+    fn update(&self, order: &Order, change: impl FnOnce(&mut Order)) -> Result<()> {
+        self.orders.book.update(order.id, |it| {
+            if (it.step, it.due) == (order.step, order.due) {
+                change(it);
+            }
+        })
+    }
+
+    /// Returns whether the step is done.
+    async fn attempt(&self, order: &Order) -> Result<bool> {
+        let program =
+            Caller { is_confined: true, ..Caller::operator(order.site.clone(), &order.placed_by, Role::Service) };
+        let Some(clinician) = self.orders.encounters.clinician_of_site(&program, &order.details.clinician)? else {
+            return Ok(true);
+        };
+        if order.step == Step::Prefetch {
+            return if order.prefetch_max == 0 { Ok(true) } else { self.prefetch(order, &clinician).await };
+        }
+        let about = Concerning::Patient(order.patient.reveal_command_form());
+        let detail = format!("for {}'s order", clinician.user);
+        self.orders.audit.record_access(&program, Action::ActedForClinician, about, detail).await?;
+        self.check(order, &clinician).await
+    }
+
+    async fn advance(&self, order: &Order) -> Result<()> {
+        let is_done = self.attempt(order).await.unwrap_or_else(|error| {
+            tracing::warn!(code = error.code(), step = ?order.step, "failed to follow up an order");
+            is_final(&error)
+        });
+        let now = self.orders.book.now();
+        self.update(order, |it| {
+            (it.step, it.attempts, it.due) = match it.step {
+                step if !is_done && it.attempts + 1 < ATTEMPTS_MAX => {
+                    (step, it.attempts + 1, now.plus_ms(RETRY_MS_MIN * 3u64.pow(it.attempts)))
+                }
+                Step::Check => (Step::Prefetch, 0, now),
+                _ => (Step::Done, 0, now),
+            };
+        })
+    }
+
+    /// Works on the open orders that are at this step, the urgent ones first.
+    pub async fn run(self: Arc<Self>, step: Step) -> Result<()> {
+        let (book, runtime) = (&self.orders.book, &self.orders.runtime);
+        self.checks.ledger.caught_up().await;
+        loop {
+            let (changed, now) = (book.on_change(), book.now());
+            let (mut due, later): (Vec<_>, Vec<_>) =
+                book.all(|it| it.step == step && is_open(it)).into_iter().partition(|it| it.due <= now);
+            due.sort_by_key(|it| (it.details.priority != "STAT", it.due));
+            due.truncate(if step == Step::Check { CHECKS_MAX } else { PREFETCHES_MAX });
+            let mut is_paused = due.is_empty();
+            if is_paused {
+                let idle_ms = later.iter().map(|it| it.due.since(now)).fold(IDLE_MS_MAX, u64::min);
+                runtime.timeout(Duration::from_millis(idle_ms), changed).await;
+            }
+            for result in join_all(due.iter().map(|order| self.advance(order))).await {
+                is_paused |= result.is_err();
+                retry_on_error(result, "an order's next step")?;
+            }
+            if is_paused {
+                runtime.sleep(ROUND_PAUSE).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! Imaging orders from the hospital information system.
+//!
+//! - [`Orders`] places, changes and closes them, lists the worklist, and finds the study that a report is about
+//! - [`OrderFollowUp`] checks each for recognisable studies and prefetches priors, in the ordering clinician's name
+
+mod book;
+mod follow_up;
+mod order;
+mod service;
+mod studies;
+
+use strum::{IntoStaticStr, VariantNames};
+
+pub(crate) use book::OrderBook;
+pub use follow_up::OrderFollowUp;
+pub use order::{Order, OrderDetails, OrderState, Step};
+pub use service::{OrderChange, OrderRequest, Orders, Treating, Unapplied};
+pub use studies::ReportSubject;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "order.", serialize_all = "snake_case")]
+pub enum OrderError {
+    #[error("this node has {} open orders, which is the limit", book::ORDERS_MAX)]
+    TooMany,
+    #[error("the number belongs to another patient's order; cancel that order, or use a new number")]
+    OtherPatient,
+    #[error("the study is another patient's; correct the report, or the study's patient")]
+    StudyOfOtherPatient,
+    #[error("the study and the report disagree on the patient's {0}; correct either")]
+    Contradicted(String),
+    #[error("the patient has several studies with this accession number; send the Study Instance UID")]
+    AmbiguousStudy,
+}

@@ -1,0 +1,170 @@
+//! Matches this archive's studies with the orders that they fulfil and with the reports about them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future;
+use tessera_clinical::Day;
+use tessera_consensus::SiteId;
+use tessera_policy::Identifier;
+
+use super::service::is_open;
+use super::{Order, OrderError, OrderState, Orders};
+use crate::Result;
+use crate::catalogue::{self, StudyRecord, summary};
+use crate::features::identity::PatientRecord;
+use crate::retry::{ROUND_PAUSE, retry_on_error};
+
+/// How much later than a report says its study may be dated, since some systems give the time of the order.
+const LATER_DAYS_MAX: i32 = 7;
+const EXPIRY_CHECK: Duration = Duration::from_secs(3600);
+/// A sweep is followed by a pause this many times as long.
+const PAUSE_FACTOR: u64 = 20;
+
+/// What a report says about its study. It is stored while the report waits for that study.
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
+pub struct ReportSubject {
+    pub site: SiteId,
+    pub patient: PatientRecord,
+    pub study_uid: String,
+    pub accession: String,
+    /// The filler's and the placer's.
+    pub order_numbers: [String; 2],
+    /// The procedure's code, or else its text.
+    pub procedure: String,
+    /// When the patient was examined, as `YYYYMMDDHHMMSS`; or empty.
+    pub observed: String,
+}
+
+impl ReportSubject {
+    fn days_after_observation(&self, study: &StudyRecord) -> Option<i32> {
+        Some(day_of(study)?.since(Day::parse(self.observed.get(..8)?)?))
+    }
+
+    /// Some hospitals reuse a patient's accession number, so an earlier study is another examination, unless it began
+    /// before midnight.
+    fn may_be_of(&self, study: &StudyRecord) -> bool {
+        let is_night = self.observed.get(8..).is_some_and(|time| ("000001".."060000").contains(&time));
+        self.days_after_observation(study).is_none_or(|days| (-i32::from(is_night)..=LATER_DAYS_MAX).contains(&days))
+    }
+}
+
+/// Keeps the items that pass a test, if any does.
+fn narrow<T>(items: &mut Vec<T>, is_wanted: impl Fn(&T) -> bool) {
+    if items.iter().any(&is_wanted) {
+        items.retain(is_wanted);
+    }
+}
+
+fn day_of(study: &StudyRecord) -> Option<Day> {
+    Day::parse(&study.description.study_date)
+}
+
+impl Orders {
+    /// The site's own studies of a patient, under this ID and under those that were merged with it.
+    fn studies_of(&self, site: &SiteId, aliases: &[Identifier]) -> Result<Vec<StudyRecord>> {
+        let mut studies = self.input.identities.studies_under(aliases)?;
+        studies.retain(|study| study.site == site.as_str());
+        Ok(studies)
+    }
+
+    /// Those of a patient's studies that a report's numbers lead to. None does while its order still lacks its study.
+    fn numbered(
+        &self,
+        subject: &ReportSubject,
+        aliases: &[Identifier],
+        mut studies: Vec<StudyRecord>,
+    ) -> Vec<StudyRecord> {
+        let ReportSubject { study_uid, accession, order_numbers, procedure, .. } = subject;
+        let numbers = if accession.is_empty() { order_numbers.as_slice() } else { std::slice::from_ref(accession) };
+        let is_named = |number: &String| !number.is_empty() && numbers.contains(number);
+        let mut all = self.book.of_patient(aliases);
+        all.retain(|it| it.site == subject.site && it.state != OrderState::Cancelled);
+        let mut meant: Vec<_> =
+            all.iter().filter(|it| it.study_uid == *study_uid || it.details.numbers().any(is_named)).collect();
+        narrow(&mut meant, |it| it.study_uid == *study_uid);
+        for number in order_numbers.iter().filter(|it| !it.is_empty()) {
+            narrow(&mut meant, |it| it.details.numbers().any(|own| own == number));
+        }
+        narrow(&mut meant, |it| it.details.procedure() == procedure);
+        if meant.iter().any(|order| is_open(order) && !studies.iter().any(|study| fulfils(study, order, &all))) {
+            return Vec::new();
+        }
+        let is_ordered = |study: &StudyRecord| meant.iter().any(|order| fulfils(study, order, &all));
+        let is_others = |study: &StudyRecord| all.iter().any(|it| it.study_uid == study.description.study);
+        studies.retain(|it| is_ordered(it) || (is_named(&it.description.accession) && !is_others(it)));
+        // Only an order of which the report is certain to be outweighs the report's date.
+        let is_placed = |number: &String| !number.is_empty() && order_numbers.contains(number);
+        let is_certain = meant.iter().any(|it| it.study_uid == *study_uid || is_placed(&it.details.placer_number));
+        studies.retain(|it| (is_certain && is_ordered(it)) || subject.may_be_of(it));
+        narrow(&mut studies, is_ordered);
+        narrow(&mut studies, |it| subject.days_after_observation(it) == Some(0));
+        studies
+    }
+
+    /// The study that a report is about, or `None` if it has not arrived.
+    pub fn study_for_report(&self, subject: &ReportSubject) -> Result<Option<StudyRecord>> {
+        let ReportSubject { site, patient, study_uid, .. } = subject;
+        let aliases = self.input.aliases(&self.input.local_patient(site, &patient.issuer, &patient.patient_id)?)?;
+        let mut found = self.studies_of(site, &aliases)?;
+        if catalogue::study(self.catalogue.view(), study_uid)?.is_some() {
+            found.retain(|study| study.description.study == *study_uid);
+            if found.is_empty() {
+                return Err(OrderError::StudyOfOtherPatient.into());
+            }
+        } else {
+            found = self.numbered(subject, &aliases, found);
+        }
+        if found.len() > 1 {
+            return Err(OrderError::AmbiguousStudy.into());
+        }
+        let Some(study) = found.pop() else { return Ok(None) };
+        let fields = patient.demographics().conflicts(&summary::demographics(&study.description));
+        if !fields.is_empty() {
+            let fields: Vec<String> = fields.iter().map(ToString::to_string).collect();
+            return Err(OrderError::Contradicted(fields.join(" and ")).into());
+        }
+        Ok(Some(study))
+    }
+
+    fn close_if_performed(&self, order: &Order) -> Result<()> {
+        let aliases = self.input.aliases(&order.patient)?;
+        let others = self.book.of_patient(&aliases);
+        if self.studies_of(&order.site, &aliases)?.iter().any(|study| fulfils(study, order, &others)) {
+            self.book.update(order.id, |it| *it = self.closed(it.clone(), OrderState::Performed))?;
+        }
+        Ok(())
+    }
+
+    fn sweep(&self) -> Result<()> {
+        for order in self.book.all(is_open) {
+            retry_on_error(self.close_if_performed(&order), "the closing of an order")?;
+        }
+        self.book.delete_expired()
+    }
+
+    /// Closes the orders whose studies have arrived, and deletes the expired ones.
+    pub async fn run_closing(self: Arc<Self>) -> Result<()> {
+        loop {
+            let changed = future::select(self.catalogue.on_study_opened(), self.book.on_change());
+            let (this, began) = (self.clone(), self.runtime.monotonic());
+            retry_on_error(self.runtime.offload(move || this.sweep()).await, "the expiry of orders")?;
+            let pause = Duration::from_millis(self.runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
+            self.runtime.sleep(pause.max(ROUND_PAUSE)).await;
+            self.runtime.timeout(EXPIRY_CHECK, changed).await;
+        }
+    }
+}
+
+/// Whether a study of the order's patient is that order's. `all` are the patient's orders.
+fn fulfils(study: &StudyRecord, order: &Order, all: &[Arc<Order>]) -> bool {
+    let (uid, details) = (&study.description.study, &order.details);
+    let mut others = all.iter().filter(|it| it.id != order.id && it.state != OrderState::Cancelled);
+    let is_others = others.clone().any(|it| it.study_uid == *uid);
+    let is_numbered =
+        study.description.accession == details.accession && day_of(study).is_none_or(|it| it >= order.first_day);
+    // Of a day's procedures under one accession number, a study stands only for those of its modality.
+    let is_shared = others.any(|it| it.details.accession == details.accession && it.first_day == order.first_day);
+    *uid == order.study_uid
+        || (is_numbered && !is_others && (!is_shared || study.modalities.contains(&details.modality)))
+}

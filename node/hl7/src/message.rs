@@ -1,0 +1,315 @@
+//! Splits a message into segments, fields and components, and resolves escape sequences.
+
+use data_encoding::HEXUPPER_PERMISSIVE;
+
+use crate::{Charset, Condition, Fault, charset};
+
+const SEGMENTS_MAX: usize = 20_000;
+/// Repetitions of a field that are read, except in a report's text.
+const REPETITIONS_MAX: usize = 32;
+/// Header fields are cut to this length, since they are stored and sent back.
+const HEADER_CHARS_MAX: usize = 200;
+
+#[derive(Clone, Copy)]
+struct Syntax {
+    field: char,
+    component: char,
+    repetition: char,
+    escape: char,
+    subcomponent: char,
+    charset: Charset,
+}
+
+impl Syntax {
+    fn of(line: &str, charset: Charset) -> Result<Self, Fault> {
+        let Some(rest) = line.strip_prefix("MSH") else {
+            let text = "the message must start with MSH; send one message in each frame, in UTF-8 or GBK";
+            return Err(Fault::new(Condition::SegmentSequence, "MSH", text));
+        };
+        let mut characters = rest.chars();
+        let field = characters.next().unwrap_or(' ');
+        let mut marks: Vec<char> = characters.take_while(|it| *it != field).take(4).collect();
+        // A sender that forgets to escape the backslash in its source code loses it.
+        if marks == ['^', '~', '&'] {
+            marks.insert(2, '\\');
+        }
+        let is_usable = |(at, mark): (usize, &char)| mark.is_ascii_punctuation() && !marks[..at].contains(mark);
+        match marks[..] {
+            [component, repetition, escape, subcomponent]
+                if field.is_ascii_punctuation() && marks.iter().enumerate().all(is_usable) =>
+            {
+                Ok(Self { field, component, repetition, escape, subcomponent, charset })
+            }
+            _ => Err(Fault::new(Condition::DataType, "MSH-2", "invalid delimiters; use the standard ones")),
+        }
+    }
+
+    fn sequence(&self, code: &str) -> Option<String> {
+        Some(match code {
+            "F" => self.field.into(),
+            "S" => self.component.into(),
+            "R" => self.repetition.into(),
+            "E" => self.escape.into(),
+            "T" => self.subcomponent.into(),
+            "H" | "N" => String::new(),
+            _ => match code.get(..3) {
+                Some(".br" | ".BR" | ".sp" | ".ce") => "\n".into(),
+                Some(".sk") => " ".into(),
+                Some(".in" | ".ti" | ".fi" | ".nf") => String::new(),
+                _ => {
+                    let bytes = HEXUPPER_PERMISSIVE.decode(code.strip_prefix('X')?.as_bytes()).ok()?;
+                    // Some senders write line breaks in 16 bits.
+                    self.charset.decode(&bytes).filter(|it| !it.is_empty())?.replace('\0', "")
+                }
+            },
+        })
+    }
+
+    /// An escape character that starts no known sequence stands for itself, as in a file path.
+    fn unescape(&self, mut rest: &str) -> String {
+        let mut text = String::with_capacity(rest.len());
+        while let Some((before, after)) = rest.split_once(self.escape) {
+            text += before;
+            let sequence = after.split_once(self.escape).filter(|(code, _)| code.is_ascii());
+            rest = match sequence.and_then(|(code, tail)| Some((self.sequence(code)?, tail))) {
+                Some((meaning, tail)) => {
+                    text += &meaning;
+                    tail
+                }
+                None => {
+                    text.push(self.escape);
+                    after
+                }
+            };
+        }
+        text + rest
+    }
+}
+
+/// A field, or one of its repetitions. Positions count from 1, and what is absent or null is empty.
+#[derive(Clone, Copy)]
+pub(crate) struct Field<'a> {
+    raw: &'a str,
+    syntax: &'a Syntax,
+}
+
+impl Field<'_> {
+    pub fn repetitions(self) -> impl Iterator<Item = Self> {
+        self.raw.split(self.syntax.repetition).take(REPETITIONS_MAX).map(move |raw| Self { raw, ..self })
+    }
+
+    fn raw_component(&self, position: usize) -> &str {
+        let first = self.raw.split(self.syntax.repetition).next().unwrap_or_default();
+        first.split(self.syntax.component).nth(position.saturating_sub(1)).unwrap_or_default()
+    }
+
+    pub fn subcomponent(self, component: usize, position: usize) -> String {
+        let raw = self.raw_component(component).split(self.syntax.subcomponent).nth(position - 1);
+        self.syntax.unescape(raw.filter(|it| it.trim() != "\"\"").unwrap_or_default()).trim().to_owned()
+    }
+
+    pub fn component(self, position: usize) -> String {
+        self.subcomponent(position, 1)
+    }
+
+    pub fn value(self) -> String {
+        self.component(1)
+    }
+
+    pub fn code(self) -> String {
+        self.value().to_uppercase()
+    }
+
+    /// Free text. A repetition is a line, but senders rarely escape the delimiters of `3~5 mm` or `T1 & T2`.
+    pub fn text(self) -> String {
+        let Syntax { repetition, component, .. } = *self.syntax;
+        let mut text = String::new();
+        for (index, line) in self.raw.trim_end_matches([repetition, component]).split(repetition).enumerate() {
+            let is_digit = |it: char| it.is_ascii_digit();
+            let last_word = text.trim_end_matches(|it: char| it.is_ascii_alphabetic() || it == '%');
+            if index > 0 {
+                let starts_item = line.trim_start_matches(is_digit).strip_prefix(['.', '、']);
+                let starts_item = starts_item.is_some_and(|rest| !rest.starts_with(is_digit));
+                let starts_vertebra =
+                    line.strip_prefix(['C', 'T', 'L', 'S']).is_some_and(|it| it.starts_with(is_digit));
+                let is_range = (line.starts_with(is_digit) && !starts_item && last_word.ends_with(is_digit))
+                    || (starts_vertebra && text.ends_with(is_digit));
+                text.push(if is_range { repetition } else { '\n' });
+            }
+            text += &self.syntax.unescape(if line == "\"\"" { "" } else { line });
+        }
+        text
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Segment<'a> {
+    raw: &'a str,
+    syntax: &'a Syntax,
+}
+
+impl<'a> Segment<'a> {
+    pub fn name(self) -> &'a str {
+        self.raw.get(..3).unwrap_or_default()
+    }
+
+    pub fn field(self, position: usize) -> Field<'a> {
+        // MSH-1 is the separator itself.
+        let index = position.saturating_sub(usize::from(self.name() == "MSH"));
+        Field { raw: self.raw.split(self.syntax.field).nth(index).unwrap_or_default(), syntax: self.syntax }
+    }
+}
+
+/// The segments that belong together, such as those of one order. The first of a name counts.
+#[derive(Clone)]
+pub(crate) struct Group<'a> {
+    pub segments: Vec<Segment<'a>>,
+    syntax: &'a Syntax,
+}
+
+impl<'a> Group<'a> {
+    pub fn all(&self, name: &str) -> impl Iterator<Item = Segment<'a>> {
+        self.segments.iter().copied().filter(move |it| it.name() == name)
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.all(name).next().is_some()
+    }
+
+    pub fn field(&self, name: &str, position: usize) -> Field<'a> {
+        self.all(name).next().map_or(Field { raw: "", syntax: self.syntax }, |it| it.field(position))
+    }
+
+    /// The first of these components that has a value.
+    pub fn first(&self, places: &[(&str, usize, usize)]) -> String {
+        let mut values = places.iter().map(|(name, field, component)| self.field(name, *field).component(*component));
+        values.find(|it| !it.is_empty()).unwrap_or_default()
+    }
+
+    /// Starts a new group at each segment for which `starts` holds, given the group so far. Earlier ones are dropped.
+    pub fn split(&self, starts: impl Fn(&str, Option<&Self>) -> bool) -> Vec<Self> {
+        let mut groups: Vec<Self> = Vec::new();
+        for segment in &self.segments {
+            if starts(segment.name(), groups.last()) {
+                groups.push(Self { segments: Vec::new(), syntax: self.syntax });
+            }
+            groups.last_mut().into_iter().for_each(|group| group.segments.push(*segment));
+        }
+        groups
+    }
+}
+
+/// The MSH segment. Every field is empty if the message has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Header {
+    pub application: String,
+    pub facility: String,
+    pub receiving_application: String,
+    pub receiving_facility: String,
+    /// `YYYYMMDDHHMMSS`, or empty.
+    pub time: String,
+    pub kind: String,
+    pub event: String,
+    pub control_id: String,
+    pub processing: String,
+    pub version: String,
+    pub accept_ack: String,
+    pub application_ack: String,
+    pub declared_charset: String,
+    pub charset: Charset,
+}
+
+impl Header {
+    fn of(msh: Segment<'_>) -> Self {
+        let short =
+            |text: String| text.chars().filter(|it| !it.is_control()).take(HEADER_CHARS_MAX).collect::<String>();
+        let (value, code) = (|at| short(msh.field(at).value()), |at| short(msh.field(at).code()));
+        let (written, event) = (code(9), short(msh.field(9).component(2)).to_uppercase());
+        let (kind, joined_event) = written.split_once('_').unwrap_or((&written, ""));
+        Self {
+            // An application may be named by its OID alone.
+            application: Some(value(3)).filter(|it| !it.is_empty()).unwrap_or_else(|| short(msh.field(3).component(2))),
+            facility: value(4),
+            receiving_application: value(5),
+            receiving_facility: value(6),
+            time: crate::values::timestamp(&value(7)).unwrap_or_default(),
+            kind: kind.to_owned(),
+            event: if event.is_empty() { joined_event.to_owned() } else { event },
+            control_id: value(10),
+            processing: code(11),
+            version: value(12),
+            accept_ack: code(15),
+            application_ack: code(16),
+            declared_charset: value(18),
+            charset: msh.syntax.charset,
+        }
+    }
+
+    /// As much as can be read, also of a message that cannot be parsed.
+    pub fn peek(bytes: &[u8], charset: Option<Charset>) -> Self {
+        let (text, charset, _) = charset::decode(bytes, charset);
+        let line = lines(&text).next().unwrap_or_default().trim_start();
+        Syntax::of(line, charset).map(|syntax| Self::of(Segment { raw: line, syntax: &syntax })).unwrap_or_default()
+    }
+}
+
+fn lines(text: &str) -> impl Iterator<Item = &str> {
+    let text = text.trim_matches(|it: char| it.is_whitespace() || it.is_control());
+    text.split(['\r', '\n']).filter(|line| !line.trim().is_empty())
+}
+
+pub struct Message {
+    pub header: Header,
+    segments: Vec<String>,
+    syntax: Syntax,
+}
+
+impl Message {
+    /// `charset` overrides both MSH-18 and detection. Segments may end in CR, LF or both.
+    pub fn parse(bytes: &[u8], charset: Option<Charset>) -> Result<Self, Fault> {
+        let (text, charset, damage) = charset::decode(bytes, charset);
+        let first = lines(&text).next().unwrap_or_default();
+        let syntax = Syntax::of(first, charset)?;
+        damage.map_or(Ok(()), Err)?;
+        let mut segments: Vec<String> = Vec::new();
+        for line in lines(&text) {
+            let (name, rest) = line.trim_start().split_at_checked(3).unwrap_or_default();
+            let is_name = !name.is_empty() && name.bytes().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit());
+            let has_fields = is_name && rest.starts_with(syntax.field);
+            let count = segments.len();
+            let invalid =
+                |why: &str| Err(Fault::new(Condition::SegmentSequence, "", format!("line {} {why}", count + 1)));
+            match segments.last_mut() {
+                Some(_) if name == "MSH" && has_fields => {
+                    return invalid("starts a second message; send one in each frame");
+                }
+                // Senders copy a report's line breaks into the field.
+                Some(last) if !has_fields && (last.starts_with("OBX") || last.starts_with("NTE")) => {
+                    last.extend(["\n", line]);
+                }
+                _ if count == SEGMENTS_MAX => return invalid("exceeds the limit of segments; send smaller messages"),
+                _ if has_fields || (is_name && rest.trim().is_empty()) => segments.push(line.trim_start().to_owned()),
+                _ => return invalid("is not a segment; escape line breaks inside fields"),
+            }
+        }
+        Ok(Self { header: Header::of(Segment { raw: first, syntax: &syntax }), segments, syntax })
+    }
+
+    /// The bytes as text for a person, one segment a line, whatever is wrong with them.
+    pub fn display(bytes: &[u8], charset: Option<Charset>) -> String {
+        let printable = |line: &str| line.replace(|it: char| it.is_control() && it != '\t', "\u{fffd}") + "\n";
+        lines(&charset::decode(bytes, charset).0).map(printable).collect()
+    }
+
+    /// What a repeat shares with its original: all but the header's time and routing, and the form of the lines.
+    pub fn identity(&self) -> impl Iterator<Item = &str> {
+        let Header { application, facility, kind, event, control_id, .. } = &self.header;
+        let body = self.segments.iter().skip(1).map(|it| it.trim_end_matches([self.syntax.field, ' ', '\t']));
+        [application, facility, kind, event, control_id].into_iter().map(String::as_str).chain(body)
+    }
+
+    pub(crate) fn body(&self) -> Group<'_> {
+        let syntax = &self.syntax;
+        Group { segments: self.segments.iter().map(|raw| Segment { raw, syntax }).collect(), syntax }
+    }
+}

@@ -1,0 +1,186 @@
+//! Reads the orders of ORM, OMG and OMI messages.
+
+use crate::message::Group;
+use crate::patient::{self, checked_key};
+use crate::values::{LONG, SHORT, plain, staff_name, timestamp};
+use crate::{Condition, Event, Fault, Profile, adt};
+
+pub(crate) const ORDERS_MAX: usize = 100;
+/// The sections of HL7 table 0074 that make no images.
+const OTHER_SECTIONS: [&str; 16] =
+    ["LAB", "BG", "BLB", "CH", "CP", "HM", "IMM", "MB", "MCB", "MYC", "OSL", "PHR", "SP", "SR", "TX", "VR"];
+const MODALITIES: [&str; 16] =
+    ["CT", "MR", "US", "CR", "DX", "MG", "XA", "RF", "NM", "PT", "ES", "ECG", "BMD", "IO", "PX", "OP"];
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OrderAction {
+    #[default]
+    New,
+    Change,
+    Cancel,
+    Complete,
+}
+
+/// One requested procedure. Its texts are valid DICOM strings, and empty if they were not sent.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Order {
+    pub action: OrderAction,
+    pub placer_number: String,
+    pub filler_number: String,
+    pub accession: String,
+    pub study_uid: String,
+    pub requested_procedure_id: String,
+    pub step_id: String,
+    pub procedure_code: String,
+    pub procedure_scheme: String,
+    pub procedure_text: String,
+    pub modality: String,
+    pub station_ae: String,
+    /// `YYYYMMDDHHMMSS`.
+    pub scheduled: String,
+    pub priority: String,
+    pub reason: String,
+    /// The ordering doctor's staff number.
+    pub clinician: String,
+    pub requesting_physician: String,
+    pub referring_physician: String,
+    pub visit: String,
+    pub location: String,
+}
+
+/// One group for each OBR, and for each ORC that has none. An OBR without its own ORC shares the last one.
+pub(crate) fn groups<'a>(body: &Group<'a>) -> Result<Vec<Group<'a>>, Fault> {
+    if body.all("OBR").count().max(body.all("ORC").count()) > ORDERS_MAX {
+        return Err(Fault::new(Condition::SegmentSequence, "OBR", format!("send at most {ORDERS_MAX} in a message")));
+    }
+    if body.all("PID").count() > 1 {
+        return Err(Fault::new(Condition::SegmentSequence, "PID", "send one message for each patient"));
+    }
+    let mut groups = body.split(|name, open| name == "ORC" || (name == "OBR" && open.is_none_or(|it| it.has("OBR"))));
+    let mut control = None;
+    for group in &mut groups {
+        let own = group.all("ORC").next();
+        control = own.or(control);
+        group.segments.extend(control.filter(|_| own.is_none()));
+    }
+    Ok(groups)
+}
+
+pub(crate) fn is_imaging(group: &Group<'_>) -> bool {
+    let is_other = ["RXO", "RXE", "ODS", "ODT", "RQD"].iter().any(|name| group.has(name));
+    !is_other && !OTHER_SECTIONS.contains(&group.field("OBR", 24).code().as_str())
+}
+
+/// The accession number, if a field is meant for it; then the filler's and the placer's order numbers.
+pub(crate) fn numbers(group: &Group<'_>, body: &Group<'_>, profile: &Profile) -> Result<[String; 3], Fault> {
+    let standard = || group.first(&[("IPC", 1, 1), ("OBR", 18, 1)]);
+    Ok([
+        checked_key(profile.accession.as_ref().map_or_else(standard, |path| path.value(group, body)), "OBR-18")?,
+        checked_key(group.first(&[("ORC", 3, 1), ("OBR", 3, 1)]), "ORC-3")?,
+        checked_key(group.first(&[("ORC", 2, 1), ("OBR", 2, 1)]), "ORC-2")?,
+    ])
+}
+
+pub(crate) fn study_uid(group: &Group<'_>) -> Result<String, Fault> {
+    // IHE's results carry it in an observation with DICOM's code for a study.
+    let observed = group.all("OBX").find(|it| it.field(3).value() == "113014").map(|it| it.field(5).value());
+    let uid = observed.unwrap_or_else(|| group.first(&[("IPC", 3, 1), ("ZDS", 1, 1)]));
+    let is_uid =
+        uid.len() <= LONG && uid.split('.').all(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit()));
+    if !uid.is_empty() && !is_uid {
+        let location = if group.has("IPC") { "IPC-3" } else { "ZDS-1" };
+        return Err(Fault::new(Condition::DataType, location, "not a Study Instance UID; correct it or leave it out"));
+    }
+    Ok(uid)
+}
+
+fn action(group: &Group<'_>) -> Result<OrderAction, Fault> {
+    Ok(match (group.field("ORC", 1).code().as_str(), group.field("ORC", 5).code().as_str()) {
+        ("CA" | "OC" | "CR" | "DC" | "OD" | "DR" | "HD" | "OH" | "RP", _) => OrderAction::Cancel,
+        ("NW" | "SN" | "XO" | "XX" | "SC", "CA" | "DC" | "HD") => OrderAction::Cancel,
+        ("NW" | "SN" | "XO" | "XX" | "SC", "CM") => OrderAction::Complete,
+        ("NW" | "SN" | "RO" | "RL" | "OE", _) => OrderAction::New,
+        ("XO" | "XX" | "XR" | "SC" | "OK" | "NA", _) => OrderAction::Change,
+        _ => {
+            return Err(Fault::new(Condition::TableValue, "ORC-1", "unknown order control; send NW, XO, CA, DC or SC"));
+        }
+    })
+}
+
+fn modality(group: &Group<'_>) -> String {
+    let code = group.first(&[("IPC", 5, 1), ("OBR", 24, 1)]).to_uppercase();
+    let code = match code.as_str() {
+        "MRI" | "NMR" => "MR",
+        "DR" => "DX",
+        "DSA" => "XA",
+        "PET" => "PT",
+        "ECT" | "NMS" => "NM",
+        "CUS" | "OUS" | "RUS" | "VUS" => "US",
+        code => MODALITIES.into_iter().find(|it| *it == code).unwrap_or_default(),
+    };
+    code.to_owned()
+}
+
+fn scheduled(group: &Group<'_>) -> Result<String, Fault> {
+    let places = [("TQ1", 7, 1), ("OBR", 36, 1), ("OBR", 27, 4), ("ORC", 7, 4), ("OBR", 6, 1)];
+    let Some(place) = places.into_iter().find(|it| !group.first(&[*it]).is_empty()) else { return Ok(String::new()) };
+    let text = "the scheduled time is unreadable; write it as YYYYMMDDHHMMSS";
+    timestamp(&group.first(&[place]))
+        .ok_or_else(|| Fault::new(Condition::DataType, format!("{}-{}", place.0, place.1), text))
+}
+
+fn order(group: &Group<'_>, body: &Group<'_>, profile: &Profile) -> Result<Order, Fault> {
+    let [accession, filler_number, placer_number] = numbers(group, body, profile)?;
+    if accession.is_empty() && filler_number.is_empty() && placer_number.is_empty() {
+        return Err(Fault::new(Condition::FieldMissing, "ORC-2", "send an order number or an accession number"));
+    }
+    let text = |places: &[(&str, usize, usize)], chars_max| plain(&group.first(places), chars_max);
+    let priority = match group.first(&[("TQ1", 9, 1), ("OBR", 27, 6), ("ORC", 7, 6), ("OBR", 5, 1)]).as_str() {
+        "S" => "STAT",
+        "A" | "T" => "HIGH",
+        "R" => "ROUTINE",
+        _ => "",
+    };
+    let providers = [group.field("ORC", 12), group.field("OBR", 16)];
+    let provider = providers.into_iter().find(|it| !it.value().is_empty() || !staff_name(*it).is_empty());
+    Ok(Order {
+        action: action(group)?,
+        placer_number,
+        filler_number,
+        accession,
+        study_uid: study_uid(group)?,
+        requested_procedure_id: text(&[("IPC", 2, 1), ("OBR", 19, 1)], SHORT),
+        step_id: text(&[("IPC", 4, 1), ("OBR", 20, 1)], SHORT),
+        procedure_code: text(&[("OBR", 4, 1), ("OBR", 44, 1)], LONG),
+        procedure_scheme: text(&[("OBR", 4, 3), ("OBR", 44, 3)], SHORT),
+        procedure_text: text(&[("OBR", 4, 2), ("OBR", 44, 2), ("OBR", 4, 5)], LONG),
+        modality: modality(group),
+        station_ae: Some(text(&[("IPC", 9, 1), ("OBR", 21, 1)], SHORT)).filter(|it| it.is_ascii()).unwrap_or_default(),
+        scheduled: scheduled(group)?,
+        priority: priority.to_owned(),
+        reason: text(&[("OBR", 31, 2), ("OBR", 31, 1), ("OBR", 13, 1)], LONG),
+        clinician: checked_key(provider.map(|it| it.value()).unwrap_or_default(), "ORC-12")?,
+        requesting_physician: provider.map(staff_name).unwrap_or_default(),
+        referring_physician: staff_name(body.field("PV1", 8)),
+        visit: adt::visit_number(body, profile)?,
+        location: plain(&body.field("PV1", 3).value(), LONG),
+    })
+}
+
+pub(crate) fn read(body: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault>) -> Result<Event, Fault> {
+    if !body.has("ORC") {
+        return Err(Fault::missing_segment("ORC"));
+    }
+    let (groups, mut orders) = (groups(body)?, Vec::new());
+    for group in groups.iter().filter(|it| is_imaging(it)) {
+        let order = order(group, body, profile)?;
+        if order.action == OrderAction::New && !group.has("OBR") {
+            return Err(Fault::missing_segment("OBR"));
+        }
+        orders.push(order);
+    }
+    if orders.is_empty() {
+        return Ok(Event::Ignored("it orders no imaging"));
+    }
+    Ok(Event::Orders(patient::read(body, profile, warnings)?, orders))
+}

@@ -1,0 +1,176 @@
+//! Reads a patient from PID, and tells the hospital's patient ID from the numbers of documents.
+
+use crate::message::{Field, Group};
+use crate::values::{LONG, person_name, timestamp};
+use crate::{Condition, Fault, Profile};
+
+/// The number of a patient's identity document, in China's national OID tree.
+const RESIDENT_OID: &str = "2.16.156.10011.1.3";
+const RESIDENT_TYPES: [&str; 11] = [
+    "NNCHN",
+    "NI",
+    "SFZ",
+    "SFZH",
+    "IDCARD",
+    "ID_CARD",
+    "身份证",
+    "身份证号",
+    "身份证号码",
+    "居民身份证",
+    "居民身份证号",
+];
+/// Types that some systems use for the resident ID number and others for something else.
+const VAGUE_TYPES: [&str; 8] = ["", "01", "ID", "IDNO", "NN", "PN", "CZ", "SS"];
+/// Types of patient IDs, the likeliest to be in the images first.
+const PATIENT_ID_TYPES: [&str; 4] = ["MR", "PI", "PT", ""];
+
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Patient {
+    pub id: String,
+    /// As `KIND:NUMBER`, in the form that the command line takes. They are not validated.
+    pub documents: Vec<String>,
+    pub name: String,
+    /// `M`, `F`, `O` or empty.
+    pub sex: String,
+    /// `YYYYMMDD` or empty.
+    pub birth_date: String,
+}
+
+/// One repetition of an identifier field.
+struct Number {
+    value: String,
+    authority: String,
+    oid: String,
+    kind: String,
+}
+
+fn numbers(field: Field<'_>, component: usize) -> Vec<Number> {
+    let read = |it: Field<'_>| Number {
+        value: it.component(component),
+        authority: it.component(4).to_uppercase(),
+        oid: it.subcomponent(4, 2),
+        kind: it.component(5).to_uppercase(),
+    };
+    field.repetitions().map(read).filter(|it| !it.value.is_empty()).collect()
+}
+
+fn is_resident_shaped(value: &str) -> bool {
+    let digits = value.strip_suffix(['X', 'x']).unwrap_or(value);
+    value.len() == 18 && digits.bytes().all(|it| it.is_ascii_digit())
+}
+
+impl Number {
+    fn is_labelled(&self, label: &str) -> bool {
+        [&self.kind, &self.authority, &self.oid].iter().any(|it| it.eq_ignore_ascii_case(label))
+    }
+
+    /// A lone number is the patient ID unless its label says otherwise.
+    fn document(&self, is_alone: bool) -> Option<String> {
+        let is_likely = !is_alone && VAGUE_TYPES.contains(&self.kind.as_str()) && is_resident_shaped(&self.value);
+        let kind = match self.kind.as_str() {
+            _ if is_likely || RESIDENT_TYPES.iter().chain([&RESIDENT_OID]).any(|it| self.is_labelled(it)) => {
+                "resident:".to_owned()
+            }
+            "PPN" => format!("passport:{}/", self.authority),
+            "BCT" => "birth-certificate:".to_owned(),
+            _ => return None,
+        };
+        Some(kind + &self.value)
+    }
+}
+
+/// Whether two identifier fields give these values the same type and assigning authority, as far as they say.
+pub(crate) fn are_same_kind(current: (Field<'_>, &str), prior: (Field<'_>, &str)) -> bool {
+    let find = |(field, value): (Field<'_>, &str)| numbers(field, 1).into_iter().find(|it| it.value == value);
+    let (Some(current), Some(prior)) = (find(current), find(prior)) else { return true };
+    let agree = |one: &str, other: &str| one.is_empty() || other.is_empty() || one == other;
+    let is_other_number = current.kind.is_empty() && !PATIENT_ID_TYPES.contains(&prior.kind.as_str());
+    agree(&current.kind, &prior.kind)
+        && agree(&current.authority, &prior.authority)
+        && agree(&current.oid, &prior.oid)
+        && !is_other_number
+}
+
+/// The patient ID, if there is one, and the documents in an identifier field.
+pub(crate) fn identifiers(
+    (field, component): (Field<'_>, usize),
+    location: &str,
+    profile: &Profile,
+) -> Result<(Option<String>, Vec<String>), Fault> {
+    let (all, mut documents, mut own) = (numbers(field, component), Vec::new(), Vec::new());
+    for number in &all {
+        match number.document(all.len() == 1) {
+            _ if profile.patient_id_type.as_ref().is_some_and(|it| number.is_labelled(it)) => own.push(number),
+            Some(document) => documents.push(document),
+            None if profile.patient_id_type.is_none() => own.push(number),
+            None => {}
+        }
+    }
+    if let Some(best) = PATIENT_ID_TYPES.iter().find(|kind| own.iter().any(|it| it.kind == **kind)) {
+        own.retain(|it| it.kind == *best);
+    }
+    let Some(id) = own.first().map(|it| it.value.clone()) else { return Ok((None, documents)) };
+    if own.iter().any(|other| other.value != id) {
+        let text = "several numbers could be the patient ID; select one with the sender's patient_id_type";
+        return Err(Fault::new(Condition::DuplicateKey, location, text));
+    }
+    Ok((Some(checked_key(id, location)?), documents))
+}
+
+/// A value by which something is found again, and which therefore must not be shortened.
+pub(crate) fn checked_key(value: String, location: &str) -> Result<String, Fault> {
+    if value.chars().count() > LONG || value.contains(|it: char| it == '\\' || it.is_control()) {
+        let text = format!("the number must have at most {LONG} characters, and no backslash");
+        return Err(Fault::new(Condition::DataType, location, text));
+    }
+    Ok(value)
+}
+
+fn birth_date(text: &str, warnings: &mut Vec<Fault>) -> String {
+    let date = timestamp(text).map(|it| it[..8].to_owned());
+    if date.is_none() && text.contains(|it: char| matches!(it, '1'..='9')) {
+        warnings.push(Fault::warning("PID-7", "the birth date was ignored; write it as YYYYMMDD"));
+    }
+    date.unwrap_or_default()
+}
+
+pub(crate) fn read(group: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault>) -> Result<Patient, Fault> {
+    if !group.has("PID") {
+        return Err(Fault::missing_segment("PID"));
+    }
+    let at = |position: usize| identifiers((group.field("PID", position), 1), &format!("PID-{position}"), profile);
+    let (id, mut documents) = match &profile.patient_id {
+        Some(path) => {
+            let (id, _) = identifiers((path.field_in(group), path.component), &path.to_string(), profile)?;
+            let listed = numbers(group.field("PID", 3), 1);
+            (id, listed.iter().filter_map(|it| it.document(listed.len() == 1)).collect())
+        }
+        None => match at(3)? {
+            (None, documents) => (at(2)?.0, documents),
+            found => found,
+        },
+    };
+    let id = id.ok_or_else(|| {
+        let location = profile.patient_id.as_ref().map_or("PID-3".to_owned(), ToString::to_string);
+        let text = "no patient ID; send it, or check the sender's patient_id_field and patient_id_type";
+        Fault::new(Condition::FieldMissing, location, text)
+    })?;
+    if let Some(path) = &profile.resident_id {
+        documents.retain(|it| !it.starts_with("resident:"));
+        let value = Some(path.value(group, group)).filter(|it| !it.is_empty());
+        documents.extend(value.map(|it| format!("resident:{it}")));
+    } else if !documents.iter().any(|it| it.strip_prefix("resident:").is_some_and(is_resident_shaped)) {
+        let value = Some(group.field("PID", 19).value()).filter(|it| is_resident_shaped(it));
+        documents.extend(value.map(|it| format!("resident:{it}")));
+    }
+    documents.sort();
+    documents.dedup();
+    let sex = match group.field("PID", 8).code().as_str() {
+        "M" | "1" | "男" | "男性" | "MALE" => "M",
+        "F" | "2" | "女" | "女性" | "FEMALE" => "F",
+        "O" | "A" => "O",
+        _ => "",
+    };
+    let (name, born) = (person_name(group.field("PID", 5), 1), group.field("PID", 7).value());
+    Ok(Patient { id, documents, name, sex: sex.to_owned(), birth_date: birth_date(&born, warnings) })
+}

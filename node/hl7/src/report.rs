@@ -1,0 +1,161 @@
+//! Reads the reports of ORU messages: text, and PDF files in observations of type ED.
+
+use std::collections::BTreeSet;
+
+use data_encoding::{BASE64_NOPAD, HEXUPPER_PERMISSIVE};
+
+use crate::message::{Field, Group, Segment};
+use crate::values::{LONG, plain, staff_name, timestamp};
+use crate::{Condition, Event, Fault, Profile, order, patient};
+
+const FILES_MAX: usize = 16;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReportStatus {
+    /// Any state before the signature.
+    Preliminary,
+    Final,
+    Corrected,
+    Withdrawn,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub enum ReportContent {
+    Text(String),
+    Pdf(Vec<u8>),
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Report {
+    pub status: ReportStatus,
+    pub accession: String,
+    pub filler_number: String,
+    pub placer_number: String,
+    pub study_uid: String,
+    /// The procedure's code, or else its text.
+    pub procedure: String,
+    /// When the patient was examined, and when the report was issued: `YYYYMMDDHHMMSS` or empty.
+    pub observed: String,
+    pub issued: String,
+    pub author: String,
+    /// Empty unless the report is final or corrected.
+    pub contents: Vec<ReportContent>,
+}
+
+/// A report is final only if every part of it is.
+fn status(group: &Group<'_>) -> Result<ReportStatus, Fault> {
+    let of_parts = group.all("OBX").filter(|it| is_content(*it)).map(|it| it.field(11).code());
+    let codes: BTreeSet<String> = of_parts.chain([group.field("OBR", 25).code()]).collect();
+    let any = |wanted: &[&str]| wanted.iter().any(|it| codes.contains(*it));
+    Ok(match () {
+        () if any(&["W", "D"]) && !any(&["C"]) => ReportStatus::Withdrawn,
+        () if any(&["P", "R", "A", "I", "S"]) => ReportStatus::Preliminary,
+        () if any(&["C"]) => ReportStatus::Corrected,
+        () if any(&["F"]) => ReportStatus::Final,
+        () if any(&["O", "X", "N"]) => ReportStatus::Preliminary,
+        () => return Err(Fault::new(Condition::TableValue, "OBR-25", "the result status must be P, F or C")),
+    })
+}
+
+fn is_content(observation: Segment<'_>) -> bool {
+    observation.field(3).value() != "113014" && !matches!(observation.field(2).code().as_str(), "RP" | "HD")
+}
+
+/// The bytes of encapsulated data. Senders leave out leading components, so the data is what follows the encoding.
+fn encapsulated(value: Field<'_>) -> Result<Vec<u8>, Fault> {
+    let invalid =
+        || Fault::new(Condition::DataType, "OBX-5", "cannot decode the file; send ^application^pdf^Base64^DATA");
+    let is_encoding = |at: &usize| ["BASE64", "HEX"].contains(&value.component(*at).to_uppercase().as_str());
+    let at = (1..=4).rev().find(is_encoding).ok_or_else(invalid)?;
+    let mut data = value.component(at + 1).into_bytes();
+    data.retain(|byte| !byte.is_ascii_whitespace() && *byte != b'=');
+    let is_hex = value.component(at).eq_ignore_ascii_case("hex");
+    if is_hex { HEXUPPER_PERMISSIVE.decode(&data) } else { BASE64_NOPAD.decode(&data) }.map_err(|_| invalid())
+}
+
+fn observed_text(observation: Segment<'_>) -> Result<String, Fault> {
+    let (value, units) = (observation.field(5), observation.field(6).value());
+    Ok(match observation.field(2).code().as_str() {
+        "CE" | "CWE" | "CNE" => Some(value.component(2)).filter(|it| !it.is_empty()).unwrap_or_else(|| value.value()),
+        "SN" => [1, 2, 3, 4].map(|at| value.component(at)).concat() + " " + &units,
+        "NM" => value.value() + " " + &units,
+        "TX" | "FT" if !units.is_empty() => {
+            let text = "a text has no units, so OBX-5 seems to contain a field separator; escape it";
+            return Err(Fault::new(Condition::DataType, "OBX-6", text));
+        }
+        _ => value.text() + " " + &units,
+    })
+}
+
+fn contents(group: &Group<'_>, warnings: &mut Vec<Fault>) -> Result<Vec<ReportContent>, Fault> {
+    let (mut text, mut heading, mut files) = (String::new(), String::new(), Vec::new());
+    let is_current = |it: &Segment<'_>| !matches!(it.field(11).code().as_str(), "W" | "D");
+    for segment in &group.segments {
+        match segment.name() {
+            "NTE" => text += &(segment.field(3).text() + "\n"),
+            "OBX" if !is_content(*segment) || !is_current(segment) => {}
+            "OBX" if segment.field(2).code() == "ED" => match encapsulated(segment.field(5))? {
+                file if file.trim_ascii_start().starts_with(b"%PDF-") => files.push(file),
+                _ => warnings.push(Fault::warning("OBX-5", "a file that is not a PDF was left out")),
+            },
+            "OBX" => {
+                let (label, line) = (segment.field(3).component(2), observed_text(*segment)?);
+                if label != heading && !label.is_empty() && !line.trim().is_empty() {
+                    text += &format!("{}{label}:\n", if text.is_empty() { "" } else { "\n" });
+                    heading = label;
+                }
+                text += &(line.trim_end().to_owned() + "\n");
+            }
+            _ => {}
+        }
+    }
+    let is_cut = |file: &Vec<u8>| !file.windows(5).rev().take(2048).any(|it| it == b"%%EOF");
+    if files.len() > FILES_MAX || files.iter().any(is_cut) {
+        let text = format!("send at most {FILES_MAX} PDF files, each whole and in one observation");
+        return Err(Fault::new(Condition::DataType, "OBX-5", text));
+    }
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let text = Some(text.trim_start_matches('\n').trim_end().to_owned()).filter(|it| !it.is_empty());
+    let all: Vec<_> =
+        text.map(ReportContent::Text).into_iter().chain(files.into_iter().map(ReportContent::Pdf)).collect();
+    if all.is_empty() {
+        return Err(Fault::new(Condition::FieldMissing, "OBX-5", "the report is empty; send its text or a PDF file"));
+    }
+    Ok(all)
+}
+
+fn report(group: &Group<'_>, body: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault>) -> Result<Report, Fault> {
+    let (numbers, study_uid) = (order::numbers(group, body, profile)?, order::study_uid(group)?);
+    if numbers.iter().all(String::is_empty) && study_uid.is_empty() {
+        return Err(Fault::new(Condition::FieldMissing, "OBR-18", "send an accession number or a Study Instance UID"));
+    }
+    let ([accession, filler_number, placer_number], status) = (numbers, status(group)?);
+    let mut authors = [group.field("OBR", 32), group.field("OBX", 16)].into_iter().map(staff_name);
+    let time = |position| timestamp(&group.field("OBR", position).value()).unwrap_or_default();
+    let is_signed = matches!(status, ReportStatus::Final | ReportStatus::Corrected);
+    Ok(Report {
+        status,
+        accession,
+        filler_number,
+        placer_number,
+        study_uid,
+        procedure: plain(&group.first(&[("OBR", 4, 1), ("OBR", 44, 1), ("OBR", 4, 2)]), LONG),
+        observed: time(7),
+        issued: time(22),
+        author: authors.find(|it| !it.is_empty()).unwrap_or_default(),
+        contents: if is_signed { contents(group, warnings)? } else { Vec::new() },
+    })
+}
+
+pub(crate) fn read(body: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault>) -> Result<Event, Fault> {
+    if !body.has("OBR") {
+        return Err(Fault::missing_segment("OBR"));
+    }
+    let groups = order::groups(body)?;
+    let imaging = groups.iter().filter(|it| it.has("OBR") && order::is_imaging(it));
+    let reports: Vec<_> = imaging.map(|it| report(it, body, profile, warnings)).collect::<Result<_, _>>()?;
+    if reports.is_empty() {
+        return Ok(Event::Ignored("it reports no imaging"));
+    }
+    Ok(Event::Reports(patient::read(body, profile, warnings)?, reports))
+}

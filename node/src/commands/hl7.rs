@@ -1,0 +1,93 @@
+//! `tessera hl7`: calls the running node and prints its answers.
+
+use anyhow::ensure;
+
+use super::access::print_all;
+use super::{call_as_operator, json};
+use crate::cli::{Dir, Hl7};
+use crate::hl7::review::{Hl7Message, Hl7Retry, ImagingOrder};
+use crate::say::{self, say};
+
+pub async fn run(command: Hl7) -> anyhow::Result<()> {
+    match command {
+        Hl7::List(listing) => {
+            let messages = call_as_operator(&listing.dir, "/hl7/list", ()).await?;
+            print_all(&listing, &messages, "no HL7 message is kept", print_message)
+        }
+        Hl7::Show { listing, id } => {
+            let message: Hl7Message = call_as_operator(&listing.dir, "/hl7/show", id).await?;
+            if listing.json {
+                return json(&message);
+            }
+            print_message(&message);
+            say::lines(&format!("\n{}", message.text.unwrap_or_default()));
+            Ok(())
+        }
+        Hl7::Retry { dir, ids, all } => retry(&dir, chosen(&dir, ids, all).await?).await,
+        Hl7::Discard { dir, ids, all } => {
+            for id in chosen(&dir, ids, all).await? {
+                call_as_operator::<_, ()>(&dir, "/hl7/discard", &id).await?;
+                say!("{id}  discarded");
+            }
+            Ok(())
+        }
+        Hl7::Orders(listing) => {
+            let orders = call_as_operator(&listing.dir, "/hl7/orders", ()).await?;
+            print_all(&listing, &orders, "there are no orders", print_order)
+        }
+    }
+}
+
+async fn chosen(dir: &Dir, ids: Vec<String>, all: bool) -> anyhow::Result<Vec<String>> {
+    if !all {
+        return Ok(ids);
+    }
+    let kept: Vec<Hl7Message> = call_as_operator(dir, "/hl7/list", ()).await?;
+    let rejected: Vec<String> = kept.into_iter().filter(|it| it.state == "rejected").map(|it| it.id).collect();
+    if rejected.is_empty() {
+        say!("no rejected message is kept");
+    }
+    Ok(rejected)
+}
+
+async fn retry(dir: &Dir, ids: Vec<String>) -> anyhow::Result<()> {
+    let mut rejected = 0;
+    for id in &ids {
+        let Hl7Retry { accepted, remarks, kept } = call_as_operator(dir, "/hl7/retry", id).await?;
+        say!("{id}  {}", kept.map_or("applied".into(), |it| it.state));
+        remarks.iter().for_each(|remark| say!("    {remark}"));
+        rejected += usize::from(!accepted);
+    }
+    ensure!(rejected == 0, "{rejected} of {} messages were rejected again", ids.len());
+    Ok(())
+}
+
+fn print_message(it: &Hl7Message) {
+    say!(
+        "{}  {:<8}  {}  {} {} from {} at {}",
+        it.id,
+        it.state,
+        it.received,
+        it.kind,
+        it.control_id,
+        it.application,
+        it.address
+    );
+    say!("    {}", it.cause);
+}
+
+fn print_order(it: &ImagingOrder) {
+    say!(
+        "{}  {:<9}  {}  {} {}  {} {}",
+        it.accession,
+        it.state,
+        it.scheduled,
+        it.patient,
+        it.patient_name,
+        it.modality,
+        it.procedure
+    );
+    if !it.clinician.is_empty() {
+        say!("    ordered by {}; {} priors prefetched", it.clinician, it.prefetched.len());
+    }
+}

@@ -1,0 +1,165 @@
+//! The `[hl7]` section. The doc comments of its fields are user documentation.
+
+use std::net::{IpAddr, SocketAddr};
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
+use tessera_hl7::{Charset, FieldPath, Profile};
+use tessera_policy::{Issuer, USER_ID_CHARS_MAX};
+
+use super::{Config, ConfigError};
+
+const USER_SUFFIX: &str = "@hl7";
+const PREFETCH_STUDIES_MAX: u32 = 20;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Hl7Config {
+    /// Listen address for MLLP, such as `0.0.0.0:2575`. If unset, the HL7 service is disabled.
+    pub listen: Option<SocketAddr>,
+    /// Maximum number of concurrent connections (2 to 256). One address can use half of them.
+    pub connections_max: usize,
+    /// A connection is closed after this many seconds without a message (1 to 604800).
+    pub idle_timeout_seconds: u64,
+    /// Prior studies that are prefetched from other hospitals for each order (0 to 20).
+    pub prefetch_studies: u32,
+    /// The systems whose messages are applied. Both address and application must match.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sender: Vec<Hl7SenderConfig>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Hl7SenderConfig {
+    /// The sending application (MSH-3). Case is ignored.
+    pub application: String,
+    /// The sender's IP address.
+    pub address: std::net::IpAddr,
+    /// The sending facility (MSH-4), if one application sends for several sites.
+    pub facility: Option<String>,
+    /// The ID of the site that the messages are about. Required on a node with several sites.
+    pub site: Option<SiteId>,
+    /// The Issuer of Patient ID that the images have for the sender's patient IDs. If unset, the site's `issuer`.
+    pub issuer: Option<String>,
+    /// `UTF-8` or `GBK` (which includes GB18030). Overrides MSH-18 and detection.
+    pub character_set: Option<String>,
+    /// The field with the patient ID that is also in the images, such as `PID-2`. If unset, PID-3, or else PID-2.
+    pub patient_id_field: Option<String>,
+    /// The type code or assigning authority of that patient ID, if the field repeats.
+    pub patient_id_type: Option<String>,
+    /// The field with the resident ID number, such as `PID-4` or `ZPI-2.1`. If unset, PID-3, or else PID-19.
+    pub resident_id_field: Option<String>,
+    /// The field with the visit number. If unset, PV1-19, or else PID-18.
+    pub visit_field: Option<String>,
+    /// The field with the accession number. If unset, IPC-1, OBR-18, the filler's order number or the placer's.
+    pub accession_field: Option<String>,
+    /// Accounts that are not named after their staff number, as `NUMBER=ACCOUNT`.
+    #[serde(default)]
+    pub clinicians: Vec<String>,
+    /// Set this to `true` only if registration tells every patient that other hospitals' images may be opened. Without a
+    /// notice, an encounter opens no images.
+    #[serde(default)]
+    pub notice_given: bool,
+    /// A field that is `Y`, `1` or `是` if this patient was told so.
+    pub notice_field: Option<String>,
+    /// Answer each message with one original-mode acknowledgement, whatever MSH-15 and MSH-16 ask for.
+    #[serde(default)]
+    pub original_acks: bool,
+}
+
+impl Default for Hl7Config {
+    fn default() -> Self {
+        Self {
+            listen: None,
+            connections_max: 16,
+            idle_timeout_seconds: 86_400,
+            prefetch_studies: 3,
+            sender: Vec::new(),
+        }
+    }
+}
+
+fn is_same_name(one: &str, other: &str) -> bool {
+    one.trim().to_lowercase() == other.trim().to_lowercase()
+}
+
+impl Hl7SenderConfig {
+    /// The sender's name in the audit trail.
+    pub fn user_name(&self) -> String {
+        let name = self.application.trim().chars().map(|letter| if letter.is_alphanumeric() { letter } else { '-' });
+        name.take(USER_ID_CHARS_MAX - USER_SUFFIX.len()).chain(USER_SUFFIX.chars()).collect()
+    }
+
+    pub fn is_at(&self, address: IpAddr) -> bool {
+        self.address.to_canonical() == address.to_canonical()
+    }
+
+    pub fn matches(&self, address: IpAddr, application: &str, facility: &str) -> bool {
+        let is_facility = self.facility.as_ref().is_none_or(|own| is_same_name(own, facility));
+        self.is_at(address) && is_same_name(&self.application, application) && is_facility
+    }
+
+    pub fn charset(&self) -> Option<Charset> {
+        self.character_set.as_deref().and_then(Charset::named)
+    }
+
+    /// The name of the account that a staff number stands for.
+    pub fn account(&self, number: &str) -> String {
+        let mut pairs = self.clinicians.iter().filter_map(|pair| pair.split_once('='));
+        pairs.find(|(listed, _)| is_same_name(listed, number)).map_or(number, |(_, account)| account.trim()).to_owned()
+    }
+
+    pub fn profile(&self) -> Result<Profile, String> {
+        let path = |text: &Option<String>| text.as_deref().map(str::parse::<FieldPath>).transpose();
+        Ok(Profile {
+            patient_id: path(&self.patient_id_field)?,
+            patient_id_type: self.patient_id_type.clone(),
+            resident_id: path(&self.resident_id_field)?,
+            visit: path(&self.visit_field)?,
+            accession: path(&self.accession_field)?,
+            notice: path(&self.notice_field)?,
+        })
+    }
+
+    fn validate(&self, node: &Config, earlier: &[Self]) -> Result<(), String> {
+        self.profile()?;
+        self.issuer.as_deref().map(Issuer::parse).transpose().map_err(|why| format!("issuer: {why}"))?;
+        let is_pair =
+            |pair: &String| pair.split_once('=').is_some_and(|(a, b)| !a.trim().is_empty() && !b.trim().is_empty());
+        let facility = self.facility.as_deref().unwrap_or_default();
+        let why = match &self.site {
+            _ if self.application.trim().is_empty() => "application must not be empty",
+            _ if self.address.is_unspecified() => "address must be the sender's own",
+            _ if self.character_set.is_some() && self.charset().is_none() => "character_set must be UTF-8 or GBK",
+            _ if !self.clinicians.iter().all(is_pair) => "write each of clinicians as NUMBER=ACCOUNT",
+            _ if earlier.iter().any(|it| it.matches(self.address, &self.application, facility)) => {
+                "an earlier sender already matches its messages; remove either, or give each a facility"
+            }
+            Some(site) if !node.site.iter().any(|own| own.id == *site) => "site is not a site of this node",
+            None if node.site.len() > 1 => "this node has several sites, so set site",
+            _ => return Ok(()),
+        };
+        Err(why.to_owned())
+    }
+}
+
+impl Hl7Config {
+    pub(super) fn validate(&self, node: &Config) -> Result<(), ConfigError> {
+        let invalid = |key, why: &str| Err(ConfigError::Invalid { key, why: why.into() });
+        if !(2..=256).contains(&self.connections_max) {
+            return invalid("hl7.connections_max", "must be between 2 and 256");
+        }
+        if !(1..=604_800).contains(&self.idle_timeout_seconds) {
+            return invalid("hl7.idle_timeout_seconds", "must be between 1 and 604800");
+        }
+        if self.prefetch_studies > PREFETCH_STUDIES_MAX {
+            return invalid("hl7.prefetch_studies", &format!("must be at most {PREFETCH_STUDIES_MAX}"));
+        }
+        for (index, sender) in self.sender.iter().enumerate() {
+            if let Err(why) = sender.validate(node, &self.sender[..index]) {
+                return invalid("hl7.sender", &format!("sender {}: {why}", index + 1));
+            }
+        }
+        Ok(())
+    }
+}

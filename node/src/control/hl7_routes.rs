@@ -1,0 +1,34 @@
+//! The control socket's calls for HL7 messages and orders. Each takes a pair: the operator's name, and the argument.
+
+use std::sync::Arc;
+
+use axum::Router;
+
+use super::server::route;
+use crate::hl7::review::{discard, list, orders, retry, show};
+use crate::member::Member;
+
+type M = Arc<Member>;
+type By<T> = (String, T);
+
+pub fn router(member: M) -> Router {
+    Router::new()
+        .route("/hl7/list", route(|m: M, (by, ()): By<()>, _| async move { list(&m, &m.operations.caller(&by)).await }))
+        .route(
+            "/hl7/show",
+            route(|m: M, (by, id): By<String>, _| async move { show(&m, &m.operations.caller(&by), &id).await }),
+        )
+        .route(
+            "/hl7/retry",
+            route(|m: M, (by, id): By<String>, _| async move { retry(&m, &m.operations.caller(&by), &id).await }),
+        )
+        .route(
+            "/hl7/discard",
+            route(|m: M, (by, id): By<String>, _| async move { discard(&m, &m.operations.caller(&by), &id).await }),
+        )
+        .route(
+            "/hl7/orders",
+            route(|m: M, (by, ()): By<()>, _| async move { orders(&m, &m.operations.caller(&by)).await }),
+        )
+        .with_state(member)
+}

@@ -1,0 +1,22 @@
+//! Checks for `[hl7]` settings with which the node runs but gets no messages.
+
+use super::{Check, Finding, found};
+use crate::config::Config;
+
+pub fn check(config: &Config) -> Option<Check> {
+    let hl7 = config.hl7.as_ref()?;
+    let remote = hl7.sender.iter().find(|it| !it.address.to_canonical().is_loopback());
+    let (finding, says) = match (hl7.listen, remote) {
+        (None, _) => (Finding::Attention, "[hl7] has no listen address, so no message arrives: set listen".to_owned()),
+        _ if hl7.sender.is_empty() => {
+            (Finding::Attention, "no sender is listed, so every connection is refused: add [[hl7.sender]]".to_owned())
+        }
+        (Some(listen), Some(sender)) if listen.ip().is_loopback() => {
+            let says =
+                format!("the sender at {} cannot reach [hl7] listen {listen}: listen on 0.0.0.0", sender.address);
+            (Finding::Wrong, says)
+        }
+        _ => (Finding::Good, format!("listed senders: {}", hl7.sender.len())),
+    };
+    Some(found("hl7", finding, says))
+}

@@ -1,0 +1,178 @@
+//! Takes one message from its bytes to a durable result: applied, recognised as a repeat, or kept.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use tessera_hl7::{Charset, Condition, Fault, Header, Message, Profile, Reading};
+use tokio::task::spawn_blocking;
+
+use super::Sender;
+use super::kept::{Kept, KeptId, State};
+use super::receipts::Digest;
+use super::translate::{Applied, Translation, fault_of};
+use crate::archive::ingest::now_ms;
+use crate::member::Member;
+
+pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
+
+pub struct Arrival {
+    pub address: IpAddr,
+    pub message: Arc<Vec<u8>>,
+    /// The message was oversized, and this is its start.
+    pub is_cut: bool,
+    /// The kept message that this is. It is applied even if it was before.
+    pub retried: Option<KeptId>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Accepted,
+    Repeated,
+    Rejected,
+}
+
+pub struct Received {
+    pub outcome: Outcome,
+    pub header: Header,
+    /// The error, or the warnings.
+    pub faults: Vec<Fault>,
+    pub has_original_acks: bool,
+}
+
+struct Parsed {
+    header: Header,
+    content: Digest,
+    reading: Result<Reading, Fault>,
+}
+
+fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Digest {
+    let mut hasher = blake3::Hasher::new_derive_key("tessera 2026-12 HL7 message");
+    parts.into_iter().for_each(|part| _ = hasher.update(&(part.len() as u64).to_be_bytes()).update(part));
+    hasher.finalize().into()
+}
+
+fn parse(bytes: &[u8], charset: Option<Charset>, profile: &Profile) -> Parsed {
+    match Message::parse(bytes, charset) {
+        Ok(message) => Parsed {
+            content: digest(message.identity().map(str::as_bytes)),
+            reading: tessera_hl7::read(&message, profile),
+            header: message.header,
+        },
+        Err(fault) => Parsed { header: Header::peek(bytes, charset), content: digest([bytes]), reading: Err(fault) },
+    }
+}
+
+fn internal(text: impl ToString) -> Fault {
+    Fault::new(Condition::Internal, "", text)
+}
+
+/// A message that is being handled.
+struct Intake<'a> {
+    member: &'a Member,
+    arrival: &'a Arrival,
+    header: &'a Header,
+    id: KeptId,
+}
+
+impl Intake<'_> {
+    fn keep(&self, state: State, cause: String, applied: Option<&Applied>) -> Result<(), Fault> {
+        let (Arrival { address, message, is_cut, .. }, header, now) = (self.arrival, self.header, now_ms());
+        let kept = Kept {
+            id: self.id,
+            state,
+            address: *address,
+            application: header.application.clone(),
+            kind: format!("{}^{}", header.kind, header.event).trim_end_matches('^').to_owned(),
+            control_id: header.control_id.clone(),
+            cause,
+            received_ms: now,
+            since_ms: now,
+            bytes: message.len() as u64,
+            is_cut: *is_cut,
+            subjects: applied.map(|it| it.waiting.clone()).unwrap_or_default(),
+        };
+        match self.member.hl7.kept.put(kept, message).map_err(fault_of)? {
+            true => Ok(()),
+            false => Err(internal("too many reports wait for their images; send this one again after its images")),
+        }
+    }
+
+    async fn apply(
+        &self,
+        sender: &Sender,
+        content: &Digest,
+        reading: Result<Reading, Fault>,
+    ) -> Result<(Outcome, Vec<Fault>), Fault> {
+        let gateway = &self.member.hl7;
+        let receipt = digest([sender.caller.site.as_str().as_bytes(), content]);
+        if self.arrival.retried.is_none() && gateway.receipts.contains(&receipt).map_err(fault_of)? {
+            return Ok((Outcome::Repeated, Vec::new()));
+        }
+        let applied = Translation::apply(self.member, sender, self.header, reading?).await?;
+        match &applied.dispute {
+            Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,
+            None if applied.waiting.is_empty() => gateway.kept.remove(&self.id).map_err(fault_of)?,
+            None => self.keep(State::Waiting, "the report's study has not arrived".into(), Some(&applied))?,
+        }
+        gateway.receipts.add(&receipt).map_err(fault_of)?;
+        Ok((Outcome::Accepted, applied.warnings))
+    }
+
+    /// Keeps the message if the disk allows. A report that was acknowledged goes on waiting through a passing failure.
+    fn reject(&self, fault: Fault) -> (Outcome, Vec<Fault>) {
+        let is_waiting = self.member.hl7.kept.get(&self.id).is_some_and(|it| it.state == State::Waiting);
+        let is_passing = fault.condition == Condition::Internal;
+        let is_kept = (is_waiting && is_passing) || self.keep(State::Rejected, fault.to_string(), None).is_ok();
+        let (id, address) = (hex::encode(self.id), self.arrival.address);
+        tracing::warn!(id, %address, condition = ?fault.condition, is_kept, "rejected an HL7 message; see `tessera hl7 list`");
+        (Outcome::Rejected, vec![fault])
+    }
+}
+
+/// Whatever this reports is durable.
+pub async fn receive(member: &Member, arrival: &Arrival) -> Received {
+    let sender = member.hl7.sender(arrival.address, &arrival.message);
+    let (charset, profile) = sender.map(|it| (it.config.charset(), it.profile.clone())).unwrap_or_default();
+    let message = arrival.message.clone();
+    let Parsed { header, content, reading } =
+        spawn_blocking(move || parse(&message, charset, &profile)).await.unwrap_or_else(|_| {
+            let reading = Err(internal("the message could not be read; tell the node's operator"));
+            Parsed { header: Header::default(), content: digest([arrival.message.as_slice()]), reading }
+        });
+    let key = digest([arrival.address.to_string().as_bytes(), &content]);
+    let id = arrival.retried.unwrap_or(std::array::from_fn(|at| key[at]));
+    let intake = Intake { member, arrival, header: &header, id };
+    let result = match (sender, reading) {
+        _ if arrival.is_cut => {
+            let text = format!("the message exceeds {} MiB; send a smaller file", MESSAGE_BYTES_MAX >> 20);
+            Err(Fault::new(Condition::DataType, "", text))
+        }
+        (None, Err(unreadable)) if header == Header::default() => Err(unreadable),
+        (None, _) => {
+            let text = "this application is not listed for this address; add it under [[hl7.sender]]";
+            Err(Fault::new(Condition::Internal, "MSH-3", text))
+        }
+        (Some(sender), reading) => {
+            let _turn = sender.turn.lock().await;
+            if arrival.retried.is_none() {
+                sender.last_message_ms.store(now_ms(), Ordering::Relaxed);
+            }
+            intake.apply(sender, &content, reading).await
+        }
+    };
+    let (mut outcome, mut faults) = result.unwrap_or_else(|fault| intake.reject(fault));
+    // A repeat waits too: its original may not be durable yet.
+    if let Err(error) = member.site.base.store.sync().await {
+        (outcome, faults) = (Outcome::Rejected, vec![fault_of(error)]);
+    }
+    Received { outcome, header, faults, has_original_acks: sender.is_some_and(|it| it.config.original_acks) }
+}
+
+/// Handles a kept message again, under the present configuration. `None` if it is no longer kept.
+pub async fn retry(member: &Member, kept: &Kept) -> tessera_site::Result<Option<Received>> {
+    let Some(message) = member.hl7.kept.message(&kept.id)? else { return Ok(None) };
+    let arrival =
+        Arrival { address: kept.address, message: Arc::new(message), is_cut: kept.is_cut, retried: Some(kept.id) };
+    Ok(Some(receive(member, &arrival).await))
+}

@@ -1,0 +1,183 @@
+//! The messages that are kept in the vault: for review, or until their study arrives. Only their summaries are in memory.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use serde_bytes::{ByteBuf, Bytes};
+use tessera_site::Result;
+use tessera_site::features::orders::ReportSubject;
+use tessera_site::store::{Prefix, Store};
+use tessera_storage::engine::Batch;
+use tokio::sync::Notify;
+
+use crate::member::locked;
+
+/// Messages and bytes for review. Beyond either, the oldest are deleted.
+const REVIEW_MAX: (usize, u64) = (1_000, 128 << 20);
+/// Reports that wait. They were acknowledged, so none is deleted; further ones are refused.
+const WAITING_MAX: (usize, u64) = (10_000, 1 << 30);
+
+pub type KeptId = [u8; 8];
+
+/// The order of variants is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum State {
+    Rejected,
+    /// It was applied, but left a patient's identity in dispute.
+    Disputed,
+    Waiting,
+}
+
+impl State {
+    pub const ALL: [Self; 3] = [Self::Rejected, Self::Disputed, Self::Waiting];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Rejected => "rejected",
+            Self::Disputed => "disputed",
+            Self::Waiting => "waiting",
+        }
+    }
+}
+
+/// The order of fields is part of the disk format.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Kept {
+    pub id: KeptId,
+    pub state: State,
+    pub address: IpAddr,
+    pub application: String,
+    pub kind: String,
+    pub control_id: String,
+    pub cause: String,
+    pub received_ms: u64,
+    /// When it got its state.
+    pub since_ms: u64,
+    pub bytes: u64,
+    /// Only the start of an oversized message is here.
+    pub is_cut: bool,
+    /// The reports that wait.
+    pub subjects: Vec<ReportSubject>,
+}
+
+pub struct KeptMessages {
+    store: Arc<Store>,
+    summaries: Mutex<BTreeMap<KeptId, Arc<Kept>>>,
+    /// Notified when a message is kept.
+    pub added: Notify,
+}
+
+impl KeptMessages {
+    pub fn open(store: Arc<Store>) -> Result<Self> {
+        let mut summaries = BTreeMap::new();
+        let add = |_, kept: Kept| drop(summaries.insert(kept.id, Arc::new(kept)));
+        store.vault().for_each(&**store.engine(), Prefix::Hl7Kept, add)?;
+        Ok(Self { store, summaries: Mutex::new(summaries), added: Notify::new() })
+    }
+
+    /// In the order of their arrival.
+    pub fn all(&self) -> Vec<Arc<Kept>> {
+        let mut all: Vec<_> = locked(&self.summaries).values().cloned().collect();
+        all.sort_by_key(|it| it.received_ms);
+        all
+    }
+
+    pub fn count(&self, state: State) -> usize {
+        locked(&self.summaries).values().filter(|it| it.state == state).count()
+    }
+
+    pub fn get(&self, id: &KeptId) -> Option<Arc<Kept>> {
+        locked(&self.summaries).get(id).cloned()
+    }
+
+    pub fn message(&self, id: &KeptId) -> Result<Option<Vec<u8>>> {
+        Ok(self.store.get(Prefix::Hl7KeptMessages, id)?.map(ByteBuf::into_vec))
+    }
+
+    fn delete(&self, batch: &mut Batch, id: &KeptId) {
+        self.store.delete(batch, Prefix::Hl7Kept, id);
+        self.store.delete(batch, Prefix::Hl7KeptMessages, id);
+    }
+
+    /// Returns `false`, and changes nothing, if no more reports can wait.
+    pub fn put(&self, mut kept: Kept, message: &[u8]) -> Result<bool> {
+        let (mut summaries, mut batch) = (locked(&self.summaries), Batch::new());
+        if let Some(earlier) = summaries.get(&kept.id) {
+            kept.received_ms = earlier.received_ms;
+            kept.since_ms = if earlier.state == kept.state { earlier.since_ms } else { kept.since_ms };
+        }
+        let is_waiting = kept.state == State::Waiting;
+        let (count_max, bytes_max) = if is_waiting { WAITING_MAX } else { REVIEW_MAX };
+        let others = summaries.values().filter(|it| it.id != kept.id && (it.state == State::Waiting) == is_waiting);
+        let (mut others, mut bytes): (Vec<_>, _) = (others.collect(), kept.bytes);
+        others.sort_by_key(|it| std::cmp::Reverse(it.since_ms));
+        let fit = others.iter().take(count_max - 1).take_while(|it| {
+            bytes += it.bytes;
+            bytes <= bytes_max
+        });
+        let evicted: Vec<KeptId> = others[fit.count()..].iter().map(|it| it.id).collect();
+        if is_waiting && !evicted.is_empty() {
+            return Ok(false);
+        }
+        evicted.iter().for_each(|id| self.delete(&mut batch, id));
+        self.store.put(&mut batch, Prefix::Hl7Kept, &kept.id, &kept);
+        self.store.put(&mut batch, Prefix::Hl7KeptMessages, &kept.id, &Bytes::new(message));
+        self.store.submit(batch)?;
+        evicted.iter().for_each(|id| drop(summaries.remove(id)));
+        summaries.insert(kept.id, Arc::new(kept));
+        self.added.notify_one();
+        Ok(true)
+    }
+
+    pub fn remove(&self, id: &KeptId) -> Result<()> {
+        let (mut summaries, mut batch) = (locked(&self.summaries), Batch::new());
+        if summaries.contains_key(id) {
+            self.delete(&mut batch, id);
+            self.store.submit(batch)?;
+            summaries.remove(id);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn at_the_limit_a_rejection_evicts_the_oldest_and_a_report_is_refused() {
+        let store = crate::hl7::receipts::tests::store();
+        let messages = KeptMessages::open(store.clone()).expect("opened");
+        for (number, state, bytes, is_kept) in [
+            (1, State::Waiting, WAITING_MAX.1, true),
+            (2, State::Waiting, 1, false),
+            (3, State::Rejected, REVIEW_MAX.1 / 2, true),
+            (4, State::Disputed, REVIEW_MAX.1 / 2, true),
+            (5, State::Rejected, 1, true),
+        ] {
+            let (application, kind, control_id, cause, subjects) = Default::default();
+            let (id, address, received_ms, since_ms) =
+                ([number; 8], [127, 0, 0, 1].into(), number.into(), number.into());
+            let kept = Kept {
+                id,
+                state,
+                address,
+                application,
+                kind,
+                control_id,
+                cause,
+                received_ms,
+                since_ms,
+                bytes,
+                is_cut: false,
+                subjects,
+            };
+            assert_eq!(messages.put(kept, &[number]).expect("stored"), is_kept);
+        }
+        let reopened = KeptMessages::open(store).expect("opened");
+        assert_eq!(reopened.all().iter().map(|it| it.id[0]).collect::<Vec<_>>(), [1, 4, 5]);
+        assert_eq!([3, 4].map(|it| reopened.message(&[it; 8]).expect("read")), [None, Some(vec![4])]);
+    }
+}

@@ -1,0 +1,92 @@
+//! The HL7 v2 gateway. It translates messages into calls of the site's services, and keeps those it could not apply.
+//!
+//! Every call is idempotent, and a message's receipt is written after its effects. So a crash in between is repaired by
+//! the sender's retry, and an acknowledged message is never applied again.
+
+mod health;
+mod intake;
+mod kept;
+mod listener;
+mod receipts;
+pub mod review;
+mod translate;
+mod waiting;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use anyhow::Context;
+use tessera_hl7::{Header, Profile};
+use tessera_policy::Role;
+use tessera_site::Caller;
+use tessera_site::store::Store;
+use tokio::net::TcpListener;
+use tokio::sync::Mutex;
+use tokio_util::sync::CancellationToken;
+
+use self::health::Traffic;
+use self::kept::KeptMessages;
+use self::receipts::Receipts;
+use crate::config::{Config, Hl7Config, Hl7SenderConfig};
+use crate::member::Member;
+
+struct Sender {
+    config: Hl7SenderConfig,
+    profile: Profile,
+    caller: Caller,
+    issuer: String,
+    /// Held while one of its messages is applied, so that a repeat on another connection waits for its original.
+    turn: Mutex<()>,
+    last_message_ms: AtomicU64,
+}
+
+pub struct Gateway {
+    config: Hl7Config,
+    senders: Vec<Sender>,
+    receipts: Receipts,
+    kept: KeptMessages,
+    traffic: Traffic,
+}
+
+impl Gateway {
+    /// Without an `[hl7]` section it only gives access to the messages that were kept earlier.
+    pub fn open(node: &Config, store: &Arc<Store>) -> anyhow::Result<Self> {
+        let (config, mut senders) = (node.hl7.clone().unwrap_or_default(), Vec::new());
+        for sender in &config.sender {
+            let site = node.site.iter().find(|it| sender.site.as_ref().is_none_or(|id| *id == it.id));
+            let site = site.context("[[hl7.sender]] site is not a site of this node")?;
+            let program = Caller::operator(site.id.clone(), &sender.user_name(), Role::Service);
+            senders.push(Sender {
+                config: sender.clone(),
+                profile: sender.profile().map_err(anyhow::Error::msg)?,
+                caller: Caller { is_confined: true, ..program },
+                issuer: sender.issuer.clone().unwrap_or_else(|| site.issuer.clone()),
+                turn: Mutex::default(),
+                last_message_ms: AtomicU64::default(),
+            });
+        }
+        let (receipts, kept) = (Receipts::open(store.clone())?, KeptMessages::open(store.clone())?);
+        Ok(Self { config, senders, receipts, kept, traffic: Traffic::default() })
+    }
+
+    /// The sender of a message. Its name is read in the character set that is configured for it.
+    fn sender(&self, address: IpAddr, message: &[u8]) -> Option<&Sender> {
+        let head = message.get(..tessera_hl7::mllp::HEAD_BYTES).unwrap_or(message);
+        self.senders.iter().filter(|it| it.config.is_at(address)).find(|it| {
+            let header = Header::peek(head, it.config.charset());
+            it.config.matches(address, &header.application, &header.facility)
+        })
+    }
+}
+
+/// Starts the workers, which also expire what an earlier configuration left, and the listener if there is one.
+pub async fn start(member: &Arc<Member>, stop: CancellationToken) -> anyhow::Result<()> {
+    member.site.feeds.start(&member.site.supervisor);
+    member.site.supervisor.spawn("waiting HL7 report", member, waiting::run);
+    if let Some(listen) = member.hl7.config.listen {
+        let listener = TcpListener::bind(listen).await.with_context(|| format!("cannot bind [hl7] listen {listen}"))?;
+        tokio::spawn(listener::serve(listener, member.clone(), stop));
+    }
+    Ok(())
+}

@@ -1,0 +1,159 @@
+//! The operator's calls, for the command line and the API: kept messages, and orders.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_hl7::Message;
+use tessera_site::Caller;
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::orders;
+use utoipa::ToSchema;
+
+use super::intake::{self, Outcome};
+use super::kept::{Kept, KeptId};
+use crate::member::{Member, rfc3339};
+
+/// A longer segment, such as one with a PDF file, is shortened for display.
+const LINE_CHARS_MAX: usize = 20_000;
+
+#[derive(Debug, thiserror::Error)]
+#[error("no such HL7 message is kept; it may have been applied, discarded or expired")]
+pub struct NotKept;
+
+/// A message that is kept for review, or until its study arrives.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Hl7Message {
+    pub id: String,
+    /// `rejected`, `disputed` (applied, but the patient has two numbers of one kind) or `waiting`.
+    pub state: String,
+    pub received: String,
+    pub address: String,
+    pub application: String,
+    /// Such as `ADT^A01`.
+    pub kind: String,
+    pub control_id: String,
+    pub cause: String,
+    pub bytes: u64,
+    /// The message with one segment a line. Lists leave it out.
+    pub text: Option<String>,
+}
+
+/// The result of a retry.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Hl7Retry {
+    pub accepted: bool,
+    /// The error, or the warnings.
+    pub remarks: Vec<String>,
+    /// The message, if it is still kept.
+    pub kept: Option<Hl7Message>,
+}
+
+/// An imaging order from the hospital information system.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ImagingOrder {
+    pub site: String,
+    /// `scheduled`, `cancelled`, `completed` or `performed` (its study has arrived).
+    pub state: String,
+    pub patient: String,
+    pub patient_name: String,
+    pub placer_number: String,
+    pub accession: String,
+    pub study_uid: String,
+    pub procedure: String,
+    pub modality: String,
+    /// In the hospital's time, as `YYYYMMDDHHMMSS`.
+    pub scheduled: String,
+    /// The name of the ordering clinician's account.
+    pub clinician: String,
+    /// The next background step: `check`, `prefetch` or `done`.
+    pub step: String,
+    /// Study Instance UIDs.
+    pub prefetched: Vec<String>,
+    pub expires: String,
+}
+
+impl From<&Kept> for Hl7Message {
+    fn from(it: &Kept) -> Self {
+        Self {
+            id: hex::encode(it.id),
+            state: it.state.name().into(),
+            received: rfc3339(it.received_ms),
+            address: it.address.to_string(),
+            application: it.application.clone(),
+            kind: it.kind.clone(),
+            control_id: it.control_id.clone(),
+            cause: it.cause.clone(),
+            bytes: it.bytes,
+            text: None,
+        }
+    }
+}
+
+impl From<&orders::Order> for ImagingOrder {
+    fn from(it: &orders::Order) -> Self {
+        let details = it.details.clone();
+        Self {
+            site: it.site.to_string(),
+            state: <&str>::from(it.state).into(),
+            patient: it.patient.reveal_command_form(),
+            patient_name: details.patient.name,
+            placer_number: details.placer_number,
+            accession: details.accession,
+            study_uid: it.study_uid.clone(),
+            procedure: if details.procedure_text.is_empty() { details.procedure_code } else { details.procedure_text },
+            modality: details.modality,
+            scheduled: details.scheduled_date + &details.scheduled_time,
+            clinician: details.clinician,
+            step: <&str>::from(it.step).into(),
+            prefetched: it.prefetched.clone(),
+            expires: rfc3339(it.expires.0),
+        }
+    }
+}
+
+/// Finds a message, and records what is about to be done with it.
+async fn open(member: &Member, caller: &Caller, id: &str, action: Action, verb: &str) -> anyhow::Result<Arc<Kept>> {
+    let id: Option<KeptId> = hex::decode(id.trim()).ok().and_then(|bytes| bytes.try_into().ok());
+    let kept = id.and_then(|id| member.hl7.kept.get(&id)).ok_or(NotKept)?;
+    let detail = format!("{verb} HL7 message {} ({} {})", hex::encode(kept.id), kept.kind, kept.control_id);
+    member.site.users.audit.record_access(caller, action, Concerning::Nobody, detail).await?;
+    Ok(kept)
+}
+
+/// In the order of their arrival.
+pub async fn list(member: &Member, caller: &Caller) -> anyhow::Result<Vec<Hl7Message>> {
+    member.site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
+    Ok(member.hl7.kept.all().iter().map(|it| it.as_ref().into()).collect())
+}
+
+pub async fn show(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<Hl7Message> {
+    let kept = open(member, caller, id, Action::Search, "read").await?;
+    let message = member.hl7.kept.message(&kept.id)?.ok_or(NotKept)?;
+    let charset = member.hl7.sender(kept.address, &message).and_then(|it| it.config.charset());
+    let shorten = |line: &str| match line.char_indices().nth(LINE_CHARS_MAX) {
+        Some((at, _)) => format!("{}… ({} more bytes)\n", &line[..at], line.len() - at),
+        None => format!("{line}\n"),
+    };
+    let text = tokio::task::spawn_blocking(move || Message::display(&message, charset).lines().map(shorten).collect());
+    Ok(Hl7Message { text: Some(text.await?), ..kept.as_ref().into() })
+}
+
+pub async fn retry(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<Hl7Retry> {
+    let kept = open(member, caller, id, Action::QuarantineDecided, "retried").await?;
+    let received = intake::retry(member, &kept).await?.ok_or(NotKept)?;
+    Ok(Hl7Retry {
+        accepted: received.outcome != Outcome::Rejected,
+        remarks: received.faults.iter().map(ToString::to_string).collect(),
+        kept: member.hl7.kept.get(&kept.id).map(|it| it.as_ref().into()),
+    })
+}
+
+pub async fn discard(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<()> {
+    member.hl7.kept.remove(&open(member, caller, id, Action::QuarantineDecided, "discarded").await?.id)?;
+    Ok(member.site.base.store.sync().await?)
+}
+
+/// Newest first.
+pub async fn orders(member: &Member, caller: &Caller) -> anyhow::Result<Vec<ImagingOrder>> {
+    Ok(member.site.orders.list(caller).await?.iter().map(|it| it.as_ref().into()).collect())
+}

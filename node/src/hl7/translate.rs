@@ -1,0 +1,273 @@
+//! Translates an event into calls of the site's services, and their answers into errors and warnings.
+
+use tessera_hl7::{
+    Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, Reading, Report, ReportContent, ReportStatus,
+    VisitChange,
+};
+use tessera_site::SiteError;
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::encounters::{EncounterError, Visit};
+use tessera_site::features::identity::{Contradiction, FeedOutcome, IdentityError, PatientRecord};
+use tessera_site::features::orders::{OrderChange, OrderDetails, OrderError, OrderRequest, ReportSubject};
+
+use super::Sender;
+use crate::dicom::report::{Content, Document, ReportError};
+use crate::member::Member;
+use crate::say;
+
+const TITLE: &str = "影像检查报告";
+
+#[derive(Default)]
+pub struct Applied {
+    pub warnings: Vec<Fault>,
+    /// Why a person must look at the patient's identity.
+    pub dispute: Option<String>,
+    /// The reports whose studies have not arrived.
+    pub waiting: Vec<ReportSubject>,
+}
+
+pub fn fault_of(error: SiteError) -> Fault {
+    let (condition, location) = match &error {
+        SiteError::Order(OrderError::TooMany) | SiteError::Encounter(EncounterError::TooMany) => {
+            (Condition::Internal, "")
+        }
+        SiteError::Order(OrderError::OtherPatient) => (Condition::DuplicateKey, "ORC-2"),
+        SiteError::Order(_) => (Condition::UnknownKey, "OBR"),
+        SiteError::Identity(IdentityError::MergeDisputed(_)) => (Condition::DuplicateKey, "MRG-1"),
+        SiteError::Input(_) | SiteError::Identity(_) => (Condition::DataType, "PID"),
+        SiteError::Encounter(_) => (Condition::DataType, "PV1"),
+        _ => (Condition::Internal, ""),
+    };
+    Fault::new(condition, location, error)
+}
+
+/// `YYYY-MM-DD HH:MM` from a parsed time, and nothing from an empty one.
+fn minute(time: &str) -> String {
+    let parts = [0..4, 4..6, 6..8, 8..10, 10..12].map(|range| time.get(range).unwrap_or_default());
+    let [year, month, day, hour, minute] = parts;
+    if time.is_empty() { String::new() } else { format!("{year}-{month}-{day} {hour}:{minute}") }
+}
+
+pub struct Translation<'a> {
+    member: &'a Member,
+    sender: &'a Sender,
+    header: &'a Header,
+    applied: Applied,
+}
+
+impl<'a> Translation<'a> {
+    pub async fn apply(
+        member: &'a Member,
+        sender: &'a Sender,
+        header: &'a Header,
+        reading: Reading,
+    ) -> Result<Applied, Fault> {
+        let mut this =
+            Self { member, sender, header, applied: Applied { warnings: reading.warnings, ..Applied::default() } };
+        match reading.event {
+            Event::Ignored(why) => this.warn("", format!("the message was not used: {why}")),
+            Event::Patient(patient, visit) => this.patient(&patient, visit).await.map_err(fault_of)?,
+            Event::Merges(merges) => {
+                for merge in &merges {
+                    this.merge(merge).await.map_err(fault_of)?;
+                }
+            }
+            Event::Orders(patient, orders) => this.orders(&patient, orders).await.map_err(fault_of)?,
+            Event::Reports(patient, reports) => this.reports(&patient, reports).await?,
+        }
+        Ok(this.applied)
+    }
+
+    fn warn(&mut self, location: &str, text: impl ToString) {
+        let warning = Fault::warning(location, text);
+        if !self.applied.warnings.contains(&warning) {
+            self.applied.warnings.push(warning);
+        }
+    }
+
+    fn record(&self, patient: &Patient) -> PatientRecord {
+        let Patient { id: patient_id, name, sex, birth_date, .. } = patient.clone();
+        PatientRecord { issuer: self.sender.issuer.clone(), patient_id, name, sex, birth_date }
+    }
+
+    fn note(&mut self, outcome: FeedOutcome) {
+        if outcome.left_in_pacs > 0 {
+            self.warn("MRG", "the unidentified patient's images are still in the PACS; merge the patient there too");
+        }
+        for error in outcome.refused {
+            if matches!(error, SiteError::Identity(IdentityError::RowDisputed(_))) {
+                self.applied.dispute = Some(format!("{error}: send A47, or use `tessera crosswalk --remove`"));
+            }
+            self.warn("PID", format!("a document was not linked: {error}"));
+        }
+        for contradiction in outcome.contradicted {
+            let (what, fields) = match contradiction {
+                Contradiction::OwnNumber(fields) => ("the resident ID number", fields),
+                Contradiction::Images { fields, .. } => ("a study, which stays unlinked,", fields),
+            };
+            let fields: Vec<String> = fields.iter().map(ToString::to_string).collect();
+            self.warn("PID", format!("{what} and the message disagree on {}", fields.join(" and ")));
+        }
+    }
+
+    async fn patient(&mut self, patient: &Patient, visit: Option<tessera_hl7::Visit>) -> tessera_site::Result<()> {
+        let (site, sender, record) = (&self.member.site, self.sender, self.record(patient));
+        let outcome = site.feeds.identity.update(&sender.caller, &record, &patient.documents).await?;
+        self.note(outcome);
+        site.orders.update_patient(&sender.caller, &patient.id, &record).await?;
+        let Some(stated) = visit else { return Ok(()) };
+        let visit = Visit {
+            patient: site.identity.input.local_patient(&sender.caller.site, &record.issuer, &record.patient_id)?,
+            reference: stated.number,
+            clinician: Some(sender.config.account(&stated.clinician)).filter(|it| !it.is_empty()),
+            is_inpatient: stated.is_inpatient,
+            is_notice_given: stated.is_notice_given || sender.config.notice_given,
+        };
+        let encounters = &site.access.encounters;
+        let changed = match stated.change {
+            VisitChange::Active => encounters.continue_visit(&sender.caller, &visit).await,
+            VisitChange::Updated => encounters.update_visit(&sender.caller, &visit).await,
+            VisitChange::Ended => encounters.end_visit(&sender.caller, &visit).await,
+        };
+        match changed {
+            // Most of a hospital's doctors never use this node.
+            Err(SiteError::Encounter(
+                why @ (EncounterError::ClinicianRequired | EncounterError::InvalidClinician(_)),
+            )) => {
+                self.warn("PV1-7", format!("no encounter was opened: {why}"));
+                Ok(())
+            }
+            changed => changed,
+        }
+    }
+
+    async fn merge(&mut self, Merge { survivor, prior_id, prior_documents }: &Merge) -> tessera_site::Result<()> {
+        let (site, caller, record) = (&self.member.site, &self.sender.caller, self.record(survivor));
+        let prior = (prior_id.as_deref(), prior_documents.as_slice());
+        let outcome = site.feeds.identity.merge(caller, (&record, &survivor.documents), prior).await?;
+        self.note(outcome);
+        for id in prior_id.iter().chain([&survivor.id]) {
+            site.orders.update_patient(caller, id, &record).await?;
+        }
+        Ok(())
+    }
+
+    fn request(&self, patient: &PatientRecord, order: Order) -> OrderRequest {
+        let (date, time) = order.scheduled.split_at_checked(8).unwrap_or_default();
+        OrderRequest {
+            change: match order.action {
+                OrderAction::New => OrderChange::New,
+                OrderAction::Change => OrderChange::Change,
+                OrderAction::Cancel => OrderChange::Cancel,
+                OrderAction::Complete => OrderChange::Complete,
+            },
+            details: OrderDetails {
+                patient: patient.clone(),
+                scheduled_date: date.to_owned(),
+                scheduled_time: time.to_owned(),
+                clinician: self.sender.config.account(&order.clinician),
+                placer_number: order.placer_number,
+                filler_number: order.filler_number,
+                accession: order.accession,
+                requested_procedure_id: order.requested_procedure_id,
+                step_id: order.step_id,
+                procedure_code: order.procedure_code,
+                procedure_scheme: order.procedure_scheme,
+                procedure_text: order.procedure_text,
+                modality: order.modality,
+                station_ae: order.station_ae,
+                priority: order.priority,
+                reason: order.reason,
+                requesting_physician: order.requesting_physician,
+                referring_physician: order.referring_physician,
+                visit: order.visit,
+                location: order.location,
+            },
+            study_uid: order.study_uid,
+            sent: self.header.time.clone(),
+            prefetch_max: u8::try_from(self.member.hl7.config.prefetch_studies).unwrap_or(u8::MAX),
+        }
+    }
+
+    async fn orders(&mut self, patient: &Patient, orders: Vec<Order>) -> tessera_site::Result<()> {
+        let (site, caller, record) = (&self.member.site, &self.sender.caller, self.record(patient));
+        // First, since the order's check looks the patient up under these documents.
+        let outcome = site.feeds.identity.update(caller, &record, &patient.documents).await?;
+        self.note(outcome);
+        let requests: Vec<_> = orders.into_iter().map(|order| self.request(&record, order)).collect();
+        for unapplied in site.orders.apply(caller, &requests).await? {
+            self.warn("ORC", unapplied);
+        }
+        Ok(())
+    }
+
+    /// Attaches nothing until every report's patient has been checked.
+    async fn reports(&mut self, patient: &Patient, reports: Vec<Report>) -> Result<(), Fault> {
+        let mut matched = Vec::new();
+        for report in reports {
+            match report.status {
+                ReportStatus::Final | ReportStatus::Corrected => {}
+                ReportStatus::Preliminary => {
+                    self.warn("OBR-25", "the report is not final, so it was not attached");
+                    continue;
+                }
+                ReportStatus::Withdrawn => {
+                    let text = "an attached report cannot be withdrawn; send a correction (status C) that says so";
+                    return Err(Fault::new(Condition::TableValue, "OBX-11", text));
+                }
+            }
+            let subject = ReportSubject {
+                site: self.sender.caller.site.clone(),
+                patient: self.record(patient),
+                study_uid: report.study_uid.clone(),
+                accession: report.accession.clone(),
+                order_numbers: [report.filler_number.clone(), report.placer_number.clone()],
+                procedure: report.procedure.clone(),
+                observed: report.observed.clone(),
+            };
+            match self.member.site.orders.study_for_report(&subject).map_err(fault_of)? {
+                Some(study) => matched.push((study, report)),
+                None => {
+                    self.warn("OBR", "the study has not arrived; the report will be attached when it does");
+                    self.applied.waiting.push(subject);
+                }
+            }
+        }
+        for (study, report) in matched {
+            self.attach(&study, report).await?;
+        }
+        Ok(())
+    }
+
+    async fn attach(&self, study: &StudyRecord, report: Report) -> Result<(), Fault> {
+        let time = minute(if report.issued.is_empty() { &self.header.time } else { &report.issued });
+        // With its time, a correction that restores an earlier text is still a report of its own.
+        let title = match report.status {
+            ReportStatus::Corrected => format!("{TITLE}（更正 {time}）"),
+            _ => TITLE.to_owned(),
+        };
+        for content in report.contents {
+            let content = match content {
+                ReportContent::Text(text) => Content::Text(text),
+                ReportContent::Pdf(file) => Content::Pdf(file),
+            };
+            let document =
+                Document { title: title.clone(), author: report.author.clone(), time: time.clone(), content };
+            let (sop, is_new) = self.member.archive.attach_document(study, &document).await.map_err(|error| {
+                let condition = if error.is::<ReportError>() { Condition::DataType } else { Condition::Internal };
+                Fault::new(condition, "OBX-5", say::whole(&error))
+            })?;
+            if is_new {
+                let about = Concerning::Study(study.description.study.clone());
+                self.member
+                    .site
+                    .users
+                    .audit
+                    .record_change(&self.sender.caller, Action::ReportAttached, about, sop)
+                    .await;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,71 @@
+//! Attaches waiting reports when their studies arrive, and expires kept messages.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tessera_site::features::orders::ReportSubject;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use super::intake::{self, Outcome};
+use super::kept::{Kept, State};
+use crate::member::Member;
+
+/// How long a report waits, and how long a message is kept for review.
+const LIFETIME_DAYS: u64 = 30;
+const IDLE: Duration = Duration::from_secs(3600);
+const RETRY: Duration = Duration::from_secs(60);
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+/// A scan is followed by a pause this many times as long.
+const PAUSE_FACTOR: u32 = 20;
+
+/// Expires what is due, and returns the reports that need not wait any longer.
+fn scan(member: &Member) -> tessera_site::Result<Vec<Arc<Kept>>> {
+    let (messages, now_ms, mut ready) = (&member.hl7.kept, member.site.base.clock.lower_bound().0, Vec::new());
+    let is_ready = |subject: &ReportSubject| !matches!(member.site.orders.study_for_report(subject), Ok(None));
+    for kept in messages.all() {
+        let is_expired = now_ms.saturating_sub(kept.since_ms) > LIFETIME_DAYS * 86_400_000;
+        match kept.state {
+            State::Waiting if is_expired => {
+                let Some(message) = messages.message(&kept.id)? else { continue };
+                let cause = format!("the report's study did not arrive within {LIFETIME_DAYS} days; check its numbers");
+                messages.put(Kept { state: State::Rejected, cause, since_ms: now_ms, ..(*kept).clone() }, &message)?;
+            }
+            State::Waiting if kept.subjects.iter().any(is_ready) => ready.push(kept),
+            _ if is_expired => messages.remove(&kept.id)?,
+            _ => {}
+        }
+    }
+    Ok(ready)
+}
+
+/// Returns whether all went well.
+async fn attach(member: &Member, ready: &[Arc<Kept>]) -> bool {
+    let mut is_done = true;
+    for kept in ready {
+        is_done &=
+            intake::retry(member, kept).await.is_ok_and(|it| it.is_none_or(|it| it.outcome != Outcome::Rejected));
+    }
+    is_done
+}
+
+pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
+    loop {
+        let (arrived, scanning, began) = (member.site.base.catalogue.on_study_opened(), member.clone(), Instant::now());
+        let scanned = spawn_blocking(move || scan(&scanning)).await?;
+        let pause = PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR);
+        let is_done = match scanned {
+            Ok(ready) => attach(&member, &ready).await,
+            Err(error) => {
+                tracing::warn!(code = error.code(), "failed to scan the kept HL7 messages; will retry");
+                false
+            }
+        };
+        sleep(pause).await;
+        tokio::select! {
+            () = arrived => {}
+            () = member.hl7.kept.added.notified() => {}
+            () = sleep(if is_done { IDLE } else { RETRY }) => {}
+        }
+    }
+}

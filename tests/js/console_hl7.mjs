@@ -1,0 +1,38 @@
+// Walks through a prompt for an HL7 order and the review of messages: `node console_hl7.mjs URL SCREENSHOT_DIR DOCTOR ADMIN`.
+//
+// tests/tests/system/browser/hl7.rs sends the messages. The last two arguments are the passwords of `li` and `root`.
+
+import { button, closeDialog, confirmed, dialog, go, row, see, startDriver, tab } from './console_driver.mjs';
+
+const [url, shots, doctor, administrator] = process.argv.slice(2);
+const driver = await startDriver(shots, ['000000198001010021']);
+
+async function prompt() {
+  const page = await driver.signIn({ url, name: 'li', password: doctor }, 'zh-CN');
+  await page.getByTitle('1 项互认提醒待处理').waitFor();
+  await go(page, '互认提醒');
+  await see(page, '您开立的申请有可互认的检查');
+  await driver.captureBoth(page, 'hl7-pending');
+  await row(page, '胸部CT平扫').getByRole('link', { name: /查\s?看/ }).click();
+  await see(page.getByRole('region', { name: '开单前互认查询' }), 'hospital-a');
+}
+
+async function review() {
+  const page = await driver.signIn({ url, name: 'root', password: administrator }, 'en-GB');
+  await go(page, 'HL7 feed');
+  const rejected = row(page, 'no patient ID');
+  await button(rejected, 'View').click();
+  await see(dialog(page), '<b>测试</b>');
+  await closeDialog(page);
+  await page.getByRole('dialog').waitFor({ state: 'hidden' });
+  await button(rejected, 'Retry').click();
+  await see(page, 'The message is still kept.');
+  await driver.captureBoth(page, 'hl7-messages');
+  await confirmed(page, button(rejected, 'Discard'));
+  await rejected.waitFor({ state: 'hidden' });
+  await tab(page, 'Orders');
+  await see(row(page, '胸部CT平扫'), 'Scheduled');
+  await driver.captureBoth(page, 'hl7-orders');
+}
+
+await driver.run([prompt, review]);
