@@ -422,7 +422,7 @@ fn check_again(case: &Case, holding: &Holding) {
     let items = aside["items"].as_array().expect("items");
     let listed = |why: &str, (uid, bytes): &(&String, u64)| {
         let is_it = |item: &&Value| item["sop_instance"] == **uid && item["bytes"] == *bytes;
-        items.iter().filter(is_it).any(|item| item["why"].as_str().is_some_and(|told| told.ends_with(why)))
+        items.iter().filter(is_it).any(|item| item["why"].as_str().is_some_and(|told| told.contains(why)))
     };
     let variants_listed =
         variants.iter().all(|what| listed("already exists with different content; both are kept", what));

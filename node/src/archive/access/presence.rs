@@ -108,7 +108,7 @@ impl Access {
     }
 
     /// Whether a copy may be shown now for any purpose. Blocks for the disk.
-    pub(in crate::archive) fn is_open(&self, copy: &CopyRecord) -> bool {
+    pub fn is_open(&self, copy: &CopyRecord) -> bool {
         self.check_copy(copy, None).is_ok()
     }
 

@@ -1,35 +1,33 @@
-//! The DICOM receiver: C-ECHO and C-STORE as SCP (PS3.4 annex B), many associations at once.
+//! The DICOM listener: it accepts associations, answers C-ECHO and C-STORE, and passes other requests to
+//! [`super::services`].
 //!
-//! It takes every storage SOP class and keeps data sets byte for byte in the syntax in which they come. What becomes
-//! of an object is the archive's business, behind [`StoreSink`]; a sender is answered when the archive says that
-//! the object is durable, and not before (promise P1).
+//! Data sets are kept byte for byte. [`StoreSink`] decides what becomes of an object, and its sender is answered only
+//! once it is durable.
 //!
-//! `wire` is the socket, `negotiate` the association, `command` the DIMSE messages, `session` one association from
-//! its first to its last byte.
-//!
-//! Bounds: `associations_max` associations, `associations_per_address_max` of one remote address, each with at most
-//! [`negotiate::OPERATIONS_MAX`] + 1 objects of [`BUFFERED_BYTES_MAX`](super::sink::BUFFERED_BYTES_MAX) in memory (two,
-//! for the senders that ask for no window, which is nearly all) and one read buffer. A peer that asks for one more is
-//! told to come back later. Connections that have not asked for an association hold none of those places: they have
-//! `WAITING_MAX` of their own, [`ScpConfig::request_patience`] for the whole request, and are dropped beyond that.
+//! Bounds: `associations_max` associations, and `associations_per_address_max` of one address. Each has one read buffer
+//! and at most [`negotiate::OPERATIONS_MAX`] + 1 objects of [`BUFFERED_BYTES_MAX`](super::sink::BUFFERED_BYTES_MAX) in
+//! memory. Connections without an association have their own limit, `WAITING_MAX`, and
+//! [`ScpConfig::request_patience`] for the TLS handshake and again for their request.
 
-mod command;
 #[cfg(test)]
 mod crowd_tests;
 mod negotiate;
+mod object;
+mod reports;
 mod session;
 #[cfg(test)]
 mod tests;
-mod wire;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use super::identifiers::AeTitle;
+use super::services::Services;
 use super::sink::StoreSink;
 use crate::connections::{ACCEPT_PAUSE, Places, TurnedAway};
 
@@ -39,7 +37,7 @@ const WAITING_MAX: usize = 128;
 const WAITING_PER_ADDRESS_MAX: usize = 32;
 
 /// How the receiver behaves.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct ScpConfig {
     /// Associations at once, in all and of one remote address.
     pub associations_max: usize,
@@ -53,6 +51,9 @@ pub struct ScpConfig {
     pub idle_patience: Duration,
     /// How long a sender may stay silent within a message.
     pub message_patience: Duration,
+    /// Without them, only verification and storage are negotiated.
+    pub services: Option<Arc<Services>>,
+    pub tls: Option<TlsAcceptor>,
 }
 
 impl Default for ScpConfig {
@@ -64,6 +65,8 @@ impl Default for ScpConfig {
             request_patience: Duration::from_secs(30),
             idle_patience: Duration::from_secs(600),
             message_patience: Duration::from_secs(60),
+            services: None,
+            tls: None,
         }
     }
 }

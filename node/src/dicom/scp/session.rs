@@ -1,8 +1,7 @@
 //! One association from its first to its last byte.
 //!
-//! The messages of an association are strictly one after the other on the wire: command fragments, then data set
-//! fragments. A finished object goes to the sink; while the sink works, as many further messages are read as the
-//! peer was granted (one, so none, for nearly all), and responses go out as the sink answers.
+//! A finished object goes to the sink. While the sink works, as many further messages are read as the peer was granted,
+//! which is usually none. Any other request is answered to its end before the next is read.
 //!
 //! Invariants: (1) success is sent only after the sink said so; (2) at most `window` objects are with the sink, and
 //! one is being read; (3) an object given to the sink is waited for even when the peer has gone.
@@ -10,22 +9,22 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
 use dicom_ul::pdu::{AbortRQServiceProviderReason, AbortRQSource, Pdu};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::FuturesUnordered;
 use tokio::net::TcpStream;
-use tokio_util::sync::CancellationToken;
 
-use super::command::{COMMAND_BYTES_MAX, Operation, Request};
-use super::negotiate::{self, Agreement, Context};
-use super::wire::{Arrival, Fragment, Wire, WireError};
-use super::{Receiver, ScpConfig};
+use super::Receiver;
+use super::negotiate::{self, Agreement};
+use super::object::{Body, UNKNOWN_OPERATION};
+use super::reports::Reports;
 use crate::connections::{Full, Place};
-use crate::dicom::identifiers::AeTitle;
-use crate::dicom::sink::{BUFFERED_BYTES_MAX, Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
+use crate::dicom::dimse::{Arrival, Command, Context, Fragment, FramingError, Message, field};
+use crate::dicom::services::{Exchange, ExchangeError, Services, service_of};
+use crate::dicom::sink::{Sender, StoreOutcome};
 use crate::dicom::status::Outcome;
+use crate::dicom::wire::{Wire, WireError};
 
 /// Room for the first object of an association, in bytes; later ones take the size of the one before.
 const FIRST_OBJECT_BYTES: usize = 1 << 20;
@@ -40,6 +39,10 @@ pub enum SessionError {
     NoRequest,
     #[error("the association was rejected")]
     Refused,
+    #[error("the device is registered with TLS, and must call the port of [dicom] tls_listen")]
+    NeedsTls,
+    #[error(transparent)]
+    Exchange(ExchangeError),
     #[error("the association was rejected temporarily: {0}")]
     Full(Full),
     #[error("the peer aborted the association")]
@@ -50,28 +53,42 @@ pub enum SessionError {
     Stopped,
 }
 
+impl From<FramingError> for SessionError {
+    fn from(error: FramingError) -> Self {
+        Self::Wire(error.into())
+    }
+}
+
+impl From<ExchangeError> for SessionError {
+    fn from(error: ExchangeError) -> Self {
+        match error {
+            ExchangeError::Wire(error) => Self::Wire(error),
+            ExchangeError::Aborted => Self::Aborted,
+            error => Self::Exchange(error),
+        }
+    }
+}
+
 impl SessionError {
     /// What the peer is told, where it still listens.
     fn abort(&self) -> Option<AbortRQSource> {
         use AbortRQServiceProviderReason::*;
         match self {
-            Self::Wire(WireError::Malformed | WireError::PduTooLarge { .. }) => {
-                Some(AbortRQSource::ServiceProvider(InvalidPduParameter))
-            }
+            Self::Wire(WireError::Framing(_)) => Some(AbortRQSource::ServiceProvider(InvalidPduParameter)),
             Self::Wire(WireError::Silent) => Some(AbortRQSource::ServiceProvider(ReasonNotSpecified)),
             Self::Protocol(_) => Some(AbortRQSource::ServiceProvider(UnexpectedPdu)),
-            Self::Stopped => Some(AbortRQSource::ServiceUser),
+            Self::Stopped | Self::Exchange(_) => Some(AbortRQSource::ServiceUser),
             // Whoever did not ask is told nothing (PS3.8 table 9-10, state 2).
-            Self::Wire(_) | Self::NoRequest | Self::Refused | Self::Full(_) | Self::Aborted => None,
+            Self::Wire(_) | Self::NoRequest | Self::Refused | Self::NeedsTls | Self::Full(_) | Self::Aborted => None,
         }
     }
 }
 
 /// Serves one connection to its end. `waiting` is its place among those that have not asked for an association yet.
 pub async fn run(stream: TcpStream, peer: SocketAddr, receiver: Arc<Receiver>, waiting: Place) {
-    let mut wire = match Wire::new(stream) {
+    let mut wire = match connect(stream, &receiver).await {
         Ok(wire) => wire,
-        Err(error) => return tracing::debug!(%peer, %error, "failed to set up a DICOM connection"),
+        Err(error) => return tracing::info!(%peer, %error, "failed to set up a DICOM connection"),
     };
     let agreed = tokio::select! {
         agreed = establish(&mut wire, peer, &receiver) => agreed,
@@ -80,8 +97,8 @@ pub async fn run(stream: TcpStream, peer: SocketAddr, receiver: Arc<Receiver>, w
     drop(waiting);
     let (mut session, ended) = match agreed {
         Ok((agreement, _place)) => {
-            let mut session = Session::new(wire, agreement, peer, receiver.sink.as_ref(), &receiver.config);
-            let ended = session.serve(&receiver.stop).await;
+            let mut session = Session::new(wire, agreement, peer, &receiver);
+            let ended = session.serve().await;
             session.settle().await;
             (session, ended)
         }
@@ -104,6 +121,14 @@ pub async fn run(stream: TcpStream, peer: SocketAddr, receiver: Arc<Receiver>, w
     }
 }
 
+async fn connect(stream: TcpStream, receiver: &Receiver) -> std::io::Result<Wire> {
+    let Some(acceptor) = &receiver.config.tls else { return Wire::new(stream) };
+    tokio::select! {
+        wire = tokio::time::timeout(receiver.config.request_patience, Wire::accept_tls(stream, acceptor)) => wire?,
+        () = receiver.stop.cancelled() => Err(std::io::ErrorKind::Interrupted.into()),
+    }
+}
+
 async fn end(wire: &mut Wire, error: &SessionError) {
     if let Some(source) = error.abort() {
         // The association is over whether the peer hears it or not.
@@ -120,15 +145,26 @@ async fn establish(wire: &mut Wire, peer: SocketAddr, receiver: &Receiver) -> Re
         Err(WireError::Silent) => return Err(SessionError::NoRequest),
         Err(error) => return Err(error.into()),
     };
-    let agreed = negotiate::agree(request, &receiver.config.called_ae_titles);
-    let agreed = agreed.map_err(|rejection| (rejection, SessionError::Refused)).and_then(|agreement| {
+    let (config, peer_items) = (&receiver.config, request.user_variables.clone());
+    let (title, address) = (request.calling_ae_title.trim_matches([' ', '\0']), peer.ip().to_canonical());
+    let device = config.services.as_ref().and_then(|services| services.device(title, address));
+    let agreed = match device {
+        Some(device) if device.tls.is_some() && config.tls.is_none() => {
+            Err((negotiate::needs_tls(), SessionError::NeedsTls))
+        }
+        device => {
+            let allowed = device.map(|device| device.allow.clone()).unwrap_or_default();
+            negotiate::agree(request, &config.called_ae_titles, &allowed).map_err(|it| (it, SessionError::Refused))
+        }
+    };
+    let agreed = agreed.and_then(|agreement| {
         let place = receiver.places.take(peer.ip());
         place.map(|place| (agreement, place)).map_err(|full| (negotiate::full(), SessionError::Full(full)))
     });
     match agreed {
         Ok((agreement, place)) => {
             wire.send(&Pdu::AssociationAC(agreement.reply.clone())).await?;
-            wire.associated();
+            wire.associated(&peer_items);
             Ok((agreement, place))
         }
         Err((rejection, error)) => {
@@ -138,44 +174,17 @@ async fn establish(wire: &mut Wire, peer: SocketAddr, receiver: &Receiver) -> Re
     }
 }
 
-/// A message on its way in.
-enum Message {
-    None,
-    Command { context: u8, bytes: Vec<u8> },
-    DataSet(Box<DataSet>),
-}
-
-/// A request with its data set on its way in.
+/// A request outside the services whose data set is arriving.
 struct DataSet {
     context: u8,
-    request: Request,
+    request: Command,
     body: Body,
-}
-
-/// The data set of a message.
-enum Body {
-    Buffered {
-        incoming: Incoming,
-        bytes: BytesMut,
-    },
-    Large(Box<dyn LargeObject>),
-    /// Read and dropped: the answer is known.
-    Dropped {
-        outcome: Outcome,
-        reason: String,
-    },
-}
-
-impl Body {
-    fn refused(outcome: &StoreOutcome) -> Self {
-        Self::Dropped { outcome: outcome.outcome(), reason: outcome.reason().to_owned() }
-    }
 }
 
 /// An object that the sink has answered for.
 struct Done {
     context: u8,
-    request: Request,
+    request: Command,
     outcome: StoreOutcome,
 }
 
@@ -188,38 +197,37 @@ struct Counts {
 
 struct Session<'a> {
     wire: Wire,
-    sink: &'a dyn StoreSink,
-    config: &'a ScpConfig,
+    receiver: &'a Receiver,
     sender: Sender,
-    contexts: Vec<Context>,
-    window: usize,
-    message: Message,
+    agreement: Agreement,
+    data_set: Option<Box<DataSet>>,
     in_flight: FuturesUnordered<BoxFuture<'a, Done>>,
+    reports: Reports,
     last_object_bytes: usize,
     counts: Counts,
 }
 
 impl<'a> Session<'a> {
-    fn new(wire: Wire, agreement: Agreement, peer: SocketAddr, sink: &'a dyn StoreSink, config: &'a ScpConfig) -> Self {
-        let Agreement { calling_ae, called_ae, contexts, window, .. } = agreement;
+    fn new(wire: Wire, agreement: Agreement, peer: SocketAddr, receiver: &'a Receiver) -> Self {
+        let (calling_ae, called_ae) = (agreement.calling_ae.clone(), agreement.called_ae.clone());
         Self {
             wire,
-            sink,
-            config,
-            sender: sender(calling_ae, called_ae, peer),
-            contexts,
-            window: window.into(),
-            message: Message::None,
+            receiver,
+            sender: Sender { calling_ae, called_ae, address: peer.ip().to_canonical() },
+            agreement,
+            data_set: None,
             in_flight: FuturesUnordered::new(),
+            reports: Reports::default(),
             last_object_bytes: FIRST_OBJECT_BYTES,
             counts: Counts::default(),
         }
     }
 
     /// Until the peer releases, or something ends the association.
-    async fn serve(&mut self, stop: &CancellationToken) -> Result<(), SessionError> {
+    async fn serve(&mut self) -> Result<(), SessionError> {
+        let Receiver { config, stop, .. } = self.receiver;
         loop {
-            let may_read = self.in_flight.len() < self.window;
+            let may_read = self.in_flight.len() < self.agreement.window.into();
             if may_read && let Some(arrival) = self.wire.inbox().next()? {
                 match arrival {
                     Arrival::Fragment(fragment) => self.fragment(fragment).await?,
@@ -229,15 +237,14 @@ impl<'a> Session<'a> {
                 }
                 continue;
             }
-            let patience = match self.message {
-                Message::None => self.config.idle_patience,
-                _ => self.config.message_patience,
-            };
+            let is_idle = self.data_set.is_none() && self.wire.assembler().is_idle();
+            let patience = if is_idle { config.idle_patience } else { config.message_patience };
             tokio::select! {
                 biased;
                 Some(done) = self.in_flight.next(), if !self.in_flight.is_empty() => self.answer(done).await?,
                 () = stop.cancelled(), if self.in_flight.is_empty() => return Err(SessionError::Stopped),
                 filled = self.wire.fill(patience), if may_read => filled?,
+                () = self.reports.due(), if is_idle && may_read => self.reports.send_next(&mut self.wire).await?,
             }
         }
     }
@@ -264,92 +271,96 @@ impl<'a> Session<'a> {
     async fn respond(
         &mut self,
         context: u8,
-        request: &Request,
+        request: &Command,
         outcome: Outcome,
         reason: &str,
     ) -> Result<(), SessionError> {
-        match (&request.operation, outcome.dimse()) {
-            (Operation::Echo, _) => {}
-            (_, 0) => self.counts.stored += 1,
-            _ => {
-                self.counts.refused += 1;
-                tracing::warn!(calling = %self.sender.calling_ae, ?outcome, reason, "object not stored");
-            }
+        let mut response = request.response(outcome.dimse());
+        if outcome.dimse() != 0 {
+            self.counts.refused += 1;
+            tracing::warn!(calling = %self.sender.calling_ae, ?outcome, reason, "object not stored");
+            reason.clone_into(&mut response.comment);
+        } else if request.field == field::C_STORE {
+            self.counts.stored += 1;
         }
-        self.wire.send_command(context, &request.response(outcome, reason)).await?;
-        Ok(())
+        Ok(self.wire.send_command(context, &response).await?)
     }
 
     async fn fragment(&mut self, fragment: Fragment) -> Result<(), SessionError> {
-        let Fragment { context: id, is_command, is_last, bytes: piece } = fragment;
-        match (std::mem::replace(&mut self.message, Message::None), is_command) {
-            (Message::None, true) => self.command(id, Vec::new(), &piece, is_last).await,
-            (Message::Command { context, bytes }, true) if context == id => {
-                self.command(id, bytes, &piece, is_last).await
+        if let Some(mut data_set) = self.data_set.take() {
+            if fragment.is_command || fragment.context != data_set.context {
+                return Err(FramingError::Interleaved.into());
             }
-            (Message::DataSet(mut data_set), false) if data_set.context == id => {
-                self.counts.bytes += piece.len() as u64;
-                data_set.body = append(self.sink, data_set.body, piece).await;
-                if is_last {
-                    return self.finish(*data_set).await;
-                }
-                self.message = Message::DataSet(data_set);
-                Ok(())
+            self.counts.bytes += fragment.bytes.len() as u64;
+            data_set.body = data_set.body.append(&*self.receiver.sink, fragment.bytes).await;
+            if fragment.is_last {
+                return self.finish(*data_set).await;
             }
-            _ => Err(SessionError::Protocol("fragments of two messages are interleaved")),
-        }
-    }
-
-    async fn command(&mut self, id: u8, mut bytes: Vec<u8>, piece: &[u8], last: bool) -> Result<(), SessionError> {
-        bytes.extend_from_slice(piece);
-        if bytes.len() > COMMAND_BYTES_MAX {
-            return Err(SessionError::Protocol("command set too long"));
-        }
-        if !last {
-            self.message = Message::Command { context: id, bytes };
+            self.data_set = Some(data_set);
             return Ok(());
         }
-        let request = Request::parse(&bytes).map_err(|_| SessionError::Protocol("malformed command set"))?;
-        let context = self.contexts.iter().find(|context| context.id == id);
+        let context = self.agreement.contexts.iter().find(|context| context.id == fragment.context).cloned();
         let context = context.ok_or(SessionError::Protocol("the presentation context was not negotiated"))?;
-        if request.has_data_set {
-            let body = self.body(&request, context);
-            self.message = Message::DataSet(Box::new(DataSet { context: id, request, body }));
-            return Ok(());
+        let services = self.receiver.config.services.as_deref();
+        let services = services.filter(|_| service_of(context.abstract_syntax.as_str()).is_some());
+        if let Some(message) = self.wire.assembler().push(fragment)? {
+            return self.message(message, context, services).await;
         }
-        let (outcome, reason) = match request.operation {
-            Operation::Echo => (Outcome::Success, ""),
-            Operation::Cancel => return Ok(()),
-            Operation::Store { .. } | Operation::BrokenStore => (Outcome::NotUnderstood, "the message has no data set"),
-            Operation::Unknown => (Outcome::UnknownOperation, "only C-ECHO and C-STORE are supported"),
-        };
-        self.respond(id, &request, outcome, reason).await
+        if let Some((_, request)) = self.wire.assembler().take_command(|_, it| services.is_none() && !it.is_response())
+        {
+            let body = Body::new(&request, &context, &self.sender, self.last_object_bytes);
+            self.data_set = Some(Box::new(DataSet { context: context.id, request, body }));
+        }
+        Ok(())
     }
 
-    fn body(&self, request: &Request, context: &Context) -> Body {
-        match &request.operation {
-            Operation::Store { .. } if !context.is_for_storage() => Body::Dropped {
-                outcome: Outcome::ClassNotSupported,
-                reason: "this presentation context is for verification".into(),
-            },
-            Operation::Store { sop_class, sop_instance } => Body::Buffered {
-                incoming: Incoming {
-                    sender: self.sender.clone(),
-                    sop_class: sop_class.clone(),
-                    sop_instance: sop_instance.clone(),
-                    transfer_syntax: context.transfer_syntax.clone(),
-                },
-                bytes: BytesMut::with_capacity(self.last_object_bytes),
-            },
-            Operation::BrokenStore => Body::Dropped {
-                outcome: Outcome::NotUnderstood,
-                reason: "the command has no SOP class or instance UID".into(),
-            },
-            _ => Body::Dropped {
-                outcome: Outcome::UnknownOperation,
-                reason: "only C-ECHO and C-STORE are supported".into(),
-            },
+    /// Handles a message that is not an object. `services` is set if its context is for one of them.
+    async fn message(
+        &mut self,
+        message: Message,
+        context: Context,
+        services: Option<&Services>,
+    ) -> Result<(), SessionError> {
+        let command = &message.command;
+        let (outcome, reason) = match (command.field, services) {
+            (code, _) if code == field::N_EVENT_REPORT | field::RESPONSE => {
+                self.reports.answered(command);
+                return Ok(());
+            }
+            _ if command.is_response() => return Err(SessionError::Protocol("a response without a request")),
+            // Its request has been answered meanwhile.
+            (field::C_CANCEL, _) => return Ok(()),
+            (field::C_ECHO, _) => (Outcome::Success, ""),
+            (_, Some(services)) => return self.service(services, message, context).await,
+            (field::C_STORE, None) => (Outcome::NotUnderstood, "the message has no data set"),
+            (_, None) => (Outcome::UnknownOperation, UNKNOWN_OPERATION),
+        };
+        self.respond(context.id, command, outcome, reason).await
+    }
+
+    async fn service(&mut self, services: &Services, message: Message, context: Context) -> Result<(), SessionError> {
+        let (class, mut report_response) = (context.abstract_syntax.as_str(), None);
+        let mut exchange = Exchange {
+            wire: &mut self.wire,
+            sender: &self.sender,
+            storage_contexts: &self.agreement.storage_contexts,
+            combines_date_and_time: self.agreement.combined_matching.iter().any(|combined| combined == class),
+            context: context.clone(),
+            request: message.command,
+            is_cancelled: false,
+            report_response: &mut report_response,
+        };
+        let transaction = tokio::select! {
+            answered = services.answer(&mut exchange, message.data_set) => answered?,
+            () = self.receiver.stop.cancelled() => return Err(SessionError::Stopped),
+        };
+        if let Some(response) = report_response {
+            self.reports.answered(&response);
         }
+        if let Some(transaction) = transaction {
+            self.reports.add(context, transaction);
+        }
+        Ok(())
     }
 
     /// The data set is complete: hands it to the sink, or answers at once.
@@ -358,42 +369,12 @@ impl<'a> Session<'a> {
         let stored = match body {
             Body::Buffered { incoming, bytes } => {
                 self.last_object_bytes = bytes.len();
-                self.sink.store(incoming, bytes.freeze())
+                self.receiver.sink.store(incoming, bytes.freeze())
             }
             Body::Large(object) => object.finish(),
             Body::Dropped { outcome, reason } => return self.respond(context, &request, outcome, &reason).await,
         };
         self.in_flight.push(stored.map(move |outcome| Done { context, request, outcome }).boxed());
         Ok(())
-    }
-}
-
-fn sender(calling_ae: AeTitle, called_ae: AeTitle, peer: SocketAddr) -> Sender {
-    Sender { calling_ae, called_ae, address: peer.ip().to_canonical() }
-}
-
-/// Takes the next piece of a data set; one that outgrows the memory granted to it goes on in pieces.
-async fn append(sink: &dyn StoreSink, body: Body, piece: Bytes) -> Body {
-    match body {
-        Body::Buffered { incoming, mut bytes } if bytes.len() + piece.len() <= BUFFERED_BYTES_MAX => {
-            bytes.extend_from_slice(&piece);
-            Body::Buffered { incoming, bytes }
-        }
-        Body::Buffered { incoming, bytes } => match sink.begin_large(incoming) {
-            Ok(object) => match write(object, bytes.freeze()).await {
-                Body::Large(object) => write(object, piece).await,
-                dropped => dropped,
-            },
-            Err(outcome) => Body::refused(&outcome),
-        },
-        Body::Large(object) => write(object, piece).await,
-        Body::Dropped { .. } => body,
-    }
-}
-
-async fn write(mut object: Box<dyn LargeObject>, piece: Bytes) -> Body {
-    match object.write(piece).await {
-        Ok(()) => Body::Large(object),
-        Err(outcome) => Body::refused(&outcome),
     }
 }

@@ -1,0 +1,79 @@
+//! Starts the DICOM listeners, plain and TLS, as configured.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use futures::FutureExt;
+use futures::future::join_all;
+use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::{RootCertStore, ServerConfig};
+use tokio_util::sync::CancellationToken;
+
+use super::identifiers::AeTitle;
+use super::scp::{self, ScpConfig};
+use super::services::Services;
+use super::sink::StoreSink;
+use crate::archive::sink::ArchiveSink;
+use crate::config::DicomConfig;
+use crate::http::tls::{certificates, private_key};
+use crate::member::Member;
+use crate::monitoring::CountingSink;
+
+/// The task ends after `stop`, once all associations have.
+pub async fn start(member: &Arc<Member>, stop: CancellationToken) -> anyhow::Result<Option<JoinHandle<()>>> {
+    let config = &member.config.dicom;
+    if config.listen.is_none() && config.tls_listen.is_none() {
+        return Ok(None);
+    }
+    let own = member.config.site.iter().map(|site| site.ae_title.as_str()).filter(|title| !title.is_empty());
+    let plain = ScpConfig {
+        associations_max: config.associations_max,
+        associations_per_address_max: config.associations_per_address_max,
+        called_ae_titles: own.chain([config.ae_title.as_str()]).map(AeTitle::parse).collect::<Result<_, _>>()?,
+        services: Some(Services::start(member)?),
+        ..ScpConfig::default()
+    };
+    let tls = config.tls_listen.map(|_| acceptor(config, member.home.root())).transpose()?;
+    let secure = ScpConfig { tls, ..plain.clone() };
+    let sink = CountingSink(ArchiveSink(member.archive.clone()), member.monitoring.traffic.clone());
+    let (sink, mut serving): (Arc<dyn StoreSink>, _) = (Arc::new(sink), Vec::new());
+    for (key, address, scp) in [("listen", config.listen, plain), ("tls_listen", config.tls_listen, secure)] {
+        let Some(address) = address else { continue };
+        let listener = TcpListener::bind(address).await;
+        let listener = listener.with_context(|| format!("cannot bind [dicom] {key} {address}"))?;
+        serving.push(scp::serve(listener, sink.clone(), scp, stop.clone()));
+    }
+    Ok(Some(tokio::spawn(join_all(serving).map(drop))))
+}
+
+/// Relative paths start at the node's directory.
+fn acceptor(config: &DicomConfig, directory: &Path) -> anyhow::Result<TlsAcceptor> {
+    let files = config.tls_certificate.as_ref().zip(config.tls_key.as_ref());
+    let (certificate, key) = files.context("[dicom] tls_listen needs tls_certificate and tls_key")?;
+    let (certificate, key) = (directory.join(certificate), directory.join(key));
+    let chain =
+        certificates(&certificate).with_context(|| format!("[dicom] tls_certificate {}", certificate.display()))?;
+    let key = private_key(&key).with_context(|| format!("[dicom] tls_key {}", key.display()))?;
+    let provider = Arc::new(ring::default_provider());
+    let clients = match config.tls_client_ca.as_ref().map(|path| directory.join(path)) {
+        None => WebPkiClientVerifier::no_client_auth(),
+        Some(path) => {
+            let (mut roots, named) = (RootCertStore::empty(), || format!("[dicom] tls_client_ca {}", path.display()));
+            for authority in certificates(&path).with_context(named)? {
+                roots.add(authority).with_context(named)?;
+            }
+            WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().with_context(named)?
+        }
+    };
+    let server = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_client_cert_verifier(clients)
+        .with_single_cert(chain, key)
+        .context("[dicom] tls_key does not fit the first certificate in tls_certificate")?;
+    Ok(Arc::new(server).into())
+}

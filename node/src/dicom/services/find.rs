@@ -1,0 +1,273 @@
+//! C-FIND in the Patient Root and Study Root models (PS3.4 section C.4.1), streamed from the query engine.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use dicom_core::header::Tag;
+use dicom_dictionary_std::tags;
+use tessera_site::catalogue::{Description, copies};
+use tessera_site::features::orders::Treating;
+use tokio::task::spawn_blocking;
+
+use super::exchange::{End, Exchange, Outcome};
+use super::keys::{self, Level, Model, PatientKeys, single_value};
+use super::requester::{Holding, Requester};
+use super::rows::Row;
+use crate::archive::access::{AccessError, RequestContext, StudyAccess};
+use crate::archive::query::attributes::{ISSUER_OF_PATIENT_ID, STUDY_INSTANCE_UID};
+use crate::archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning};
+use crate::dicom::dimse::identifier::{self, Identifier};
+use crate::dicom::dimse::status;
+use crate::member::web;
+
+/// Matches that are encoded and written at once. A C-CANCEL takes effect between two batches.
+pub(super) const BATCH_MAX: usize = 128;
+const PATIENT_KEYS: [Tag; 2] = [tags::PATIENT_ID, tags::ISSUER_OF_PATIENT_ID];
+
+struct Find<'a, 'b> {
+    exchange: &'a mut Exchange<'b>,
+    requester: Arc<Requester>,
+    request: Arc<Identifier>,
+    level: Level,
+    patient: PatientKeys,
+    /// A match for each of the site's issuers. It names the patient of other sites' studies, as the ledger does not.
+    local_matches: BTreeMap<String, Description>,
+}
+
+/// Which of a search's matches are sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keep {
+    Own,
+    OwnAndCopies,
+    /// Patients, and studies at other sites.
+    All,
+}
+
+pub(super) async fn answer(
+    exchange: &mut Exchange<'_>,
+    requester: Arc<Requester>,
+    model: Model,
+    request: Identifier,
+) -> Result<Outcome, End> {
+    let (level, patient) = (Level::of(&request.data, model)?, PatientKeys::of(&request.data)?);
+    let study = single_value(&request.data, tags::STUDY_INSTANCE_UID);
+    let mut find =
+        Find { exchange, requester, request: Arc::new(request), level, patient, local_matches: BTreeMap::new() };
+    match (level, study) {
+        (Level::Patient, _) => find.search(find.query(&[])?, None, Keep::All).await?,
+        (Level::Series | Level::Image, Some(study)) => find.within_study(study).await?,
+        _ => return find.across_studies().await,
+    }
+    Ok(Outcome::success())
+}
+
+impl Find<'_, '_> {
+    fn query(&self, omitted: &[Tag]) -> Result<Query, End> {
+        keys::query(&self.request.data, omitted, self.exchange.combines_date_and_time)
+    }
+
+    async fn within_study(&mut self, study: String) -> Result<(), End> {
+        let (requester, uid) = (self.requester.clone(), study.clone());
+        let holding = spawn_blocking(move || requester.holding(&uid)).await??;
+        let query = self.query(if matches!(holding, Holding::Own(_)) { &[] } else { &PATIENT_KEYS })?;
+        if !holding.matches(&self.patient) {
+            return Ok(());
+        }
+        let (access, context) = (self.requester.access.clone(), RequestContext::default());
+        // The instances of a harvested study are known only once it has been retrieved from the PACS.
+        let opened = match self.level {
+            Level::Image => self.exchange.unless_cancelled(access.open(&study, &context)).await?,
+            _ => self.exchange.unless_cancelled(access.open_listing(&study, &context)).await?,
+        };
+        match opened {
+            Ok(proof) => self.search(query, Some(proof), Keep::OwnAndCopies).await,
+            Err(AccessError::NotHeld | AccessError::CopyClosed(_)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn across_studies(&mut self) -> Result<Outcome, End> {
+        if self.patient.is_universal() {
+            self.search(self.query(&[])?, None, Keep::OwnAndCopies).await?;
+            return Ok(Outcome::success());
+        }
+        self.search(self.query(&[])?, None, Keep::Own).await?;
+        let (requester, patient) = (self.requester.clone(), self.patient.clone());
+        let copies = spawn_blocking(move || requester.copies_of(&patient)).await??;
+        let copies: BTreeSet<String> = copies.into_keys().collect();
+        if !copies.is_empty() {
+            let mut query = self.query(&PATIENT_KEYS)?;
+            query.add_tag(STUDY_INSTANCE_UID, &Vec::from_iter(copies.iter().cloned()).join("\\"))?;
+            self.search(query, None, Keep::OwnAndCopies).await?;
+        }
+        match single_value(&self.request.data, tags::PATIENT_ID).filter(|_| self.level == Level::Study) {
+            Some(patient_id) => self.other_sites(&patient_id, copies).await,
+            None => Ok(Outcome::success()),
+        }
+    }
+
+    /// Lists the patient's studies at other sites, if a clinician here has an open order or encounter for the patient.
+    async fn other_sites(&mut self, patient_id: &str, listed: BTreeSet<String>) -> Result<Outcome, End> {
+        let requester = self.requester.clone();
+        let stated = single_value(&self.request.data, tags::ISSUER_OF_PATIENT_ID);
+        let mut treated = Vec::new();
+        for issuer in stated.as_deref().map_or_else(|| requester.issuers(), |stated| BTreeSet::from([stated])) {
+            if self.patient.matches(patient_id, issuer) {
+                let found = requester.member.site.orders.act_for_patient(&requester.caller, issuer, patient_id).await?;
+                treated.extend(found.map(|treating| (issuer.to_owned(), treating)));
+            }
+        }
+        treated.dedup_by(|one, other| one.1.patient == other.1.patient);
+        let (issuer, Treating { clinician, patient }) = match treated.pop() {
+            None => return Ok(Outcome::success()),
+            Some(only) if treated.is_empty() => only,
+            Some(_) => return Ok(Outcome::new(status::PARTLY_DONE, "add IssuerOfPatientID to search other sites too")),
+        };
+        let mut query = self.query(&[tags::ISSUER_OF_PATIENT_ID])?;
+        query.add_tag(ISSUER_OF_PATIENT_ID, &issuer)?;
+        // On a node with several sites, the issuer as the device writes it could name another site's patient.
+        query.history_of = Some(patient);
+        query.omits_concealed = true;
+        let access = web::access(&requester.member).for_caller(&clinician);
+        let search = query::all_studies(&access, query, Some(&clinician.user));
+        let mut matches = self.exchange.unless_cancelled(search).await??;
+        let (ignores_keys, outcome) = (ignores_keys(&matches), outcome_of(matches.warnings()));
+        let patient = self.local_matches.remove(&issuer).unwrap_or_default();
+        let patient = Description { patient_id: patient_id.to_owned(), issuer, ..patient };
+        loop {
+            let batch = self.exchange.unless_cancelled(next_batch(&mut matches)).await??;
+            if batch.is_empty() {
+                return Ok(outcome);
+            }
+            let (requester, patient) = (requester.clone(), patient.clone());
+            let outside = move || -> Result<Vec<Row>, End> {
+                let mut rows = Vec::new();
+                for study in batch.into_iter().map(|study| as_remote(study, &patient)).filter(|it| !it.collides) {
+                    if !matches!(requester.holding(&study.description.study)?, Holding::Own(_)) {
+                        rows.push(StudyMatch::Remote(study).into());
+                    }
+                }
+                Ok(rows)
+            };
+            let mut rows = spawn_blocking(outside).await??;
+            rows.retain(|row| !listed.contains(&row.description.study));
+            self.send(rows, Keep::All, ignores_keys).await?;
+        }
+    }
+
+    async fn search(&mut self, query: Query, within: Option<StudyAccess>, keep: Keep) -> Result<(), End> {
+        let access = &self.requester.access.clone();
+        match self.level {
+            Level::Patient => self.stream(query::all_patients(access, query).await?, keep).await,
+            Level::Study => self.stream(query::all_studies(access, query, None).await?, keep).await,
+            Level::Series => self.stream(query::all_series(access, query, within).await?, keep).await,
+            Level::Image => self.stream(query::all_instances(access, query, within).await?, keep).await,
+        }
+    }
+
+    async fn stream<T: Into<Row> + Send + 'static>(&mut self, mut matches: Matches<T>, keep: Keep) -> Result<(), End> {
+        let ignores_keys = ignores_keys(&matches);
+        loop {
+            let batch = self.exchange.unless_cancelled(next_batch(&mut matches)).await??;
+            let rows: Vec<Row> = batch.into_iter().map(Into::into).collect();
+            if rows.is_empty() {
+                return Ok(());
+            }
+            for issuer in self.requester.issuers() {
+                if let Some(row) = rows.iter().find(|row| row.description.issuer == issuer) {
+                    self.local_matches.entry(issuer.to_owned()).or_insert_with(|| row.description.clone());
+                }
+            }
+            self.send(rows, keep, ignores_keys).await?;
+        }
+    }
+
+    async fn send(&mut self, rows: Vec<Row>, keep: Keep, ignores_keys: bool) -> Result<(), End> {
+        self.requester.recheck()?;
+        let (requester, request, level) = (self.requester.clone(), self.request.clone(), self.level);
+        let syntax = self.exchange.context.transfer_syntax.clone();
+        let encode = move || -> Result<Vec<Vec<u8>>, End> {
+            let rows = if keep == Keep::All { rows } else { shown(&requester, rows, keep)? };
+            let responses =
+                rows.iter().map(|row| row.response(&request.data, level, requester.sender.called_ae.as_str()));
+            responses.map(|response| Ok(identifier::encode(&response, &syntax, request.charset)?)).collect()
+        };
+        let responses = spawn_blocking(encode).await??;
+        Ok(self.exchange.send_matches(responses, ignores_keys).await?)
+    }
+}
+
+/// Keeps the rows that the device may see now, and gives those of working copies the local patient ID. Blocks.
+fn shown(requester: &Requester, rows: Vec<Row>, keep: Keep) -> Result<Vec<Row>, End> {
+    let view = requester.member.archive.catalogue().view();
+    let has_copies = |study: &str| copies::of_study(view, study).map(|copies| !copies.is_empty());
+    let (mut shown, mut study, mut holding) = (Vec::new(), String::new(), Holding::Nothing);
+    for mut row in rows {
+        if row.description.study != study {
+            study.clone_from(&row.description.study);
+            holding = requester.holding(&study)?;
+        }
+        match &holding {
+            // A copy can share its UID with an own study, which is then the one that a device retrieves.
+            Holding::Own(own) if own.patient_id == row.description.patient_id || !has_copies(&study)? => {
+                if own.sop_instance.is_empty() {
+                    row.availability = "NEARLINE";
+                }
+            }
+            Holding::Copy { patient_id, issuer } if keep == Keep::OwnAndCopies => {
+                row.description.patient_id.clone_from(patient_id);
+                row.description.issuer.clone_from(issuer);
+            }
+            _ => continue,
+        }
+        shown.push(row);
+    }
+    Ok(shown)
+}
+
+/// Empty after the last match.
+async fn next_batch<T: Send + 'static>(matches: &mut Matches<T>) -> Result<Vec<T>, QueryError> {
+    let mut batch = Vec::new();
+    while batch.len() < BATCH_MAX
+        && let Some(found) = matches.next().await?
+    {
+        batch.push(found);
+    }
+    Ok(batch)
+}
+
+fn ignores_keys<T: Send + 'static>(matches: &Matches<T>) -> bool {
+    matches.warnings().iter().any(|warning| matches!(warning, Warning::Unmatched(_)))
+}
+
+/// Reduces a study to what the ledger says of it. A copy that only the clinician may open shows a device no more.
+fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
+    let mut study = match study {
+        StudyMatch::Remote(study) => study,
+        StudyMatch::Local(study) => RemoteStudy {
+            description: study.description,
+            modalities: study.modalities.into_iter().collect(),
+            body_region: String::new(),
+            objects: study.objects,
+            holders: vec![study.holder],
+            collides: false,
+        },
+    };
+    let Description { patient_id, issuer, patient_name, birth_date, sex, .. } = patient.clone();
+    let Description { study: uid, study_date, .. } = study.description;
+    study.description =
+        Description { study: uid, study_date, patient_id, issuer, patient_name, birth_date, sex, ..Default::default() };
+    study
+}
+
+/// The final response, which says what the list of other sites' studies lacks.
+fn outcome_of(warnings: &[Warning]) -> Outcome {
+    let has = |test: fn(&Warning) -> bool| warnings.iter().any(test);
+    if has(|it| matches!(it, Warning::HistoryFailed(_) | Warning::HistoryIncomplete(_) | Warning::Collision { .. })) {
+        Outcome::new(status::PARTLY_DONE, "studies at other sites may be missing; see the console")
+    } else if has(|it| matches!(it, Warning::RemoteUnmatched(_))) {
+        Outcome::new(status::SUCCESS, "other sites match only on study UID, date and modality")
+    } else {
+        Outcome::success()
+    }
+}

@@ -1,0 +1,115 @@
+//! The device behind a request, and the studies that it may be shown.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tessera_policy::Role;
+use tessera_site::Caller;
+use tessera_site::catalogue::{self, CatalogueError, Description, copies};
+
+use super::exchange::Outcome;
+use super::keys::PatientKeys;
+use crate::archive::access::Access;
+use crate::devices::{Service, outgoing};
+use crate::dicom::charset::CharacterSets;
+use crate::dicom::dimse::status;
+use crate::dicom::sink::Sender;
+use crate::member::{Member, web};
+
+pub(super) struct Requester {
+    pub member: Arc<Member>,
+    pub sender: Sender,
+    /// The device as the audit trail names it, confined to its site.
+    pub caller: Caller,
+    pub access: Arc<Access>,
+    /// The sets in which the operator says that the device writes, whatever it declares.
+    pub character_sets: Option<CharacterSets>,
+    service: Service,
+}
+
+/// What a device is shown under a Study Instance UID.
+pub(super) enum Holding {
+    Own(Box<Description>),
+    /// A working copy, which is shown under this site's ID for its patient and never under the holder's.
+    Copy {
+        patient_id: String,
+        issuer: String,
+    },
+    Nothing,
+}
+
+impl Holding {
+    /// Whether there is a study, and it is of a patient whom the keys select.
+    pub fn matches(&self, keys: &PatientKeys) -> bool {
+        match self {
+            Self::Own(study) => keys.matches(&study.patient_id, &study.issuer),
+            Self::Copy { patient_id, issuer } => keys.matches(patient_id, issuer),
+            Self::Nothing => false,
+        }
+    }
+}
+
+fn not_authorised() -> Outcome {
+    Outcome::new(status::NOT_AUTHORISED, "this AE may not use this service; see tessera ae list")
+}
+
+impl Requester {
+    pub fn identify(member: &Arc<Member>, sender: &Sender, service: Service) -> Result<Arc<Self>, Outcome> {
+        let devices = member.archive.devices();
+        let device = devices.identify(sender.calling_ae.as_str(), sender.address);
+        let device = device.filter(|device| device.allows(service)).ok_or_else(not_authorised)?;
+        let (site, name) = (devices.site_of(&device, sender.called_ae.as_str()), format!("AE {}", device.title));
+        let caller = Caller { is_confined: true, ..Caller::operator(site, &name, Role::Service) };
+        Ok(Arc::new(Self {
+            member: member.clone(),
+            sender: sender.clone(),
+            access: web::access(member).for_device(&caller),
+            caller,
+            character_sets: device.character_set.as_deref().and_then(|sets| CharacterSets::parse(sets).ok()),
+            service,
+        }))
+    }
+
+    /// Fails once the device has been removed or has lost the permission.
+    pub fn recheck(&self) -> Result<(), Outcome> {
+        let device = self.member.archive.devices().identify(self.sender.calling_ae.as_str(), self.sender.address);
+        if device.is_some_and(|device| device.allows(self.service)) { Ok(()) } else { Err(not_authorised()) }
+    }
+
+    /// The issuers that a patient ID without one can mean: the site's own, and those of its HL7 senders.
+    pub fn issuers(&self) -> BTreeSet<&str> {
+        let (config, site) = (&self.member.config, &self.caller.site);
+        let own = config.site.iter().filter(|it| it.id == *site).map(|it| it.issuer.as_str());
+        let senders = config.hl7.iter().flat_map(|hl7| &hl7.sender);
+        let senders = senders.filter(|sender| sender.site.as_ref().is_none_or(|it| it == site));
+        own.chain(senders.filter_map(|sender| sender.issuer.as_deref())).collect()
+    }
+
+    /// Blocks for the disk.
+    pub fn holding(&self, study: &str) -> Result<Holding, CatalogueError> {
+        let view = self.member.archive.catalogue().view();
+        if let Some(own) = catalogue::study(view, study)?.filter(|own| self.caller.may_see(&own.site)) {
+            return Ok(Holding::Own(Box::new(own.description)));
+        }
+        let copy = copies::newest_first(copies::of_study(view, study)?).into_iter().find(|it| self.access.is_open(it));
+        // Without one local patient ID, a copy cannot be sent either.
+        let patient = copy.and_then(|copy| outgoing::local_patient(&self.member, &copy, &self.caller.site).ok());
+        Ok(patient.map_or(Holding::Nothing, |patient| Holding::Copy { patient_id: patient.id, issuer: patient.issuer }))
+    }
+
+    /// The UIDs of the selected patients' working copies, each with its local issuer. The catalogue knows only their
+    /// holders' patient IDs, so this reads all copies. Blocks for the disk.
+    pub fn copies_of(&self, patient: &PatientKeys) -> Result<BTreeMap<String, String>, CatalogueError> {
+        let mut found = BTreeMap::new();
+        for copy in copies::all(self.member.archive.catalogue().view())? {
+            let local = outgoing::local_patient(&self.member, &copy, &self.caller.site);
+            if local.is_ok_and(|local| patient.matches(&local.id, &local.issuer))
+                && let Holding::Copy { patient_id, issuer } = self.holding(&copy.study.description.study)?
+                && patient.matches(&patient_id, &issuer)
+            {
+                found.insert(copy.study.description.study, issuer);
+            }
+        }
+        Ok(found)
+    }
+}
