@@ -90,7 +90,8 @@ fn is_misdirected(hosts: &Hosts, request: &Request) -> bool {
 
 /// Sent on behalf of another origin's page, and more than the opening of one of our pages.
 fn is_foreign(request: &Request) -> bool {
-    let is_page = request.method() == Method::GET && !request.uri().path().starts_with("/dicom-web");
+    let is_data = ["/dicom-web", crate::fhir::ROOT].iter().any(|root| request.uri().path().starts_with(root));
+    let is_page = request.method() == Method::GET && !is_data;
     match text(request, "sec-fetch-site") {
         Some("cross-site" | "same-site") => !(is_page && text(request, "sec-fetch-mode") == Some("navigate")),
         Some(_) => false,

@@ -16,8 +16,13 @@ use crate::dicom::sink::{Incoming, LargeObject, StoreOutcome, StoreSink};
 
 const OUTCOMES: [&str; 5] = ["stored", "quarantined", "rejected", "out_of_resources", "failed"];
 /// Each service's name and path prefix. The last one takes all other paths.
-const SERVICES: [(&str, &str); 4] =
-    [("dicomweb", "/dicom-web"), ("api", "/api/"), ("cds", crate::cds::ROOT), ("pages", "")];
+const SERVICES: [(&str, &str); 5] = [
+    ("dicomweb", "/dicom-web"),
+    ("api", "/api/"),
+    ("cds", crate::cds::ROOT),
+    ("fhir", crate::fhir::ROOT),
+    ("pages", ""),
+];
 const STATUS_CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];
 const BUCKETS_S: [f64; 8] = [0.01, 0.05, 0.1, 0.25, 1.0, 2.5, 10.0, 60.0];
 

@@ -10,8 +10,8 @@ use crate::dicom::identifiers::Uid;
 const CASE_SYSTEM: &str = "urn:tessera:consultation";
 /// FHIR has no status for a superseded report or a changed study, so these are tags.
 const NOTICE_SYSTEM: &str = "urn:tessera:report-notice";
-const IDENTIFIER_TYPES: &str = "http://terminology.hl7.org/CodeSystem/v2-0203";
-const SERVICE_SECTIONS: &str = "http://terminology.hl7.org/CodeSystem/v2-0074";
+pub const IDENTIFIER_TYPES: &str = "http://terminology.hl7.org/CodeSystem/v2-0203";
+pub const SERVICE_SECTIONS: &str = "http://terminology.hl7.org/CodeSystem/v2-0074";
 
 impl Issued {
     pub fn fhir(&self) -> Value {
@@ -122,7 +122,7 @@ fn reference(contained: &Value) -> Value {
 }
 
 /// Removes what FHIR's JSON forbids: nulls, control characters, and empty strings, arrays and objects.
-fn pruned(value: Value) -> Option<Value> {
+pub fn pruned(value: Value) -> Option<Value> {
     match value {
         Value::Null => None,
         Value::String(text) => Some(plain(&text)).filter(|text| !text.is_empty()).map(Value::String),

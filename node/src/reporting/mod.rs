@@ -1,6 +1,6 @@
 //! Renders an issued consultation report as a printable page, a FHIR resource and a DICOM structured report.
 
-mod fhir;
+pub mod fhir;
 mod page;
 #[cfg(test)]
 mod tests;
@@ -202,7 +202,7 @@ impl Signer {
 }
 
 /// A DICOM date as `YYYY-MM-DD`; empty if it is not a day of the calendar.
-fn iso_date(text: &str) -> String {
+pub fn iso_date(text: &str) -> String {
     let compact = DicomDate::parse(text).map(|date| date.to_string()).unwrap_or_default();
     let date = Date::parse(&compact, format_description!("[year][month][day]")).ok();
     date.filter(|date| date.year() > 0).map(|date| date.to_string()).unwrap_or_default()

@@ -117,7 +117,7 @@ pub fn name_groups(name: &str) -> [&str; 3] {
 }
 
 /// A person name for display, in ideographs if it has them.
-pub(crate) fn display_name(name: &str) -> String {
+pub fn display_name(name: &str) -> String {
     let groups = name_groups(name.split('\\').next().unwrap_or_default());
     let shown = [groups[1], groups[0], groups[2]].into_iter().find(|group| !group.trim_matches('^').is_empty());
     let parts: Vec<&str> = shown.unwrap_or_default().split('^').filter(|part| !part.is_empty()).collect();

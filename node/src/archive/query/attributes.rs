@@ -6,7 +6,8 @@ use dicom_core::header::VR;
 use dicom_dictionary_std::StandardDataDictionary;
 use tessera_site::catalogue::Description;
 
-use super::matching::{DateRange, PATTERN_CHARS_MAX, Pattern, Rule, TimeRange, list};
+use super::matching::{Pattern, Rule};
+use super::names::NamePattern;
 
 /// A tag as one number, group first.
 pub type TagNumber = u32;
@@ -17,6 +18,13 @@ pub const SOP_INSTANCE_UID: TagNumber = 0x0008_0018;
 pub const PATIENT_ID: TagNumber = 0x0010_0020;
 pub const ISSUER_OF_PATIENT_ID: TagNumber = 0x0010_0021;
 pub const STUDY_DATE: TagNumber = 0x0008_0020;
+pub const STUDY_TIME: TagNumber = 0x0008_0030;
+pub const SERIES_DATE: TagNumber = 0x0008_0021;
+pub const SERIES_TIME: TagNumber = 0x0008_0031;
+pub const ACCESSION_NUMBER: TagNumber = 0x0008_0050;
+pub const PATIENT_NAME: TagNumber = 0x0010_0010;
+pub const STUDY_DESCRIPTION: TagNumber = 0x0008_1030;
+pub const SERIES_DESCRIPTION: TagNumber = 0x0008_103E;
 pub const MODALITY: TagNumber = 0x0008_0060;
 pub const MODALITIES_IN_STUDY: TagNumber = 0x0008_0061;
 
@@ -50,23 +58,23 @@ const fn count(tag: TagNumber, vr: VR, level: Level, getter: fn(&Description) ->
 
 const ATTRIBUTES: [Attribute; 28] = [
     text(STUDY_DATE, VR::DA, Level::Study, |d| &d.study_date),
-    text(0x0008_0030, VR::TM, Level::Study, |d| &d.study_time),
-    text(0x0008_0050, VR::SH, Level::Study, |d| &d.accession),
+    text(STUDY_TIME, VR::TM, Level::Study, |d| &d.study_time),
+    text(ACCESSION_NUMBER, VR::SH, Level::Study, |d| &d.accession),
     text(0x0008_0090, VR::PN, Level::Study, |d| &d.referring_physician),
-    text(0x0008_1030, VR::LO, Level::Study, |d| &d.study_description),
-    text(0x0010_0010, VR::PN, Level::Study, |d| &d.patient_name),
+    text(STUDY_DESCRIPTION, VR::LO, Level::Study, |d| &d.study_description),
+    text(PATIENT_NAME, VR::PN, Level::Study, |d| &d.patient_name),
     text(PATIENT_ID, VR::LO, Level::Study, |d| &d.patient_id),
     text(ISSUER_OF_PATIENT_ID, VR::LO, Level::Study, |d| &d.issuer),
     text(0x0010_0030, VR::DA, Level::Study, |d| &d.birth_date),
     text(0x0010_0040, VR::CS, Level::Study, |d| &d.sex),
     text(STUDY_INSTANCE_UID, VR::UI, Level::Study, |d| &d.study),
     text(0x0020_0010, VR::SH, Level::Study, |d| &d.study_id),
-    text(0x0008_0021, VR::DA, Level::Series, |d| &d.series_date),
-    text(0x0008_0031, VR::TM, Level::Series, |d| &d.series_time),
+    text(SERIES_DATE, VR::DA, Level::Series, |d| &d.series_date),
+    text(SERIES_TIME, VR::TM, Level::Series, |d| &d.series_time),
     text(MODALITY, VR::CS, Level::Series, |d| &d.modality),
     text(0x0008_0070, VR::LO, Level::Series, |d| &d.manufacturer),
     text(0x0008_0080, VR::LO, Level::Series, |d| &d.institution),
-    text(0x0008_103E, VR::LO, Level::Series, |d| &d.series_description),
+    text(SERIES_DESCRIPTION, VR::LO, Level::Series, |d| &d.series_description),
     text(0x0008_1090, VR::LO, Level::Series, |d| &d.device_model),
     text(0x0018_0015, VR::CS, Level::Series, |d| &d.body_part),
     text(SERIES_INSTANCE_UID, VR::UI, Level::Series, |d| &d.series),
@@ -113,34 +121,33 @@ impl Attribute {
     }
 }
 
-/// Parses a client's value into a matching rule. The error says what is wrong with the value.
-pub(super) fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<Rule, String> {
-    if value.chars().count() > PATTERN_CHARS_MAX && vr != VR::UI {
-        return Err(format!("the value exceeds {PATTERN_CHARS_MAX} characters"));
-    }
-    // Study and series descriptions are free text. Codes and identifiers are case-sensitive.
-    const IGNORES_CASE: [TagNumber; 2] = [0x0008_1030, 0x0008_103E];
-    match vr {
-        VR::UI => Ok(Rule::OneOf(list(value))),
-        VR::DA => DateRange::parse(value).map(Rule::Dates).ok_or_else(|| {
-            "expected a date (YYYYMMDD) or a range (YYYYMMDD-YYYYMMDD, YYYYMMDD- or -YYYYMMDD)".to_owned()
-        }),
-        VR::TM => TimeRange::parse(value).map(Rule::Times).ok_or_else(|| {
-            "expected a time (HH, HHMM or HHMMSS.FFFFFF) or a range (HHMMSS-HHMMSS, HHMMSS- or -HHMMSS)".to_owned()
-        }),
-        VR::PN => Ok(Rule::Name(Pattern::name(value, fuzzy))),
-        VR::CS if value.contains([',', '\\']) => Ok(Rule::OneOf(list(value))),
-        _ => Ok(Rule::Text(Pattern::new(value, IGNORES_CASE.contains(&tag)))),
-    }
+/// Like [`Rule::parse`], with what depends on the attribute. With `fuzzy`, a person name matches on any part.
+pub(super) fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<Option<Rule>, String> {
+    Ok(Rule::parse(vr, value)?.map(|rule| match rule {
+        Rule::Name(_) if fuzzy => Rule::Name(NamePattern::new(value, true)),
+        // Descriptions are free text. Codes and identifiers are case-sensitive.
+        Rule::Text(pattern) if matches!(tag, STUDY_DESCRIPTION | SERIES_DESCRIPTION) => {
+            Rule::Text(Pattern::new(pattern.text(), true))
+        }
+        rule => rule,
+    }))
 }
 
-/// Returns the tag for a keyword (`PatientID`) or for eight hexadecimal digits (`00100020`).
+/// Returns the tag for a keyword (`PatientID`) or for eight hexadecimal digits (`00100020` or `0010,0020`).
 pub fn tag_of(name: &str) -> Option<TagNumber> {
-    if name.len() == 8 && name.bytes().all(|b| b.is_ascii_hexdigit()) {
-        return u32::from_str_radix(name, 16).ok();
+    let digits = name.replace(['(', ',', ')'], "");
+    if digits.len() == 8 && digits.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return u32::from_str_radix(&digits, 16).ok();
     }
     let tag = StandardDataDictionary.by_name(name)?.tag();
     Some(u32::from(tag.0) << 16 | u32::from(tag.1))
+}
+
+/// The keyword of a tag, or else its hexadecimal digits.
+pub(super) fn keyword(tag: TagNumber) -> String {
+    // The halves of the number.
+    let entry = StandardDataDictionary.by_tag(dicom_core::Tag((tag >> 16) as u16, tag as u16));
+    entry.map_or_else(|| format!("{tag:08X}"), |entry| entry.alias().to_owned())
 }
 
 #[cfg(test)]

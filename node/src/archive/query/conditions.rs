@@ -8,19 +8,18 @@ use std::collections::BTreeSet;
 use tessera_site::catalogue::{Description, StudyRecord};
 
 use super::attributes::{
-    self, Attribute, ISSUER_OF_PATIENT_ID, Level, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, TagNumber,
+    self, Attribute, ISSUER_OF_PATIENT_ID, Level, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, SERIES_DATE, SERIES_TIME,
+    STUDY_DATE, STUDY_TIME, TagNumber,
 };
-use super::matching::{DateRange, Rule, list};
+use super::matching::{DateRange, Rule, date_and_time_match};
 use super::{QueryError, Warning};
 
 /// The most results on one page.
 const RESULTS_MAX: usize = 1000;
-/// The largest offset in a search across studies, where skipped results are read too.
-pub(super) const OFFSET_MAX: usize = 20_000;
 /// The most open studies in a query for priors.
 pub(super) const OPEN_STUDIES_MAX: usize = 16;
 
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Condition {
     pub tag: TagNumber,
     pub rule: Rule,
@@ -32,10 +31,20 @@ pub struct Query {
     conditions: Vec<Condition>,
     limit: usize,
     pub offset: usize,
+    /// Matches a range of times on each day, as C-FIND does unless combined matching was negotiated.
+    pub separate_date_and_time: bool,
+    /// Omits the existence-only and hidden studies of a patient's history, even if the user has opened them.
+    pub omits_concealed: bool,
+    /// The identifier whose history is looked up, if the caller has resolved the patient ID and issuer itself.
+    pub history_of: Option<String>,
+    /// Selects only studies that have a report.
+    pub only_with_reports: bool,
     /// The names of ignored conditions, for a warning.
     pub unmatched: Vec<String>,
     /// The names of requested attributes that the results lack, for a warning.
     pub not_catalogued: Vec<String>,
+    /// The names of ignored options, for a warning.
+    pub unsupported: Vec<String>,
     /// The studies that are open in the viewer. Empty in a standard search.
     priors_of: BTreeSet<String>,
     /// The conditions as they were given, for the audit trail.
@@ -48,8 +57,13 @@ impl Default for Query {
             conditions: Vec::new(),
             limit: RESULTS_MAX,
             offset: 0,
+            separate_date_and_time: false,
+            omits_concealed: false,
+            history_of: None,
+            only_with_reports: false,
             unmatched: Vec::new(),
             not_catalogued: Vec::new(),
+            unsupported: Vec::new(),
             priors_of: BTreeSet::new(),
             terms: Vec::new(),
         }
@@ -62,27 +76,40 @@ impl Query {
     pub fn add_condition(&mut self, name: &str, value: &str, fuzzy: bool) -> Result<(), QueryError> {
         // The catalogue has no attributes from inside sequences.
         if name.contains('.') && name.split('.').all(|part| attributes::tag_of(part).is_some()) {
-            self.unmatched.push(name.to_owned());
+            self.ignore(name, value);
             return Ok(());
         }
         let tag = attributes::tag_of(name).ok_or_else(|| QueryError::UnknownAttribute(name.to_owned()))?;
-        // An empty value matches everything (PS3.4 C.2.2.2.3).
-        if value.trim().is_empty() || value == "*" {
-            return Ok(());
-        }
-        self.terms.push(format!("{name}={value}"));
-        if tag == MODALITIES_IN_STUDY {
-            self.conditions.push(Condition { tag, rule: Rule::OneOf(list(value)) });
-            return Ok(());
-        }
-        let Some(known) = attributes::attribute(tag) else {
-            self.unmatched.push(name.to_owned());
+        self.add(tag, name, value, fuzzy)
+    }
+
+    /// Adds a condition as C-FIND states it.
+    pub fn add_tag(&mut self, tag: TagNumber, value: &str) -> Result<(), QueryError> {
+        self.add(tag, &attributes::keyword(tag), value, false)
+    }
+
+    fn add(&mut self, tag: TagNumber, name: &str, value: &str, fuzzy: bool) -> Result<(), QueryError> {
+        let Some(known) = attributes::attribute(if tag == MODALITIES_IN_STUDY { MODALITY } else { tag }) else {
+            self.ignore(name, value);
             return Ok(());
         };
-        let rule = attributes::rule(tag, known.vr, value.trim(), fuzzy);
+        let rule = attributes::rule(tag, known.vr, value, fuzzy);
         let rule = rule.map_err(|problem| QueryError::InvalidValue { attribute: name.to_owned(), problem })?;
-        self.conditions.push(Condition { tag, rule });
+        let Some(rule) = rule else { return Ok(()) };
+        self.terms.push(format!("{name}={value}"));
+        match (self.conditions.iter_mut().find(|earlier| earlier.tag == tag), rule) {
+            // Some clients send a list as one parameter for each value.
+            (Some(Condition { rule: Rule::OneOf(values), .. }), Rule::OneOf(more)) => values.extend(more),
+            (_, rule) => self.conditions.push(Condition { tag, rule }),
+        }
         Ok(())
+    }
+
+    fn ignore(&mut self, name: &str, value: &str) {
+        if !matches!(value.trim(), "" | "*") {
+            self.terms.push(format!("{name}={value}"));
+            self.unmatched.push(name.to_owned());
+        }
     }
 
     /// Restricts the search to one study or series.
@@ -121,11 +148,6 @@ impl Query {
         &self.conditions
     }
 
-    /// Checks the offset of a search across studies.
-    pub fn check_offset(&self) -> Result<(), QueryError> {
-        if self.offset > OFFSET_MAX { Err(QueryError::OffsetTooLarge) } else { Ok(()) }
-    }
-
     fn rule(&self, tag: TagNumber) -> Option<&Rule> {
         self.conditions.iter().find(|condition| condition.tag == tag).map(|condition| &condition.rule)
     }
@@ -144,7 +166,7 @@ impl Query {
     }
 
     pub(super) fn dates(&self) -> Option<&DateRange> {
-        match self.rule(attributes::STUDY_DATE) {
+        match self.rule(STUDY_DATE) {
             Some(Rule::Dates(range)) => Some(range),
             _ => None,
         }
@@ -156,20 +178,38 @@ impl Query {
 
     /// Whether the conditions on attributes of exactly this level hold.
     pub(super) fn matches(&self, description: &Description, level: Level) -> bool {
-        self.conditions_at(level).all(|(condition, attribute)| condition.rule.matches(&attribute.text(description)))
+        self.matches_except(description, level, &[])
     }
 
     /// Like [`Self::matches`], for a study that is already known to be the patient's, perhaps under another ID.
     pub(super) fn matches_except_patient(&self, description: &Description, level: Level) -> bool {
-        self.conditions_at(level)
-            .filter(|(condition, _)| !matches!(condition.tag, PATIENT_ID | ISSUER_OF_PATIENT_ID))
-            .all(|(condition, attribute)| condition.rule.matches(&attribute.text(description)))
+        self.matches_except(description, level, &[PATIENT_ID, ISSUER_OF_PATIENT_ID])
+    }
+
+    fn matches_except(&self, description: &Description, level: Level, ignored: &[TagNumber]) -> bool {
+        let mut conditions = self.conditions_at(level).filter(|(condition, _)| !ignored.contains(&condition.tag));
+        conditions.all(|(Condition { tag, rule }, attribute)| {
+            let value = attribute.text(description);
+            match *tag {
+                _ if self.separate_date_and_time => rule.matches(&value),
+                STUDY_TIME => date_and_time_match(self.rule(STUDY_DATE), Some(rule), &description.study_date, &value),
+                SERIES_TIME => {
+                    date_and_time_match(self.rule(SERIES_DATE), Some(rule), &description.series_date, &value)
+                }
+                _ => rule.matches(&value),
+            }
+        })
+    }
+
+    /// Whether every study within [`Self::dates`] matches.
+    pub(super) fn has_only_dates(&self) -> bool {
+        !self.only_with_reports && matches!(self.conditions[..], [] | [Condition { tag: STUDY_DATE, .. }])
     }
 
     /// Whether a study with these modalities matches. The series attribute Modality counts too, because users enter it.
     pub(super) fn matches_modalities<'a>(&self, modalities: impl Iterator<Item = &'a String> + Clone) -> bool {
-        let rules = [MODALITIES_IN_STUDY, MODALITY].into_iter().filter_map(|tag| self.rule(tag));
-        rules.into_iter().all(|rule| modalities.clone().any(|modality| rule.matches(modality)))
+        let mut conditions = self.conditions.iter().filter(|it| matches!(it.tag, MODALITIES_IN_STUDY | MODALITY));
+        conditions.all(|condition| modalities.clone().any(|modality| condition.rule.matches(modality)))
     }
 
     pub(super) fn conditions_at(&self, level: Level) -> impl Iterator<Item = (&Condition, &'static Attribute)> {
@@ -189,6 +229,9 @@ impl Query {
         }
         if !self.not_catalogued.is_empty() {
             warnings.push(Warning::NotCatalogued(self.not_catalogued.clone()));
+        }
+        if !self.unsupported.is_empty() {
+            warnings.push(Warning::Unsupported(self.unsupported.clone()));
         }
         warnings
     }

@@ -2,7 +2,7 @@
 
 use tessera_site::catalogue::CatalogueError;
 
-use super::conditions::{OFFSET_MAX, OPEN_STUDIES_MAX};
+use super::conditions::OPEN_STUDIES_MAX;
 use crate::archive::access::AccessError;
 
 #[derive(Debug, thiserror::Error)]
@@ -11,8 +11,6 @@ pub enum QueryError {
     UnknownAttribute(String),
     #[error("invalid value for {attribute}: {problem}")]
     InvalidValue { attribute: String, problem: String },
-    #[error("offset must be at most {OFFSET_MAX}; use a StudyDate range instead")]
-    OffsetTooLarge,
     #[error("priorsOf must name 1 to {OPEN_STUDIES_MAX} Study Instance UIDs")]
     OpenStudyCount,
     #[error("the search was cancelled")]
@@ -30,7 +28,6 @@ impl QueryError {
         match self {
             Self::UnknownAttribute(_) => "query.unknown_attribute",
             Self::InvalidValue { .. } => "query.invalid_value",
-            Self::OffsetTooLarge => "query.offset_too_large",
             Self::OpenStudyCount => "query.open_study_count",
             Self::Cancelled => "query.cancelled",
             Self::Access(error) => error.code(),

@@ -1,37 +1,61 @@
 //! Attribute matching as in PS3.4 C.2.2.2: UID lists, wildcards, date and time ranges, and person names.
 //!
-//! Names match case-insensitively in any component group, and `^` equals a space, so that a clinician can type a name
-//! as it is written. Patient IDs match exactly: two that differ only in case are different patients.
+//! Patient IDs match exactly: two that differ only in case are different patients.
 
 use std::collections::BTreeSet;
 
-use crate::dicom::charset::name_groups;
+use dicom_core::header::VR;
+
+use super::names::NamePattern;
 
 /// The most characters in a pattern. No attribute value is long enough to need more.
 pub const PATTERN_CHARS_MAX: usize = 256;
 
 /// How one attribute is matched.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum Rule {
     /// Equal to one of these values.
     OneOf(BTreeSet<String>),
     Dates(DateRange),
     Times(TimeRange),
-    Name(Pattern),
+    Name(NamePattern),
     Text(Pattern),
 }
 
 impl Rule {
+    /// Parses a client's value. `None` matches everything (PS3.4 C.2.2.2.3). The error says what is wrong.
+    pub fn parse(vr: VR, value: &str) -> Result<Option<Self>, String> {
+        let value = value.trim_matches(|c: char| c.is_whitespace() || c == '\0');
+        if value.chars().all(|c| c == '*') || (value == "-" && matches!(vr, VR::DA | VR::TM)) {
+            return Ok(None);
+        }
+        if value.chars().count() > PATTERN_CHARS_MAX && vr != VR::UI {
+            return Err(format!("the value exceeds {PATTERN_CHARS_MAX} characters"));
+        }
+        Ok(Some(match vr {
+            VR::UI => Self::OneOf(list(value)),
+            VR::CS if value.contains([',', '\\']) || !value.contains(['*', '?']) => Self::OneOf(list(value)),
+            VR::DA => Self::Dates(
+                DateRange::parse(value)
+                    .ok_or("expected a date (YYYYMMDD) or a range (YYYYMMDD-YYYYMMDD, YYYYMMDD- or -YYYYMMDD)")?,
+            ),
+            VR::TM => {
+                Self::Times(TimeRange::parse(value).ok_or(
+                    "expected a time (HH, HHMM or HHMMSS.FFFFFF) or a range (HHMMSS-HHMMSS, HHMMSS- or -HHMMSS)",
+                )?)
+            }
+            VR::PN => Self::Name(NamePattern::new(value, false)),
+            _ => Self::Text(Pattern::new(value, false)),
+        }))
+    }
+
     pub fn matches(&self, value: &str) -> bool {
         match self {
             Self::OneOf(values) => values.contains(value),
             Self::Dates(range) => range.contains(value),
             Self::Times(range) => range.contains(value),
             Self::Text(pattern) => pattern.matches(value),
-            Self::Name(pattern) => {
-                name_groups(value).iter().any(|group| pattern.matches(&normalise_name(group)))
-                    || pattern.matches(&normalise_name(value))
-            }
+            Self::Name(pattern) => pattern.matches(value),
         }
     }
 
@@ -44,15 +68,20 @@ impl Rule {
     }
 }
 
-/// Writes a name as people type it: spaces for carets, and no trailing spaces or empty groups.
-fn normalise_name(name: &str) -> String {
-    let text: String = name.chars().map(|c| if c == '^' { ' ' } else { c }).collect();
-    let groups: Vec<&str> = text.split('=').map(str::trim_end).collect();
-    groups.join("=").trim_end_matches('=').to_owned()
+/// Whether a date and a time match their rules. Two ranges are one period (PS3.4 C.2.2.2.5): `20260705-20260706` with
+/// `2200-0600` is one night.
+pub fn date_and_time_match(dates: Option<&Rule>, times: Option<&Rule>, date: &str, time: &str) -> bool {
+    let (Some(Rule::Dates(dates)), Some(Rule::Times(times @ TimeRange { is_range: true, .. }))) = (dates, times) else {
+        return dates.is_none_or(|rule| rule.matches(date)) && times.is_none_or(|rule| rule.matches(time));
+    };
+    let time = time_digits(time);
+    dates.contains(date)
+        && (date != dates.from || time.as_ref().is_some_and(|time| times.from <= *time))
+        && (date != dates.to || time.as_ref().is_some_and(|time| *time <= times.to))
 }
 
 /// Text with `*` and `?`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Pattern {
     text: String,
     folded: Vec<char>,
@@ -65,11 +94,8 @@ impl Pattern {
         Self { text: text.to_owned(), folded, ignores_case }
     }
 
-    /// Builds a pattern for a person name. With `fuzzy`, text without wildcards matches anywhere in the name.
-    pub fn name(text: &str, fuzzy: bool) -> Self {
-        let typed = normalise_name(text);
-        let wild = typed.contains(['*', '?']);
-        Self::new(&if fuzzy && !wild { format!("*{typed}*") } else { typed }, true)
+    pub(super) fn text(&self) -> &str {
+        &self.text
     }
 
     fn has_wildcard(&self) -> bool {
@@ -139,6 +165,7 @@ impl DateRange {
 pub struct TimeRange {
     from: String,
     to: String,
+    is_range: bool,
 }
 
 impl TimeRange {
@@ -152,14 +179,18 @@ impl TimeRange {
             "" => Some(padded_digits("", open)),
             text => is_time(text).then(|| padded_digits(text, open)),
         };
-        Some(Self { from: end(from, '0')?, to: end(to, '9')? })
+        Some(Self { from: end(from, '0')?, to: end(to, '9')?, is_range: text.contains('-') })
     }
 
     fn contains(&self, time: &str) -> bool {
-        // Old senders wrote colons.
-        let time = time.replace(':', "");
-        is_time(&time) && (&*self.from..=&*self.to).contains(&&*padded_digits(&time, '0'))
+        time_digits(time).is_some_and(|time| (&self.from..=&self.to).contains(&&time))
     }
+}
+
+/// A stored time as twelve digits. Old senders wrote colons.
+fn time_digits(time: &str) -> Option<String> {
+    let time = time.replace(':', "");
+    is_time(&time).then(|| padded_digits(&time, '0'))
 }
 
 fn is_time(text: &str) -> bool {
@@ -207,30 +238,25 @@ mod tests {
     }
 
     #[test]
-    fn names_match_in_every_group() {
-        const NAME: &str = "Wang^XiaoDong=王^小东=ㄨㄤˊ";
+    fn ranges_of_dates_and_times_are_one_period() {
         let table = [
-            ("Wang^XiaoDong", false, true),
-            ("wang^xiaodong", false, true),
-            ("wang xiao*", false, true),
-            ("WANG*", false, true),
-            ("Wang", false, false),
-            ("Wang", true, true),
-            ("xiao", true, true),
-            ("王^小东", false, true),
-            ("王*", false, true),
-            ("*小东*", false, true),
-            ("王?小东", false, true),
-            ("李*", false, false),
-            ("Wang^XiaoDong=王^小东=ㄨㄤˊ", false, true),
-            ("wang xiaodong=王 小东=ㄨㄤˊ=", false, true),
-            ("Wang^XiaoDong=王^*", false, true),
-            ("Wang^XiaoDong=李^小东=ㄨㄤˊ", false, false),
+            ("20260705-20260706", "2200-0600", "20260705", "2300", true),
+            ("20260705-20260706", "2200-0600", "20260706", "030000", true),
+            ("20260705-20260706", "2200-0600", "20260705", "0300", false),
+            ("20260705-20260706", "2200-0600", "20260706", "2300", false),
+            ("20260705-20260707", "1000-1800", "20260706", "", true),
+            ("20260705-20260707", "1000-1800", "20260705", "", false),
+            ("20260705-", "1000-", "20260706", "0900", true),
+            ("20260705", "1000-1800", "20260705", "1900", false),
+            ("20260705-20260707", "10", "20260706", "1100", false),
+            ("", "1000-1800", "20260706", "1100", true),
+            ("-", "*", "", "", true),
         ];
-        for (typed, fuzzy, expected) in table {
-            assert_eq!(Rule::Name(Pattern::name(typed, fuzzy)).matches(NAME), expected, "{typed} {fuzzy}");
+        for (dates, times, date, time, expected) in table {
+            let rules = [(VR::DA, dates), (VR::TM, times)].map(|(vr, text)| Rule::parse(vr, text).expect("a rule"));
+            let is_match = date_and_time_match(rules[0].as_ref(), rules[1].as_ref(), date, time);
+            assert_eq!(is_match, expected, "{dates} {times} {date} {time}");
         }
-        assert!(Rule::Name(Pattern::name("Wang^", false)).matches("Wang^^"));
     }
 
     #[test]

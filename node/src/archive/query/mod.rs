@@ -1,32 +1,42 @@
 //! Searches for studies, series and instances, independently of the protocol that asks.
 //!
-//! A gateway builds a [`Query`], calls [`studies`], [`series`] or [`instances`], and encodes the results. Whatever may
-//! be shown is decided by [`Access`]. Results are sorted newest first, every search is bounded, and a [`Warning`]
-//! reports each bound that was reached. Dropping a search's future cancels it.
+//! A gateway builds a [`Query`] and asks for one page ([`studies`], [`series`], [`instances`]) or for a stream of all
+//! matches ([`all_patients`] and its like). Whatever may be shown is decided by [`Access`]. Results are complete and
+//! sorted newest first, and a [`Warning`] reports what was ignored or unavailable. Dropping a search cancels it.
 
 pub mod attributes;
 mod cancellation;
 mod candidates;
 mod conditions;
 mod error;
+mod index;
+mod matches;
 pub mod matching;
+mod names;
 pub mod overview;
 mod paging;
 mod patient_studies;
+mod patients;
 mod results;
 mod search;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
 use tessera_site::catalogue::SeriesRecord;
 use tessera_site::features::audit::{Action, Concerning};
 
-use self::attributes::{Level, PATIENT_ID, STUDY_INSTANCE_UID};
+use self::attributes::{Level, PATIENT_ID};
 use self::patient_studies::QueriedPatient;
-use super::access::{Access, RequestContext, StudyAccess};
+use self::search::{Hit, Search};
+use super::access::{Access, AccessError, RequestContext, StudyAccess};
 
 pub use conditions::Query;
 pub use error::QueryError;
+pub use index::{StudyIndex, build_index};
+pub use matches::Matches;
+pub use patients::PatientMatch;
 pub use results::{Coverage, Found, InstanceMatch, LocalStudy, RemoteStudy, StudyMatch, Warning};
 
 /// Finds studies. A query for priors lists those; one with an exact patient ID and issuer covers all sites; any other
@@ -36,16 +46,24 @@ pub async fn studies(
     query: Query,
     context: &RequestContext,
 ) -> Result<(Found<StudyMatch>, Coverage), QueryError> {
-    query.check_offset()?;
     record_search(access, &query, "studies").await?;
     if query.asks_for_priors() {
         return Ok((priors(access, &query, context).await?, Coverage::Local));
     }
     if let Some(patient) = QueriedPatient::of(&query) {
-        return patient_studies::search(access, query, patient, &context.user).await;
+        return patient_studies::page(access, query, patient, &context.user).await;
     }
-    let access = access.clone();
-    Ok((cancellation::run(move |cancellation| search::studies(&access, &query, cancellation)).await?, Coverage::Local))
+    Ok((Search::new(access, query, Level::Study, None).page(search::studies).await?, Coverage::Local))
+}
+
+/// Returns the study that a proof opens.
+pub async fn study(access: &Arc<Access>, proof: &StudyAccess) -> Result<LocalStudy, QueryError> {
+    let (access, proof) = (access.clone(), proof.clone());
+    let read = move |_: &cancellation::Cancellation| {
+        let hit = Hit::opened(access.view(), &proof)?.ok_or(AccessError::ObjectNotFound)?;
+        Ok(LocalStudy::new(access.archive(), hit.study))
+    };
+    cancellation::run(read).await
 }
 
 /// Finds series in the study that `within` opens, or in all studies that may be shown.
@@ -54,11 +72,7 @@ pub async fn series(
     query: Query,
     within: Option<StudyAccess>,
 ) -> Result<Found<SeriesRecord>, QueryError> {
-    if within.is_none() {
-        record_search(access, &query, "series").await?;
-    }
-    let (access, query) = (access.clone(), scoped(query, within.as_ref())?);
-    cancellation::run(move |cancellation| search::series(&access, &query, within.as_ref(), cancellation)).await
+    below_study(access, query, Level::Series, within).await?.page(search::series).await
 }
 
 /// Finds instances in the study that `within` opens, or in all studies that may be shown.
@@ -67,25 +81,69 @@ pub async fn instances(
     query: Query,
     within: Option<StudyAccess>,
 ) -> Result<Found<InstanceMatch>, QueryError> {
-    if within.is_none() {
-        record_search(access, &query, "instances").await?;
+    below_study(access, query, Level::Instance, within).await?.page(search::instances).await
+}
+
+/// Streams the patients of this site's own matching studies.
+pub async fn all_patients(access: &Arc<Access>, query: Query) -> Result<Matches<PatientMatch>, QueryError> {
+    record_search(access, &query, "patients").await?;
+    Ok(Search::new(access, query, Level::Study, None).stream(search::patients))
+}
+
+/// Streams all matching studies. With `history_user`, a query with an exact patient ID and issuer covers all sites, in
+/// that user's name.
+pub async fn all_studies(
+    access: &Arc<Access>,
+    query: Query,
+    history_user: Option<&str>,
+) -> Result<Matches<StudyMatch>, QueryError> {
+    record_search(access, &query, "studies").await?;
+    match QueriedPatient::of(&query).zip(history_user) {
+        Some((patient, user)) => patient_studies::stream(access, query, patient, user).await,
+        None => Ok(Search::new(access, query, Level::Study, None).stream(search::studies)),
     }
-    let (access, query) = (access.clone(), scoped(query, within.as_ref())?);
-    cancellation::run(move |cancellation| search::instances(&access, &query, within.as_ref(), cancellation)).await
+}
+
+/// Like [`series`], without paging.
+pub async fn all_series(
+    access: &Arc<Access>,
+    query: Query,
+    within: Option<StudyAccess>,
+) -> Result<Matches<SeriesRecord>, QueryError> {
+    Ok(below_study(access, query, Level::Series, within).await?.stream(search::series))
+}
+
+/// Like [`instances`], without paging.
+pub async fn all_instances(
+    access: &Arc<Access>,
+    query: Query,
+    within: Option<StudyAccess>,
+) -> Result<Matches<InstanceMatch>, QueryError> {
+    Ok(below_study(access, query, Level::Instance, within).await?.stream(search::instances))
+}
+
+/// The patient that a query names by an exact ID and issuer, as commands and a [`RequestContext`] take it.
+pub fn patient_identifier(query: &Query) -> Option<String> {
+    QueriedPatient::of(query).map(|patient| patient.command_form())
+}
+
+/// Opening a study was audited already, so only a search across studies is.
+async fn below_study(
+    access: &Arc<Access>,
+    query: Query,
+    level: Level,
+    within: Option<StudyAccess>,
+) -> Result<Search, QueryError> {
+    if within.is_none() {
+        record_search(access, &query, if level == Level::Series { "series" } else { "instances" }).await?;
+    }
+    Ok(Search::new(access, query, level, within))
 }
 
 async fn record_search(access: &Access, query: &Query, level: &str) -> Result<(), QueryError> {
-    let patient = QueriedPatient::of(query).map(|it| it.command_form()).or(query.exact(PATIENT_ID).map(str::to_owned));
+    let patient = patient_identifier(query).or(query.exact(PATIENT_ID).map(str::to_owned));
     let detail = format!("{level} {}", query.terms.join("; ")).trim_end().to_owned();
     Ok(access.record(Action::Search, patient.map_or(Concerning::Nobody, Concerning::Patient), detail).await?)
-}
-
-fn scoped(mut query: Query, within: Option<&StudyAccess>) -> Result<Query, QueryError> {
-    match within {
-        Some(proof) => query.restrict_to(STUDY_INSTANCE_UID, proof.study_uid()),
-        None => query.check_offset()?,
-    }
-    Ok(query)
 }
 
 async fn priors(

@@ -14,9 +14,9 @@ impl Page {
         Self { first: query.offset, end: query.offset.saturating_add(query.limit()), count: 0 }
     }
 
-    /// The number of results that fill the page and show whether there are more.
-    pub fn results_needed(&self) -> usize {
-        self.end.saturating_add(1)
+    /// Whether the next result comes before the page.
+    pub fn skips_next(&self) -> bool {
+        self.count < self.first
     }
 
     /// Counts one more result, and returns whether it is on the page.

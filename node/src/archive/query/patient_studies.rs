@@ -7,13 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_policy::IdentifierKind;
-use tessera_site::catalogue::copies::{CopyRecord, Shown};
+use tessera_site::catalogue::copies::{CopyRecord, OfPatient, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
 
 use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID, TagNumber};
 use super::cancellation::{self, Cancellation};
-use super::candidates::CANDIDATES_MAX;
-use super::{Coverage, Found, LocalStudy, Query, QueryError, RemoteStudy, StudyMatch, Warning, paging};
+use super::search::has_report;
+use super::{
+    Coverage, Found, LocalStudy, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning, candidates, paging,
+};
 use crate::archive::access::Access;
 use crate::control::wire::{HistoryDone, HistoryStudy};
 
@@ -45,25 +47,82 @@ impl QueriedPatient {
     }
 }
 
+/// A study of the list. An own study is read again when its turn comes, because a patient ID can have any number.
+enum Listed {
+    Own { date: String, uid: String, patient: LocalPatient },
+    Other(Box<StudyMatch>),
+}
+
+impl Listed {
+    fn date(&self) -> &str {
+        match self {
+            Self::Own { date, .. } => date,
+            Self::Other(study) => match &**study {
+                StudyMatch::Local(study) => &study.description.study_date,
+                StudyMatch::Remote(study) => &study.description.study_date,
+            },
+        }
+    }
+
+    /// `None` if the study has been moved to another patient meanwhile. Blocks for the disk.
+    fn read(self, access: &Access) -> Result<Option<StudyMatch>, QueryError> {
+        match self {
+            Self::Own { uid, patient, .. } => {
+                let study = catalogue::study(access.view(), &uid)?.filter(|study| study.patient == patient);
+                Ok(study.map(|study| StudyMatch::Local(LocalStudy::new(access.archive(), study))))
+            }
+            Self::Other(study) => Ok(Some(*study)),
+        }
+    }
+}
+
 /// What the list has for one study UID.
 enum Entry {
-    Match(Box<StudyMatch>),
+    Match(Listed),
     NoMatch,
     /// A remote study, on which one of the conditions cannot be checked.
     Unmatchable,
 }
 
-pub(super) async fn search(
+/// Returns the page that the query asks for.
+pub(super) async fn page(
     access: &Arc<Access>,
     query: Query,
     patient: QueriedPatient,
     user: &str,
 ) -> Result<(Found<StudyMatch>, Coverage), QueryError> {
-    let (history, failure) = match access.history_with_timeout(patient.command_form(), user.to_owned()).await {
+    let (Found { matches, mut warnings }, coverage) = list(access, query.clone(), patient, user).await?;
+    let (access, page) = (access.clone(), paging::page(matches, &query, &mut warnings));
+    let read = move |_: &Cancellation| page.into_iter().filter_map(|it| it.read(&access).transpose()).collect();
+    Ok((Found { matches: cancellation::run(read).await?, warnings }, coverage))
+}
+
+pub(super) async fn stream(
+    access: &Arc<Access>,
+    query: Query,
+    patient: QueriedPatient,
+    user: &str,
+) -> Result<Matches<StudyMatch>, QueryError> {
+    let (Found { matches, warnings }, _) = list(access, query, patient, user).await?;
+    let (access, mut listed) = (access.clone(), matches.into_iter());
+    Ok(Matches::new(warnings, move |_| listed.next().map(|it| it.read(&access).map(Vec::from_iter)).transpose()))
+}
+
+async fn list(
+    access: &Arc<Access>,
+    query: Query,
+    patient: QueriedPatient,
+    user: &str,
+) -> Result<(Found<Listed>, Coverage), QueryError> {
+    let identifier = query.history_of.clone().unwrap_or_else(|| patient.command_form());
+    let (history, failure) = match access.history_with_timeout(identifier, user.to_owned()).await {
         Ok(history) => (history, None),
         Err(reason) => (HistoryDone::default(), Some(Warning::HistoryFailed(reason))),
     };
-    let (access, HistoryDone { studies, as_of, missing, .. }) = (access.clone(), history);
+    let (access, HistoryDone { mut studies, as_of, missing, .. }) = (access.clone(), history);
+    // A hidden study is listed only because of its copy, and has no ledger record to give it a visibility.
+    let is_public = |study: &HistoryStudy| study.visibility == "open" && (study.certified || !study.copy_here);
+    studies.retain(|study| !query.omits_concealed || is_public(study));
     let merge = move |cancellation: &Cancellation| {
         Merge { access: &access, query: &query, patient: &patient }.run(&studies, cancellation)
     };
@@ -80,12 +139,11 @@ struct Merge<'a> {
 
 impl Merge<'_> {
     /// Merges the studies under the patient's local ID with those of the history. Blocks for the disk.
-    fn run(&self, history: &[HistoryStudy], cancellation: &Cancellation) -> Result<Found<StudyMatch>, QueryError> {
+    fn run(&self, history: &[HistoryStudy], cancellation: &Cancellation) -> Result<Found<Listed>, QueryError> {
         let by_uid = by_uid(history);
         let patient = LocalPatient::of(&self.patient.issuer, &self.patient.patient_id);
-        let locals = catalogue::studies_of(self.access.view(), &patient, CANDIDATES_MAX + 1)?;
+        let locals = candidates::studies_of(self.access.view(), &patient).collect::<Result<Vec<_>, _>>()?;
         let mut warnings = self.query.warnings(Level::Study);
-        warnings.extend((locals.len() > CANDIDATES_MAX).then_some(Warning::PatientTruncated));
         let is_hidden = |uid: &&String| {
             let is_visible = |own: Option<StudyRecord>| own.is_some_and(|own| self.access.may_see(&own));
             self.access.is_restricted() && !catalogue::study(self.access.view(), uid).is_ok_and(is_visible)
@@ -101,10 +159,12 @@ impl Merge<'_> {
                 Entry::Match(study) => {
                     // A study under the local patient ID is the patient's regardless of any link.
                     linked.extend(link_warning(uid, records).filter(|_| !is_local));
-                    if matches!(*study, StudyMatch::Remote(RemoteStudy { collides: true, .. })) {
+                    if let Listed::Other(other) = &study
+                        && matches!(**other, StudyMatch::Remote(RemoteStudy { collides: true, .. }))
+                    {
                         colliding.push(Warning::Collision { study: uid.to_owned() });
                     }
-                    matches.push(*study);
+                    matches.push(study);
                 }
                 Entry::NoMatch => {}
                 Entry::Unmatchable => unmatchable += 1,
@@ -113,20 +173,35 @@ impl Merge<'_> {
         warnings.extend((unmatchable > 0).then_some(Warning::RemoteUnmatched(unmatchable)));
         warnings.extend(linked.into_iter().chain(colliding));
         // The sort is stable, so studies of one date stay in UID order.
-        matches.sort_by(|a, b| study_date(b).cmp(study_date(a)));
-        let matches = paging::page(matches, self.query, &mut warnings);
+        matches.sort_by(|a, b| b.date().cmp(a.date()));
         Ok(Found { matches, warnings })
     }
 
     fn entry(&self, uid: &str, is_local: bool, records: &[&HistoryStudy]) -> Result<Entry, QueryError> {
         let found = self.access.study_of_patient(uid, is_local, records)?;
-        let local = match found.shown {
-            Some(Shown::Own(own)) if self.matches_local(&own) => LocalStudy::new(self.access.archive(), *own),
-            Some(Shown::Copy(copy)) if !found.collides && self.matches_local(&copy.study) => self.copy(*copy, records),
+        if self.query.only_with_reports && !self.has_report(&found, records)? {
+            return Ok(Entry::NoMatch);
+        }
+        let listed = match found.shown {
+            Some(Shown::Own(own)) if self.matches_local(&own) => {
+                Listed::Own { date: own.description.study_date, uid: uid.to_owned(), patient: own.patient }
+            }
+            Some(Shown::Copy(copy)) if !found.collides && self.matches_local(&copy.study) => {
+                Listed::Other(Box::new(StudyMatch::Local(self.copy(*copy, records))))
+            }
             Some(_) if !found.collides => return Ok(Entry::NoMatch),
             _ => return Ok(self.remote(records, found.collides)),
         };
-        Ok(Entry::Match(Box::new(StudyMatch::Local(local))))
+        Ok(Entry::Match(listed))
+    }
+
+    fn has_report(&self, found: &OfPatient, records: &[&HistoryStudy]) -> Result<bool, QueryError> {
+        let is_listed = records.iter().any(|record| record.assessment.as_ref().is_some_and(|it| it.has_report));
+        match &found.shown {
+            Some(Shown::Own(own)) => has_report(self.access.view(), own, None),
+            Some(Shown::Copy(copy)) if !is_listed => has_report(self.access.view(), &copy.study, Some(&copy.id)),
+            _ => Ok(is_listed),
+        }
     }
 
     fn matches_local(&self, study: &StudyRecord) -> bool {
@@ -160,14 +235,14 @@ impl Merge<'_> {
         if !unknown.is_empty() {
             return Entry::Unmatchable;
         }
-        Entry::Match(Box::new(StudyMatch::Remote(RemoteStudy {
+        Entry::Match(Listed::Other(Box::new(StudyMatch::Remote(RemoteStudy {
             description: self.describe(newest),
             modalities: newest.modalities.clone(),
             body_region: newest.body_region.clone(),
             objects: newest.objects,
             holders: records.iter().map(|record| record.site_name.clone()).collect(),
             collides,
-        })))
+        }))))
     }
 
     fn describe(&self, record: &HistoryStudy) -> Description {
@@ -178,13 +253,6 @@ impl Merge<'_> {
             issuer: self.patient.issuer.clone(),
             ..Default::default()
         }
-    }
-}
-
-fn study_date(study: &StudyMatch) -> &str {
-    match study {
-        StudyMatch::Local(study) => &study.description.study_date,
-        StudyMatch::Remote(study) => &study.description.study_date,
     }
 }
 

@@ -5,7 +5,6 @@ use std::fmt;
 
 use tessera_site::catalogue::{Description, StudyRecord};
 
-use super::candidates::{CANDIDATES_MAX, ISSUERS_MAX};
 use crate::archive::Archive;
 use crate::archive::access::{PRIORS_MAX, PriorsGap};
 use crate::archive::messages::COLLIDES;
@@ -80,13 +79,11 @@ pub enum Warning {
     Unmatched(Vec<String>),
     /// These attributes were requested, but the catalogue does not have them.
     NotCatalogued(Vec<String>),
+    /// These options of the request were ignored.
+    Unsupported(Vec<String>),
     MoreResults {
         next_offset: usize,
     },
-    /// The date range has more studies than one search reads.
-    RangeTruncated,
-    /// The patient ID has more studies or issuers than one search reads.
-    PatientTruncated,
     /// This many remote studies were omitted, because the ledger lacks an attribute that the query matches on.
     RemoteUnmatched(usize),
     /// The study belongs to the patient only through a link between identifiers, which `link` describes.
@@ -114,19 +111,12 @@ impl fmt::Display for Warning {
             Self::NotCatalogued(names) => {
                 write!(f, "these attributes are not in the catalogue, but may be in the metadata: {}", names.join(", "))
             }
-            Self::MoreResults { next_offset } => {
-                write!(f, "there are more results: repeat the request with offset={next_offset}")
+            Self::Unsupported(names) => {
+                write!(f, "these parameters are not supported and were ignored: {}", names.join(", "))
             }
-            Self::RangeTruncated => write!(
-                f,
-                "only the {CANDIDATES_MAX} newest studies in the range were searched; narrow it by StudyDate or \
-                 PatientID"
-            ),
-            Self::PatientTruncated => write!(
-                f,
-                "there are more studies: only {CANDIDATES_MAX} per patient ID and the first {ISSUERS_MAX} issuers are \
-                 searched; specify IssuerOfPatientID, or a StudyDate range without PatientID"
-            ),
+            Self::MoreResults { next_offset } => {
+                write!(f, "There are additional results that can be requested with offset={next_offset}")
+            }
             Self::RemoteUnmatched(count) => write!(
                 f,
                 "{count} studies at other sites were omitted: only study UID, date and modality can be matched before \

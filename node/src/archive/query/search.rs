@@ -1,141 +1,159 @@
 //! Searches this site's own studies and its working copies.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+use std::sync::Arc;
 
-use tessera_site::catalogue::copies::{self, CopyId, CopyRecord};
+use tessera_clinical::facts::is_report;
+use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
 use tessera_site::catalogue::{self, SeriesRecord, StudyRecord};
 use tessera_storage::engine::View;
 
-use super::attributes::{Level, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
-use super::cancellation::Cancellation;
-use super::candidates::{self, CANDIDATES_MAX, Candidate};
+use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
+use super::cancellation::{self, Cancellation};
+use super::candidates::{Candidate, Candidates};
 use super::paging::Page;
-use super::{Found, InstanceMatch, LocalStudy, Query, QueryError, StudyMatch, Warning};
+use super::{Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, patients};
 use crate::archive::access::{Access, StudyAccess};
 
-/// The studies that a search covers.
-#[derive(Clone, Copy)]
-enum Scope<'a> {
-    Own,
-    /// One copy, which has passed the access checks.
-    Copy(&'a CopyRecord),
-    /// Own studies, and the copies that may be shown.
-    All(&'a Access),
+/// A study, with its copy's ID if it is a working copy.
+pub(super) struct Hit {
+    pub study: StudyRecord,
+    pub copy: Option<CopyId>,
 }
 
-/// A study that matches, with its copy's ID if it is a working copy.
-struct Hit {
-    study: StudyRecord,
-    copy: Option<CopyId>,
+impl Hit {
+    fn own(study: StudyRecord) -> Self {
+        Self { study, copy: None }
+    }
+
+    pub fn copy(copy: CopyRecord) -> Self {
+        Self { study: copy.study, copy: Some(copy.id) }
+    }
+
+    /// The study that a proof opens.
+    pub fn opened(view: &dyn View, proof: &StudyAccess) -> Result<Option<Self>, QueryError> {
+        match proof.copy() {
+            Some(copy) => Ok(Some(Self::copy(copy.clone()))),
+            None => Ok(catalogue::study(view, proof.study_uid())?.map(Self::own)),
+        }
+    }
 }
 
-struct Search<'a> {
-    view: &'a dyn View,
-    query: &'a Query,
+fn all_series(view: &dyn View, study: &StudyRecord, copy: Option<&CopyId>) -> Result<Vec<SeriesRecord>, QueryError> {
+    match copy {
+        None => Ok(catalogue::series_of(view, &study.description.study)?),
+        Some(copy) => Ok(copies::series(view, copy)?),
+    }
+}
+
+pub(super) fn has_report(view: &dyn View, study: &StudyRecord, copy: Option<&CopyId>) -> Result<bool, QueryError> {
+    Ok(all_series(view, study, copy)?.iter().any(|series| is_report(&series.description.sop_class)))
+}
+
+/// Turns a matching study into the results at a search's level.
+type Expand<T> = fn(&Search, Hit, &Cancellation) -> Result<Vec<T>, QueryError>;
+
+enum Progress {
+    /// Covers the study that the proof opens, or else own studies and the copies that may be shown.
+    New(Option<StudyAccess>),
+    Reading(Candidates),
+    Done,
+}
+
+pub(super) struct Search {
+    access: Arc<Access>,
+    query: Query,
     level: Level,
-    scope: Scope<'a>,
-    cancellation: &'a Cancellation,
+    progress: Progress,
 }
 
-impl<'a> Search<'a> {
-    fn new(
-        access: &'a Access,
-        query: &'a Query,
-        level: Level,
-        within: Option<&'a StudyAccess>,
-        cancellation: &'a Cancellation,
-    ) -> Self {
-        let scope = within.map_or(Scope::All(access), |proof| proof.copy().map_or(Scope::Own, Scope::Copy));
-        Self { view: access.view(), query, level, scope, cancellation }
+impl Search {
+    pub fn new(access: &Arc<Access>, query: Query, level: Level, within: Option<StudyAccess>) -> Self {
+        Self { access: access.clone(), query, level, progress: Progress::New(within) }
     }
 
-    /// Collects the requested page of the results that `expand` yields for each matching study.
-    fn collect<T>(&self, expand: impl Fn(Hit) -> Result<Vec<T>, QueryError>) -> Result<Found<T>, QueryError> {
-        let (mut page, mut matches) = (Page::of(self.query), Vec::new());
-        // Below study level the page counts series or instances, so it does not bound the number of studies.
-        // Nor does it if some candidates are another site's.
-        let is_bounded =
-            self.level == Level::Study && !matches!(self.scope, Scope::All(access) if access.is_restricted());
-        let wanted = if is_bounded { page.results_needed() } else { CANDIDATES_MAX };
-        let truncated = self.each_study(wanted, |hit| {
-            matches.extend(expand(hit)?.into_iter().filter(|_| page.admit()));
-            Ok(if page.has_more() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-        })?;
-        let warnings = self.query.warnings(self.level).into_iter().chain(page.warning()).chain(truncated).collect();
-        Ok(Found { matches, warnings })
-    }
-
-    /// Calls `visit` once for each matching study, newest first, until it breaks. Returns a warning if the candidates
-    /// ran out at their bound.
-    fn each_study(
-        &self,
-        wanted: usize,
-        mut visit: impl FnMut(Hit) -> Result<ControlFlow<()>, QueryError>,
-    ) -> Result<Option<Warning>, QueryError> {
-        let (mut candidates, truncated) = match self.scope {
-            Scope::Copy(copy) => (vec![Candidate::copy(copy.clone())], None),
-            Scope::Own | Scope::All(_) => candidates::own_studies(self.view, self.query, self.level, wanted)?,
+    /// Collects the page that the query asks for.
+    pub async fn page<T: Send + 'static>(mut self, expand: Expand<T>) -> Result<Found<T>, QueryError> {
+        let collect = move |cancellation: &Cancellation| {
+            let (mut page, mut matches) = (Page::of(&self.query), Vec::new());
+            let all_match = self.level == Level::Study && self.query.has_only_dates() && !self.access.is_restricted();
+            while !page.has_more() {
+                // Own studies before the page need not be read if they are certain to match.
+                let mut skip = |it: &Candidate| all_match && it.is_own && page.skips_next() && !page.admit();
+                let Some(hit) = self.next(cancellation, &mut skip)? else { break };
+                matches.extend(expand(&self, hit, cancellation)?.into_iter().filter(|_| page.admit()));
+            }
+            Ok(Found { matches, warnings: self.query.warnings(self.level).into_iter().chain(page.warning()).collect() })
         };
-        if let Scope::All(_) = self.scope {
-            candidates.extend(candidates::matching_copies(self.view, self.query)?);
-        }
-        candidates.sort_by(|a, b| b.sort_key().cmp(&a.sort_key()));
-        let mut shown_copies = BTreeSet::new();
-        for candidate in candidates {
-            self.cancellation.check_waiting()?;
-            let hit = match candidate.copy {
-                None => {
-                    let may_show =
-                        |study: &StudyRecord| !matches!(self.scope, Scope::All(access) if !access.may_see(study));
-                    catalogue::study(self.view, &candidate.uid)?.filter(may_show).map(|study| Hit { study, copy: None })
+        cancellation::run(collect).await
+    }
+
+    pub fn stream<T: Send + 'static>(mut self, expand: Expand<T>) -> Matches<T> {
+        Matches::new(self.query.warnings(self.level), move |cancellation| {
+            self.next(cancellation, &mut |_| false)?.map(|hit| expand(&self, hit, cancellation)).transpose()
+        })
+    }
+
+    /// Returns the next matching study, newest first.
+    fn next(
+        &mut self,
+        cancellation: &Cancellation,
+        skip: &mut dyn FnMut(&Candidate) -> bool,
+    ) -> Result<Option<Hit>, QueryError> {
+        loop {
+            let candidate = match &mut self.progress {
+                Progress::New(Some(proof)) => {
+                    let hit = Hit::opened(self.access.view(), proof)?;
+                    self.progress = Progress::Done;
+                    return Ok(hit.filter(|hit| self.query.matches_study(&hit.study)));
                 }
-                Some(copy) => {
-                    let may_show = match self.scope {
-                        Scope::All(access) => !shown_copies.contains(&candidate.uid) && access.is_open(&copy),
-                        Scope::Own | Scope::Copy(_) => true,
-                    };
-                    may_show.then_some(Hit { study: copy.study, copy: Some(copy.id) })
+                Progress::New(None) => {
+                    self.progress = Progress::Reading(Candidates::new(self.access.view(), &self.query, self.level)?);
+                    continue;
                 }
+                Progress::Reading(candidates) => candidates.next(self.access.archive(), cancellation)?,
+                Progress::Done => None,
             };
-            let Some(hit) = hit.filter(|hit| self.query.matches_study(&hit.study)) else { continue };
-            if hit.copy.is_some() {
-                shown_copies.insert(candidate.uid);
+            let Some(candidate) = candidate else { return Ok(None) };
+            if skip(&candidate) {
+                continue;
             }
-            if visit(hit)?.is_break() {
-                return Ok(None);
+            // Copies of one study may differ in their dates, and it is listed only under one.
+            let hit = self.shown(&candidate.uid)?.filter(|hit| hit.study.description.study_date == candidate.date);
+            if let Some(hit) = hit
+                && (!self.query.only_with_reports || has_report(self.access.view(), &hit.study, hit.copy.as_ref())?)
+            {
+                return Ok(Some(hit));
             }
         }
-        Ok(truncated)
+    }
+
+    /// What matches under a UID: the own study if there is one, or else the most recently fetched open copy.
+    fn shown(&self, uid: &str) -> Result<Option<Hit>, QueryError> {
+        let Self { access, query, .. } = self;
+        if let Some(own) = catalogue::study(access.view(), uid)? {
+            return Ok((access.may_see(&own) && query.matches_study(&own)).then(|| Hit::own(own)));
+        }
+        // A patient ID without an issuer is local: at another site it is another person's.
+        if query.exact(PATIENT_ID).is_some() && query.exact(ISSUER_OF_PATIENT_ID).is_none() {
+            return Ok(None);
+        }
+        let is_shown = |copy: &CopyRecord| {
+            copy.state == CopyState::Complete && query.matches_study(&copy.study) && access.is_open(copy)
+        };
+        Ok(copies::newest_first(copies::of_study(access.view(), uid)?).into_iter().find(is_shown).map(Hit::copy))
     }
 }
 
-pub(super) fn studies(
-    access: &Access,
-    query: &Query,
-    cancellation: &Cancellation,
-) -> Result<Found<StudyMatch>, QueryError> {
-    let search = Search::new(access, query, Level::Study, None, cancellation);
-    search.collect(|hit| Ok(vec![StudyMatch::Local(LocalStudy::new(access.archive(), hit.study))]))
+pub(super) fn patients(search: &Search, hit: Hit, waiting: &Cancellation) -> Result<Vec<PatientMatch>, QueryError> {
+    if hit.copy.is_some() {
+        return Ok(Vec::new());
+    }
+    Ok(Vec::from_iter(patients::patient_of(&search.access, &search.query, hit.study, waiting)?))
 }
 
-pub(super) fn series(
-    access: &Access,
-    query: &Query,
-    within: Option<&StudyAccess>,
-    cancellation: &Cancellation,
-) -> Result<Found<SeriesRecord>, QueryError> {
-    Search::new(access, query, Level::Series, within, cancellation).collect(|hit| series_of(access.view(), query, &hit))
-}
-
-pub(super) fn instances(
-    access: &Access,
-    query: &Query,
-    within: Option<&StudyAccess>,
-    cancellation: &Cancellation,
-) -> Result<Found<InstanceMatch>, QueryError> {
-    Search::new(access, query, Level::Instance, within, cancellation)
-        .collect(|hit| instances_of(access.view(), query, &hit))
+pub(super) fn studies(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<StudyMatch>, QueryError> {
+    Ok(vec![StudyMatch::Local(LocalStudy::new(search.access.archive(), hit.study))])
 }
 
 /// Sorts by a series or instance number, with missing and invalid ones last.
@@ -143,17 +161,15 @@ fn number_key(text: &str) -> i64 {
     text.parse().unwrap_or(i64::MAX)
 }
 
-fn series_of(view: &dyn View, query: &Query, hit: &Hit) -> Result<Vec<SeriesRecord>, QueryError> {
-    let mut all = match &hit.copy {
-        None => catalogue::series_of(view, &hit.study.description.study)?,
-        Some(copy) => copies::series(view, copy)?,
-    };
+pub(super) fn series(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<SeriesRecord>, QueryError> {
+    let (query, mut all) = (&search.query, all_series(search.access.view(), &hit.study, hit.copy.as_ref())?);
     all.retain(|series| query.matches(&series.description, Level::Series));
     all.sort_by_key(|series| number_key(&series.description.series_number));
     Ok(all)
 }
 
-fn instances_of(view: &dyn View, query: &Query, hit: &Hit) -> Result<Vec<InstanceMatch>, QueryError> {
+pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<InstanceMatch>, QueryError> {
+    let (view, query) = (search.access.view(), &search.query);
     let series = query.listed_values(SERIES_INSTANCE_UID).filter(|uids| uids.len() == 1).and_then(BTreeSet::first);
     let (study, series) = (&hit.study.description.study, series.map(String::as_str));
     let mut all = match (&hit.copy, query.listed_values(SOP_INSTANCE_UID)) {
@@ -173,34 +189,4 @@ fn instances_of(view: &dyn View, query: &Query, hit: &Hit) -> Result<Vec<Instanc
         transfer_syntax: object.receipt.transfer_syntax,
     });
     Ok(matches.collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use tessera_storage::MemoryEngine;
-    use tessera_storage::engine::{Batch, Engine};
-
-    use super::*;
-
-    #[test]
-    fn a_search_ends_when_its_client_leaves() {
-        let engine = MemoryEngine::open(&[catalogue::CATALOGUE]).expect("an engine");
-        let mut batch = Batch::new();
-        batch.put(catalogue::CATALOGUE, b"d20260101\x001.2", []);
-        engine.submit(batch).expect("submitted");
-        let query = Query::default();
-        let waiting = std::sync::Arc::new(());
-        let cancellation = Cancellation(std::sync::Arc::downgrade(&waiting));
-        let search = Search {
-            view: &engine,
-            query: &query,
-            level: Level::Study,
-            scope: Scope::Own,
-            cancellation: &cancellation,
-        };
-        let look = || search.each_study(1, |_| Ok(ControlFlow::Continue(())));
-        assert_eq!(look().expect("it still waits"), None);
-        drop(waiting);
-        assert!(matches!(look(), Err(QueryError::Cancelled)));
-    }
 }

@@ -1,7 +1,7 @@
 //! Encodes search results as DICOM JSON (PS3.18 tables 10.6.3-3 to 10.6.3-5).
 //!
-//! The catalogue's text is UTF-8, so Specific Character Set is always ISO_IR 192. A remote study is NEARLINE and is
-//! retrieved through this node, since a workstation knows no other.
+//! The catalogue's text is UTF-8, so Specific Character Set is always ISO_IR 192. A study at another site or in a PACS is
+//! NEARLINE and is retrieved through this node, since a workstation knows no other.
 
 use std::collections::BTreeMap;
 
@@ -65,7 +65,7 @@ pub fn study(study: &StudyMatch, endpoint: &Endpoint) -> Item {
 }
 
 fn local_study(study: &LocalStudy, endpoint: &Endpoint) -> Item {
-    let mut item = describe(&study.description, Level::Study, "ONLINE");
+    let mut item = describe(&study.description, Level::Study);
     put(&mut item, MODALITIES_IN_STUDY, VR::CS, json!(study.modalities));
     put(&mut item, INSTITUTION_NAME, VR::LO, json!([study.holder]));
     put(&mut item, NUMBER_OF_STUDY_RELATED_SERIES, VR::IS, json!([study.series]));
@@ -75,7 +75,7 @@ fn local_study(study: &LocalStudy, endpoint: &Endpoint) -> Item {
 }
 
 fn remote_study(study: &RemoteStudy, endpoint: &Endpoint) -> Item {
-    let mut item = describe(&study.description, Level::Study, "NEARLINE");
+    let mut item = describe(&study.description, Level::Study);
     put(&mut item, MODALITIES_IN_STUDY, VR::CS, json!(study.modalities));
     put(&mut item, INSTITUTION_NAME, VR::LO, json!(study.holders));
     if !study.body_region.is_empty() {
@@ -90,7 +90,7 @@ fn remote_study(study: &RemoteStudy, endpoint: &Endpoint) -> Item {
 
 pub fn series(series: &SeriesRecord, endpoint: &Endpoint) -> Item {
     let d = &series.description;
-    let mut item = describe(d, Level::Series, "ONLINE");
+    let mut item = describe(d, Level::Series);
     put(&mut item, NUMBER_OF_SERIES_RELATED_INSTANCES, VR::IS, json!([series.objects]));
     endpoint.put(&mut item, &format!("/studies/{}/series/{}", d.study, d.series));
     item
@@ -98,14 +98,16 @@ pub fn series(series: &SeriesRecord, endpoint: &Endpoint) -> Item {
 
 pub fn instance(instance: &InstanceMatch, endpoint: &Endpoint) -> Item {
     let d = &instance.description;
-    let mut item = describe(d, Level::Instance, "ONLINE");
+    let mut item = describe(d, Level::Instance);
     put(&mut item, AVAILABLE_TRANSFER_SYNTAX_UID, VR::UI, json!([instance.transfer_syntax]));
     endpoint.put(&mut item, &format!("/studies/{}/series/{}/instances/{}", d.study, d.series, d.sop_instance));
     item
 }
 
 /// Starts an item with the catalogued attributes of `level` and the levels above it.
-fn describe(description: &Description, level: Level, availability: &str) -> Item {
+fn describe(description: &Description, level: Level) -> Item {
+    // Only an object that is here has a catalogued SOP Instance UID.
+    let availability = if description.sop_instance.is_empty() { "NEARLINE" } else { "ONLINE" };
     let mut item: Item =
         attributes::down_to(level).map(|attribute| (key(attribute.tag), field(attribute, description))).collect();
     put(&mut item, SPECIFIC_CHARACTER_SET, VR::CS, json!(["ISO_IR 192"]));
@@ -115,10 +117,20 @@ fn describe(description: &Description, level: Level, availability: &str) -> Item
 
 fn field(attribute: &Attribute, description: &Description) -> Value {
     let value = match attribute.value(description) {
-        AttributeValue::Text(text) => json_values::texts(attribute.vr, text),
+        AttributeValue::Text(text) => json_values::texts(attribute.vr, text).map(with_alphabetic_name),
         AttributeValue::Count(count) => count.map(|count| json!([count])),
     };
     json_values::field(attribute.vr, value.map(|value| ("Value", value)))
+}
+
+/// Repeats a name that has only ideographic or phonetic characters in the alphabetic group, the only one that OHIF shows.
+fn with_alphabetic_name(mut values: Value) -> Value {
+    if let Some(Value::Object(name)) = values.get_mut(0)
+        && let Some(other) = name.get("Ideographic").or(name.get("Phonetic")).cloned()
+    {
+        name.entry("Alphabetic").or_insert(other);
+    }
+    values
 }
 
 fn put(item: &mut Item, tag: TagNumber, vr: VR, value: Value) {

@@ -5,19 +5,24 @@ use crate::archive::query::matching::list;
 use crate::archive::query::{Query, attributes};
 use crate::http::error::HttpError;
 
+/// Options of the standard and of other servers that change nothing here.
+const UNSUPPORTED: [&str; 3] = ["orderby", "emptyvaluematching", "multiplevaluematching"];
+
 pub fn parse(parameters: &[(String, String)]) -> Result<Query, HttpError> {
-    let fuzzy = parameters.iter().any(|(name, value)| name == "fuzzymatching" && value == "true");
+    let fuzzy = parameters.iter().any(|(name, value)| name == "fuzzymatching" && value.eq_ignore_ascii_case("true"));
     let mut query = Query::default();
     for (name, value) in parameters {
         match name.as_str() {
+            "limit" | "offset" if value.is_empty() => {}
             "limit" => query.set_limit(number(name, value)?),
             "offset" => query.offset = number(name, value)?,
             "includefield" => query.not_catalogued.extend(list(value).into_iter().filter(|name| !is_returned(name))),
-            // The standard's alternatives to headers (PS3.18 section 8.3.3) are not supported.
-            "accept" | "charset" => query.unmatched.push(name.clone()),
             "priorsOf" => query.set_priors_of(list(value))?,
-            // Read above, or into the request's context.
-            "fuzzymatching" | "patient" | "purpose" | "user" | "holder" => {}
+            // Read above, as headers, or into the request's context.
+            "fuzzymatching" | "accept" | "charset" | "patient" | "purpose" | "user" | "holder" => {}
+            _ if UNSUPPORTED.contains(&name.as_str()) => {
+                query.unsupported.extend((!value.eq_ignore_ascii_case("false")).then(|| name.clone()));
+            }
             _ => query.add_condition(name, value, fuzzy)?,
         }
     }
@@ -29,7 +34,7 @@ fn number(name: &str, value: &str) -> Result<usize, HttpError> {
 }
 
 fn is_returned(name: &str) -> bool {
-    name == "all" || attributes::tag_of(name).is_some_and(items::can_contain)
+    name.eq_ignore_ascii_case("all") || attributes::tag_of(name).is_some_and(items::can_contain)
 }
 
 #[cfg(test)]
@@ -56,8 +61,6 @@ mod tests {
             let error = parse(&[(name, value)]).err().unwrap_or_default();
             assert!(error.contains(expected), "{name}: {error}");
         }
-        let far = parse(&[("offset", "20001")]).expect("a query, within one study");
-        assert!(far.check_offset().expect_err("not among all").to_string().contains("at most 20000"));
     }
 
     #[test]
@@ -79,7 +82,7 @@ mod tests {
         assert_eq!((query.exact(PATIENT_ID), query.exact(ISSUER_OF_PATIENT_ID)), (Some("H-1"), Some("HOSP-A")));
         assert_eq!((query.conditions().len(), query.limit()), (2, 1000));
         let sequence = "RequestAttributesSequence.ScheduledProcedureStepID";
-        assert_eq!(query.unmatched, ["PatientWeight", "00400275.00400009", sequence, "accept"]);
+        assert_eq!(query.unmatched, ["PatientWeight", "00400275.00400009", sequence]);
         assert_eq!(query.not_catalogued, ["PatientWeight"]);
         assert_eq!(parse(&[("PatientID", "H*")]).expect("a query").exact(PATIENT_ID), None);
     }

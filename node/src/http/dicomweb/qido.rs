@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use super::items::{self, Endpoint, Item};
 use super::{Pairs, Target, must_take_json, open_study, parameters, request_context, root};
 use crate::archive::access::StudyAccess;
-use crate::archive::query::attributes::SERIES_INSTANCE_UID;
+use crate::archive::query::attributes::{Level, SERIES_INSTANCE_UID};
 use crate::archive::query::{self, Coverage, Found, Query, Warning};
 use crate::http::error::HttpError;
 use crate::http::{Service, Shared, blocking};
@@ -39,7 +39,7 @@ pub async fn series(
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
-    let (query, within) = prepare(&service, &target, &headers, &pairs).await?;
+    let (query, within) = prepare(&service, &target, &headers, &pairs, Level::Series).await?;
     respond(&service, &headers, query::series(&service.access, query, within).await?, items::series).await
 }
 
@@ -49,7 +49,7 @@ pub async fn instances(
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
-    let (query, within) = prepare(&service, &target, &headers, &pairs).await?;
+    let (query, within) = prepare(&service, &target, &headers, &pairs, Level::Instance).await?;
     respond(&service, &headers, query::instances(&service.access, query, within).await?, items::instance).await
 }
 
@@ -59,6 +59,7 @@ async fn prepare(
     target: &Target,
     headers: &HeaderMap,
     pairs: &Pairs,
+    level: Level,
 ) -> Result<(Query, Option<StudyAccess>), HttpError> {
     must_take_json(headers)?;
     let mut query = parameters::parse(&pairs.0)?;
@@ -71,7 +72,12 @@ async fn prepare(
     if target.study.is_empty() {
         return Ok((query, None));
     }
-    Ok((query, Some(open_study(service, target, headers, pairs).await?)))
+    if level == Level::Instance {
+        return Ok((query, Some(open_study(service, target, headers, pairs).await?)));
+    }
+    target.check()?;
+    let context = request_context(service, headers, &pairs.0);
+    Ok((query, Some(service.access.open_listing(&target.study, &context).await?)))
 }
 
 /// Encodes the results on a blocking thread, because a full page has tens of thousands of values.

@@ -76,7 +76,7 @@ async fn searches_find_what_they_ask_for() {
         ("?PatientID=H-*", &["1.2.4", "1.2.3", "1.2.5"]),
         ("?PatientName=phantom*", &["1.2.3"]),
         ("?PatientName=%E7%8E%8B*", &["1.2.4"]),
-        ("?PatientName=%E6%9D%8E%E5%9B%9B&fuzzymatching=true", &[]),
+        ("?PatientName=%E6%9D%8E%E5%9B%9B&fuzzymatching=true", &["1.2.5"]),
         ("?PatientName=%E6%9D%8E%5E%E5%9B%9B", &["1.2.5"]),
         ("?StudyDate=20260101-20260131", &["1.2.3"]),
         ("?StudyDate=20260101-", &["1.2.4", "1.2.3"]),
@@ -97,7 +97,7 @@ async fn searches_find_what_they_ask_for() {
     let born = web.get("/dicom-web/studies?StudyDate=20240101-&PatientBirthDate=20240101-&limit=1", &[]).await;
     assert_eq!(uids(&born.json()), ["1.2.5"]);
     let table = [
-        ("accept=application/dicom%2Bjson", "not matched"),
+        ("accept=application/dicom%2Bjson", ""),
         ("00400275.00400009=S1", "00400275.00400009"),
         ("includefield=00101030", "these attributes are not in the catalogue, but may be in the metadata: 00101030"),
         ("includefield=00081030,00080060", ""),

@@ -1,0 +1,70 @@
+//! What the index keeps of a study, and the substrings that a query requires of it.
+//!
+//! A cell is a folded value between two `=`, so that exact, prefix and infix patterns are all substring searches, in
+//! each component group of a name. A filter may accept a study that does not match, but never rejects one that does.
+
+use memchr::memmem::Finder;
+use tessera_site::catalogue::StudyRecord;
+
+use crate::archive::query::Query;
+use crate::archive::query::attributes::{
+    ACCESSION_NUMBER, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, PATIENT_NAME, STUDY_DESCRIPTION, TagNumber,
+};
+use crate::archive::query::matching::{Pattern, Rule};
+use crate::archive::query::names::compact;
+
+pub const COLUMNS: usize = 5;
+const TAGS: [TagNumber; COLUMNS] = [ACCESSION_NUMBER, PATIENT_ID, PATIENT_NAME, STUDY_DESCRIPTION, MODALITIES_IN_STUDY];
+
+/// A study's values, in the order of [`TAGS`]. They have no control characters.
+pub type Cells = [String; COLUMNS];
+
+pub fn cells(study: &StudyRecord) -> Cells {
+    let (it, modalities) = (&study.description, Vec::from_iter(study.modalities.iter().map(String::as_str)).join("="));
+    [&it.accession, &it.patient_id, &it.patient_name, &it.study_description, &modalities].map(|value| cell(value))
+}
+
+fn cell(value: &str) -> String {
+    let text = compact(value);
+    if text.is_empty() { text } else { format!("={text}=") }
+}
+
+/// A cell of the column must contain one of the needles.
+pub struct Term {
+    pub column: usize,
+    pub needles: Vec<Finder<'static>>,
+}
+
+/// The terms that all hold for a matching study, the most selective first.
+pub struct Filter(pub(super) Vec<Term>);
+
+impl Filter {
+    pub fn of(query: &Query) -> Self {
+        let mut terms = Vec::new();
+        for condition in query.conditions() {
+            let tag = if condition.tag == MODALITY { MODALITIES_IN_STUDY } else { condition.tag };
+            let Some(column) = TAGS.iter().position(|indexed| *indexed == tag) else { continue };
+            let required: Vec<Vec<String>> = match &condition.rule {
+                Rule::OneOf(values) => vec![values.iter().map(|value| cell(value)).collect()],
+                Rule::Text(pattern) => literals(pattern).map(|needle| vec![needle]).collect(),
+                Rule::Name(name) => name.patterns().flat_map(literals).map(|needle| vec![needle]).collect(),
+                Rule::Dates(_) | Rule::Times(_) => Vec::new(),
+            };
+            for needles in required.iter().filter(|needles| needles.iter().all(|needle| !needle.is_empty())) {
+                let needles = needles.iter().map(|needle| Finder::new(needle).into_owned()).collect();
+                terms.push(Term { column, needles });
+            }
+        }
+        terms.sort_by_key(|term| std::cmp::Reverse(term.needles.iter().map(|it| it.needle().len()).min()));
+        Self(terms)
+    }
+}
+
+/// The text between a pattern's wildcards, with a `=` where it starts or ends the pattern.
+fn literals(pattern: &Pattern) -> impl Iterator<Item = String> {
+    let parts: Vec<String> = pattern.text().split(['*', '?']).map(compact).collect();
+    let count = parts.len();
+    let anchor = |is_end: bool| if is_end { "=" } else { "" };
+    let parts = parts.into_iter().enumerate().filter(|(_, part)| !part.is_empty());
+    parts.map(move |(number, part)| format!("{}{part}{}", anchor(number == 0), anchor(number + 1 == count)))
+}

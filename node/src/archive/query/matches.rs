@@ -1,0 +1,65 @@
+//! Streams all matches of a search to an async caller, without holding a thread while the caller is busy.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use tokio::task::JoinHandle;
+
+use super::cancellation::Cancellation;
+use super::{QueryError, Warning};
+
+/// A batch ends with the study that brings it to this many matches.
+const BATCH: usize = 256;
+
+/// Returns the matches of the next study, or `None` after the last. Blocks for the disk.
+type Source<T> = Box<dyn FnMut(&Cancellation) -> Result<Option<Vec<T>>, QueryError> + Send + Sync>;
+/// Some matches, and their source unless it is exhausted.
+type Batch<T> = Result<(Vec<T>, Option<Source<T>>), QueryError>;
+
+/// All matches of a search, newest study first. Dropping it cancels the search.
+pub struct Matches<T> {
+    ready: VecDeque<T>,
+    source: Option<Source<T>>,
+    reading: Option<JoinHandle<Batch<T>>>,
+    waiting: Arc<()>,
+    warnings: Vec<Warning>,
+}
+
+impl<T: Send + 'static> Matches<T> {
+    pub(super) fn new(
+        warnings: Vec<Warning>,
+        source: impl FnMut(&Cancellation) -> Result<Option<Vec<T>>, QueryError> + Send + Sync + 'static,
+    ) -> Self {
+        Self { ready: VecDeque::new(), source: Some(Box::new(source)), reading: None, waiting: Arc::new(()), warnings }
+    }
+
+    /// Cancel-safe: dropping the future loses no match.
+    pub async fn next(&mut self) -> Result<Option<T>, QueryError> {
+        if self.ready.is_empty()
+            && let Some(source) = self.source.take()
+        {
+            let cancellation = Cancellation(Arc::downgrade(&self.waiting));
+            self.reading = Some(tokio::task::spawn_blocking(move || read_batch(source, &cancellation)));
+        }
+        if let Some(reading) = &mut self.reading {
+            let batch = reading.await;
+            self.reading = None;
+            let (matches, source) = batch.map_err(|error| QueryError::Internal(error.to_string()))??;
+            (self.ready, self.source) = (matches.into(), source);
+        }
+        Ok(self.ready.pop_front())
+    }
+
+    pub fn warnings(&self) -> &[Warning] {
+        &self.warnings
+    }
+}
+
+fn read_batch<T>(mut source: Source<T>, cancellation: &Cancellation) -> Batch<T> {
+    let mut matches = Vec::new();
+    while matches.len() < BATCH {
+        let Some(more) = source(cancellation)? else { return Ok((matches, None)) };
+        matches.extend(more);
+    }
+    Ok((matches, Some(source)))
+}

@@ -1,0 +1,101 @@
+//! `tessera bench fill`: writes generated studies without images into an empty catalogue, to measure searches.
+
+use std::path::Path;
+use std::process::Stdio;
+
+use anyhow::ensure;
+use rustix::process::{Pid, Signal, kill_process};
+use tessera_site::catalogue::{self, CATALOGUE, Description, Phase, StudyRecord, Totals, key, patient_of};
+use tessera_storage::engine::{Batch, Engine, wait_durable};
+use time::Duration;
+use time::macros::date;
+
+use crate::config::{Config, SiteConfig};
+use crate::control::client;
+use crate::control::wire::StatusDone;
+use crate::databases::open_archive;
+use crate::ending::node_until_we_end;
+use crate::home::Home;
+use crate::say::say;
+
+const START_POLL: std::time::Duration = std::time::Duration::from_millis(50);
+const STUDIES_PER_DAY: u32 = 100;
+const STUDIES_PER_BATCH: u32 = 4096;
+
+pub async fn run(directory: &Path, studies: u32) -> anyhow::Result<()> {
+    let home = Home::new(directory);
+    if home.evidence_of_earlier_start().is_none() {
+        start_once(directory, &home).await?;
+    }
+    let (config, secrets) = (Config::read(&home.config())?, home.load_secrets()?);
+    let engine = open_archive(&home, &secrets.site)?;
+    ensure!(
+        catalogue::totals(&engine)? == Totals::default(),
+        "cannot fill the catalogue: it is not empty, and generated studies cannot be removed; use a new node"
+    );
+    for first in (0..studies).step_by(STUDIES_PER_BATCH as usize) {
+        let (end, mut batch) = (studies.min(first + STUDIES_PER_BATCH), Batch::new());
+        (first..end).for_each(|number| put(&mut batch, &study(number, config.default_site())));
+        catalogue::put_totals(&mut batch, &Totals { studies: end.into(), ..Totals::default() });
+        wait_durable(&engine, engine.submit(batch)?)?;
+    }
+    say!("Wrote {studies} generated studies without images.");
+    Ok(())
+}
+
+/// A node's first start registers and assesses all studies that it finds, so that start must come first.
+async fn start_once(directory: &Path, home: &Home) -> anyhow::Result<()> {
+    let mut command = node_until_we_end(&std::env::current_exe()?, directory);
+    let mut node = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+    while client::call::<_, StatusDone>(&home.socket(), "/status", &(), |_| {}).await.is_err() {
+        ensure!(node.try_wait()?.is_none(), "the node does not start; `tessera node` says why");
+        tokio::time::sleep(START_POLL).await;
+    }
+    if let Some(process) = node.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
+        kill_process(process, Signal::TERM)?;
+    }
+    node.wait().await?;
+    Ok(())
+}
+
+/// Unlike an arrival, this queues the study for neither registration nor assessment.
+fn put(batch: &mut Batch, study: &StudyRecord) {
+    let (uid, patient) = (study.description.study.as_bytes(), &study.patient);
+    catalogue::store(batch, key(b's', &[uid]), study);
+    batch.put(CATALOGUE, key(b'd', &[study.description.study_date.as_bytes(), uid]), []);
+    batch.put(CATALOGUE, key(b'p', &[patient.issuer.as_bytes(), patient.patient_id.as_bytes(), uid]), []);
+}
+
+fn study(number: u32, site: &SiteConfig) -> StudyRecord {
+    let (patient, uid) = (number / 2, format!("2.25.36{number:030}"));
+    let date = date!(2015 - 01 - 01).saturating_add(Duration::days((number / STUDIES_PER_DAY).into()));
+    let modality = ["CT", "MR", "DX", "US"][number as usize % 4];
+    let description = Description {
+        series: format!("{uid}.1"),
+        sop_instance: format!("{uid}.1.1"),
+        study: uid,
+        issuer: site.issuer.clone(),
+        patient_id: format!("F{patient:08}"),
+        patient_name: format!("Fill{patient}^Test=测^试{patient}"),
+        study_date: date.to_string().replace('-', ""),
+        study_time: "120000".into(),
+        study_description: format!("测试检查 {modality}"),
+        accession: format!("FILL{number:08}"),
+        modality: modality.into(),
+        ..Description::default()
+    };
+    StudyRecord {
+        patient: patient_of(&description),
+        description,
+        site: site.id.to_string(),
+        modalities: [modality.to_owned()].into(),
+        body_parts: Default::default(),
+        series: 0,
+        objects: 0,
+        bytes: 0,
+        first_received_ms: 0,
+        last_received_ms: 0,
+        phase: Phase::Complete { revision: 1 },
+        fetched_from: None,
+    }
+}

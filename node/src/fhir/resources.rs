@@ -1,0 +1,177 @@
+//! Describes a study as ImagingStudy and DiagnosticReport. Empty values are removed when the response is encoded.
+
+use data_encoding::BASE64;
+use serde_json::{Value, json};
+use tessera_dicom::charset::display_name;
+use tessera_site::catalogue::{Description, SeriesRecord};
+
+use super::capability::ENDPOINT;
+use super::identifier::system_of;
+use crate::archive::query::{LocalStudy, StudyMatch};
+use crate::control::quality::Report;
+use crate::reporting::fhir::{IDENTIFIER_TYPES, SERVICE_SECTIONS};
+use crate::reporting::iso_date;
+
+const DICOM_CODES: &str = "http://dicom.nema.org/resources/ontology/DCM";
+const OBSERVATION_VALUES: &str = "http://terminology.hl7.org/CodeSystem/v3-ObservationValue";
+const LOCATION_SYSTEM: &str = "urn:tessera:location";
+
+pub struct Study {
+    pub description: Description,
+    modalities: Vec<String>,
+    series: Option<u32>,
+    objects: u32,
+    holders: Vec<String>,
+    /// Whether only other sites hold it, so that nothing is known but what the ledger says.
+    pub is_remote: bool,
+    /// Whether its UID opens another patient's study here.
+    pub collides: bool,
+}
+
+impl From<StudyMatch> for Study {
+    fn from(study: StudyMatch) -> Self {
+        match study {
+            StudyMatch::Local(study) => Self::local(study),
+            StudyMatch::Remote(it) => Self {
+                description: it.description,
+                modalities: it.modalities,
+                series: None,
+                objects: it.objects,
+                holders: it.holders,
+                is_remote: true,
+                collides: it.collides,
+            },
+        }
+    }
+}
+
+impl Study {
+    pub fn local(study: LocalStudy) -> Self {
+        Self {
+            description: study.description,
+            modalities: study.modalities.into_iter().collect(),
+            series: Some(study.series),
+            objects: study.objects,
+            holders: vec![study.holder],
+            is_remote: false,
+            collides: false,
+        }
+    }
+
+    /// Without all series and instances, the resource is marked as a subset.
+    pub fn imaging_study(&self, series: &[SeriesRecord], instances: &[Description]) -> Value {
+        let it = &self.description;
+        let uid = json!({"system": "urn:dicom:uid", "value": format!("urn:oid:{}", it.study)});
+        json!({
+            "resourceType": "ImagingStudy",
+            "id": it.study,
+            "meta": self.meta(instances.is_empty() || instances.len() < self.objects as usize),
+            "identifier": [uid, self.accession()],
+            "status": "available",
+            "modality": self.modalities.iter().map(|code| modality(code)).collect::<Value>(),
+            "subject": self.subject(),
+            "started": iso_date(&it.study_date),
+            "referrer": {"display": display_name(&it.referring_physician)},
+            "endpoint": [(!self.collides).then(|| json!({"reference": ENDPOINT}))],
+            "numberOfSeries": self.series,
+            "numberOfInstances": self.objects,
+            "location": {"display": self.holders.join(", ")},
+            "description": it.study_description,
+            "series": series.iter().map(|series| series_of(series, instances)).collect::<Value>(),
+        })
+    }
+
+    /// All of the study's reports as one resource.
+    pub fn diagnostic_report(&self, reports: &[Report]) -> Value {
+        self.report(conclusion(reports), reports.iter().map(attachment).collect())
+    }
+
+    /// The same without the documents.
+    pub fn report_summary(&self, conclusion: Option<&str>) -> Value {
+        self.report(conclusion, Vec::new())
+    }
+
+    fn report(&self, conclusion: Option<&str>, documents: Vec<Value>) -> Value {
+        let it = &self.description;
+        json!({
+            "resourceType": "DiagnosticReport",
+            "id": it.study,
+            "meta": self.meta(documents.is_empty()),
+            "basedOn": [self.accession().map(|identifier| json!({"type": "ServiceRequest", "identifier": identifier}))],
+            // A stored document need not say whether it is final.
+            "status": "unknown",
+            "category": [{"coding": [{"system": SERVICE_SECTIONS, "code": "RAD", "display": "Radiology"}]}],
+            "code": {"coding": [{"system": "http://loinc.org", "code": "18748-4"}], "text": it.study_description},
+            "subject": self.subject(),
+            "effectiveDateTime": iso_date(&it.study_date),
+            "performer": self.holders.iter().map(|name| json!({"type": "Organization", "display": name})).collect::<Value>(),
+            "imagingStudy": [(!self.collides).then(|| json!({"reference": format!("ImagingStudy/{}", it.study)}))],
+            "conclusion": conclusion,
+            "presentedForm": documents,
+        })
+    }
+
+    fn meta(&self, is_subset: bool) -> Value {
+        json!({"tag": [
+            is_subset.then(|| json!({"system": OBSERVATION_VALUES, "code": "SUBSETTED"})),
+            self.is_remote.then(|| json!({"system": LOCATION_SYSTEM, "code": "remote"})),
+        ]})
+    }
+
+    fn subject(&self) -> Value {
+        let it = &self.description;
+        let identifier = json!({"system": system_of(&it.issuer), "value": it.patient_id});
+        let identifier = Some(identifier).filter(|_| !it.patient_id.is_empty());
+        json!({"type": "Patient", "identifier": identifier, "display": display_name(&it.patient_name)})
+    }
+
+    fn accession(&self) -> Option<Value> {
+        let kind = json!({"coding": [{"system": IDENTIFIER_TYPES, "code": "ACSN"}]});
+        let (value, assigner) = (&self.description.accession, self.holders.first());
+        (!value.is_empty()).then(|| json!({"type": kind, "value": value, "assigner": {"display": assigner}}))
+    }
+}
+
+/// The newest report's text. An older text would misrepresent a newer PDF.
+pub fn conclusion(reports: &[Report]) -> Option<&str> {
+    reports.first().filter(|report| report.format == "text")?.text.as_deref()
+}
+
+fn modality(code: &str) -> Value {
+    json!({"system": DICOM_CODES, "code": if code.is_empty() { "OT" } else { code }})
+}
+
+/// FHIR's unsignedInt.
+fn number(text: &str) -> Option<i32> {
+    text.parse().ok().filter(|number| *number >= 0)
+}
+
+fn series_of(series: &SeriesRecord, instances: &[Description]) -> Value {
+    let it = &series.description;
+    let instance = |it: &Description| {
+        let class = json!({"system": "urn:ietf:rfc:3986", "code": format!("urn:oid:{}", it.sop_class)});
+        json!({"uid": it.sop_instance, "sopClass": class, "number": number(&it.instance_number)})
+    };
+    json!({
+        "uid": it.series,
+        "number": number(&it.series_number),
+        "modality": modality(&it.modality),
+        "description": it.series_description,
+        "numberOfInstances": series.objects,
+        "bodySite": {"display": it.body_part},
+        "started": iso_date(&it.series_date),
+        "instance": instances.iter().filter(|instance| instance.series == it.series).map(instance).collect::<Value>(),
+    })
+}
+
+fn attachment(report: &Report) -> Value {
+    let (text, date) = (report.text.as_deref().unwrap_or_default(), report.time.get(..10).unwrap_or_default());
+    let title = [report.title.as_str(), &report.author].into_iter().filter(|part| !part.is_empty());
+    let (title, creation) = (title.collect::<Vec<_>>().join(" · "), iso_date(&date.replace('-', "")));
+    let (media_type, data) = match &report.pdf {
+        Some(pdf) => ("application/pdf", pdf.clone()),
+        None if report.format == "text" => ("text/plain; charset=utf-8", BASE64.encode(text.as_bytes())),
+        None => return json!({"title": format!("unreadable report {}: {text}", report.sop_instance_uid)}),
+    };
+    json!({"contentType": media_type, "data": data, "title": title, "creation": creation})
+}
