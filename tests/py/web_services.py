@@ -19,7 +19,7 @@ import pydicom
 import requests
 from dicomweb_client import DICOMwebClient
 from PIL import Image
-from pydicom import Dataset, uid
+from pydicom import uid
 from pydicom.data import get_testdata_file
 from pydicom.encaps import encapsulate, generate_frames
 from web_samples import clip, file_of, image, nested, video
@@ -157,6 +157,9 @@ def sharing_mark():
     found = [pydicom.dcmread(io.BytesIO(archive.read(name))) for name in archive.namelist()]
     assert {it.SOPInstanceUID: it.PixelData for it in found} == pixels
     assert all(it.ImageComments.startswith("GX 测试医院 (hospital-a) ") for it in found), found[0].ImageComments
+    for origin in ("own", "outside"):
+        returned = post([file_of(found[0])], f"/studies?origin={origin}")
+        assert returned.status_code == 409 and "another member's" in returned.text, returned.text
 
 
 def bad_streams(rounds=12):

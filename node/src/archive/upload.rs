@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tessera_consensus::SiteId;
-use tessera_site::catalogue::{self, CatalogueError, Description, Disposition, LocalPatient, summary};
+use tessera_site::catalogue::{self, CatalogueError, Description, Disposition, LocalPatient, outside, summary};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::pixels::{LargeWriter, StoreError};
 
@@ -54,6 +54,8 @@ pub enum UploadError {
          upload them as outside images (origin=outside)"
     )]
     OtherPatient(String),
+    #[error("the study is another member's and was exported from this node; open it from the patient's history")]
+    Shared,
     #[error(transparent)]
     Rewrite(CorrectionError),
     #[error(transparent)]
@@ -134,6 +136,9 @@ impl Archive {
         // A study that is here already keeps its patient, whatever the upload says of its origin.
         let is_outside = match catalogue::study(view, &description.study)? {
             Some(study) if study.site != upload.site.as_str() => return Err(UploadError::OtherSite),
+            // Ingest would drop the object as one that has come back.
+            Some(_) if outside::is_returned(view, description)? => return Err(UploadError::Shared),
+            None if self.is_outside_study(&description.study)? => return Err(UploadError::Shared),
             Some(study) => study.patient.issuer == LocalPatient::of(&issuer, "").issuer,
             None if upload.is_outside => true,
             None => self.check_patient(description).map(|()| false)?,

@@ -60,6 +60,7 @@ fn failure_reason(error: &UploadError) -> u16 {
         UploadError::Syntax(_) => 0xC122,
         UploadError::OtherStudy => 0xC409,
         UploadError::OtherPatient(_) => 0xC40A,
+        UploadError::Shared => 0xC40B,
         UploadError::Ingest(error) if error.is_for_want_of_room() => 0xA700,
         UploadError::NotDicom(_) | UploadError::Rewrite(_) | UploadError::Ingest(IngestError::NotUnderstood(_)) => {
             0xC000
