@@ -143,3 +143,33 @@ fn a_repository_accepts_only_its_own_node_and_passphrase() {
     assert!(open("plain", 2).contains("another node's"));
     assert!(open("node", 1).contains("not empty"));
 }
+
+/// The bytes were computed independently, with Python's `argon2-cffi`, `blake3` and `cryptography`.
+#[test]
+fn the_stored_format_is_frozen() {
+    let header = r#"{"version": 1, "owner": "f7deb5cbd1a2aca27ce1314c81e59ed5fb80e22d0a11cfb1705be787c5e7e304",
+        "encryption": {"salt": "000102030405060708090a0b0c0d0e0f",
+            "passphrase_check": "fd174aa309fc865969b359f4a7de85e9f1fbadf0767b7f2a289fc8cad18f8d8a"},
+        "checksum": "02011002d6498b9ca61be633f4e7a6aea113ebb834cc462e03296cff64f1abe9"}"#;
+    let chunk = "9a041fcf490fce2e841c8aa7bd9c21dbf80ee537bc45f6";
+    let snapshot = "57a7655dfc6e5805ecbd327d1103c93db2662bb62bf05f8df09c68553d7712af3cf7463dd5e1ed9c6316ad5df4802858\
+        6c733c61d5a190abe71ea687ebfe0a5f3bd3afbf1d52058f76eb343e7207963b017cbcad06be106639eb58b1e9ac386b1d6fcc2dce9e34";
+    let (bench, name, bytes) = (Bench::new(), "000001-19700101T000000Z", |text| hex::decode(text).expect("hex"));
+    for (path, content) in [
+        ("tessera-backup.json", header.into()),
+        ("chunks/0d/0d5d827561134e42e104c6057563c48eb79093cd64e301c7afd9232cd2602755", bytes(chunk)),
+        (&format!("snapshots/{name}"), bytes(snapshot)),
+    ] {
+        let path = bench.path("backup").join(path);
+        fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+        fs::write::<_, Vec<u8>>(path, content).expect("written");
+    }
+    let passphrase = bench.passphrase(b"a generated passphrase").expect("a passphrase");
+    let repository = bench.open(Some(&passphrase)).expect("a repository");
+    assert_eq!(repository.snapshots().expect("names"), [name]);
+    let Snapshot { node_name, created_ms, files } = repository.read_snapshot(name).expect("a snapshot");
+    let (file, mut content) = (&files[0], Vec::new());
+    assert_eq!((&*node_name, created_ms, &*file.path, file.mode, file.modified_ns), ("a", 5, "tessera.toml", 0o600, 6));
+    repository.read_chunk(&file.chunks[0], &mut content).expect("a chunk");
+    assert_eq!(content, b"content");
+}

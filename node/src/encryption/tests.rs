@@ -93,3 +93,13 @@ fn a_value_opens_only_in_its_own_row_and_with_its_key() {
         assert!(cipher().decrypt_value(CATALOGUE, b"s1", stored[..length].to_vec()).is_err(), "{length}");
     }
 }
+
+/// The bytes were computed independently, with Python's `blake3` and `cryptography`.
+#[test]
+fn the_stored_formats_are_frozen() {
+    let value = hex::decode("e1000102030405060708090a0b0c0d0e0fce798d7bce2a476e05ec6361ba64fa61f98914d6d4");
+    assert_eq!(cipher().decrypt_value(CATALOGUE, b"s1", value.expect("hex")), Ok(b"study".to_vec()));
+    let (plain, stored) = ("pCA\x000078901\x001.2", "pCA\x0000xZ9KTE9rhOlFeZyUFTMbphkQ6YwNrQnDWccSpd/Q0bqE\x001.2");
+    assert_eq!(cipher().encrypt_key(CATALOGUE, plain.as_bytes()), stored.as_bytes());
+    assert_eq!(cipher().decrypt_key(CATALOGUE, stored.as_bytes()), Some(plain.into()));
+}
