@@ -18,11 +18,17 @@ use crate::dicom::identifiers::AeTitle;
 #[serde(rename_all = "lowercase")]
 #[schema(as = DeviceService)]
 pub enum Service {
+    /// Send images (C-STORE)
     Store,
+    /// Query (C-FIND)
     Find,
+    /// Have studies sent to a device (C-MOVE)
     Move,
+    /// Retrieve studies (C-GET)
     Get,
+    /// Query the modality worklist
     Worklist,
+    /// Ask for storage commitment
     Commit,
 }
 

@@ -92,8 +92,8 @@ mod tests {
     #[test]
     fn viewports_crop_flip_and_scale() {
         let source = Bitmap { width: 4, height: 2, channels: 1, bytes: vec![0, 40, 80, 120, 100, 140, 180, 220] };
-        let table: [(&str, Option<(usize, &[u8])>); 8] = [
-            ("4,100", Some((4, &source.bytes))),
+        let table = [
+            ("4,100", Some((4, &source.bytes[..]))),
             ("1,1", Some((1, &[110]))),
             ("2,2,2,0", Some((2, &[80, 120, 180, 220]))),
             ("2,1,,1,-2,", Some((2, &[140, 100]))),

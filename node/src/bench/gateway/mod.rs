@@ -41,14 +41,23 @@ pub struct Options {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Row {
+    /// Series metadata
     Metadata,
+    /// WADO-RS of a study
     Wado,
+    /// WADO-RS of single frames
     Frame,
+    /// C-MOVE
     Move,
+    /// C-STORE
     Store,
+    /// STOW-RS
     Stow,
+    /// QIDO-RS and C-FIND
     Query,
+    /// Peak memory with many clients
     Memory,
+    /// Queries in the large catalogue
     LargeQuery,
 }
 
