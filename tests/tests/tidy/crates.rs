@@ -8,18 +8,19 @@ use std::process::Command;
 use crate::tree::{NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 12] = [
+const MAY_KNOW: [(&str, &[&str]); 13] = [
     ("policy", &[]),
     ("clinical", &[]),
     ("storage", &[]),
     ("consensus", &["storage"]),
-    ("federation", &["policy", "storage", "consensus"]),
+    ("codec", &[]),
+    ("federation", &["policy", "storage", "consensus", "codec"]),
     ("site", &["policy", "clinical", "storage", "consensus", "federation"]),
     ("simnet", &["policy", "clinical", "storage", "consensus", "federation", "site"]),
     ("dicom", &["policy", "clinical"]),
     ("table", &[]),
     ("hl7", &[]),
-    ("node", &["policy", "clinical", "storage", "consensus", "federation", "site", "dicom", "table", "hl7"]),
+    ("node", &["policy", "clinical", "storage", "consensus", "codec", "federation", "site", "dicom", "table", "hl7"]),
     ("tests", &[]),
 ];
 

@@ -7,11 +7,12 @@
 use crate::tree::Tree;
 
 /// Crate sources, and the modules in them that are drivers (compiled only with the feature of that name).
-const PURE: [(&str, &str); 6] = [
+const PURE: [(&str, &str); 7] = [
     ("policy/src/", "-"),
     ("policy/clinical/src/", "-"),
     ("consensus/src/", "grpc"),
     ("federation/src/", "net"),
+    ("federation/codec/src/", "-"),
     ("federation/site/src/", "-"),
     ("node/hl7/src/", "-"),
 ];

@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 const CODE: [&str; 7] = ["policy", "storage", "consensus", "federation", "simnet", "node", "tests"];
 
 /// Crates inside another crate's folder: name, and folder.
-pub const NESTED: [(&str, &str); 5] = [
+pub const NESTED: [(&str, &str); 6] = [
     ("clinical", "policy/clinical"),
+    ("codec", "federation/codec"),
     ("site", "federation/site"),
     ("dicom", "node/dicom"),
     ("table", "node/table"),
