@@ -9,6 +9,7 @@ mod encoding;
 mod error;
 mod fields;
 mod lines;
+mod shared_strings;
 #[cfg(test)]
 mod tests;
 mod text;

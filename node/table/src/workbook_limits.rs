@@ -4,7 +4,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 
 use zip::ZipArchive;
 
-use crate::{Input, SHARED_BYTES_MAX, TableError, UNPACKED_BYTES_MAX, XLS_BYTES_MAX};
+use crate::{Input, SHARED_BYTES_MAX, TableError, UNPACKED_BYTES_MAX, XLS_BYTES_MAX, shared_strings};
 
 /// The bytes at the start of a part in which its root element is expected.
 const ROOT_BYTES: u64 = 64 * 1024;
@@ -24,6 +24,20 @@ const BOUND_SHEET: u16 = 0x0085;
 /// calamine holds every sheet as a rectangle of cells, empty ones included.
 const XLS_CELL_BYTES: u64 = size_of::<calamine::Data>() as u64;
 const XLS_SHEETS_BYTES_MAX: u64 = 256 << 20;
+/// calamine copies a shared string into every cell that has it, and a name into every formula that has it.
+const XLS_TEXT_BYTES_MAX: u64 = 256 << 20;
+const SHARED_STRINGS: u16 = 0x00fc;
+const SHARED_STRING_CELL: u16 = 0x00fd;
+const DEFINED_NAME: u16 = 0x0018;
+const FORMULA: u16 = 0x0006;
+const FORMULA_HEADER_BYTES: usize = 22;
+/// [MS-XLS] 2.5.198.76: the shortest token that stands for a name.
+const NAME_TOKEN_BYTES: usize = 5;
+/// A UTF-16 code unit in UTF-8.
+const CHARACTER_BYTES_MAX: u64 = 3;
+const CONTINUE: u16 = 0x003c;
+/// calamine takes quadratic time in them. A file of the largest size needs a quarter as many.
+const CONTINUATIONS_MAX: usize = 32_768;
 const XLS_ROWS_MAX: u32 = 65_536;
 const XLS_COLUMNS_MAX: u16 = 256;
 
@@ -104,18 +118,59 @@ fn records(mut stream: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     })
 }
 
+/// The lengths in characters of the texts that a workbook's cells can repeat.
+#[derive(Default)]
+struct Texts {
+    strings: Vec<u16>,
+    longest_name: u8,
+}
+
+impl Texts {
+    fn of(stream: &[u8]) -> Result<Self, TableError> {
+        let mut texts = Self::default();
+        let mut globals = records(stream).take_while(|(kind, _)| *kind != END_OF_SHEET).peekable();
+        while let Some((kind, body)) = globals.next() {
+            match (kind, body) {
+                (SHARED_STRINGS, _) => {
+                    let rest = std::iter::from_fn(|| globals.next_if(|(kind, _)| *kind == CONTINUE));
+                    let rest: Vec<_> = rest.take(CONTINUATIONS_MAX).map(|(_, body)| body).collect();
+                    let is_bounded = rest.len() < CONTINUATIONS_MAX;
+                    let lengths = shared_strings::lengths(body, rest.into_iter()).filter(|_| is_bounded);
+                    texts.strings = lengths.ok_or(TableError::damaged("its shared strings are invalid"))?;
+                }
+                (DEFINED_NAME, [_, _, _, length, ..]) | (BOUND_SHEET, [_, _, _, _, _, _, length, ..]) => {
+                    texts.longest_name = texts.longest_name.max(*length);
+                }
+                _ => {}
+            }
+        }
+        Ok(texts)
+    }
+
+    /// The most characters that a record repeats.
+    fn repeated_by(&self, kind: u16, body: &[u8]) -> u64 {
+        match kind {
+            SHARED_STRING_CELL => self.strings.get(long_at(body, 6) as usize).map_or(0, |length| (*length).into()),
+            FORMULA => {
+                (body.len().saturating_sub(FORMULA_HEADER_BYTES) / NAME_TOKEN_BYTES) as u64
+                    * u64::from(self.longest_name)
+            }
+            _ => 0,
+        }
+    }
+}
+
 /// Follows each sheet's offset, as calamine does: it may point into the middle of another record.
 fn check_records(stream: &[u8]) -> Result<(), TableError> {
-    let (mut bytes, mut cells) = (0, 0);
+    if records(stream).take_while(|(kind, _)| *kind != END_OF_SHEET).any(|(kind, _)| kind == FILE_PASS) {
+        return Err(TableError::Encrypted);
+    }
+    let (texts, mut bytes, mut cells, mut characters) = (Texts::of(stream)?, 0, 0, 0);
     for (kind, body) in records(stream).take_while(|(kind, _)| *kind != END_OF_SHEET) {
-        if kind == FILE_PASS {
-            return Err(TableError::Encrypted);
-        }
         if kind == BOUND_SHEET {
             let sheet = body.first_chunk().and_then(|offset| stream.get(u32::from_le_bytes(*offset) as usize..));
-            let (own_bytes, own_cells) =
-                measure_sheet(sheet.ok_or(TableError::damaged("a sheet lies outside the file"))?)?;
-            (bytes, cells) = (bytes + own_bytes, cells + own_cells);
+            let own = measure_sheet(sheet.ok_or(TableError::damaged("a sheet lies outside the file"))?, &texts)?;
+            (bytes, cells, characters) = (bytes + own.0, cells + own.1, characters + own.2);
         }
         if bytes > stream.len() {
             return Err(TableError::damaged("its sheets overlap"));
@@ -123,13 +178,17 @@ fn check_records(stream: &[u8]) -> Result<(), TableError> {
         if cells * XLS_CELL_BYTES > XLS_SHEETS_BYTES_MAX {
             return Err(TableError::TooLarge { what: "the area of the xls sheets", limit: XLS_SHEETS_BYTES_MAX });
         }
+        if characters * CHARACTER_BYTES_MAX > XLS_TEXT_BYTES_MAX {
+            return Err(TableError::TooLarge { what: "the text in the xls sheets", limit: XLS_TEXT_BYTES_MAX });
+        }
     }
     Ok(())
 }
 
-/// The bytes of a sheet's records, and the cells of the rectangle from A1 that holds its values.
-fn measure_sheet(sheet: &[u8]) -> Result<(usize, u64), TableError> {
-    let (mut bytes, mut rows, mut columns, mut depth) = (0, 0, 0, 0);
+/// The bytes of a sheet's records, the cells of the rectangle from A1 that holds its values, and the characters that
+/// they repeat.
+fn measure_sheet(sheet: &[u8], texts: &Texts) -> Result<(usize, u64, u64), TableError> {
+    let (mut bytes, mut rows, mut columns, mut depth, mut characters) = (0, 0, 0, 0, 0);
     for (kind, body) in records(sheet) {
         bytes += 4 + body.len();
         match kind {
@@ -143,20 +202,25 @@ fn measure_sheet(sheet: &[u8]) -> Result<(usize, u64), TableError> {
                 let width = if kind == SEVERAL_NUMBERS { body.len() as u64 / 6 } else { 1 };
                 rows = rows.max(u64::from(short_at(body, 0)) + 1);
                 columns = columns.max(u64::from(short_at(body, 2)) + width);
+                characters += texts.repeated_by(kind, body);
             }
             _ => {}
         }
     }
-    Ok((bytes, rows * columns))
+    Ok((bytes, rows * columns, characters))
 }
 
 fn short_at(body: &[u8], at: usize) -> u16 {
     body.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |bytes| u16::from_le_bytes(*bytes))
 }
 
+fn long_at(body: &[u8], at: usize) -> u32 {
+    u32::from(short_at(body, at)) | (u32::from(short_at(body, at + 2)) << 16)
+}
+
 fn is_within_sheet(kind: u16, body: &[u8]) -> bool {
     let short = |at: usize| short_at(body, at);
-    let long = |at: usize| u32::from(short(at)) | (u32::from(short(at + 2)) << 16);
+    let long = |at: usize| long_at(body, at);
     let fits = |first: u32, end: u32, columns: u16| {
         (first < end || end == 0 || columns == 0) && end <= XLS_ROWS_MAX && columns <= XLS_COLUMNS_MAX + 1
     };

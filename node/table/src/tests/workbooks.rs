@@ -142,6 +142,33 @@ fn small_xls_files_cannot_demand_much_memory() {
     }
 }
 
+#[test]
+fn xls_files_cannot_repeat_text_without_bound() {
+    let (begin, end) = (record(0x0809, &[&[0, 6, 5, 0], &[0; 12]]), record(0x000a, &[]));
+    // `ab`, which is formatted and changes its width in the next record, and 60,000 characters.
+    let strings = [
+        record(0x00fc, &[&[0; 8], &[2, 0, 8, 1, 0, b'a']]),
+        record(0x003c, &[&[1, b'b', 0], &[0; 4], &60_000u16.to_le_bytes(), &[0], &[b'x'; 60_000]]),
+    ];
+    let string = |index: u8| record(0x00fd, &[&[0; 6], &[index, 0, 0, 0]]);
+    let name = record(0x0018, &[&[0, 0, 0, 255], &[0; 11], &[b'n'; 255]]);
+    let formula = record(0x0006, &[&[0; 20], &60_000u16.to_le_bytes(), &[0x23, 1, 0, 0, 0].repeat(12_000)]);
+    let table = [
+        (strings.concat(), string(0).repeat(2_000), "1:ab"),
+        (strings.concat(), string(1).repeat(2_000), "the text in the xls sheets"),
+        (name, formula.repeat(30), "the text in the xls sheets"),
+        (strings[0].clone(), string(0), "shared strings are invalid"),
+        ([strings.concat(), record(0x003c, &[]).repeat(40_000)].concat(), string(0), "shared strings are invalid"),
+    ];
+    for (texts, cells, expected) in table {
+        let globals =
+            |at: u32| [&begin[..], &record(0x0085, &[&at.to_le_bytes(), &[0, 0, 1, 0, b'A']]), &texts, &end].concat();
+        let stream = [&globals(globals(0).len() as u32)[..], &begin, &cells, &end].concat();
+        let result = read(compound_file("Workbook", &stream));
+        assert!(result.contains(expected), "{result:.200}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(36), ..Default::default() })]
 
