@@ -34,6 +34,16 @@ impl Write for PackWriter {
     }
 }
 
+/// For a harvested study whose retrieved objects were quarantined as another patient's.
+fn corrected_description(study: &StudyRecord, to: &Correction) -> Description {
+    let mut new = study.description.clone();
+    let fields = [&mut new.patient_id, &mut new.issuer, &mut new.patient_name, &mut new.sex, &mut new.birth_date];
+    for (field, value) in fields.into_iter().zip([&to.patient_id, &to.issuer, &to.name, &to.sex, &to.birth_date]) {
+        value.iter().for_each(|value| field.clone_from(value));
+    }
+    new
+}
+
 impl Archive {
     /// Applies a correction to every object of a study. `progress` hears how many are copied. Blocks for the disk.
     pub fn correct(
@@ -44,10 +54,6 @@ impl Archive {
         mut progress: impl FnMut(u64),
     ) -> anyhow::Result<Corrected> {
         let originals = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
-        if study.is_declared() {
-            ensure!(originals.is_empty(), "some of the study's images are still in the PACS; correct it there");
-            return self.correct_declared(study, correction, justification);
-        }
         let (mut stored, mut copies) = (Vec::new(), Vec::new());
         let copied = originals.iter().try_for_each(|original| {
             let copy = self.corrected_copy(original, correction, &mut stored);
@@ -56,7 +62,12 @@ impl Archive {
             anyhow::Ok(())
         });
         let replaced = copied.and_then(|()| {
-            let ticket = self.catalogue.replace_objects(&originals, &copies, justification, now_ms())?;
+            let ticket = if study.is_declared() {
+                let corrected = corrected_description(study, correction);
+                self.catalogue.correct_declared(corrected, (&originals, &copies), justification, now_ms())?
+            } else {
+                self.catalogue.replace_objects(&originals, &copies, justification, now_ms())?
+            };
             Ok(self.wait_durable(ticket)?)
         });
         for (hash, receipt) in stored {
@@ -67,22 +78,6 @@ impl Archive {
         }
         replaced.context("the study was not changed")?;
         self.release_resends(&study.description.study, justification, copies.len() as u64)
-    }
-
-    /// Corrects a harvested study whose retrieved objects were all quarantined as another patient's.
-    fn correct_declared(
-        &self,
-        study: &StudyRecord,
-        to: &Correction,
-        justification: &Justification,
-    ) -> anyhow::Result<Corrected> {
-        let mut new = study.description.clone();
-        let fields = [&mut new.patient_id, &mut new.issuer, &mut new.patient_name, &mut new.sex, &mut new.birth_date];
-        for (field, value) in fields.into_iter().zip([&to.patient_id, &to.issuer, &to.name, &to.sex, &to.birth_date]) {
-            value.iter().for_each(|value| field.clone_from(value));
-        }
-        self.wait_durable(self.catalogue.correct_declared(new, justification, now_ms())?)?;
-        self.release_resends(&study.description.study, justification, 0)
     }
 
     fn corrected_copy(

@@ -170,14 +170,9 @@ async fn read_study(request: Request, Path(id): Path<String>) -> Result<Resource
 async fn read_report(request: Request, Path(id): Path<String>) -> Result<Resource> {
     check_id(&id)?;
     let (access, context) = (&request.access, request.context());
-    let (study, reports) = match access.open_current(&id, &context).await? {
-        Some(mut proof) => {
-            let study = query::study(access, &proof).await?;
-            // The reports of a harvested study are in the PACS, with its images.
-            if study.description.sop_instance.is_empty() {
-                proof = access.open(&id, &context).await?;
-            }
-            (Study::local(study), Operations::read_reports(access, proof).await?)
+    let (study, reports) = match Operations::open_reports(access, &id, &context).await? {
+        Some(proof) => {
+            (Study::local(query::study(access, &proof).await?), Operations::read_reports(access, proof).await?)
         }
         None if context.patient.is_empty() => return Err(not_found(UNKNOWN_STUDY)),
         None => {

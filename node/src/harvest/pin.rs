@@ -9,7 +9,7 @@ use dicom_dictionary_std::tags;
 use futures::StreamExt;
 use tessera_site::catalogue::declared::{self, Listing, State};
 use tessera_site::catalogue::pins::PinError;
-use tessera_site::catalogue::{self, holds, patient_of};
+use tessera_site::catalogue::{self, holds, summary};
 
 use super::pacs::{Pacs, identifier};
 use super::{HarvestError, Harvests};
@@ -62,17 +62,17 @@ impl Harvests {
             listing.series.clear();
         }
         pacs.release().await;
-        // The PACS may have corrected the patient since it was harvested.
-        if study.is_declared() && !listing.series.is_empty() {
+        // If the PACS has corrected the patient and objects are here, its own are quarantined, which pauses disclosure
+        // until a review.
+        let has_moved = study.bytes > 0 && !summary::is_same_patient(view, &study, &listing.description)?;
+        if study.is_declared() && !has_moved && !listing.series.is_empty() {
             catalogue.declare(&entry.device, &study.site, &listing, now_ms())?;
         }
         let peer = Peer { response_timeout: RETRIEVAL_SILENCE_MAX, ..pacs.peer };
-        // If it did so after pinning, its objects are quarantined, which pauses disclosure until a review.
-        let has_moved = !study.is_declared() && patient_of(&listing.description) != study.patient;
         if has_moved || listing.objects_stated() == 0 || !self.is_complete(&listing)? {
             self.retrieve(&peer, &listing, has_moved).await?;
         }
-        self.durable(catalogue.pin(uid, State::Retrieved)?).await
+        self.durable(catalogue.pin(uid, if entry.state == State::Held { State::Held } else { State::Retrieved })?).await
     }
 
     /// Tries C-MOVE first, which keeps each object's transfer syntax, and then C-GET.
@@ -107,7 +107,7 @@ impl Harvests {
         let in_series = listing.series.iter().map(|it| u64::from(it.objects)).sum::<u64>();
         let are_counted = listing.series.iter().all(|it| it.objects > 0) && in_series >= listing.objects.max(1).into();
         let mut requests = Vec::new();
-        if is_whole || !are_counted || self.objects_held(uid)? == 0 {
+        if is_whole || !are_counted || self.objects_held(listing)? == 0 {
             requests.push(identifier("STUDY", &[], &[study])?);
         } else {
             for series in &listing.series {
@@ -129,7 +129,7 @@ impl Harvests {
             }
             sent += usize::from(completed) + usize::from(warnings);
         }
-        let (held, expected) = (self.objects_held(uid)?, sent.max(listing.objects_stated() as usize).max(1));
+        let (held, expected) = (self.objects_held(listing)?, sent.max(listing.objects_stated() as usize).max(1));
         if held >= expected && self.is_complete(listing)? {
             Ok(())
         } else {
@@ -139,19 +139,21 @@ impl Harvests {
 
     /// Whether the study and each of its series have at least the objects that the PACS counts. Instances are not
     /// listed, because a PACS caps those answers too.
-    fn is_complete(&self, listing: &Listing) -> Result<bool, HarvestError> {
-        let (view, uid) = (self.archive.catalogue().view(), &listing.description.study);
+    pub(super) fn is_complete(&self, listing: &Listing) -> Result<bool, HarvestError> {
+        let view = self.archive.catalogue().view();
         for series in &listing.series {
             if declared::objects_held(view, &series.description)? < series.objects {
                 return Ok(false);
             }
         }
-        Ok(self.objects_held(uid)? >= listing.objects_stated() as usize)
+        Ok(self.objects_held(listing)? >= listing.objects_stated() as usize)
     }
 
-    fn objects_held(&self, uid: &str) -> Result<usize, HarvestError> {
-        let objects = catalogue::objects_of(self.archive.catalogue().view(), uid, None)?;
-        Ok(objects.iter().filter(|object| !declared::is_attached(object)).count())
+    /// An imported report looks like an attached one, but is in one of the PACS's series.
+    fn objects_held(&self, listing: &Listing) -> Result<usize, HarvestError> {
+        let objects = catalogue::objects_of(self.archive.catalogue().view(), &listing.description.study, None)?;
+        let is_listed = |series: &str| listing.series.iter().any(|it| it.description.series == series);
+        Ok(objects.iter().filter(|it| !declared::is_attached(it) || is_listed(&it.description.series)).count())
     }
 
     fn check_patient(&self, uid: &str) -> Result<(), HarvestError> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use tessera_policy::Uid;
 use tessera_site::catalogue::declared::{self, Entry, Listing, State};
-use tessera_site::catalogue::{STUDY_OBJECTS_MAX, patient_of, study};
+use tessera_site::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, patient_of, study, summary};
 
 use super::job::{Progress, Scope, Settings};
 use super::pacs::{Pacs, row};
@@ -99,18 +99,16 @@ impl Harvests {
         if self.is_settled(device, entry.as_ref(), &listing, scope)? {
             return Ok(());
         }
-        match (study(catalogue.view(), &uid)?, entry) {
-            (Some(study), Some(entry)) if !study.is_declared() && entry.state != State::Held => {
-                let patient = patient_of(&listing.description);
-                let has_moved = patient != entry.patient && patient != study.patient;
-                // It may have grown. A failure leaves the entry as it is, so that the next pass tries again.
-                if (has_moved || patient == study.patient) && catalogue.pins().request(&uid).await.is_err() {
-                    return Ok(());
-                }
-            }
-            (Some(study), _) if !study.is_declared() => {}
-            (None, _) if self.archive.is_outside_study(&uid)? => {}
-            (study, _) => {
+        let known = study(catalogue.view(), &uid)?;
+        if let Some(study) = &known
+            && !self.update_objects(pacs, settings, study, entry.as_ref(), &mut listing).await?
+        {
+            return Ok(());
+        }
+        match known {
+            Some(study) if !study.is_declared() => {}
+            None if self.archive.is_outside_study(&uid)? => {}
+            study => {
                 let is_usable = Uid::parse(&uid).is_ok()
                     && pacs.add_series(&mut listing).await?
                     && (listing.objects_stated() as usize) < STUDY_OBJECTS_MAX;
@@ -123,6 +121,46 @@ impl Harvests {
             }
         }
         Ok(catalogue.declare(device, &settings.site, &listing, now_ms()).map(drop)?)
+    }
+
+    /// Retrieves a study of which objects are here, if the PACS has more or names another patient now. Returns `false` if
+    /// the next pass must try again.
+    async fn update_objects(
+        &self,
+        pacs: &mut Pacs,
+        settings: &Settings,
+        study: &StudyRecord,
+        entry: Option<&Entry>,
+        listing: &mut Listing,
+    ) -> Result<bool, HarvestError> {
+        let (catalogue, uid, state) = (self.archive.catalogue(), &study.description.study, entry.map(|it| it.state));
+        let is_same = summary::is_same_patient(catalogue.view(), study, &listing.description)?;
+        let has_moved = !is_same && entry.is_some_and(|it| it.patient != patient_of(&listing.description));
+        if study.is_declared() {
+            return Ok(!has_moved
+                || study.bytes == 0
+                || catalogue.pins().request(uid).await.is_ok()
+                || !holds::resends(catalogue.view(), uid)?.is_empty());
+        }
+        if !has_moved && (!is_same || self.site.registration.registrations.is_withdrawn(uid)?) {
+            return Ok(true);
+        }
+        if !has_moved && !matches!(state, Some(State::Retrieved | State::Received)) {
+            if listing.objects == 0 {
+                pacs.add_series(listing).await?;
+            }
+            if self.is_complete(listing)? {
+                return Ok(true);
+            }
+            // Without its fingerprint, the entry is not settled.
+            let unsettled = Listing { fingerprint: [0; 16], ..listing.clone() };
+            catalogue.declare(&settings.device, &settings.site, &unsettled, now_ms())?;
+            // A device that sends to both may not have finished.
+            if now_ms().abs_diff(study.last_received_ms) < self.archive.config().archive.quiet_period_ms {
+                return Ok(false);
+            }
+        }
+        Ok(catalogue.pins().request(uid).await.is_ok())
     }
 
     /// Whether a listed study needs no further query.
@@ -139,7 +177,7 @@ impl Harvests {
         let is_unchanged = entry.fingerprint == listing.fingerprint && !may_have_grown;
         Ok(match entry.state {
             State::Unusable => false,
-            State::Held | State::Outside => true,
+            State::Outside => true,
             _ if entry.device != device => self.archive.devices().named(&entry.device).is_some(),
             _ => is_unchanged || self.site.registration.registrations.is_withdrawn(&listing.description.study)?,
         })

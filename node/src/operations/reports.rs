@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{bail, ensure};
 use data_encoding::BASE64;
 use tessera_policy::Uid;
-use tessera_site::catalogue::{StudyRecord, copies};
+use tessera_site::catalogue::{self, StudyRecord, copies};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::FetchStudy;
 use tokio::task::spawn_blocking;
@@ -97,18 +97,32 @@ impl Operations {
         let user = access.user(user.to_owned());
         let context =
             RequestContext { patient: patient.trim().into(), purpose: purpose.unwrap_or_default(), user, holder };
-        if let Some(proof) = access.open_current(study.trim(), &context).await? {
-            access.pin_for_reports(&proof).await?;
+        if let Some(proof) = Self::open_reports(access, study.trim(), &context).await? {
             return Self::read_reports(access, proof).await;
         }
         let reports = self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)?;
         Ok(reports.into_iter().map(shown).collect())
     }
 
+    /// Like [`Access::open_current`], and retrieves a harvested study if its PACS has a report of it.
+    pub async fn open_reports(
+        access: &Arc<Access>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<Option<StudyAccess>, AccessError> {
+        let patient =
+            || catalogue::study(access.archive().catalogue().view(), study).map(|own| own.map(|it| it.patient));
+        let before = patient()?;
+        let Some(proof) = access.open_current(study, context).await? else { return Ok(None) };
+        access.pin_for_reports(&proof).await?;
+        // The PACS may have named another patient.
+        if patient()? == before { Ok(Some(proof)) } else { access.open_current(study, context).await }
+    }
+
     /// The reports of a study that [`Access::open_current`] has opened.
     pub async fn read_reports(access: &Arc<Access>, proof: StudyAccess) -> Result<Vec<Report>, AccessError> {
-        let access = access.clone();
-        let read = move || match access.objects(&proof, None, None) {
+        let (access, arrived) = (access.clone(), access.await_reports(&proof).await?);
+        let read = move || match arrived.map_or_else(|| access.objects(&proof, None, None), Ok) {
             // All of its objects are in the PACS.
             Err(AccessError::ObjectNotFound) if proof.copy().is_none() => Ok(Vec::new()),
             objects => objects.map(|objects| access.archive().read_reports(objects)),
@@ -130,7 +144,8 @@ impl Operations {
             purpose: parse_field("purpose", if context.purpose.is_empty() { "treatment" } else { &context.purpose })?,
             holder: context.holder,
         };
-        let (caller, guard) = (self.caller(&context.user), self.archive.catalogue().lock_study(study).await);
+        let caller = self.caller(&context.user);
+        let guard = self.site.disclosure.retrieval.lock_for_reader(&caller, study, request.purpose).await;
         let copy = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
             Ok(fetched) => fetched.copy,
             failed => self.audited(&caller.user, &request, failed).await?.copy,

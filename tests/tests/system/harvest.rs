@@ -72,32 +72,31 @@ fn a_study_in_one_pacs_is_found_fetched_and_sent_to_another() {
         image(4, json!({"SeriesDescription": "平扫"})),
         image(4, json!({"SeriesNumber": 2, "SeriesDescription": "平扫"})),
         image(5, json!({})),
+        image(5, json!({"SeriesNumber": 2, "Modality": "SR"})),
         image(6, json!({"ImageComments": "GX 测试医院 1"})),
+        // The node gets only the last of these from a device.
+        image(7, json!({"SeriesNumber": 2})),
         image(7, json!({})),
     ];
     let files = files(&federation.scratch, &first.chain(others).collect::<Vec<_>>());
     pacs.load(&files);
     let [requester, holder] = &federation.nodes[..] else { panic!("two nodes") };
     holder.send(&files[files.len() - 1..]);
+    federation.settle();
     run(holder, "sensitive add-rule hiv --description hiv --visibility hidden").success();
     run(holder, "harvest start PACS").exits_with(1).says("PACS");
-    run(holder, &format!("ae add PACS --address {} --allow store", pacs.address())).success();
+    run(holder, &format!("ae add PACS --address {} --allow store,find", pacs.address())).success();
     run(holder, "harvest start PACS --hours 6").exits_with(1).says("such as 20-6");
     run(holder, "harvest start PACS --rate 1000 --wait")
         .success()
         .says("5 studies indexed")
         .says("1 studies already held here, 1 from other");
     federation.settle();
-    assert_eq!(shown(requester), json!({STUDY: 4, "2.25.2": 1, "2.25.4": 2, "2.25.5": 1, "2.25.7": 1}));
-    let listed = Client::anonymous(holder).get(&format!("/dicom-web/studies?StudyInstanceUID={STUDY}")).json();
-    assert_eq!([&listed[0]["00201206"]["Value"][0], &listed[0]["00201208"]["Value"][0]], [2, 4]);
-    assert_eq!(
-        Client::anonymous(holder).get(&format!("/dicom-web/studies/{STUDY}/series")).json()[1]["00201209"]["Value"][0],
-        2
-    );
+    assert_eq!(shown(requester), json!({STUDY: 4, "2.25.2": 1, "2.25.4": 2, "2.25.5": 2, "2.25.7": 2}));
+    search_without_retrieving(&federation, &pacs);
 
     fetch(requester, STUDY).exits_with(1).says("refused by");
-    assert_eq!(holder.status().expect("a status")["objects"], 1, "a refused request retrieves nothing");
+    assert_eq!(holder.status().expect("a status")["objects"], 2, "a refused request retrieves nothing");
     federation.allow(HOLDER, REQUESTER, PATIENT);
     pacs.stop();
     fetch(requester, STUDY).exits_with(1).says("PACS is unreachable").says("retry later");
@@ -117,6 +116,28 @@ fn a_study_in_one_pacs_is_found_fetched_and_sent_to_another() {
     restore_and_fetch(&mut federation);
 }
 
+/// QIDO, C-FIND and FHIR show what the PACS lists, and say what it does not.
+fn search_without_retrieving(federation: &Federation, pacs: &Orthanc) {
+    let [theirs, ours] = [REQUESTER, HOLDER].map(|node| Client::anonymous(&federation.nodes[node]));
+    let listed = ours.get(&format!("/dicom-web/studies?StudyInstanceUID={STUDY}")).json();
+    assert_eq!([&listed[0]["00201206"]["Value"][0], &listed[0]["00201208"]["Value"][0]], [2, 4]);
+    assert_eq!(ours.get(&format!("/dicom-web/studies/{STUDY}/series")).json()[1]["00201209"]["Value"][0], 2);
+    let mut curl = Command::new("curl");
+    curl.args(["-si", &federation.nodes[HOLDER].url(&format!("/dicom-web/instances?StudyInstanceUID={STUDY}"))]);
+    tessera_tests::run(curl).success().says("still in the PACS");
+
+    let query = json!({"Level": "Study", "Query": {"PatientName": "张*", "StudyInstanceUID": STUDY}});
+    let query = pacs.rest().post("/modalities/TESSERA/query", &query).json();
+    let found = pacs.rest().get(&format!("{}/answers?expand&simplify", query["Path"].as_str().expect("a path"))).json();
+    assert_eq!([&found[0]["PatientName"], &found[0]["InstanceAvailability"]], ["张试一", "NEARLINE"]);
+
+    let number = PATIENT.trim_start_matches("resident:");
+    let reports = format!("/fhir/DiagnosticReport?patient.identifier=urn:oid:2.16.156.10011.1.3%7C{number}");
+    assert_eq!(ours.get(&reports).json()["entry"][0]["resource"]["id"], "2.25.5");
+    let remote = theirs.get(&reports);
+    assert!(remote.json()["total"].is_null() && remote.text.contains("may have a report too"), "{}", remote.text);
+}
+
 /// Studies grow, arrive late, are corrected and are erased.
 fn follow_changes(federation: &Federation, pacs: &Orthanc) {
     let [requester, holder] = &federation.nodes[..] else { panic!("two nodes") };
@@ -128,10 +149,10 @@ fn follow_changes(federation: &Federation, pacs: &Orthanc) {
     pacs.load(&files(&federation.scratch, &[&more[..], &changed].concat()));
     run(holder, "harvest rescan PACS --wait").success();
     federation.settle();
-    assert_eq!(shown(requester), json!({STUDY: 5, "2.25.2": 2, "2.25.7": 1, "2.25.8": 1}));
+    assert_eq!(shown(requester), json!({STUDY: 5, "2.25.2": 2, "2.25.7": 2, "2.25.8": 1}));
     run(holder, "identity move 2.25.8 --patient-id A-300 --reason 选错患者").success().says("1 objects now belong to");
     federation.settle();
-    assert_eq!(shown(requester), json!({STUDY: 5, "2.25.2": 2, "2.25.7": 1}));
+    assert_eq!(shown(requester), json!({STUDY: 5, "2.25.2": 2, "2.25.7": 2}));
 }
 
 /// The restored holder has lost a study's pinning, which the ledger has.

@@ -218,14 +218,34 @@ fn reports_avoid_other_examinations(node: &Node, scratch: &Scratch, feed: &Feed)
 }
 
 fn a_merge_leaves_a_harvested_study_to_its_pacs(node: &Node, scratch: &Scratch, feed: &Feed) {
-    let pacs = Orthanc::start("PACS", &[("TESSERA", node.dicom)], json!({}));
-    let mut slice = chest("2.25.20").slices(node.seat.issuer).swap_remove(0);
-    (slice["PatientID"], slice["PatientName"]) = (json!("E20"), json!("UNKNOWN"));
-    pacs.load(&[objects(&scratch.folder("pacs"), &[slice]).swap_remove(0).file]);
+    let mut pacs = Orthanc::start("PACS", &[("TESSERA", node.dicom)], json!({}));
+    let load = |pacs: &Orthanc, changed: &[(&str, &str)]| {
+        let mut slice = chest("2.25.20").slices(node.seat.issuer).swap_remove(0);
+        changed.iter().for_each(|(key, value)| slice[key] = json!(value));
+        pacs.load(&[objects(&scratch.folder("pacs"), &[slice]).swap_remove(0).file]);
+    };
+    load(&pacs, &[("PatientID", "E20"), ("PatientName", "UNKNOWN")]);
     node.run(&["ae", "add", "PACS", "--address", &pacs.address()]).success();
     node.run(&["harvest", "start", "PACS", "--rate", "100", "--wait"]).success();
     feed.accepts("ORU^R01", &["PID|||E20\n", &report("2.25.20", "F", "未见异常")]);
     feed.send(&[(&feed.message("ADT^A40", &[PID, "MRG|E20\n"]), "AA", "merge the patient there too")]);
+    let reader = Client::new_user(node, "reader", &["--role", "physician"]);
+    let conclusion = || reader.get("/fhir/DiagnosticReport/2.25.20").json()["conclusion"].clone();
+    pacs.stop();
+    assert_eq!(conclusion(), "未见异常", "an attached report needs no PACS");
+    pacs.restart();
+
+    // The report was written for the earlier patient, so a person decides whether it follows the PACS.
+    pacs.delete("2.25.20");
+    load(&pacs, &[("PatientID", "P20"), ("StudyDescription", "更正")]);
+    node.run(&["harvest", "rescan", "PACS", "--wait"]).success();
+    node.run(&["identity"]).success().says("not disclosed").says("2.25.20");
+    node.run(&["identity", "move", "2.25.20", "--patient-id", "P20", "--reason", "PACS已更正"]).success();
+    let moved = await_value("the moved study", || json!(node.history("P20")), |it| it[0]["objects"] == 2);
+    assert_eq!([&moved[0]["description"], &conclusion()], ["更正", "未见异常"]);
+    let objects = reader.get("/dicom-web/studies/2.25.20/metadata").json();
+    assert_eq!(Vec::from_iter(list(&objects).iter().map(|it| &it["00100020"]["Value"][0])), ["P20"; 2]);
+    assert!(node.history("E20").iter().all(|it| it["study_uid"] != "2.25.20"));
 }
 
 fn merges_join_histories(node: &Node, scratch: &Scratch, feed: &Feed) {

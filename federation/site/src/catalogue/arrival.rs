@@ -1,7 +1,5 @@
 //! Classifies an arriving object and records it as new, a variant or quarantined.
 
-use std::collections::BTreeSet;
-
 use tessera_storage::engine::{Batch, View};
 
 use super::keys::{
@@ -10,7 +8,7 @@ use super::keys::{
 use super::records::insert_bounded;
 use super::{
     CatalogueError, ObjectRecord, Phase, Quarantine, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord, Totals, holds,
-    object, patient_of, put_study, quarantine, study, summary, totals, unlisted_bytes,
+    object, put_study, quarantine, study, summary, totals, unlisted_bytes,
 };
 
 /// A generous estimate of the disk space that a quarantined object's records take.
@@ -225,19 +223,7 @@ pub fn supersede(
     Ok(())
 }
 
-fn new_study(first: &ObjectRecord) -> StudyRecord {
-    StudyRecord {
-        description: first.description.clone(),
-        patient: patient_of(&first.description),
-        site: first.receipt.site.clone(),
-        modalities: BTreeSet::new(),
-        body_parts: BTreeSet::new(),
-        series: 0,
-        objects: 0,
-        bytes: 0,
-        first_received_ms: first.receipt.received_ms,
-        last_received_ms: first.receipt.received_ms,
-        phase: Phase::Receiving { revision: 0 },
-        fetched_from: first.receipt.fetched_from.clone(),
-    }
+fn new_study(ObjectRecord { description, receipt, .. }: &ObjectRecord) -> StudyRecord {
+    let study = StudyRecord::empty(description.clone(), &receipt.site, receipt.received_ms);
+    StudyRecord { fetched_from: receipt.fetched_from.clone(), ..study }
 }

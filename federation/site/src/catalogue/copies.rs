@@ -12,7 +12,8 @@
 //! - A copy's record is durable before its first object.
 //! - An object is listed only if its own bytes name the study, series, class and instance that the manifest names.
 //! - *Complete* means that every object of the manifest is listed.
-//! - An incomplete or expired copy is never shown, nor is another patient's study with the same UID.
+//! - An incomplete copy is shown only as a marked preview, under the authorisation that the complete one needs.
+//! - An expired copy is never shown, nor is another patient's study with the same UID.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,10 +27,7 @@ use tessera_federation::{DisclosureId, RecordId};
 use tessera_policy::{ConsentId, Purpose};
 use tessera_storage::engine::{Batch, Table, View};
 
-use super::{
-    CatalogueError, Description, LocalPatient, ObjectRecord, Phase, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord,
-    queries,
-};
+use super::{CatalogueError, Description, ObjectRecord, Phase, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord, queries};
 
 pub const COPIES: Table = "copies";
 /// The version byte of every value but manifests.
@@ -37,6 +35,8 @@ const VERSION: u8 = 1;
 const RECORD_BYTES_MAX: usize = 64 * 1024;
 /// The most copies that one listing reads. Copies expire within days, so there are far fewer.
 pub const COPIES_MAX: usize = 100_000;
+/// The expiry of an authorisation that the holder's refusal has ended.
+pub(super) const REFUSED_MS: u64 = 0;
 
 /// Identifies a working copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ pub struct Authorisation {
 pub struct CopyRecord {
     pub id: CopyId,
     pub state: CopyState,
-    /// Derived from the objects once the copy is complete.
+    /// Derived from the objects once the copy is complete. A preview has only the manifest's totals.
     pub study: StudyRecord,
     /// At most one for each purpose. Without any, the copy must not be shown.
     pub authorisations: Vec<Authorisation>,
@@ -89,9 +89,12 @@ pub struct CopyRecord {
 /// Why a copy must not be shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Closed {
-    /// Also the reason for an incomplete copy.
     #[error("it has expired")]
     Expired,
+    #[error("not all of its images have arrived")]
+    Incomplete,
+    #[error("the holder ended access before it was complete")]
+    Refused,
     #[error("this machine's clock has been set back since it was fetched; fetch it again")]
     ClockSetBack,
     #[error("it was fetched for another purpose")]
@@ -113,14 +116,25 @@ impl CopyRecord {
         &self,
         purpose: Option<Purpose>,
         now_ms: u64,
+        against: impl FnMut(&Authorisation) -> Result<Option<Closed>, E>,
+    ) -> Result<Option<Closed>, E> {
+        let incomplete = (self.state == CopyState::Partial).then_some(Closed::Incomplete);
+        Ok(self.preview_closed(purpose, now_ms, against)?.or(incomplete))
+    }
+
+    /// The same whether or not the copy is complete.
+    pub fn preview_closed<E>(
+        &self,
+        purpose: Option<Purpose>,
+        now_ms: u64,
         mut against: impl FnMut(&Authorisation) -> Result<Option<Closed>, E>,
     ) -> Result<Option<Closed>, E> {
-        let is_complete = self.state == CopyState::Complete;
         // An authorisation from the future was dated by a clock that had jumped ahead, and so was its expiry.
         let is_past = |it: &Authorisation| it.fetched_ms <= now_ms.saturating_add(CLOCK_SKEW_MS_MAX);
-        let is_valid = |it: &&Authorisation| is_complete && is_past(it) && now_ms < it.expires_ms;
+        let is_valid = |it: &&Authorisation| is_past(it) && now_ms < it.expires_ms;
         let valid: Vec<_> = self.authorisations.iter().filter(is_valid).collect();
         let mut reason = match (valid.is_empty(), self.authorisations.iter().all(is_past)) {
+            (true, true) if self.authorisations.iter().any(|it| it.expires_ms == REFUSED_MS) => Closed::Refused,
             (true, true) => Closed::Expired,
             (true, false) => Closed::ClockSetBack,
             (false, _) => Closed::OtherPurpose,
@@ -271,6 +285,11 @@ pub fn objects(view: &dyn View, id: &CopyId, series: Option<&str>) -> Result<Vec
     view.scan_prefix(COPIES, &prefix, STUDY_OBJECTS_MAX)?.iter().map(|(_, value)| load(value)).collect()
 }
 
+/// Counts the received objects of a copy.
+pub fn received(view: &dyn View, id: &CopyId) -> Result<u32, CatalogueError> {
+    Ok(view.scan_prefix(COPIES, &key(b'o', &[&id.bytes()]), STUDY_OBJECTS_MAX)?.len() as u32)
+}
+
 pub fn object(view: &dyn View, id: &CopyId, series: &str, sop: &str) -> Result<Option<ObjectRecord>, CatalogueError> {
     view.get(COPIES, &object_key(id, series, sop))?.map(|bytes| load(&bytes)).transpose()
 }
@@ -295,19 +314,11 @@ pub(super) fn put_object(batch: &mut Batch, id: &CopyId, record: &ObjectRecord) 
 
 /// Adds the records of a new, empty copy to the batch.
 pub fn begin(batch: &mut Batch, id: &CopyId, manifest: &Manifest, now_ms: u64, evict_at_ms: u64) {
+    let description = Description { study: manifest.study_uid.as_str().to_owned(), ..Description::default() };
     let study = StudyRecord {
-        description: Description { study: manifest.study_uid.as_str().to_owned(), ..Description::default() },
-        patient: LocalPatient { issuer: String::new(), patient_id: String::new() },
-        site: id.holder.as_str().to_owned(),
-        modalities: BTreeSet::new(),
-        body_parts: BTreeSet::new(),
-        series: 0,
-        objects: 0,
-        bytes: 0,
-        first_received_ms: now_ms,
-        last_received_ms: now_ms,
         phase: Phase::Complete { revision: id.revision },
         fetched_from: Some(id.holder.as_str().to_owned()),
+        ..StudyRecord::empty(description, id.holder.as_str(), now_ms)
     };
     let record =
         CopyRecord { id: id.clone(), state: CopyState::Partial, study, authorisations: Vec::new(), evict_at_ms };

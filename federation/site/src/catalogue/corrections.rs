@@ -10,7 +10,8 @@ use tessera_storage::engine::{Batch, Ticket, View};
 use super::keys::{self, CATALOGUE};
 use super::quarantine::Justification;
 use super::{
-    Catalogue, CatalogueError, Description, ObjectRecord, holds, patient_of, put_totals, queries, reopen, summary,
+    Catalogue, CatalogueError, Description, ObjectRecord, StudyRecord, holds, patient_of, put_totals, queries, reopen,
+    summary,
 };
 
 /// An operator's decision on patient identity.
@@ -52,6 +53,28 @@ pub fn patient_line(description: &Description) -> String {
     format!("{issuer}/{patient_id} ({})", stated.join(", "))
 }
 
+/// Makes the copies current, unless `originals` are no longer the study's objects. The caller stores the study.
+pub(super) fn supersede_all(
+    view: &dyn View,
+    study: &mut StudyRecord,
+    originals: &[ObjectRecord],
+    copies: &[ObjectRecord],
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    if queries::objects_of(view, &study.description.study, None)? != originals {
+        return Err(CatalogueError::ChangedDuringCorrection);
+    }
+    for (original, copy) in originals.iter().zip(copies) {
+        keys::store(batch, keys::superseded_key(original), original);
+        keys::store(batch, keys::object_key(&copy.description.sop_instance), copy);
+    }
+    let (mut totals, bytes) = (queries::totals(view)?, copies.iter().map(|copy| copy.size).sum::<u64>());
+    totals.bytes = totals.bytes.saturating_sub(study.bytes) + bytes;
+    study.bytes = bytes;
+    put_totals(batch, &totals);
+    Ok(())
+}
+
 impl Catalogue {
     /// Replaces a study's objects with their corrected `copies`, which are in the same order. Fails if `originals` are
     /// no longer the study's current objects. Takes the writer lock.
@@ -64,20 +87,11 @@ impl Catalogue {
     ) -> Result<Ticket, CatalogueError> {
         let first = &copies.first().ok_or(CatalogueError::EmptyStudy)?.description;
         let _writing = self.lock();
-        if queries::objects_of(self.view(), &first.study, None)? != originals {
-            return Err(CatalogueError::ChangedDuringCorrection);
-        }
-        let mut study = queries::study(self.view(), &first.study)?.ok_or(CatalogueError::Damaged)?;
+        let mut study = queries::study(self.view(), &first.study)?.ok_or(CatalogueError::ChangedDuringCorrection)?;
         let (before, mut batch) = (study.clone(), Batch::new());
-        for (original, copy) in originals.iter().zip(copies) {
-            keys::store(&mut batch, keys::superseded_key(original), original);
-            keys::store(&mut batch, keys::object_key(&copy.description.sop_instance), copy);
-        }
+        supersede_all(self.view(), &mut study, originals, copies, &mut batch)?;
         summary::rebuild(&mut study, patient_of(first), copies, &mut batch);
         reopen(&mut study, &mut batch);
-        let mut totals = queries::totals(self.view())?;
-        totals.bytes = totals.bytes.saturating_sub(before.bytes) + study.bytes;
-        put_totals(&mut batch, &totals);
         summary::mark_corrected(&mut batch, &first.study);
         holds::add_correction(&mut batch, &first.study);
         let verb = if study.patient == before.patient { "corrected" } else { "moved" };

@@ -14,9 +14,9 @@ use super::keys::{CATALOGUE, key, read, receiving_key, store};
 use super::quarantine::Justification;
 use super::records::insert_bounded;
 use super::{
-    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, STUDY_OBJECTS_MAX, SeriesRecord,
-    StudyRecord, copies, corrections, holds, objects_of, outside, patient_of, put_study, put_totals, reopen, series_of,
-    study, summary, totals,
+    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord,
+    copies, corrections, holds, objects_of, outside, patient_of, put_study, put_totals, reopen, series_of, study,
+    summary, totals,
 };
 
 /// What a PACS states about a study. A count is 0 if the PACS does not give it.
@@ -153,6 +153,12 @@ pub(super) fn add_object(
     Ok(())
 }
 
+/// Stores a series of a declared study, under that study's patient.
+fn put_series(batch: &mut Batch, study: &StudyRecord, series: &SeriesRecord) {
+    let description = series.description.with_patient_of(&study.description);
+    store(batch, series_key(&description), &SeriesRecord { description, objects: series.objects });
+}
+
 /// Gives a declared study the PACS's attributes and series.
 fn apply(view: &dyn View, study: &mut StudyRecord, listing: &Listing, batch: &mut Batch) -> Result<(), CatalogueError> {
     let mut series = BTreeSet::new();
@@ -162,41 +168,28 @@ fn apply(view: &dyn View, study: &mut StudyRecord, listing: &Listing, batch: &mu
             _ => _ = series.insert(old.description.series),
         }
     }
-    // Once objects are here, only an operator changes the patient.
-    if series.is_empty() {
-        if patient_of(&listing.description) != study.patient {
-            holds::add_correction(batch, &study.description.study);
+    let mut description = listing.description.clone();
+    if patient_of(&description) != study.patient {
+        // Once objects are here, only an operator changes the patient.
+        match series.is_empty() {
+            true => holds::add_correction(batch, &description.study),
+            false => description = description.with_patient_of(&study.description),
         }
-        (study.modalities, study.body_parts) = Default::default();
-        summary::replace_description(study, listing.description.clone(), batch);
     }
+    if series.is_empty() {
+        (study.modalities, study.body_parts) = Default::default();
+    }
+    summary::replace_description(study, description, batch);
     listing.modalities.iter().for_each(|modality| insert_bounded(&mut study.modalities, modality));
     for record in &listing.series {
         insert_bounded(&mut study.modalities, &record.description.modality);
         insert_bounded(&mut study.body_parts, &record.description.body_part);
         series.insert(record.description.series.clone());
-        store(batch, series_key(&record.description), record);
+        put_series(batch, study, record);
     }
     study.series = listing.series_count.max(series.len() as u32);
     study.objects = listing.objects_stated();
     Ok(())
-}
-
-fn new_study(site: &str, listing: &Listing, now_ms: u64) -> StudyRecord {
-    StudyRecord {
-        description: listing.description.clone(),
-        patient: patient_of(&listing.description),
-        site: site.to_owned(),
-        modalities: BTreeSet::new(),
-        body_parts: BTreeSet::new(),
-        series: 0,
-        objects: 0,
-        bytes: 0,
-        first_received_ms: now_ms,
-        last_received_ms: now_ms,
-        phase: Phase::Receiving { revision: 0 },
-        fetched_from: None,
-    }
 }
 
 impl Listing {
@@ -236,7 +229,8 @@ impl Catalogue {
                 State::Outside
             }
             None => {
-                let (mut study, mut totals) = (new_study(site, listing, now_ms), totals(view)?);
+                let (mut study, mut totals) =
+                    (StudyRecord::empty(listing.description.clone(), site, now_ms), totals(view)?);
                 apply(view, &mut study, listing, &mut batch)?;
                 totals.studies += 1;
                 put_totals(&mut batch, &totals);
@@ -296,18 +290,22 @@ impl Catalogue {
         self.pin(uid, State::Received).map(|_| true)
     }
 
-    /// Gives another patient to a declared study that has no objects. Takes the writer lock.
+    /// Like [`Self::replace_objects`] for a declared study, which stays declared and may have no objects.
     pub fn correct_declared(
         &self,
         corrected: Description,
+        (originals, copies): (&[ObjectRecord], &[ObjectRecord]),
         justification: &Justification,
         now_ms: u64,
     ) -> Result<Ticket, CatalogueError> {
-        let (_writing, mut batch, uid) = (self.lock(), Batch::new(), corrected.study.clone());
-        let study = study(self.view(), &uid)?.filter(|study| study.is_declared() && study.bytes == 0);
+        let (_writing, mut batch, view, uid) = (self.lock(), Batch::new(), self.view(), corrected.study.clone());
+        let study = study(view, &uid)?.filter(StudyRecord::is_declared);
         let mut study = study.ok_or(CatalogueError::ChangedDuringCorrection)?;
         let [old, new] = [&study.description, &corrected].map(corrections::patient_line);
+        corrections::supersede_all(view, &mut study, originals, copies, &mut batch)?;
         summary::replace_description(&mut study, corrected, &mut batch);
+        summary::store_statements(&mut batch, &study, &Vec::new());
+        series_of(view, &uid)?.iter().for_each(|series| put_series(&mut batch, &study, series));
         holds::add_correction(&mut batch, &uid);
         reopen(&mut study, &mut batch);
         corrections::log(&mut batch, now_ms, justification, &uid, format!("moved from {old} to {new}"));

@@ -75,6 +75,14 @@ pub struct Description {
     pub character_set_note: String,
 }
 
+impl Description {
+    /// This description with the patient attributes of another.
+    pub(super) fn with_patient_of(&self, other: &Self) -> Self {
+        let Self { issuer, patient_id, patient_name, sex, birth_date, .. } = other.clone();
+        Self { issuer, patient_id, patient_name, sex, birth_date, ..self.clone() }
+    }
+}
+
 impl std::fmt::Debug for Description {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} object", self.modality)
@@ -130,6 +138,26 @@ pub struct StudyRecord {
     pub last_received_ms: u64,
     pub phase: Phase,
     pub fetched_from: Option<String>,
+}
+
+impl StudyRecord {
+    /// A study of `site` without objects, before its first revision.
+    pub(super) fn empty(description: Description, site: &str, now_ms: u64) -> Self {
+        Self {
+            patient: patient_of(&description),
+            description,
+            site: site.to_owned(),
+            modalities: BTreeSet::new(),
+            body_parts: BTreeSet::new(),
+            series: 0,
+            objects: 0,
+            bytes: 0,
+            first_received_ms: now_ms,
+            last_received_ms: now_ms,
+            phase: Phase::Receiving { revision: 0 },
+            fetched_from: None,
+        }
+    }
 }
 
 /// Whether a study is still arriving. DESIGN section 8, *States*.

@@ -14,8 +14,8 @@ use tessera_storage::engine::{Batch, Engine, View};
 use super::keys::{self, CATALOGUE, key};
 use super::records::insert_bounded;
 use super::{
-    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, SeriesRecord, StudyRecord, patient_of,
-    phases, queries,
+    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, SeriesRecord, StudyRecord, declared,
+    patient_of, phases, queries,
 };
 
 /// Distinct demographics that are kept for one study. Two that contradict each other are enough for a conflict.
@@ -108,7 +108,8 @@ pub(super) fn mark_corrected(batch: &mut Batch, study: &str) {
 pub(super) fn rebuild(study: &mut StudyRecord, patient: LocalPatient, objects: &[ObjectRecord], batch: &mut Batch) {
     let mut by_arrival: Vec<&ObjectRecord> = objects.iter().collect();
     by_arrival.sort_by_key(|object| object.receipt.received_ms);
-    let Some(first) = by_arrival.first() else { return };
+    // A report that was attached before the images came has the study attributes of that time.
+    let Some(first) = by_arrival.iter().min_by_key(|object| declared::is_attached(object)) else { return };
     let before = index_keys(study);
     study.description = first.description.clone();
     (study.modalities, study.body_parts) = Default::default();
@@ -134,7 +135,7 @@ pub(super) fn rebuild(study: &mut StudyRecord, patient: LocalPatient, objects: &
     reindex(batch, before, study);
 }
 
-/// Gives a declared study without objects the attributes that its PACS or an operator states. The caller stores it.
+/// Gives a declared study the attributes that its PACS or an operator states. The caller stores it.
 pub(super) fn replace_description(study: &mut StudyRecord, description: Description, batch: &mut Batch) {
     let before = index_keys(study);
     (study.patient, study.description) = (patient_of(&description), description);
@@ -197,7 +198,7 @@ fn add_statement(stated: &mut Vec<Demographics>, statement: Demographics) -> boo
     true
 }
 
-fn store_statements(batch: &mut Batch, study: &StudyRecord, stated: &Vec<Demographics>) {
+pub(super) fn store_statements(batch: &mut Batch, study: &StudyRecord, stated: &Vec<Demographics>) {
     let key = key(b'e', &[study.description.study.as_bytes()]);
     if stated.len() > 1 {
         keys::store(batch, key, stated);

@@ -82,6 +82,8 @@ enum Entry {
     NoMatch,
     /// A remote study, on which one of the conditions cannot be checked.
     Unmatchable,
+    /// A remote study that may have a report, such as one in its holder's PACS.
+    Unassessed,
 }
 
 /// Returns the page that the query asks for.
@@ -150,7 +152,7 @@ impl Merge<'_> {
         };
         let locals: BTreeSet<&str> = locals.iter().filter(|uid| !is_hidden(uid)).map(String::as_str).collect();
         let uids: BTreeSet<&str> = by_uid.keys().chain(&locals).copied().collect();
-        let (mut matches, mut unmatchable) = (Vec::new(), 0);
+        let (mut matches, mut unmatchable, mut unassessed) = (Vec::new(), 0, 0);
         let (mut linked, mut colliding) = (Vec::new(), Vec::new());
         for uid in uids {
             cancellation.check_waiting()?;
@@ -168,9 +170,11 @@ impl Merge<'_> {
                 }
                 Entry::NoMatch => {}
                 Entry::Unmatchable => unmatchable += 1,
+                Entry::Unassessed => unassessed += 1,
             }
         }
         warnings.extend((unmatchable > 0).then_some(Warning::RemoteUnmatched(unmatchable)));
+        warnings.extend((unassessed > 0).then_some(Warning::ReportsUnknown(unassessed)));
         warnings.extend(linked.into_iter().chain(colliding));
         // The sort is stable, so studies of one date stay in UID order.
         matches.sort_by(|a, b| b.date().cmp(a.date()));
@@ -180,7 +184,9 @@ impl Merge<'_> {
     fn entry(&self, uid: &str, is_local: bool, records: &[&HistoryStudy]) -> Result<Entry, QueryError> {
         let found = self.access.study_of_patient(uid, is_local, records)?;
         if self.query.only_with_reports && !self.has_report(&found, records)? {
-            return Ok(Entry::NoMatch);
+            let is_unassessed = found.shown.is_none() && records.iter().all(|record| record.assessment.is_none());
+            let may_match = is_unassessed && matches!(self.remote(records, found.collides), Entry::Match(_));
+            return Ok(if may_match { Entry::Unassessed } else { Entry::NoMatch });
         }
         let listed = match found.shown {
             Some(Shown::Own(own)) if self.matches_local(&own) => {

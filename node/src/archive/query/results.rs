@@ -86,6 +86,10 @@ pub enum Warning {
     },
     /// This many remote studies were omitted, because the ledger lacks an attribute that the query matches on.
     RemoteUnmatched(usize),
+    /// This many remote studies were omitted, because the ledger does not say whether they have a report.
+    ReportsUnknown(usize),
+    /// The instances of this many harvested studies are not known.
+    InPacs(usize),
     /// The study belongs to the patient only through a link between identifiers, which `link` describes.
     Linked {
         study: String,
@@ -122,6 +126,15 @@ impl fmt::Display for Warning {
                 "{count} studies at other sites were omitted: only study UID, date and modality can be matched before \
                  a fetch"
             ),
+            Self::ReportsUnknown(count) => {
+                write!(
+                    f,
+                    "{count} studies at other sites may have a report too; search ImagingStudy and read by its ID"
+                )
+            }
+            Self::InPacs(count) => {
+                write!(f, "{count} studies have instances that are still in the PACS; search within each study")
+            }
             Self::Linked { study, link } => write!(f, "study {study} is registered {link}"),
             Self::Collision { study } => write!(f, "study {study} is {COLLIDES}"),
             Self::HistoryFailed(reason) => write!(f, "studies at other sites are missing: {reason}"),

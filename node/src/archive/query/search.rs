@@ -5,14 +5,16 @@ use std::sync::Arc;
 
 use tessera_clinical::facts::is_report;
 use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
-use tessera_site::catalogue::{self, SeriesRecord, StudyRecord};
+use tessera_site::catalogue::{self, Description, ObjectRecord, SeriesRecord, StudyRecord};
 use tessera_storage::engine::View;
 
-use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
+use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, TagNumber};
 use super::cancellation::{self, Cancellation};
 use super::candidates::{Candidate, Candidates};
 use super::paging::Page;
-use super::{Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, patients};
+use super::{
+    Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, Warning, patients,
+};
 use crate::archive::access::{Access, StudyAccess};
 
 /// A study, with its copy's ID if it is a working copy.
@@ -47,7 +49,11 @@ fn all_series(view: &dyn View, study: &StudyRecord, copy: Option<&CopyId>) -> Re
 }
 
 pub(super) fn has_report(view: &dyn View, study: &StudyRecord, copy: Option<&CopyId>) -> Result<bool, QueryError> {
-    Ok(all_series(view, study, copy)?.iter().any(|series| is_report(&series.description.sop_class)))
+    // A PACS lists no SOP class for a series.
+    let is_listed = |it: &Description| it.sop_class.is_empty() && matches!(&*it.modality, "SR" | "DOC");
+    Ok(all_series(view, study, copy)?
+        .iter()
+        .any(|it| is_report(&it.description.sop_class) || is_listed(&it.description)))
 }
 
 /// Turns a matching study into the results at a search's level.
@@ -60,30 +66,41 @@ enum Progress {
     Done,
 }
 
+type Contents = (Vec<SeriesRecord>, Vec<ObjectRecord>);
+
 pub(super) struct Search {
     access: Arc<Access>,
     query: Query,
     level: Level,
     progress: Progress,
+    /// All series or objects of the incomplete copy that is searched, of which the catalogue has only some.
+    incomplete: Option<Contents>,
 }
 
 impl Search {
     pub fn new(access: &Arc<Access>, query: Query, level: Level, within: Option<StudyAccess>) -> Self {
-        Self { access: access.clone(), query, level, progress: Progress::New(within) }
+        Self { access: access.clone(), query, level, progress: Progress::New(within), incomplete: None }
+    }
+
+    pub fn within_incomplete(self, incomplete: Option<Contents>) -> Self {
+        Self { incomplete, ..self }
     }
 
     /// Collects the page that the query asks for.
     pub async fn page<T: Send + 'static>(mut self, expand: Expand<T>) -> Result<Found<T>, QueryError> {
         let collect = move |cancellation: &Cancellation| {
-            let (mut page, mut matches) = (Page::of(&self.query), Vec::new());
+            let (mut page, mut matches, mut in_pacs) = (Page::of(&self.query), Vec::new(), 0);
             let all_match = self.level == Level::Study && self.query.has_only_dates() && !self.access.is_restricted();
             while !page.has_more() {
                 // Own studies before the page need not be read if they are certain to match.
                 let mut skip = |it: &Candidate| all_match && it.is_own && page.skips_next() && !page.admit();
                 let Some(hit) = self.next(cancellation, &mut skip)? else { break };
+                in_pacs += usize::from(self.level == Level::Instance && hit.copy.is_none() && hit.study.is_declared());
                 matches.extend(expand(&self, hit, cancellation)?.into_iter().filter(|_| page.admit()));
             }
-            Ok(Found { matches, warnings: self.query.warnings(self.level).into_iter().chain(page.warning()).collect() })
+            let mut warnings = self.query.warnings(self.level);
+            warnings.extend((in_pacs > 0).then_some(Warning::InPacs(in_pacs)).into_iter().chain(page.warning()));
+            Ok(Found { matches, warnings })
         };
         cancellation::run(collect).await
     }
@@ -156,24 +173,33 @@ pub(super) fn studies(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec
     Ok(vec![StudyMatch::Local(LocalStudy::new(search.access.archive(), hit.study))])
 }
 
+pub(super) fn only_value(query: &Query, tag: TagNumber) -> Option<&str> {
+    query.listed_values(tag).filter(|uids| uids.len() == 1).and_then(BTreeSet::first).map(String::as_str)
+}
+
 /// Sorts by a series or instance number, with missing and invalid ones last.
 fn number_key(text: &str) -> i64 {
     text.parse().unwrap_or(i64::MAX)
 }
 
 pub(super) fn series(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<SeriesRecord>, QueryError> {
-    let (query, mut all) = (&search.query, all_series(search.access.view(), &hit.study, hit.copy.as_ref())?);
-    all.retain(|series| query.matches(&series.description, Level::Series));
+    let mut all = match &search.incomplete {
+        Some((series, _)) => series.clone(),
+        None => all_series(search.access.view(), &hit.study, hit.copy.as_ref())?,
+    };
+    all.retain(|series| search.query.matches(&series.description, Level::Series));
     all.sort_by_key(|series| number_key(&series.description.series_number));
     Ok(all)
 }
 
 pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<InstanceMatch>, QueryError> {
     let (view, query) = (search.access.view(), &search.query);
-    let series = query.listed_values(SERIES_INSTANCE_UID).filter(|uids| uids.len() == 1).and_then(BTreeSet::first);
-    let (study, series) = (&hit.study.description.study, series.map(String::as_str));
+    let (study, series) = (&hit.study.description.study, only_value(query, SERIES_INSTANCE_UID));
     let mut all = match (&hit.copy, query.listed_values(SOP_INSTANCE_UID)) {
-        (Some(copy), _) => copies::objects(view, copy, series)?,
+        (Some(copy), _) => match &search.incomplete {
+            Some((_, objects)) => objects.clone(),
+            None => copies::objects(view, copy, series)?,
+        },
         (None, None) => catalogue::objects_of(view, study, series)?,
         (None, Some(uids)) => {
             let found: Result<Vec<_>, _> = uids.iter().map(|uid| catalogue::object(view, uid)).collect();

@@ -87,6 +87,11 @@ impl PatientKeys {
         self.id.is_none() && self.issuer.is_none()
     }
 
+    /// The ID and the issuer, each if it selects one value.
+    pub fn exact(&self) -> [Option<&str>; 2] {
+        [&self.id, &self.issuer].map(|rule| rule.as_ref().and_then(Rule::exact))
+    }
+
     pub fn matches(&self, id: &str, issuer: &str) -> bool {
         [(&self.id, id), (&self.issuer, issuer)].iter().all(|(rule, value)| rule.iter().all(|it| it.matches(value)))
     }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_policy::Role;
-use tessera_site::Caller;
 use tessera_site::catalogue::{self, CatalogueError, Description, copies};
+use tessera_site::{Caller, SiteError};
 
 use super::exchange::Outcome;
 use super::keys::PatientKeys;
@@ -91,17 +91,25 @@ impl Requester {
         if let Some(own) = catalogue::study(view, study)?.filter(|own| self.caller.may_see(&own.site)) {
             return Ok(Holding::Own(Box::new(own.description)));
         }
-        let copy = copies::newest_first(copies::of_study(view, study)?).into_iter().find(|it| self.access.is_open(it));
+        // An incomplete copy counts, so that a request for it waits or fails instead of finding nothing.
+        let mut copies = copies::newest_first(copies::of_study(view, study)?).into_iter();
+        let copy = copies.find(|it| self.access.is_allowed(it));
         // Without one local patient ID, a copy cannot be sent either.
         let patient = copy.and_then(|copy| outgoing::local_patient(&self.member, &copy, &self.caller.site).ok());
         Ok(patient.map_or(Holding::Nothing, |patient| Holding::Copy { patient_id: patient.id, issuer: patient.issuer }))
     }
 
     /// The UIDs of the selected patients' working copies, each with its local issuer. The catalogue knows only their
-    /// holders' patient IDs, so this reads all copies. Blocks for the disk.
-    pub fn copies_of(&self, patient: &PatientKeys) -> Result<BTreeMap<String, String>, CatalogueError> {
-        let mut found = BTreeMap::new();
-        for copy in copies::all(self.member.archive.catalogue().view())? {
+    /// holders' patient IDs, so for a wildcard this looks up every copy in the crosswalk. Blocks for the disk.
+    pub fn copies_of(&self, patient: &PatientKeys) -> Result<BTreeMap<String, String>, SiteError> {
+        let (site, mut issuers, mut found) = (&self.member.site, self.issuers(), BTreeMap::new());
+        let [id, issuer] = patient.exact();
+        issuers.extend(issuer);
+        let candidates = match id {
+            Some(id) => site.disclosure.copies.candidates_for(&site.identity.input, &self.caller.site, &issuers, id)?,
+            None => copies::all(self.member.archive.catalogue().view())?,
+        };
+        for copy in candidates {
             let local = outgoing::local_patient(&self.member, &copy, &self.caller.site);
             if local.is_ok_and(|local| patient.matches(&local.id, &local.issuer))
                 && let Holding::Copy { patient_id, issuer } = self.holding(&copy.study.description.study)?

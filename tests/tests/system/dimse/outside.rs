@@ -92,6 +92,7 @@ fn a_device_sees_another_sites_study_under_an_order_and_gets_it_once_a_user_has_
     let [moved] = device.perform([retrieval("move")]);
     assert_eq!(json!([moved["status"], moved["received"]]), json!(["A702", []]), "consent alone fetches nothing");
     node.run(&["fetch", OUTSIDE, "--id", PATIENT, "--purpose", "treatment", "--user", "li.wei"]).success();
+    merge_an_earlier_id(&federation, port);
     check_working_copy(&device);
     let consents = node.ask(&["consent", "list", "--id", PATIENT]);
     node.run(&["consent", "revoke", consents[0]["consent"].as_str().expect("a consent")]).success();
@@ -116,6 +117,15 @@ fn check_sender_issuer(federation: &Federation, device: &Workstation) {
     let [ours, theirs] = device.perform([studies_of("R-1"), with(studies_of("R-1"), json!({"ae": "THEIRS"}))]);
     assert_eq!(values(&ours, "StudyInstanceUID"), [OUTSIDE], "{ours}");
     assert_eq!(json!([theirs["status"], theirs["pending"]]), json!(["0000", []]));
+}
+
+/// The patient was also B-6, which devices must no longer get.
+fn merge_an_earlier_id(federation: &Federation, port: u16) {
+    link(&federation.nodes[B], &federation.scratch, "B-6");
+    let merge =
+        "MSH|^~\\&|HIS|H|TESSERA|H|20260101090000||ADT^A40|M1|P|2.3.1\nPID|||B-7||张^试一||19500101|M\nMRG|B-6\n";
+    let file = federation.scratch.file("merge.hl7", merge).display().to_string();
+    assert_eq!(python("hl7_send.py", &[&port.to_string(), "utf-8", &file]).success().json_lines()[0]["code"], "AA");
 }
 
 fn check_working_copy(device: &Workstation) {

@@ -1,12 +1,14 @@
 //! Decides whether a working copy may enter a site's own devices, and under which of the site's patient IDs.
 
+use std::collections::BTreeSet;
+
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 
 use super::WorkingCopies;
 use crate::Result;
 use crate::catalogue::LocalPatient;
-use crate::catalogue::copies::CopyRecord;
+use crate::catalogue::copies::{self, CopyRecord};
 use crate::features::identity::PatientInput;
 
 /// A PACS is the record of the patient's care, and keeps what it gets. A copy for any other purpose must end with it.
@@ -32,5 +34,24 @@ impl WorkingCopies {
         typed: Option<&str>,
     ) -> Result<Vec<LocalPatient>> {
         input.local_patients(site, &self.origins.identifiers(&copy.id)?, typed)
+    }
+
+    /// The copies for which [`Self::local_patients`] can give this patient ID. It is far cheaper than asking that of each.
+    pub fn candidates_for(
+        &self,
+        input: &PatientInput,
+        site: &SiteId,
+        issuers: &BTreeSet<&str>,
+        patient_id: &str,
+    ) -> Result<Vec<CopyRecord>> {
+        let (person, mut found) = (input.leading_to(site, issuers, patient_id)?, Vec::new());
+        if !person.is_empty() {
+            for copy in copies::all(self.catalogue.view())? {
+                if self.origins.identifiers(&copy.id)?.iter().any(|it| person.contains(&it.unified())) {
+                    found.push(copy);
+                }
+            }
+        }
+        Ok(found)
     }
 }

@@ -6,8 +6,9 @@ use tessera_consensus::SiteId;
 use tessera_policy::{Identifier, Issuer};
 
 use super::PatientInput;
+use super::issuers::ISSUERS_MAX;
 use crate::Result;
-use crate::catalogue::LocalPatient;
+use crate::catalogue::{self, LocalPatient};
 
 impl PatientInput {
     /// The patient IDs that the crosswalk has for a person at `site`, as its devices write them. The result is narrowed
@@ -35,7 +36,15 @@ impl PatientInput {
                 || is_shared(it.issuer())
                 || identities.issuers.is_scoped_to(site.id.as_str(), it.issuer())
         });
-        let meant = typed.and_then(|text| self.meanings(&self.parse(text).ok()?).ok()).unwrap_or_default();
+        let mut meant = typed.and_then(|text| self.meanings(&self.parse(text).ok()?).ok()).unwrap_or_default();
+        for local in found.clone() {
+            if let Some(survivor) = self.survivor_of(&local)?.filter(|it| found.contains(it)) {
+                found.remove(&local);
+                if meant.contains(&local) {
+                    meant.push(survivor);
+                }
+            }
+        }
         if found.iter().any(|it| meant.contains(it)) {
             found.retain(|it| meant.contains(it));
         } else if found.iter().any(|it| *it.issuer() == own) {
@@ -49,5 +58,38 @@ impl PatientInput {
             Ok(LocalPatient { issuer, patient_id: local.reveal().to_owned() })
         };
         found.into_iter().map(in_images).collect()
+    }
+
+    /// The ID that a merge has retired this one for. A merge leaves a row from the one to the other, and none back.
+    fn survivor_of(&self, local: &Identifier) -> Result<Option<Identifier>> {
+        let merged_into = |local: &Identifier| -> Result<Option<Identifier>> {
+            let is_alike = |it: &&Identifier| (it.kind(), it.issuer()) == (local.kind(), local.issuer());
+            Ok(self.identities.rows.crosswalk_of(local)?.identifiers_of(local).find(is_alike).cloned())
+        };
+        match merged_into(local)? {
+            Some(survivor) if merged_into(&survivor)?.is_none() => Ok(Some(survivor)),
+            _ => Ok(None),
+        }
+    }
+
+    /// The unified identifiers for which [`Self::local_patients`] can give this patient ID, under one of `issuers`, a
+    /// shared issuer or one that images have.
+    pub(crate) fn leading_to(
+        &self,
+        site: &SiteId,
+        issuers: &BTreeSet<&str>,
+        patient_id: &str,
+    ) -> Result<BTreeSet<Identifier>> {
+        let mut others = catalogue::issuers(self.identities.catalogue.view(), ISSUERS_MAX)?;
+        others.extend(self.config.shared_issuers.iter().cloned());
+        let mut found = BTreeSet::new();
+        for issuer in issuers.iter().copied().chain(others.iter().map(String::as_str)) {
+            let Ok(local) = self.local_patient(site, issuer, patient_id) else { continue };
+            found.extend(self.identities.rows.of(&local)?.iter().map(|row| row.parsed.identifier().unified()));
+            if !self.identities.studies_of(&local)?.is_empty() {
+                found.insert(local.unified());
+            }
+        }
+        Ok(found)
     }
 }
