@@ -4,6 +4,7 @@
 
 mod accounts_marker;
 mod adapters;
+mod allocator;
 mod api;
 mod archive;
 mod backup;
@@ -35,11 +36,13 @@ mod moving;
 mod node;
 mod oidc;
 mod operations;
+mod portal;
 mod recovery;
 mod reporting;
 mod runtimes;
 mod say;
 mod sensitivity_copy;
+mod transfers;
 mod web_files;
 mod webhook;
 
@@ -47,15 +50,14 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 
-/// The system's took a tenth of a busy core node's time.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
     if let Some(exit) = decoder::run_if_asked() {
         return exit;
     }
     let cli = cli::parse();
+    if matches!(cli.command, cli::Command::Node(_) | cli::Command::Backup(_)) {
+        allocator::restart_tuned();
+    }
     let format = if let cli::Command::Node(node) = &cli.command { node.log_format } else { cli::LogFormat::Text };
     monitoring::logs::init(format);
     let ended = runtimes::run(commands::run(cli)).context("the runtime could not start").and_then(|ended| ended);

@@ -5,7 +5,7 @@
 //!
 //! All state is in the buffers, so a cancelled read loses nothing, and the next write completes a cancelled one.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::time::Duration;
 
 use dicom_ul::pdu::{Pdu, UserVariableItem, write_pdu};
@@ -15,7 +15,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use tokio_util::either::Either;
 
-use super::dimse::{Arrival, Assembler, Command, FramingError, Inbox, Message, frame};
+use super::dimse::{Arrival, Assembler, Command, FramingError, Inbox, Message, frame, pdus};
 
 /// The longest PDU that peers are asked to send. DCMTK sends at most 128 KiB whatever is allowed.
 pub const PDU_BYTES_ADVERTISED: u32 = 256 << 10;
@@ -182,8 +182,8 @@ impl Wire {
     }
 
     pub async fn send_message(&mut self, context: u8, command: &Command, data_set: &[u8]) -> Result<(), WireError> {
-        self.queue_message(context, command, data_set);
-        self.flush().await
+        self.queue_command(context, command);
+        if command.has_data_set { self.send_data(context, data_set, true).await } else { self.flush().await }
     }
 
     pub async fn send_command(&mut self, context: u8, command: &Command) -> Result<(), WireError> {
@@ -191,9 +191,28 @@ impl Wire {
         self.flush().await
     }
 
-    /// Sends the next piece of a data set.
+    /// Sends the next piece of a data set. Only what the socket does not take at once is copied.
     pub async fn send_data(&mut self, context: u8, bytes: &[u8], is_last: bool) -> Result<(), WireError> {
-        frame(&mut self.outbox, self.peer_pdu_bytes, context, false, is_last, bytes);
+        let pdus: Vec<_> = pdus(self.peer_pdu_bytes, context, false, is_last, bytes).collect();
+        let parts = || pdus.iter().flat_map(|(headers, piece)| [&headers[..], *piece]);
+        let mut sent = 0;
+        if let Either::Left(socket) = &self.stream {
+            let mut slices = vec![IoSlice::new(&self.outbox[self.written..])];
+            for part in parts() {
+                slices.push(IoSlice::new(part));
+            }
+            match socket.try_write_vectored(&slices) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                written => sent = written?,
+            }
+        }
+        let from_queue = sent.min(self.outbox.len() - self.written);
+        (self.written, sent) = (self.written + from_queue, sent - from_queue);
+        for part in parts() {
+            let skipped = sent.min(part.len());
+            self.outbox.extend_from_slice(&part[skipped..]);
+            sent -= skipped;
+        }
         self.flush().await
     }
 

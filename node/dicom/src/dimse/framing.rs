@@ -159,22 +159,30 @@ impl Assembler {
     }
 }
 
-/// Appends P-DATA PDUs that carry a fragment, each with a length of at most `pdu_bytes`.
-pub fn frame(out: &mut Vec<u8>, pdu_bytes: usize, context: u8, is_command: bool, is_last: bool, mut bytes: &[u8]) {
+/// The P-DATA PDUs that carry a fragment, each as its headers and its value, with a length of at most `pdu_bytes`.
+pub fn pdus(
+    pdu_bytes: usize,
+    context: u8,
+    is_command: bool,
+    is_last: bool,
+    bytes: &[u8],
+) -> impl Iterator<Item = ([u8; PDU_HEADER_BYTES + PDV_HEADER_BYTES], &[u8])> {
     // Some peers count the PDU's header too, and some reject odd fragments.
     let room = pdu_bytes.saturating_sub(PDU_HEADER_BYTES + PDV_HEADER_BYTES).clamp(2, PDU_BYTES_MAX / 2) & !1;
-    out.reserve(bytes.len() + (bytes.len() / room + 1) * (PDU_HEADER_BYTES + PDV_HEADER_BYTES));
-    loop {
-        let (piece, rest) = bytes.split_at(bytes.len().min(room));
-        let value_bytes = piece.len() as u32 + 2;
-        out.extend_from_slice(&[P_DATA, 0]);
-        out.extend_from_slice(&(value_bytes + 4).to_be_bytes());
-        out.extend_from_slice(&value_bytes.to_be_bytes());
-        out.extend_from_slice(&[context, u8::from(is_command) | (u8::from(is_last && rest.is_empty()) << 1)]);
+    let count = bytes.len().div_ceil(room).max(1);
+    (1..=count).map(move |number| {
+        let piece = &bytes[(number - 1) * room..bytes.len().min(number * room)];
+        let ([a, b, c, d], [e, f, g, h]) =
+            ((piece.len() as u32 + 6).to_be_bytes(), (piece.len() as u32 + 2).to_be_bytes());
+        let control = u8::from(is_command) | (u8::from(is_last && number == count) << 1);
+        ([P_DATA, 0, a, b, c, d, e, f, g, h, context, control], piece)
+    })
+}
+
+/// Appends a fragment's [`pdus`].
+pub fn frame(out: &mut Vec<u8>, pdu_bytes: usize, context: u8, is_command: bool, is_last: bool, bytes: &[u8]) {
+    for (headers, piece) in pdus(pdu_bytes, context, is_command, is_last, bytes) {
+        out.extend_from_slice(&headers);
         out.extend_from_slice(piece);
-        if rest.is_empty() {
-            return;
-        }
-        bytes = rest;
     }
 }

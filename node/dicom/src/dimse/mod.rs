@@ -9,7 +9,7 @@ mod tests;
 mod text;
 
 pub use command::{COMMAND_BYTES_MAX, Command, CommandError, SubOperations, field, status};
-pub use framing::{Arrival, Assembler, DATA_SET_BYTES_MAX, Fragment, FramingError, Inbox, Message, frame};
+pub use framing::{Arrival, Assembler, DATA_SET_BYTES_MAX, Fragment, FramingError, Inbox, Message, frame, pdus};
 
 use crate::identifiers::Uid;
 

@@ -238,12 +238,12 @@ impl<'a> Session<'a> {
                 continue;
             }
             let is_idle = self.data_set.is_none() && self.wire.assembler().is_idle();
-            let patience = if is_idle { config.idle_patience } else { config.message_patience };
+            let timeout = if is_idle { config.idle_patience } else { config.message_patience };
             tokio::select! {
                 biased;
                 Some(done) = self.in_flight.next(), if !self.in_flight.is_empty() => self.answer(done).await?,
                 () = stop.cancelled(), if self.in_flight.is_empty() => return Err(SessionError::Stopped),
-                filled = self.wire.fill(patience), if may_read => filled?,
+                filled = self.wire.fill(timeout), if may_read => filled?,
                 () = self.reports.due(), if is_idle && may_read => self.reports.send_next(&mut self.wire).await?,
             }
         }
@@ -368,7 +368,8 @@ impl<'a> Session<'a> {
         let DataSet { context, request, body } = data_set;
         let stored = match body {
             Body::Buffered { incoming, bytes } => {
-                self.last_object_bytes = bytes.len();
+                // The next one is rarely of just the same size, and growing would copy it.
+                self.last_object_bytes = bytes.len() + bytes.len() / 16;
                 self.receiver.sink.store(incoming, bytes.freeze())
             }
             Body::Large(object) => object.finish(),
