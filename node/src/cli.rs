@@ -9,6 +9,7 @@ mod consent;
 mod consult;
 mod devices;
 mod federation;
+mod film;
 mod harvest;
 mod help;
 mod hl7;
@@ -21,6 +22,7 @@ mod recognition;
 #[cfg(test)]
 mod reference;
 mod tools;
+mod transfers;
 mod users;
 
 use std::path::PathBuf;
@@ -33,6 +35,7 @@ pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
 pub use devices::{Ae, AeAdd, AeNamed, SendStudy};
 pub use federation::{Allowance, Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
+pub use film::{Film, FilmOutput, FilmSlip};
 pub use harvest::{Harvest, OfDevice};
 pub use help::command;
 pub use hl7::Hl7;
@@ -46,6 +49,7 @@ pub use patients::{QuarantineCommand, QuarantineList};
 pub use quality::{PeerReview, Quality, Report};
 pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
 pub use tools::{Bench, Completions, Demo, InstallWeb, Phantom};
+pub use transfers::{OneTransfer, Transfer};
 pub use users::{Token, User};
 
 const AFTER_HELP: &str = "\
@@ -135,6 +139,9 @@ pub enum Command {
     /// Register, list, remove and test DICOM devices
     #[command(subcommand)]
     Ae(Ae),
+    /// Issue and manage patients' cloud films and consent credentials
+    #[command(subcommand)]
+    Film(Film),
     /// Send a study to a PACS or a workstation
     Send(SendStudy),
     /// Index an existing PACS; its images stay there until they are needed
@@ -152,6 +159,9 @@ pub enum Command {
     Lookups(Lookups),
     /// Fetch a study from the site that holds it
     Fetch(Fetch),
+    /// Follow, cancel and retry the transfers from other sites
+    #[command(subcommand)]
+    Transfer(Transfer),
     /// Permanently erase one of this hospital's studies from the ledger
     Erase(Erase),
     /// Check an order for studies that need not be repeated, and manage the catalogue

@@ -9,6 +9,7 @@ mod consent;
 mod consult;
 mod crosswalk;
 mod devices;
+mod film;
 mod harvest;
 mod hl7;
 mod identity;
@@ -20,6 +21,7 @@ mod policy;
 mod quality;
 mod quarantine;
 mod recognition;
+mod transfers;
 mod users;
 
 use std::path::PathBuf;
@@ -31,8 +33,8 @@ use crate::cli::{self, Cli, Command, Contract, NodeNamed, Promote};
 use crate::config::Config;
 use crate::control::client::call;
 use crate::control::wire::{
-    ContractCall, ContractShown, EraseCall, EraseDone, FetchCall, FetchDone, HistoryCall, HistoryDone, ImportCall,
-    ImportDone, LookupsCall, LookupsDone, MembershipCall, Progress, ProposeCall, StatusDone,
+    ContractCall, ContractShown, EraseCall, EraseDone, HistoryCall, HistoryDone, ImportCall, ImportDone, LookupsCall,
+    LookupsDone, MembershipCall, Progress, ProposeCall, StatusDone,
 };
 use crate::home::Home;
 use crate::say::{self, say};
@@ -86,6 +88,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::ProtectKeys(options) => key_file::run(&options),
         Command::User(command) => users::user(command).await,
         Command::Token(command) => users::token(command).await,
+        Command::Film(command) => film::run(command).await,
         Command::Ae(command) => devices::ae(command).await,
         Command::Send(options) => devices::send(options).await,
         Command::Harvest(command) => harvest::run(command).await,
@@ -94,7 +97,8 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Identity(options) => identity::run(options).await,
         Command::History(options) => history(options).await,
         Command::Lookups(options) => lookups(options).await,
-        Command::Fetch(options) => fetch(options).await,
+        Command::Fetch(options) => transfers::fetch(options).await,
+        Command::Transfer(command) => transfers::run(command).await,
         Command::Erase(options) => erase(options).await,
         Command::Recognition(options) => recognition::run(options).await,
         Command::Quality(options) => quality::quality(options).await,
@@ -312,27 +316,6 @@ async fn lookups(options: cli::Lookups) -> anyhow::Result<()> {
         done.days_confirmed
     );
     done.warnings.iter().for_each(|warning| say!("warning: {warning}"));
-    Ok(())
-}
-
-async fn fetch(options: cli::Fetch) -> anyhow::Result<()> {
-    let to = options.to.map(std::path::absolute).transpose()?;
-    let cli::Fetch { study, id, purpose, user, from: holder, .. } = options;
-    let user = user.map_or_else(own_name, Ok)?;
-    let request = FetchCall { study, id, purpose, user, holder, to };
-    let done: FetchDone = call(&socket(&options.dir), "/fetch", &request, bar()).await?;
-    if options.json {
-        return json(&done);
-    }
-    let seconds = done.elapsed_ms.max(1) as f64 / 1e3;
-    say!(
-        "{} objects, {:.1} MB in {seconds:.2} s from {}, all verified ({:.1} MB already present)",
-        done.objects,
-        done.bytes as f64 / 1e6,
-        done.holder,
-        done.resumed_bytes as f64 / 1e6
-    );
-    say!("disclosure {}", done.disclosure);
     Ok(())
 }
 

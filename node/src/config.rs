@@ -15,7 +15,9 @@ mod hl7;
 pub mod keys;
 mod monitoring;
 mod oidc;
+mod portal;
 mod text;
+mod transfers;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -34,6 +36,8 @@ pub use self::consultation::ConsultationConfig;
 pub use self::hl7::{Hl7Config, Hl7SenderConfig};
 pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
 pub use self::oidc::{MappingConfig, OidcConfig};
+pub use self::portal::PortalConfig;
+pub use self::transfers::TransfersConfig;
 use crate::dicom::charset::{CharacterSet, CharacterSets};
 
 /// Why a configuration was not accepted.
@@ -92,6 +96,10 @@ pub struct Config {
     pub hl7: Option<Hl7Config>,
     /// Alerts about remote consultations. The section is optional.
     pub consultation: Option<ConsultationConfig>,
+    /// Bandwidth and compression of image transfers between nodes. The section is optional.
+    pub transfers: Option<TransfersConfig>,
+    /// The patient portal for cloud films and consents. Without this section, it is off.
+    pub portal: Option<PortalConfig>,
     /// Scheduled backups. The section is optional.
     pub backup: Option<BackupConfig>,
     /// Access to the Prometheus metrics. The section is optional.
@@ -487,6 +495,8 @@ impl Config {
             return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
         self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
+        self.transfers.as_ref().map(TransfersConfig::validate).transpose()?;
+        self.portal.as_ref().map(PortalConfig::validate).transpose()?;
         self.audit_export.as_ref().map(AuditExportConfig::server).transpose()?;
         self.cds.as_ref().map_or(Ok(()), |cds| cds.validate(self))?;
         self.hl7.as_ref().map_or(Ok(()), |hl7| hl7.validate(self))?;

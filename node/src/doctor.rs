@@ -6,6 +6,7 @@
 //! Not here: what the running node notices by itself, which `status` says and this repeats.
 
 mod hl7;
+mod portal;
 mod setup;
 
 use std::io::{self, ErrorKind};
@@ -108,6 +109,7 @@ async fn examine(home: &Home) -> Vec<Check> {
     let unusable = crate::monitoring::check_files(&config, home.root()).err();
     checks.extend(unusable.map(|error| found("monitoring", Finding::Wrong, say::whole(&error))));
     checks.extend(hl7::check(&config));
+    checks.extend(portal::check(&config, home.root()));
     let status = ask(&home.socket()).await;
     checks.extend(places(&config).into_iter().map(|(key, place)| (key, place, status.is_some())).map(listens));
     let others = match status {
@@ -219,6 +221,7 @@ fn places(config: &Config) -> Vec<(&'static str, Place)> {
         ("[http] listen", config.http.listen),
         ("[monitoring] listen", config.monitoring.as_ref().and_then(|it| it.listen)),
         ("[hl7] listen", config.hl7.as_ref().and_then(|it| it.listen)),
+        ("[portal] listen", config.portal.as_ref().map(|it| it.listen)),
         (CORE_LISTEN, config.core.listen),
     ];
     let fixed = fixed

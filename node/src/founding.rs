@@ -107,6 +107,8 @@ fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
         cds: None,
         hl7: None,
         consultation: None,
+        transfers: None,
+        portal: None,
         backup: None,
         monitoring: None,
         audit_export: None,

@@ -149,6 +149,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     crate::hl7::start(&member, stop.clone()).await?;
     accounts_marker::update(&member);
     serve(&home.socket(), routes::router(member.clone())).with_context(|| home.socket().display().to_string())?;
+    crate::portal::start(&member).await?;
     member::web::start(&member, &endpoints).await?;
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
     Ok(Running { member, tasks, gateway, stop })
@@ -163,8 +164,10 @@ fn start_workers(member: &Arc<Member>, webhook: Option<Webhook>, stop: Cancellat
         supervisor.spawn("webhook", &member.operations, move |it| operations::send_notices(it, webhook.clone()));
     }
     member.site.start();
+    supervisor.spawn("transfer queue", &member.operations.queue, crate::transfers::Queue::run);
     supervisor.spawn("report filing", &member.operations, operations::file_reports);
     supervisor.spawn("device addresses", &member.registry, crate::devices::Registry::refresh_addresses);
+    supervisor.spawn("portal links", &member.portal.links, crate::portal::Links::sweep);
     supervisor.spawn("harvest", &member.harvests, Harvests::run);
     supervisor.spawn("pinning", &member.harvests, Harvests::run_pins);
     supervisor.spawn("backup", member, crate::backup::schedule::run);

@@ -24,6 +24,7 @@ use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 
+pub use self::age::age_at;
 use self::changes::Changes;
 use self::header::Header;
 use self::rewrite::{Context, Rewriter};

@@ -13,6 +13,7 @@ pub mod csv;
 mod description;
 mod devices;
 mod encounters;
+mod films;
 mod harvest;
 mod hl7;
 mod identity;
@@ -26,6 +27,7 @@ mod recognition;
 mod sensitivity;
 mod session;
 mod statistics;
+mod transfers;
 mod users;
 
 use std::sync::Arc;
@@ -71,6 +73,10 @@ fn table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
         (Patients, routes!(patients::history)),
         (Images, routes!(patients::fetch)),
         (Images, routes!(patients::fetch_progress)),
+        (Images, routes!(transfers::list_transfers, transfers::start_transfer)),
+        (Images, routes!(transfers::transfer)),
+        (Images, routes!(transfers::cancel_transfer)),
+        (Images, routes!(transfers::retry_transfer)),
         (Images, routes!(patients::restricted_studies)),
         (Images, routes!(devices::destinations)),
         (Images, routes!(devices::send_study)),
@@ -190,13 +196,28 @@ fn consultation_table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
     ]
 }
 
+fn portal_table() -> Vec<(Permission, UtoipaMethodRouter<Backend>)> {
+    use Permission::{Desk, Films};
+    vec![
+        (Films, routes!(films::portal_status)),
+        (Films, routes!(films::issue_film, films::list_films)),
+        (Films, routes!(films::revoke_film)),
+        (Films, routes!(films::unlock_film)),
+        (Films, routes!(films::reissue_film)),
+        (Desk, routes!(films::issue_credential)),
+        (Desk, routes!(films::list_credentials)),
+        (Desk, routes!(films::revoke_credential)),
+        (Desk, routes!(films::unlock_credential)),
+    ]
+}
+
 /// The handlers, each behind `guard`, and their description.
 fn build(
     guard: impl Fn(Permission, axum::routing::MethodRouter<Backend>) -> axum::routing::MethodRouter<Backend>,
 ) -> (Router<Backend>, utoipa::openapi::OpenApi) {
     let mut api = OpenApiRouter::with_openapi(description::base());
     for (permission, (schemas, mut paths, handler)) in
-        [table(), recognition_table(), consultation_table()].into_iter().flatten()
+        [table(), recognition_table(), consultation_table(), portal_table()].into_iter().flatten()
     {
         description::annotate(&mut paths, permission);
         api = api.routes((schemas, paths, guard(permission, handler)));

@@ -11,9 +11,12 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
     ("Backup and storage", &["backup", "restore", "move", "protect-keys"]),
     ("Devices", &["ae", "send", "harvest"]),
     ("Users", &["user", "token"]),
-    ("Patients and images", &["import", "history", "fetch", "crosswalk", "identity", "lookups", "quarantine", "erase"]),
+    (
+        "Patients and images",
+        &["import", "history", "fetch", "transfer", "crosswalk", "identity", "lookups", "quarantine", "erase"],
+    ),
     ("Recognition, quality and consultation", &["recognition", "quality", "report", "peer-review", "consult"]),
-    ("Consent and access", &["consent", "encounter", "sensitive", "break-glass", "policy", "contract"]),
+    ("Consent and access", &["consent", "film", "encounter", "sensitive", "break-glass", "policy", "contract"]),
     (
         "Federation",
         &[

@@ -24,7 +24,8 @@ address = "10.0.0.5"
 /// The required keys of the optional sections.
 const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
     [hl7]\nsender = [{ application = '', address = '10.0.0.6' }]\n\
-    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[backup]\n[monitoring]\n[audit_export]\naddress = ''\n";
+    [portal]\nlisten = '127.0.0.1:8081'\npublic_url = ''\n\
+    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[transfers]\n[backup]\n[monitoring]\n[audit_export]\naddress = ''\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]
@@ -198,6 +199,7 @@ fn type_name(rust_type: &str) -> &'static str {
         "u32" | "u64" | "usize" => "integer",
         "String" | "SiteId" | "ReplicaRole" => "string",
         "Vec<String>" => "array of strings",
+        "Vec<IpAddr>" => "array of IP addresses",
         "PathBuf" => "path",
         "SocketAddr" => "IP address and port",
         "std::net::IpAddr" => "IP address",

@@ -20,7 +20,9 @@ pub fn router(member: Arc<Member>) -> Router {
         .merge(super::clinical_routes::router(&member))
         .merge(super::hl7_routes::router(member.clone()))
         .merge(super::devices::router(member.clone()))
+        .merge(super::film::router(member.clone()))
         .merge(super::harvest::router(member.clone()))
+        .merge(super::transfers::router(member.operations.clone()))
         .merge(archive_routes(member.archive.clone()))
         .merge(member_routes(member))
 }
@@ -34,7 +36,7 @@ fn site_routes(operations: Arc<Operations>) -> Router {
         .route("/identity/decide", route(|o: O, call, r| async move { o.decide_identity(call, r).await }))
         .route("/history", route(|o: O, call, _| async move { o.history(call).await }))
         .route("/lookups", route(|o: O, call, _| async move { o.lookups(call).await }))
-        .route("/fetch", route(|o: O, call, r| async move { o.fetch(call, r).await }))
+        .route("/fetch", route(|o: O, call, r| async move { o.fetch(call, r, None).await }))
         .route("/erase", route(|o: O, call, _| async move { o.erase(call).await }))
         .route("/consent/code", route(|o: O, call, _| async move { o.issue_code(call).await }))
         .route("/consent/grant", route(|o: O, call, _| async move { o.grant(call).await }))

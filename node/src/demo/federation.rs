@@ -37,6 +37,7 @@ pub struct Member {
     pub http: SocketAddr,
     core: SocketAddr,
     pub peer: SocketAddr,
+    pub portal: SocketAddr,
     process: Option<Child>,
 }
 
@@ -70,8 +71,8 @@ impl Federation {
 
     /// The same of other nodes.
     pub fn plan_of(root: &Path, viewer: Option<PathBuf>, nodes: &[Planned]) -> anyhow::Result<Self> {
-        let ports = free_ports(nodes.len() * 4)?;
-        let members = nodes.iter().zip(ports.chunks(4)).map(|((name, legal_name, issuer, role), ports)| Member {
+        let ports = free_ports(nodes.len() * 5)?;
+        let members = nodes.iter().zip(ports.chunks(5)).map(|((name, legal_name, issuer, role), ports)| Member {
             name,
             legal_name,
             issuer,
@@ -81,6 +82,7 @@ impl Federation {
             http: ports[1],
             core: ports[2],
             peer: ports[3],
+            portal: ports[4],
             process: None,
         });
         Ok(Self { members: members.collect(), program: std::env::current_exe()?, viewer })

@@ -11,6 +11,7 @@ pub(crate) mod account;
 pub(crate) mod agreements;
 mod consultation;
 pub(crate) mod federation;
+mod film;
 mod recognition;
 pub(crate) mod scans;
 mod sign_ins;
@@ -93,7 +94,11 @@ pub async fn run(options: cli::Demo) -> anyhow::Result<()> {
 
 async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>, once: bool, ending: &mut Ending) -> Told {
     let story = async {
-        federation.found(root, &[]).await?;
+        federation.prepare(root, &[]).await?;
+        if !once {
+            film::enable_portal(federation)?;
+        }
+        federation.start_all().await?;
         let experts = story::tell(federation, root, data).await?;
         if once { Ok(()) } else { sign_ins::prepare(federation, root, experts).await }
     };

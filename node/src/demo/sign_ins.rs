@@ -76,7 +76,7 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     println!(" 13. As senior at hospital-a, audit and sign it. A difficult case goes to chief at hospital-b instead.");
     println!(" 14. As doctor at hospital-c, acknowledge the finding and print the report.");
     println!(" 15. As regulator, see the turnaround, and export the settlement.");
-    Ok(())
+    super::film::print_samples(federation, &patient).await
 }
 
 async fn approve_encounter_access(federation: &Federation) -> anyhow::Result<()> {

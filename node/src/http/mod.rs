@@ -33,11 +33,13 @@ use tessera_site::Caller;
 use tokio::sync::OwnedSemaphorePermit;
 
 use self::auth::Gate;
-use self::stream::{Sink, StreamError};
 use crate::archive::Archive;
 use crate::archive::access::{Access, StudyAccess};
 
+pub use dicomweb::{FrameTables, Object, write_stored_zip};
+pub use error::HttpError;
 pub use server::{ClientAddress, Limits, serve};
+pub use stream::{Sink, StreamError, Streams};
 
 /// What the handlers share.
 #[derive(Clone)]

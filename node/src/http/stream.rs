@@ -130,7 +130,7 @@ impl Sink {
 }
 
 impl Streams {
-    fn new(places: usize, client_wait: Duration) -> Self {
+    pub fn new(places: usize, client_wait: Duration) -> Self {
         Self { places: Arc::new(Semaphore::new(places)), client_wait }
     }
 

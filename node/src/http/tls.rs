@@ -33,14 +33,18 @@ pub fn private_key(path: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
 /// `None` if HTTPS is not configured. Relative paths start at the node's directory.
 pub fn acceptor(config: &HttpConfig, directory: &Path) -> anyhow::Result<Option<TlsAcceptor>> {
     let (Some(certificate), Some(key)) = (&config.tls_certificate, &config.tls_key) else { return Ok(None) };
-    let (certificate, key) = (directory.join(certificate), directory.join(key));
+    acceptor_of("http", &directory.join(certificate), &directory.join(key)).map(Some)
+}
+
+/// `section` is the part of the configuration that names the files.
+pub fn acceptor_of(section: &str, certificate: &Path, key: &Path) -> anyhow::Result<TlsAcceptor> {
     let chain =
-        certificates(&certificate).with_context(|| format!("[http] tls_certificate {}", certificate.display()))?;
-    let key = private_key(&key).with_context(|| format!("[http] tls_key {}", key.display()))?;
+        certificates(certificate).with_context(|| format!("[{section}] tls_certificate {}", certificate.display()))?;
+    let key = private_key(key).with_context(|| format!("[{section}] tls_key {}", key.display()))?;
     let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(chain, key)
-        .context("[http] tls_key does not fit the first certificate in tls_certificate")?;
-    Ok(Some(Arc::new(server).into()))
+        .with_context(|| format!("[{section}] tls_key does not fit the first certificate in tls_certificate"))?;
+    Ok(Arc::new(server).into())
 }

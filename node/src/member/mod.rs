@@ -49,6 +49,7 @@ use tessera_consensus::replica::{self, Replica};
 use tessera_consensus::wire::v1::{Genesis, Kind, Role, SignedJoin};
 use tessera_consensus::{Epoch, Lane, NodeId};
 use tessera_federation::machine::Machine;
+use tessera_federation::net::Downloads;
 use tessera_federation::retrieve::Identity;
 use tessera_federation::wire::v1::STUDY;
 use tessera_site::Site;
@@ -88,11 +89,13 @@ pub struct Member {
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
     pub operations: Arc<Operations>,
+    pub prefetcher: Arc<dyn tessera_site::features::prefetch::PrefetchQueue>,
     pub registry: Arc<Registry>,
     pub sends: Sends,
     pub harvests: Arc<Harvests>,
     pub monitoring: Monitoring,
     pub hl7: crate::hl7::Gateway,
+    pub portal: crate::portal::Desk,
     /// Weak, because it holds this member.
     access: Mutex<std::sync::Weak<crate::archive::access::Access>>,
     network: Arc<Network>,
@@ -171,20 +174,25 @@ impl Member {
         let role = kernel::node(replica.view(), &node)?.map_or(own.join.role, |record| record.role);
         let network = Arc::new(Network::new(replica.clone()));
         let sites = config.site.iter().map(|site| site.id.clone()).collect();
+        let settings = config.transfers.clone().unwrap_or_default();
         let transfers = Arc::new(NetTransfers {
+            downloads: Downloads::new(settings.download_limit(), settings.compression()),
             network: network.clone(),
             archive: archive.clone(),
             identity: Identity { federation, node, sites, command_key: secrets.command.clone() },
             changes: watch::Sender::default(),
         });
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
+        let operations = Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?;
         Ok(Arc::new(Self {
-            operations: Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?,
+            prefetcher: crate::transfers::Prefetcher::attach(&operations.queue),
+            operations,
             registry: Registry::open(archive.devices().clone(), &site, home.root())?,
             sends: Sends::default(),
             harvests: Harvests::new(archive.clone(), site.clone()),
             monitoring: Monitoring::default(),
             hl7: crate::hl7::Gateway::open(&config, &site.base.store)?,
+            portal: crate::portal::Desk::new(config.portal.clone(), site.clone()),
             access: Mutex::default(),
             ledger_waits: Recurring::default(),
             certificates_fail: AtomicBool::new(false),

@@ -108,6 +108,8 @@ impl Member {
         warnings.add("recognition", operations.recognition_warnings()?);
         warnings.add("consultation", operations.consultation_warnings());
         warnings.add("harvest", self.harvests.warnings()?);
+        warnings.add("transfer", operations.queue.warning());
+        warnings.add("portal", self.portal.links.warning());
         warnings.add("hl7", self.hl7.warnings());
         warnings.add("damage", missed::warnings(engine)?);
         warnings.add("character_set", flags::warnings(engine, &self.archive.devices().all(), now_ms())?);

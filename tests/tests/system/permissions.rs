@@ -16,10 +16,14 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 25] = [
+const API: [(&str, &str); 27] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
-    (IMAGES, "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search"),
+    (
+        IMAGES,
+        "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search, GET /transfers, \
+         POST /transfers, GET /transfers/{id}, POST /transfers/{id}/cancel, POST /transfers/{id}/retry",
+    ),
     ("physician radiologist registrar token", "POST /encounters, POST /encounters/search, DELETE /encounters/{id}"),
     (
         "physician radiologist",
@@ -58,6 +62,15 @@ const API: [(&str, &str); 25] = [
          GET /harvests, POST /harvests, POST /harvests/changes",
     ),
     (IMAGES, "GET /destinations, POST /sends, GET /sends/{study}"),
+    (
+        "radiologist technologist registrar token",
+        "GET /portal, GET /films, POST /films, POST /films/{id}/revoke, POST /films/{id}/unlock, POST /films/{id}/reissue",
+    ),
+    (
+        "registrar",
+        "POST /consent-credentials, POST /consent-credentials/search, POST /consent-credentials/{id}/revoke, \
+         POST /consent-credentials/{id}/unlock",
+    ),
     ("regulator administrator", "GET /statistics"),
     ("token *", "GET /recognition/catalogue, GET /consultations/settings, GET /consultations/experts"),
     ("physician radiologist token", "POST /recognition/checks, POST /reports"),
@@ -106,7 +119,7 @@ const API: [(&str, &str); 25] = [
 const DICOMWEB: &str = "/studies /series /instances /studies/1/series /studies/1/instances /studies/1/series/2/instances \
     /studies/1 /studies/1/series/2 /studies/1/series/2/instances/3 /studies/1/metadata /studies/1/series/2/metadata \
     /studies/1/series/2/instances/3/metadata /studies/1/series/2/instances/3/frames/1 \
-    /studies/1/series/2/instances/3/bulkdata/7FE00010 /studies/1/rendered /studies/1/series/2/thumbnail \
+    /studies/1/series/2/instances/3/bulkdata/7FE00010 /studies/1/rendered /studies/1/series/2/thumbnail /studies/1/arrival \
     /studies/1/series/2/instances/3/rendered /studies/1/series/2/instances/3/frames/1/thumbnail";
 const UPLOADS: (&str, &str) = ("radiologist technologist registrar token", "POST /studies, POST /studies/1");
 

@@ -175,6 +175,14 @@ pub enum Prefix {
     Hl7Kept = 135,
     /// A kept HL7 message: its bytes.
     Hl7KeptMessages = 136,
+    /// Transfer: itself, until a day after it has ended.
+    Transfers = 142,
+    /// Study UID: the numbers of the audit records of its newest accesses.
+    StudyAccesses = 145,
+    /// A cloud film or a consent credential: itself, with the hashes of its secrets.
+    PortalLinks = 146,
+    /// A study or a patient: the IDs of its cloud films or consent credentials.
+    PortalSubjects = 147,
 }
 
 impl Prefix {
@@ -212,6 +220,7 @@ impl Prefix {
             | Self::AcceptedRecords
             | Self::QueuedMessages
             | Self::MessageBodies
+            | Self::Transfers
             | Self::Withdrawals => true,
             Self::Crosswalk
             | Self::Clock
@@ -267,6 +276,9 @@ impl Prefix {
             | Self::Hl7ReceiptRing
             | Self::Hl7Kept
             | Self::Hl7KeptMessages
+            | Self::StudyAccesses
+            | Self::PortalLinks
+            | Self::PortalSubjects
             | Self::Tokens => false,
         }
     }

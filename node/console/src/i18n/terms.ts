@@ -4,14 +4,18 @@ import { CONSULTATION_TERMS } from './consultation_terms';
 import { DEVICE_TERMS } from './devices';
 import { POLICY_TERMS } from './policy_terms';
 import { CROSSWALK_TERMS } from './crosswalk';
+import { FILM_TERMS } from './films';
 import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
+import { TRANSFER_TERMS } from './transfers';
 import { HL7_TERMS } from './hl7';
 import { RECOGNITION_TERMS } from './recognition_terms';
 
 export const TERMS = {
   ...CROSSWALK_TERMS,
   ...DEVICE_TERMS,
+  ...FILM_TERMS,
   ...HARVEST_TERMS,
+  ...TRANSFER_TERMS,
   role: {
     physician: ['Physician', '临床医师'],
     radiologist: ['Radiologist', '影像科医师'],
@@ -140,7 +144,9 @@ export const TERMS = {
     account_changed: ['Account changed', '修改账号'],
     token_created: ['Token created', '创建令牌'],
     token_revoked: ['Token revoked', '撤销令牌'],
+    transfer_list: ['Transfers listed', '查看传输列表'],
     device_changed: ['Device changed', '设备变更'],
+    portal_link_changed: ['Cloud film or credential changed', '云胶片或授权凭证变更'],
     audit_search: ['Audit search', '查询审计记录'],
     audit_export: ['Audit export', '导出审计记录'],
     lookup_denied: ['Lookup refused', '查询被拒绝'],

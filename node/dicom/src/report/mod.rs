@@ -2,6 +2,7 @@
 
 mod reader;
 mod signed;
+mod standing;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -9,6 +10,7 @@ mod writer;
 
 pub use reader::read;
 pub use signed::{Signed, write_signed};
+pub use standing::{Standing, standing};
 pub use writer::write;
 
 use crate::walk::WalkError;

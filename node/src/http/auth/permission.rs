@@ -53,12 +53,14 @@ pub enum Permission {
     Consultations,
     /// Fetch an assigned case, and write its report.
     Readings,
+    /// Issue and manage the cloud films of this site's studies.
+    Films,
 }
 
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
@@ -84,6 +86,7 @@ impl Permission {
         Self::Indicators,
         Self::Consultations,
         Self::Readings,
+        Self::Films,
     ];
 
     fn is_held_by(self, role: Role) -> bool {
@@ -92,7 +95,9 @@ impl Permission {
             Self::Public | Self::OwnAccount | Self::Catalogue => true,
             Self::Patients => is_clinician || matches!(role, Role::Registrar | Role::Service),
             Self::Images => is_clinician || matches!(role, Role::Service | Role::QualityReviewer),
-            Self::Upload => matches!(role, Role::Radiologist | Role::Technologist | Role::Registrar | Role::Service),
+            Self::Upload | Self::Films => {
+                matches!(role, Role::Radiologist | Role::Technologist | Role::Registrar | Role::Service)
+            }
             Self::Consents => is_clinician || role == Role::Registrar,
             Self::Desk => role == Role::Registrar,
             Self::Administration => role == Role::Administrator,

@@ -12,7 +12,9 @@ use tokio::sync::OwnedSemaphorePermit;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
+use super::object::Object;
 use super::retrieve::{Outgoing, negotiate};
+use crate::archive::Archive;
 use crate::archive::access::StudyAccess;
 use crate::dicom::correction::Correction;
 use crate::http::error::HttpError;
@@ -37,19 +39,38 @@ pub async fn respond(
         blocking(move || Ok((access.sharing_mark(&study, &records)?, negotiate(&ranges, records, ZIP, true)?))).await?;
     // A UID has only digits and dots.
     let disposition = format!("attachment; filename=\"{}.zip\"", proof.study_uid());
-    let write = move |service: &Service, _: &_, sink: &mut Sink| {
-        let has_failed = Cell::new(false);
-        let mut zip = ZipWriter::new_stream(BufWriter::with_capacity(BUFFER_BYTES, Output(sink, &has_failed)));
-        let written = files.iter().try_for_each(|file| add(service, file, mark.as_ref(), &mut zip));
-        written.inspect_err(|_| has_failed.set(true))?;
-        Ok(zip.finish().map_err(zip_error)?.flush()?)
-    };
+    let write =
+        move |service: &Service, _: &_, sink: &mut Sink| write_zip(&service.archive, &files, mark.as_ref(), sink);
     let body = service.stream(turn, proof, write).await?;
     Ok(([(header::CONTENT_TYPE, ZIP), (header::CONTENT_DISPOSITION, disposition.as_str())], body).into_response())
 }
 
+/// Writes marked objects in their stored transfer syntaxes.
+pub fn write_stored_zip(
+    archive: &Archive,
+    records: Vec<ObjectRecord>,
+    mark: &Correction,
+    sink: &mut Sink,
+) -> Result<(), StreamError> {
+    let files = records.into_iter().map(|record| Ok(Outgoing { object: Object::new(record)?, target: None }));
+    write_zip(archive, &files.collect::<Result<Vec<_>, HttpError>>()?, Some(mark), sink)
+}
+
+fn write_zip(
+    archive: &Archive,
+    files: &[Outgoing],
+    mark: Option<&Correction>,
+    sink: &mut Sink,
+) -> Result<(), StreamError> {
+    let has_failed = Cell::new(false);
+    let mut zip = ZipWriter::new_stream(BufWriter::with_capacity(BUFFER_BYTES, Output(sink, &has_failed)));
+    let written = files.iter().try_for_each(|file| add(archive, file, mark, &mut zip));
+    written.inspect_err(|_| has_failed.set(true))?;
+    Ok(zip.finish().map_err(zip_error)?.flush()?)
+}
+
 fn add(
-    service: &Service,
+    archive: &Archive,
     file: &Outgoing,
     mark: Option<&Correction>,
     zip: &mut ZipWriter<impl Write + io::Seek>,
@@ -61,7 +82,7 @@ fn add(
     let name = format!("{}/{}.dcm", record.description.series, record.description.sop_instance);
     zip.start_file(name, options.compression_level(Some(1)).large_file(is_large)).map_err(zip_error)?;
     zip.write_all(&file.head()?)?;
-    Ok(service.archive.write_data_set(record, file.target, mark, zip)?)
+    Ok(archive.write_data_set(record, file.target, mark, zip)?)
 }
 
 fn zip_error(error: zip::result::ZipError) -> StreamError {

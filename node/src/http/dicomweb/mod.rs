@@ -6,6 +6,7 @@
 //!
 //! All text is UTF-8. A response is complete, has an error status, or breaks off before its end.
 
+mod arrival;
 mod bulk_data;
 mod cache;
 #[cfg(test)]
@@ -38,8 +39,9 @@ use super::{Service, negotiation, origin};
 use crate::archive::access::{RequestContext, StudyAccess};
 use crate::dicom::identifiers::Uid;
 
+pub use download::write_stored_zip;
 pub use metadata::MetadataCache;
-pub use object::FrameTables;
+pub use object::{FrameTables, Object};
 pub use stow::UploadMemory;
 
 type Pairs = Parameters<Vec<(String, String)>>;
@@ -70,6 +72,7 @@ pub fn routes(gate: &Gate) -> axum::Router {
         .route("/studies/{study}/metadata", guarded(get(metadata::metadata)))
         .route("/studies/{study}/series/{series}/metadata", guarded(get(metadata::metadata)))
         .route(&format!("{INSTANCE}/metadata"), guarded(get(metadata::metadata)))
+        .route("/studies/{study}/arrival", guarded(get(arrival::status)))
         .route(&frames, guarded(get(frames::frames)))
         .route(&format!("{INSTANCE}/bulkdata/{{*value}}"), guarded(get(bulk_data::bulk_data)))
         .fallback(unknown)
@@ -125,8 +128,23 @@ impl Target {
     }
 }
 
-/// Opens the study of a target, which fetches it if necessary.
+/// Opens the study of a target and waits for the target's objects, which fetches the study if necessary. Only an
+/// instance is served from an incomplete copy.
 async fn open_study(
+    service: &Service,
+    target: &Target,
+    headers: &HeaderMap,
+    pairs: &Pairs,
+) -> Result<StudyAccess, HttpError> {
+    let Target { series: Some(series), instance: Some(instance), .. } = target else {
+        return open_complete(service, target, headers, pairs).await;
+    };
+    let proof = open_preview(service, target, headers, pairs).await?;
+    service.access.await_instance(&proof, series, instance).await?;
+    Ok(proof)
+}
+
+async fn open_complete(
     service: &Service,
     target: &Target,
     headers: &HeaderMap,
@@ -134,6 +152,17 @@ async fn open_study(
 ) -> Result<StudyAccess, HttpError> {
     target.check()?;
     Ok(service.access.open(&target.study, &request_context(service, headers, &pairs.0)).await?)
+}
+
+/// Opens the study of a target, whose objects may not have arrived yet.
+async fn open_preview(
+    service: &Service,
+    target: &Target,
+    headers: &HeaderMap,
+    pairs: &Pairs,
+) -> Result<StudyAccess, HttpError> {
+    target.check()?;
+    Ok(service.access.open_preview(&target.study, &request_context(service, headers, &pairs.0)).await?)
 }
 
 /// Reads the patient, purpose, user and holder from headers or parameters. Headers stay out of proxies' logs.

@@ -3,11 +3,13 @@
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use dicom_dictionary_std::uids;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::ObjectHash;
 
 use super::Target;
 use super::cache::{self, Cache};
+use crate::archive::Archive;
 use crate::archive::access::StudyAccess;
 use crate::dicom::frames::{FrameTable, FramesError};
 use crate::dicom::identifiers::Uid;
@@ -44,7 +46,7 @@ impl Object {
     }
 
     /// Blocks for the catalogue.
-    pub fn find(service: &Service, target: &Target, proof: &StudyAccess) -> Result<Self, HttpError> {
+    pub(super) fn find(service: &Service, target: &Target, proof: &StudyAccess) -> Result<Self, HttpError> {
         let found = target.objects(service, proof)?.into_iter().next();
         Self::new(found.ok_or_else(|| HttpError::NotFound("instance not found".into()))?)
     }
@@ -54,12 +56,12 @@ impl Object {
         format!("{root}/studies/{}/series/{}/instances/{}", d.study, d.series, d.sop_instance)
     }
 
-    pub fn source(&self, service: &Service) -> Box<dyn Source> {
+    pub(super) fn source(&self, service: &Service) -> Box<dyn Source> {
         service.archive.source(&self.record, &self.syntax_uid)
     }
 
     /// A source that is not past `offset`: the open one if possible, since sources only go forward.
-    pub fn source_before<'a>(
+    pub(super) fn source_before<'a>(
         &self,
         service: &Service,
         open: &'a mut Option<Box<dyn Source>>,
@@ -69,15 +71,25 @@ impl Object {
         &mut **open.get_or_insert_with(|| self.source(service))
     }
 
+    pub fn is_still_image(&self) -> bool {
+        let description = &self.record.description;
+        description.rows > 0 && description.sop_class != uids::MR_SPECTROSCOPY_STORAGE && !self.syntax.is_video()
+    }
+
+    pub(super) fn table(&self, service: &Service) -> Result<Arc<FrameTable>, HttpError> {
+        self.table_in(&service.archive, &service.frame_tables)
+    }
+
     /// An object that cannot be split into frames is [`HttpError::Unprocessable`].
-    pub fn table(&self, service: &Service) -> Result<Arc<FrameTable>, HttpError> {
-        let (FrameTables { tables, locating }, key) = (&*service.frame_tables, cache::key(&self.record, ""));
+    pub fn table_in(&self, archive: &Archive, cached: &FrameTables) -> Result<Arc<FrameTable>, HttpError> {
+        let (FrameTables { tables, locating }, key) = (cached, cache::key(&self.record, ""));
         let is_large = self.record.description.frames > CONCURRENT_FRAMES_MAX;
         let _alone = is_large.then(|| locating.lock().unwrap_or_else(PoisonError::into_inner));
         if let Some(table) = tables.get(&key) {
             return Ok(table);
         }
-        let table = Arc::new(FrameTable::locate(self.source(service), &self.syntax).map_err(|error| match error {
+        let source = archive.source(&self.record, &self.syntax_uid);
+        let table = Arc::new(FrameTable::locate(source, &self.syntax).map_err(|error| match error {
             FramesError::Walk(WalkError::Read(error)) => error.into(),
             error => HttpError::Unprocessable(format!("{error}; bulkdata/7FE00010 returns all of the pixel data")),
         })?);
@@ -87,7 +99,7 @@ impl Object {
 
     /// Sends stored bytes as they are. `head` goes out only after the first of them has been read, so that most damage is
     /// found while the response can still have a status.
-    pub fn send_stored(
+    pub(super) fn send_stored(
         &self,
         service: &Service,
         head: Vec<u8>,

@@ -95,9 +95,7 @@ impl Content {
                     "application/pdf",
                 ));
             }
-            let description = &object.record.description;
-            let has_pixels = description.rows > 0 && description.sop_class != uids::MR_SPECTROSCOPY_STORAGE;
-            images.extend((has_pixels && !object.syntax.is_video()).then_some(object));
+            images.extend(object.is_still_image().then_some(object));
         }
         if images.is_empty() {
             return Err(HttpError::NotAcceptable("there is no still image to render; retrieve the instances".into()));

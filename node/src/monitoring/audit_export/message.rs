@@ -34,9 +34,8 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         SignIn | SignInFailed => (AUTHENTICATION, "E", Some(("110122", "Login"))),
         SignOut => (AUTHENTICATION, "E", Some(("110123", "Logout"))),
         HistoryLookup | ConsentLookup | RevocationLookup | FetchLookup | LookupDenied | Search | DirectLookup
-        | DirectLookupReceived | AccessExplained | BreakGlassQueue | QualityList | AlertList | ConsultationList => {
-            (QUERY, "E", None)
-        }
+        | DirectLookupReceived | AccessExplained | BreakGlassQueue | QualityList | AlertList | ConsultationList
+        | TransferList => (QUERY, "E", None),
         View | ReportRead => (ACCESSED, "R", None),
         ReportAttached => (ACCESSED, "C", None),
         StudyGraded | PeerReview | QuarantineDecided => (ACCESSED, "U", None),
@@ -57,7 +56,9 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         }
         DeviceChanged => (SECURITY_ALERT, "E", Some(("110128", "Network Configuration"))),
         MappingChanged => (SECURITY_ALERT, "E", Some(("110131", "Software Configuration"))),
-        SensitivityChanged => (SECURITY_ALERT, "E", Some(("110135", "Object Security Attributes Changed"))),
+        SensitivityChanged | PortalLinkChanged => {
+            (SECURITY_ALERT, "E", Some(("110135", "Object Security Attributes Changed")))
+        }
         AccountAdded | AccountChanged | TokenCreated | TokenRevoked => {
             (SECURITY_ALERT, "E", Some(("110137", "User Security Attributes Changed")))
         }

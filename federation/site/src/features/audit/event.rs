@@ -67,6 +67,8 @@ pub enum Action {
     ConsultationList,
     Disclosed,
     DeviceChanged,
+    PortalLinkChanged,
+    TransferList,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

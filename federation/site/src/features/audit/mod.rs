@@ -1,6 +1,7 @@
 //! The audit trail: who signed in, searched, viewed, exported or changed what. Events share the anchored hash chain of
 //! the [lookup log](crate::features::history::LookupLog).
 
+mod accesses;
 mod event;
 mod export;
 mod search;
@@ -11,6 +12,8 @@ use std::sync::{Arc, Mutex};
 use tessera_consensus::UnixMillis;
 use tessera_policy::Identifier;
 
+pub use accesses::StudyAccessRecord;
+pub(crate) use accesses::index_with;
 pub use event::{Action, Event};
 pub use search::{AuditFilter, AuditPage, AuditRecord, Disclosed};
 
@@ -68,7 +71,11 @@ impl Audit {
         let is_repetitive = matches!(key.2, Concerning::Study(_) | Concerning::Copy(..))
             || matches!(
                 action,
-                Action::BreakGlassQueue | Action::QualityList | Action::AlertList | Action::ConsultationList
+                Action::BreakGlassQueue
+                    | Action::QualityList
+                    | Action::AlertList
+                    | Action::ConsultationList
+                    | Action::TransferList
             );
         if is_repetitive && lock(&self.recent).get(&key).is_some_and(|at| now.since(*at) < REPEAT_MS) {
             return Ok(());

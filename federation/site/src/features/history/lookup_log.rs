@@ -23,7 +23,7 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::{LookupError, Person};
 use crate::clock::Clock;
-use crate::features::audit::{Action, Event};
+use crate::features::audit::{Action, Event, index_with};
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -220,6 +220,7 @@ impl LookupLog {
     fn write(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>, studies: u32) -> Result<Ticket> {
         let _appending = lock(&self.appending);
         let head = self.head()?;
+        let accesses = index_with(&self.store, &event, head.count)?;
         let lookup = Lookup {
             previous: head.hash,
             time_ms: self.clock.now().0,
@@ -233,6 +234,9 @@ impl LookupLog {
             let mut batch = Batch::new();
             self.store.put(&mut batch, Prefix::Lookups, &head.count.to_be_bytes(), &lookup);
             self.store.put(&mut batch, Prefix::LookupHead, HEAD, &head.after(&lookup));
+            if let Some((study, numbers)) = &accesses {
+                self.store.put(&mut batch, Prefix::StudyAccesses, study.as_bytes(), numbers);
+            }
             batch
         };
         let anchor = self.anchor(&head, UnixMillis(lookup.chain_ms));

@@ -10,7 +10,7 @@ use crate::catalogue::StudyRecord;
 
 impl PatientInput {
     /// A typed identifier, what it stands for, and what the crosswalk pairs with those.
-    pub(crate) fn aliases(&self, typed: &Identifier) -> Result<Vec<Identifier>> {
+    pub fn aliases(&self, typed: &Identifier) -> Result<Vec<Identifier>> {
         let mut all = self.meanings(typed)?;
         all.push(typed.clone());
         for identifier in all.clone() {

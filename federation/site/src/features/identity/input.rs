@@ -155,7 +155,7 @@ impl PatientInput {
     }
 
     /// The identifier under which a consent code or a grant is recorded. It must identify one person.
-    pub(crate) async fn for_consent(&self, caller: &Caller, text: &str) -> Result<Identifier> {
+    pub async fn for_consent(&self, caller: &Caller, text: &str) -> Result<Identifier> {
         let mut identifier = self.meanings(&self.parse(text)?)?.swap_remove(0);
         // Other hospitals do not know this one's patient IDs, so a bare one stands for the number that it is linked to.
         // So does a full one from a signed-in user, who gets it from a search by name.

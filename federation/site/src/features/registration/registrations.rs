@@ -191,7 +191,7 @@ impl Registrations {
     }
 
     /// Whether a study is withdrawn for good.
-    pub(crate) fn is_retracted(&self, study: &str) -> Result<bool> {
+    pub fn is_retracted(&self, study: &str) -> Result<bool> {
         // Asked twice, because a replacement may end between the first two answers.
         Ok(self.is_withdrawn(study)? && !self.is_being_replaced(study)? && self.is_withdrawn(study)?)
     }

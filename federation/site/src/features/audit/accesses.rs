@@ -1,0 +1,77 @@
+//! Who viewed, exported or received one study, for its patient. An index finds the records; the chain stays the evidence.
+
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::{Identifier, Purpose, Role};
+
+use super::{Action, Audit, Event};
+use crate::Result;
+use crate::catalogue::StudyRecord;
+use crate::store::{Prefix, Store};
+
+/// The newest accesses that are indexed for a study.
+const INDEXED_MAX: usize = 1_000;
+/// Those among them through the patient portal, so that a link's holder cannot push the others out.
+const PORTAL_INDEXED_MAX: usize = 200;
+
+/// Oldest first: each record's number, and whether the access was through the portal.
+type Index = Vec<(u64, bool)>;
+
+#[derive(Clone, Debug)]
+pub struct StudyAccessRecord {
+    pub time: UnixMillis,
+    pub action: Action,
+    pub user: String,
+    pub role: Option<Role>,
+    /// Of a disclosure: the site that received the study, and why.
+    pub recipient: Option<(SiteId, Purpose)>,
+}
+
+fn indexed(store: &Store, study: &str) -> Result<Index> {
+    Ok(store.get(Prefix::StudyAccesses, study.as_bytes())?.unwrap_or_default())
+}
+
+fn through_portal(index: &Index) -> usize {
+    index.iter().filter(|(_, is_portal)| *is_portal).count()
+}
+
+/// If the event is an access to a study: its UID, and its index with the event's `number` added.
+pub(crate) fn index_with(store: &Store, event: &Event, number: u64) -> Result<Option<(String, Index)>> {
+    let is_access = matches!(event.action, Action::View | Action::ReportRead | Action::Export | Action::Disclosed);
+    let Some(study) = event.study.clone().filter(|_| is_access) else { return Ok(None) };
+    let mut numbers = indexed(store, &study)?;
+    numbers.push((number, event.role == Some(Role::Patient) && event.action != Action::Disclosed));
+    if through_portal(&numbers) > PORTAL_INDEXED_MAX
+        && let Some(oldest) = numbers.iter().position(|(_, is_portal)| *is_portal)
+    {
+        numbers.remove(oldest);
+    }
+    numbers.drain(..numbers.len().saturating_sub(INDEXED_MAX));
+    Ok(Some((study, numbers)))
+}
+
+/// The holder records a disclosure's user as `NAME@SITE`, and ends its detail with the purpose.
+fn recipient(user: &str, event: &Event) -> Option<(SiteId, Purpose)> {
+    let site = user.rsplit_once('@').filter(|_| event.action == Action::Disclosed)?.1;
+    Some((site.parse().ok()?, event.detail.rsplit_once(' ')?.1.parse().ok()?))
+}
+
+impl Audit {
+    /// The accesses to one of this site's studies, newest first, and whether older ones may be missing. Blocks for the
+    /// disk.
+    pub fn accesses(&self, study: &StudyRecord) -> Result<(Vec<StudyAccessRecord>, bool)> {
+        let (numbers, patient) = (indexed(&self.store, &study.description.study)?, self.identities.resolve(study)?);
+        let mut records = Vec::new();
+        for (number, _) in numbers.iter().rev() {
+            let stored = self.log.record(*number)?;
+            let event = stored.event(&self.config.default_site().id);
+            // Another hospital's study of another patient may have the same UID.
+            let is_patients = |it: &Identifier| *it == patient.local || patient.linked.contains(it);
+            if stored.identifiers.is_empty() || stored.identifiers.iter().any(is_patients) {
+                let (time, recipient) = (UnixMillis(stored.time_ms), recipient(&stored.user, &event));
+                let (action, role) = (event.action, event.role);
+                records.push(StudyAccessRecord { time, action, user: stored.user, role, recipient });
+            }
+        }
+        Ok((records, numbers.len() == INDEXED_MAX || through_portal(&numbers) == PORTAL_INDEXED_MAX))
+    }
+}

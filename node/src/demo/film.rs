@@ -1,0 +1,33 @@
+//! The patient portal of the demo's first hospital, with a sample film and consent credential.
+
+use std::io::Write;
+
+use anyhow::Context;
+
+use super::federation::Federation;
+use super::story::A;
+use crate::control::film::{IdentityCheck, IssuedLink, NewConsentCredential, NewFilm};
+use crate::control::wire::{HistoryCall, HistoryDone};
+
+/// Call it before the node starts.
+pub fn enable_portal(federation: &Federation) -> anyhow::Result<()> {
+    let (member, address) = (&federation.members[A], federation.members[A].portal);
+    let mut config = std::fs::File::options().append(true).open(crate::home::Home::new(&member.dir).config())?;
+    Ok(writeln!(config, "\n[portal]\nlisten = \"{address}\"\npublic_url = \"http://{address}/\"")?)
+}
+
+pub async fn print_samples(federation: &Federation, patient: &str) -> anyhow::Result<()> {
+    let call = HistoryCall { id: patient.to_owned(), user: "demo".into() };
+    let history: HistoryDone = federation.call(A, "/history", &call).await?;
+    let own = history.studies.into_iter().filter(|study| study.here).max_by_key(|study| study.objects);
+    let study = own.context("the sample patient has no study at Hospital A")?.study_uid;
+    let film = NewFilm { study, days: None, sensitive_reason: None };
+    let film: IssuedLink = federation.call(A, "/film/issue", &("demo", film)).await?;
+    let credential =
+        NewConsentCredential { patient: patient.into(), identity_check: IdentityCheck::IdCard, note: None, days: None };
+    let credential: IssuedLink = federation.call(A, "/film/issue-credential", &("demo", credential)).await?;
+    println!("\nThe first patient's cloud film at Hospital A:");
+    println!(" 16. As the patient, open {} with the code {}.", film.url, film.code);
+    println!(" 17. Grant or withdraw consent at {} with the code {}.", credential.url, credential.code);
+    Ok(())
+}

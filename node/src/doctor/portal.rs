@@ -1,0 +1,28 @@
+//! Checks for `[portal]` settings with which patients cannot reach the portal, or reach it unsafely.
+
+use std::path::Path;
+
+use super::{Check, Finding, found};
+use crate::config::Config;
+use crate::{portal, say};
+
+pub fn check(config: &Config, directory: &Path) -> Option<Check> {
+    let config = config.portal.as_ref()?;
+    let attention = |says: &str| (Finding::Attention, says.to_owned());
+    let (finding, says) = match portal::acceptor(config, directory) {
+        Err(error) => (Finding::Wrong, say::whole(&error)),
+        Ok(_) if !config.url().is_ok_and(|url| url.scheme() == "https") => {
+            attention("[portal] public_url is on this machine, so no phone can open a film: set the published address")
+        }
+        Ok(None) if config.trusted_proxies.is_empty() => attention(
+            "all patients share the proxy's rate limit, and the audit trail has only its address: add it to [portal] \
+             trusted_proxies",
+        ),
+        Ok(None) if !config.listen.ip().is_loopback() => attention(
+            "access codes and images travel unencrypted between the proxy and the portal: set [portal] \
+             tls_certificate and tls_key",
+        ),
+        Ok(_) => (Finding::Good, format!("published as {}", config.public_url)),
+    };
+    Some(found("portal", finding, says))
+}

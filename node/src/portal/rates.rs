@@ -1,0 +1,99 @@
+//! Rate limits by key (the generic cell rate algorithm), and the client address that they apply to.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use axum::http::HeaderMap;
+
+use super::{PortalError, Result};
+use crate::member::locked;
+
+/// Keys that are remembered. A flood of new ones must not lock everybody out, so a full table starts again.
+const KEYS_MAX: usize = 20_000;
+
+/// Admits a burst of requests for each key, and then one in each interval.
+pub struct Rate<K> {
+    interval: Duration,
+    burst: u32,
+    /// When each key has its whole burst again.
+    restored: Mutex<HashMap<K, Instant>>,
+}
+
+impl<K: Eq + Hash> Rate<K> {
+    pub fn new(interval: Duration, burst: u32) -> Self {
+        Self { interval, burst, restored: Mutex::default() }
+    }
+
+    pub fn admit(&self, key: K, now: Instant) -> Result<()> {
+        let mut all = locked(&self.restored);
+        if all.len() >= KEYS_MAX {
+            all.retain(|_, restored| *restored > now);
+            if all.len() > KEYS_MAX / 2 {
+                all.clear();
+            }
+        }
+        let restored = all.entry(key).or_insert(now);
+        let next = now.max(*restored) + self.interval;
+        if next > now + self.interval * self.burst {
+            return Err(PortalError::Busy);
+        }
+        *restored = next;
+        Ok(())
+    }
+}
+
+/// The nearest address that is no trusted proxy. Those before it in `X-Forwarded-For` are the client's own claim.
+pub fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: &[IpAddr]) -> IpAddr {
+    let lines = headers.get_all("x-forwarded-for").iter().rev();
+    let mut hops = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
+    let mut address = peer.to_canonical();
+    while trusted.contains(&address)
+        && let Some(hop) = hops.next().and_then(|hop| hop.trim().parse::<IpAddr>().ok())
+    {
+        address = hop.to_canonical();
+    }
+    address
+}
+
+/// An IPv6 subscriber has a whole /64.
+pub fn subscriber(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(_) => address,
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_burst_is_admitted_and_then_one_request_in_each_interval() {
+        let (rate, start) = (Rate::new(Duration::from_secs(10), 2), Instant::now());
+        let table =
+            [('a', 0, true), ('a', 0, true), ('a', 9, false), ('b', 9, true), ('a', 10, true), ('a', 11, false)];
+        for (key, seconds, expected) in table {
+            assert_eq!(rate.admit(key, start + Duration::from_secs(seconds)).is_ok(), expected, "{key} {seconds}");
+        }
+    }
+
+    #[test]
+    fn only_trusted_proxies_name_the_client() {
+        let address = |text: &str| text.parse::<IpAddr>().expect("an address");
+        for (peer, forwarded, expected) in [
+            ("192.0.2.9", "192.0.2.1", "192.0.2.9"),
+            ("10.0.0.1", "192.0.2.7, 192.0.2.1", "192.0.2.1"),
+            ("::ffff:10.0.0.1", "192.0.2.1, 10.0.0.2", "192.0.2.1"),
+            ("10.0.0.1", "192.0.2.7, unknown", "10.0.0.1"),
+            ("10.0.0.1", "2001:db8:1:2:3::4", "2001:db8:1:2::"),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert("x-forwarded-for", forwarded.parse().expect("a value"));
+            let found = client_address(address(peer), &headers, &["10.0.0.1", "10.0.0.2"].map(address));
+            assert_eq!(subscriber(found), address(expected), "{peer} {forwarded}");
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! The routes that the patient's page calls. Secrets travel in bodies and cookies, so they reach no proxy's log.
+
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use axum::extract::rejection::{JsonRejection, QueryRejection};
+use axum::extract::{Extension, FromRequestParts, Path, Query, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{delete, get, post};
+use axum::{Json, Router};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::admission::Visit;
+use super::consents::NewGrant;
+use super::record::Token;
+use super::study::FrameRequest;
+use super::{Portal, PortalError, Result};
+use crate::control::film::LinkKind;
+use crate::dicom::render::Window;
+use crate::member::rfc3339;
+
+const SIZES: RangeInclusive<u32> = 64..=2048;
+const DEFAULT_SIZE: u32 = 1024;
+
+type Shared = State<Arc<Portal>>;
+/// Other sites' forms cannot send JSON.
+type Body<T> = std::result::Result<Json<T>, JsonRejection>;
+
+/// The client's address, behind any trusted proxies.
+#[derive(Clone, Copy)]
+pub struct Client(pub IpAddr);
+
+pub fn router() -> Router<Arc<Portal>> {
+    Router::new()
+        .route("/api/session", post(open_film).get(film_session).delete(close_film))
+        .route("/api/expert-session", post(open_expert_link))
+        .route("/api/studies/{study}", get(summary))
+        .route("/api/studies/{study}/instances/{item}/frames/{number}", get(frame))
+        .route("/api/studies/{study}/reports/{item}", get(report))
+        .route("/api/studies/{study}/download", get(download))
+        .route("/api/studies/{study}/accesses", get(accesses))
+        .route("/api/studies/{study}/expert-links", post(create_expert_link).get(expert_links))
+        .route("/api/studies/{study}/expert-links/{item}", delete(revoke_expert_link))
+        .route("/api/consent-session", post(open_credential).get(consent_session).delete(close_credential))
+        .route("/api/consents", post(grant).get(grants))
+        .route("/api/consents/{id}", delete(withdraw))
+}
+
+fn parsed<T>(body: Body<T>) -> Result<T> {
+    body.map(|Json(body)| body).map_err(|_| PortalError::invalid("body", "send this route's fields as JSON"))
+}
+
+const fn cookie_name(kind: LinkKind) -> &'static str {
+    match kind {
+        LinkKind::Film => "tessera_film",
+        LinkKind::Consent => "tessera_consent",
+    }
+}
+
+/// Empty if the request has none.
+fn cookie(headers: &HeaderMap, kind: LinkKind) -> &str {
+    let pairs = headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    let mut pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
+    pairs.find(|(name, _)| *name == cookie_name(kind)).map_or("", |(_, value)| value)
+}
+
+/// An empty value deletes the cookie.
+fn with_cookie(portal: &Portal, kind: LinkKind, value: &str, response: impl IntoResponse) -> Response {
+    let secure = if portal.url.scheme() == "https" { "; Secure" } else { "" };
+    let (name, path, age) = (cookie_name(kind), portal.url.path(), if value.is_empty() { "; Max-Age=0" } else { "" });
+    let cookie = format!("{name}={value}; Path={path}; HttpOnly; SameSite=Strict{secure}{age}");
+    ([(header::SET_COOKIE, cookie)], response).into_response()
+}
+
+#[derive(Deserialize)]
+struct StudyPath {
+    study: String,
+    #[serde(default)]
+    item: String,
+    #[serde(default)]
+    number: usize,
+}
+
+/// A session of the study that the path names.
+struct Viewer(Visit, StudyPath);
+
+impl FromRequestParts<Arc<Portal>> for Viewer {
+    type Rejection = PortalError;
+
+    async fn from_request_parts(parts: &mut Parts, portal: &Arc<Portal>) -> Result<Self> {
+        let visit = portal.resume(LinkKind::Film, cookie(&parts.headers, LinkKind::Film))?;
+        match Path::<StudyPath>::from_request_parts(parts, portal).await {
+            Ok(Path(path)) if visit.link.subject.study() == Some(path.study.as_str()) => Ok(Self(visit, path)),
+            _ => Err(PortalError::NotFound),
+        }
+    }
+}
+
+/// A session of a consent credential.
+struct Consenter(Visit);
+
+impl FromRequestParts<Arc<Portal>> for Consenter {
+    type Rejection = PortalError;
+
+    async fn from_request_parts(parts: &mut Parts, portal: &Arc<Portal>) -> Result<Self> {
+        portal.resume(LinkKind::Consent, cookie(&parts.headers, LinkKind::Consent)).map(Self)
+    }
+}
+
+#[derive(Deserialize)]
+struct Secrets {
+    token: Token,
+    #[serde(default)]
+    code: String,
+}
+
+fn session_shown(visit: &Visit) -> Response {
+    let role = if visit.session.expert.is_some() { "expert" } else { "patient" };
+    let (study, expires) = (visit.link.subject.study(), rfc3339(visit.session.expires_ms));
+    Json(json!({"role": role, "study": study, "expires": expires})).into_response()
+}
+
+async fn open_film(State(portal): Shared, Extension(from): Extension<Client>, body: Body<Secrets>) -> Result<Response> {
+    let Secrets { token, code } = parsed(body)?;
+    let (visit, cookie) = portal.sign_in(LinkKind::Film, &token, &code, from.0).await?;
+    Ok(with_cookie(&portal, LinkKind::Film, &cookie, session_shown(&visit)))
+}
+
+async fn open_expert_link(
+    State(portal): Shared,
+    Extension(from): Extension<Client>,
+    headers: HeaderMap,
+    body: Body<Secrets>,
+) -> Result<Response> {
+    let token = parsed(body)?.token;
+    let (visit, cookie) = portal.open_expert_link(&token, cookie(&headers, LinkKind::Film), from.0).await?;
+    Ok(with_cookie(&portal, LinkKind::Film, &cookie, session_shown(&visit)))
+}
+
+async fn film_session(State(portal): Shared, headers: HeaderMap) -> Result<Response> {
+    Ok(session_shown(&portal.resume(LinkKind::Film, cookie(&headers, LinkKind::Film))?))
+}
+
+fn close(portal: &Portal, headers: &HeaderMap, kind: LinkKind) -> Response {
+    portal.sessions.end(cookie(headers, kind));
+    with_cookie(portal, kind, "", StatusCode::NO_CONTENT)
+}
+
+async fn close_film(State(portal): Shared, headers: HeaderMap) -> Response {
+    close(&portal, &headers, LinkKind::Film)
+}
+
+async fn summary(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
+    Ok(Json(portal.summary(&visit).await?).into_response())
+}
+
+#[derive(Deserialize)]
+struct FrameQuery {
+    window: Option<String>,
+    size: Option<u32>,
+}
+
+async fn frame(
+    State(portal): Shared,
+    Viewer(visit, path): Viewer,
+    query: std::result::Result<Query<FrameQuery>, QueryRejection>,
+) -> Result<Response> {
+    let invalid = || PortalError::invalid("query", "expected window=CENTER,WIDTH and a size from 64 to 2048");
+    let Query(FrameQuery { window, size }) = query.map_err(|_| invalid())?;
+    let window = window.map(|text| Window::parse(&text).ok_or_else(invalid)).transpose()?;
+    let size_max = Some(size.unwrap_or(DEFAULT_SIZE)).filter(|size| SIZES.contains(size)).ok_or_else(invalid)?;
+    let image =
+        portal.frame(&visit, FrameRequest { instance: path.item, number: path.number, window, size_max }).await?;
+    Ok(([(header::CONTENT_TYPE, "image/jpeg")], image).into_response())
+}
+
+fn attachment(media_type: &str, name: &str, body: axum::body::Body) -> Response {
+    let disposition = format!("attachment; filename=\"{name}\"");
+    ([(header::CONTENT_TYPE, media_type), (header::CONTENT_DISPOSITION, disposition.as_str())], body).into_response()
+}
+
+async fn report(State(portal): Shared, Viewer(visit, path): Viewer) -> Result<Response> {
+    Ok(attachment("application/pdf", "report.pdf", portal.report_pdf(&visit, path.item).await?))
+}
+
+async fn download(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
+    Ok(attachment("application/zip", "dicom.zip", portal.download(&visit).await?))
+}
+
+async fn accesses(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
+    Ok(Json(portal.accesses(visit).await?).into_response())
+}
+
+async fn create_expert_link(
+    State(portal): Shared,
+    Viewer(visit, _): Viewer,
+    body: Body<serde::de::IgnoredAny>,
+) -> Result<Response> {
+    parsed(body)?;
+    Ok(Json(portal.create_expert_link(&visit).await?).into_response())
+}
+
+async fn expert_links(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
+    Ok(Json(portal.expert_links(&visit)?).into_response())
+}
+
+async fn revoke_expert_link(State(portal): Shared, Viewer(visit, path): Viewer) -> Result<StatusCode> {
+    portal.revoke_expert_link(&visit, &path.item).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+async fn open_credential(
+    State(portal): Shared,
+    Extension(from): Extension<Client>,
+    body: Body<Secrets>,
+) -> Result<Response> {
+    let Secrets { token, code } = parsed(body)?;
+    let (visit, cookie) = portal.sign_in(LinkKind::Consent, &token, &code, from.0).await?;
+    Ok(with_cookie(&portal, LinkKind::Consent, &cookie, Json(portal.consent_session(&visit)?)))
+}
+
+async fn consent_session(State(portal): Shared, Consenter(visit): Consenter) -> Result<Response> {
+    Ok(Json(portal.consent_session(&visit)?).into_response())
+}
+
+async fn close_credential(State(portal): Shared, headers: HeaderMap) -> Response {
+    close(&portal, &headers, LinkKind::Consent)
+}
+
+async fn grants(State(portal): Shared, Consenter(visit): Consenter) -> Result<Response> {
+    Ok(Json(portal.grants(&visit).await?).into_response())
+}
+
+async fn grant(State(portal): Shared, Consenter(visit): Consenter, body: Body<NewGrant>) -> Result<Response> {
+    Ok(Json(portal.grant(&visit, parsed(body)?).await?).into_response())
+}
+
+async fn withdraw(State(portal): Shared, Consenter(visit): Consenter, Path(id): Path<String>) -> Result<Response> {
+    Ok(Json(portal.withdraw(&visit, &id).await?).into_response())
+}

@@ -1,0 +1,97 @@
+//! The portal's sessions. They are kept in memory, so a restart ends them.
+
+use std::collections::HashMap;
+use std::sync::Mutex;
+
+use data_encoding::BASE64URL_NOPAD;
+
+use super::{PortalError, Result};
+use crate::member::locked;
+
+const SESSIONS_MAX: usize = 10_000;
+/// Sessions that were opened with one link's code. A further one replaces the least recently used.
+const PER_LINK_MAX: usize = 8;
+
+#[derive(Clone)]
+pub struct Session {
+    pub link: String,
+    /// The ID of the expert link that opened it.
+    pub expert: Option<String>,
+    pub expires_ms: u64,
+    pub idle_ms: u64,
+}
+
+struct Entry {
+    session: Session,
+    used_ms: u64,
+}
+
+/// By the hash of the cookie's value.
+#[derive(Default)]
+pub struct Sessions(Mutex<HashMap<blake3::Hash, Entry>>);
+
+impl Entry {
+    fn is_live(&self, now_ms: u64) -> bool {
+        now_ms < self.session.expires_ms.min(self.used_ms + self.session.idle_ms)
+    }
+}
+
+impl Sessions {
+    /// Returns the cookie's value.
+    pub fn begin(&self, session: Session, now_ms: u64) -> Result<String> {
+        let mut all = locked(&self.0);
+        all.retain(|_, entry| entry.is_live(now_ms));
+        let same = || all.iter().filter(|(_, it)| it.session.link == session.link && it.session.expert.is_none());
+        let is_crowded = session.expert.is_none() && same().count() >= PER_LINK_MAX;
+        let evicted = same().min_by_key(|(_, it)| it.used_ms).map(|(key, _)| *key).filter(|_| is_crowded);
+        if let Some(key) = evicted {
+            all.remove(&key);
+        }
+        if all.len() >= SESSIONS_MAX {
+            return Err(PortalError::Busy);
+        }
+        let cookie = BASE64URL_NOPAD.encode(&rand::random::<[u8; 32]>());
+        all.insert(blake3::hash(cookie.as_bytes()), Entry { session, used_ms: now_ms });
+        Ok(cookie)
+    }
+
+    pub fn resume(&self, cookie: &str, now_ms: u64) -> Option<Session> {
+        let mut all = locked(&self.0);
+        let entry = all.get_mut(&blake3::hash(cookie.as_bytes())).filter(|entry| entry.is_live(now_ms))?;
+        entry.used_ms = now_ms;
+        Some(entry.session.clone())
+    }
+
+    pub fn end(&self, cookie: &str) {
+        locked(&self.0).remove(&blake3::hash(cookie.as_bytes()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn session(expert: Option<&str>) -> Session {
+        Session { link: "film".into(), expert: expert.map(str::to_owned), expires_ms: 250, idle_ms: 100 }
+    }
+
+    #[test]
+    fn a_session_ends_when_it_idles_or_expires() {
+        for (uses, expected) in [(&[99][..], true), (&[100], false), (&[90, 180, 249], true), (&[90, 180, 250], false)]
+        {
+            let sessions = Sessions::default();
+            let cookie = sessions.begin(session(None), 0).expect("a place");
+            let resumed: Vec<bool> = uses.iter().map(|now_ms| sessions.resume(&cookie, *now_ms).is_some()).collect();
+            assert_eq!(resumed.last(), Some(&expected), "{uses:?}");
+        }
+    }
+
+    #[test]
+    fn further_sign_ins_replace_the_oldest_but_no_experts() {
+        let sessions = Sessions::default();
+        let begin = |at: usize| sessions.begin(session((at == 0).then_some("film-1")), at as u64).expect("a place");
+        let cookies: Vec<String> = (0..PER_LINK_MAX + 2).map(begin).collect();
+        let ended: Vec<usize> = (0..cookies.len()).filter(|at| sessions.resume(&cookies[*at], 50).is_none()).collect();
+        assert_eq!(ended, [1]);
+    }
+}

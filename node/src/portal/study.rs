@@ -1,0 +1,249 @@
+//! What a film opens: its study's summary, rendered frames, final reports and marked DICOM files.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::body::Body;
+use serde::Serialize;
+use tessera_clinical::facts::is_report;
+use tessera_site::catalogue::{ObjectRecord, StudyRecord};
+
+use super::admission::Visit;
+use super::{Portal, PortalError, Result};
+use crate::archive::Archive;
+use crate::archive::access::RequestContext;
+use crate::archive::reports::StoredReport;
+use crate::dicom::charset::display_name;
+use crate::dicom::correction::{Correction, age_at};
+use crate::dicom::render::{Format, Options, Renderer, Viewport, Window};
+use crate::dicom::report::{self, Content};
+use crate::http::{HttpError, Object, Sink, StreamError, write_stored_zip};
+use crate::member::rfc3339;
+
+const JPEG_QUALITY: u8 = 85;
+
+#[derive(Serialize)]
+pub struct Summary {
+    hospital: String,
+    patient_name: String,
+    sex: String,
+    age: String,
+    study_date: String,
+    description: String,
+    accession: String,
+    modalities: BTreeSet<String>,
+    film_expires: String,
+    series: Vec<Series>,
+    reports: Vec<Report>,
+    download_bytes: u64,
+}
+
+#[derive(Serialize)]
+struct Series {
+    uid: String,
+    number: String,
+    modality: String,
+    description: String,
+    instances: Vec<Instance>,
+}
+
+#[derive(Serialize)]
+struct Instance {
+    uid: String,
+    frames: u32,
+    rows: u32,
+    columns: u32,
+}
+
+#[derive(Serialize)]
+struct Report {
+    uid: String,
+    title: String,
+    author: String,
+    time: String,
+    format: &'static str,
+    text: Option<String>,
+}
+
+pub struct FrameRequest {
+    pub instance: String,
+    /// Counted from 1.
+    pub number: usize,
+    pub window: Option<Window>,
+    /// Of the longer side, in pixels.
+    pub size_max: u32,
+}
+
+/// Leaves out the reports that are preliminary, replaced or unreadable. Blocks for the disk.
+fn without_drafts(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<ObjectRecord> {
+    let mut replaced = BTreeSet::new();
+    let mut is_final = |record: &ObjectRecord| {
+        let object = Object::new(record.clone()).ok()?;
+        let standing = report::standing(archive.source(record, &object.syntax_uid), &object.syntax).ok()?;
+        standing.is_final.then(|| replaced.extend(standing.predecessors))
+    };
+    objects.retain(|it| !is_report(&it.description.sop_class) || is_final(it).is_some());
+    objects.retain(|it| !(is_report(&it.description.sop_class) && replaced.contains(&it.description.sop_instance)));
+    objects
+}
+
+fn series_of(objects: &[ObjectRecord]) -> Vec<Series> {
+    let is_image = |record: &&ObjectRecord| Object::new((*record).clone()).is_ok_and(|it| it.is_still_image());
+    let mut images: Vec<_> = objects.iter().filter(is_image).map(|record| &record.description).collect();
+    let number = |text: &str| text.parse().unwrap_or(i64::MAX);
+    images.sort_by_cached_key(|it| (number(&it.series_number), it.series.clone(), number(&it.instance_number)));
+    let series = images.chunk_by(|one, other| one.series == other.series).map(|images| Series {
+        uid: images[0].series.clone(),
+        number: images[0].series_number.clone(),
+        modality: images[0].modality.clone(),
+        description: images[0].series_description.clone(),
+        instances: Vec::from_iter(images.iter().map(|it| Instance {
+            uid: it.sop_instance.clone(),
+            frames: it.frames.max(1),
+            rows: it.rows,
+            columns: it.columns,
+        })),
+    });
+    series.collect()
+}
+
+fn report_shown((uid, document): StoredReport) -> Option<Report> {
+    let report::Document { title, author, time, content } = document.ok()?;
+    let (format, text) = match content {
+        Content::Text(text) => ("text", Some(text)),
+        Content::Pdf(_) => ("pdf", None),
+    };
+    Some(Report { uid, title, author, time, format, text })
+}
+
+impl Portal {
+    pub fn hospital(&self, visit: &Visit) -> String {
+        self.site.base.config.site_or_default(visit.link.site.as_str()).legal_name.clone()
+    }
+
+    fn study(&self, visit: &Visit) -> Result<StudyRecord> {
+        self.links.study(&visit.link.subject)?.ok_or(PortalError::NoSession)
+    }
+
+    /// Audits the access, and runs `work` on the study's objects, or on one of them. The result is dropped if the
+    /// session has ended meanwhile.
+    async fn read<T: Send + 'static>(
+        self: &Arc<Self>,
+        visit: &Visit,
+        instance: Option<String>,
+        work: impl FnOnce(&Self, &Archive, Vec<ObjectRecord>) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let study = self.study(visit)?;
+        let uid = study.description.study.clone();
+        if study.is_declared() {
+            self.workload.retrieve(self.access.archive(), study, &visit.link.id).await?;
+            // The images may show that the study is sensitive.
+            self.check(visit.session.clone())?;
+        }
+        let (access, holder) = (self.access.for_caller(&visit.caller()), Some(visit.link.site.to_string()));
+        let proof = access.open(&uid, &RequestContext { holder, ..RequestContext::default() }).await?;
+        if proof.copy().is_some() {
+            return Err(PortalError::NotFound);
+        }
+        let (portal, session) = (self.clone(), visit.session.clone());
+        let read = move || {
+            let done = work(&portal, access.archive(), access.objects(&proof, None, instance.as_deref())?)?;
+            portal.check(session).map(|_| done)
+        };
+        self.workload.run(read).await
+    }
+
+    pub async fn summary(self: &Arc<Self>, visit: &Visit) -> Result<Summary> {
+        let film = visit.clone();
+        let summarise = move |portal: &Self, archive: &Archive, objects| {
+            let (StudyRecord { description: study, modalities, .. }, objects) =
+                (portal.study(&film)?, without_drafts(archive, objects));
+            Ok(Summary {
+                hospital: portal.hospital(&film),
+                patient_name: display_name(&study.patient_name),
+                age: age_at(&study.birth_date, &study.study_date).unwrap_or_default(),
+                sex: study.sex,
+                study_date: study.study_date,
+                description: study.study_description,
+                accession: study.accession,
+                modalities,
+                film_expires: rfc3339(film.link.expires_ms),
+                series: series_of(&objects),
+                download_bytes: objects.iter().map(|object| object.size).sum(),
+                reports: archive.read_reports(objects).into_iter().filter_map(report_shown).collect(),
+            })
+        };
+        self.read(visit, None, summarise).await
+    }
+
+    /// A JPEG file.
+    pub async fn frame(self: &Arc<Self>, visit: &Visit, request: FrameRequest) -> Result<Vec<u8>> {
+        let FrameRequest { instance, number, window, size_max } = request;
+        let render = move |portal: &Self, archive: &Archive, mut objects: Vec<ObjectRecord>| {
+            let object = objects.pop().map(Object::new).transpose()?.filter(Object::is_still_image);
+            let object = object.ok_or(PortalError::NotFound)?;
+            let table = object.table_in(archive, &portal.workload.frame_tables)?;
+            table.start(number).map_err(|_| PortalError::NotFound)?;
+            let source = || archive.source(&object.record, &object.syntax_uid);
+            let is_larger = object.record.description.rows.max(object.record.description.columns) > size_max;
+            let viewport = Viewport::parse(&format!("{size_max},{size_max}")).filter(|_| is_larger);
+            let options = Options { format: Format::Jpeg(JPEG_QUALITY), window, viewport };
+            let image = Renderer::open(&|| Ok(source()), &object.syntax_uid)
+                .and_then(|renderer| renderer.render(&table, &mut *source(), number, &options));
+            // The copy returns the decoding budget, which clinicians share, before a slow phone reads the image.
+            Ok(image.map_err(HttpError::from)?.as_ref().to_vec())
+        };
+        self.read(visit, Some(instance), render).await
+    }
+
+    /// Asked before each chunk of a download.
+    fn judge(self: &Arc<Self>, visit: &Visit) -> impl FnMut() -> std::result::Result<(), StreamError> + use<> {
+        let (portal, session) = (self.clone(), visit.session.clone());
+        move || match portal.check(session.clone()) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(HttpError::Refused(format!("portal: {error}")).into()),
+        }
+    }
+
+    pub async fn report_pdf(self: &Arc<Self>, visit: &Visit, uid: String) -> Result<Body> {
+        let (turn, share) = self.workload.download_turn(&self.workload.documents, &visit.link.id).await?;
+        let find = move |_: &Self, archive: &Archive, objects| {
+            let mut objects = without_drafts(archive, objects);
+            objects.retain(|object| object.description.sop_instance == uid);
+            match archive.read_reports(objects).pop() {
+                Some((_, Ok(report::Document { content: Content::Pdf(file), .. }))) => Ok(file),
+                _ => Err(PortalError::NotFound),
+            }
+        };
+        let file = self.read(visit, None, find).await?;
+        let write = move |sink: &mut Sink| {
+            let _share = share;
+            sink.send(file)
+        };
+        Ok(self.workload.documents.body(turn, self.judge(visit), write).await?)
+    }
+
+    /// A ZIP archive. Each file has the sharing mark, with the ID of the film or the expert link.
+    pub async fn download(self: &Arc<Self>, visit: &Visit) -> Result<Body> {
+        let objects = self.read(visit, None, |_, archive, objects| Ok(without_drafts(archive, objects))).await?;
+        let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
+        // An expert must not use up the allowance with which the patient signs in to revoke the link.
+        let sharing_id = visit.session.expert.clone().unwrap_or_else(|| visit.link.id.clone());
+        self.workload.admit_costly(&sharing_id)?;
+        let detail = format!("cloud film download: {} objects", objects.len());
+        self.site.users.audit.record_export(&visit.caller(), &visit.link.subject.concerning(), detail).await?;
+        let time = format!("{}+0000", rfc3339(self.links.now_ms()).replace(|it: char| !it.is_ascii_digit(), ""));
+        let mark = Correction {
+            time,
+            institution: self.hospital(visit),
+            sharing_id: Some(sharing_id),
+            ..Correction::default()
+        };
+        let archive = self.access.archive().clone();
+        let write = move |sink: &mut Sink| {
+            let _share = share;
+            write_stored_zip(&archive, objects, &mark, sink)
+        };
+        Ok(self.workload.archives.body(turn, self.judge(visit), write).await?)
+    }
+}
