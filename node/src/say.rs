@@ -61,7 +61,7 @@ pub fn whole(error: &anyhow::Error) -> String {
 }
 
 /// The text as a terminal may have it.
-fn plain(text: &str) -> String {
+pub fn plain(text: &str) -> String {
     let shown = |character| if is_shown(character) { character } else { char::REPLACEMENT_CHARACTER };
     text.chars().map(shown).collect()
 }

@@ -28,6 +28,7 @@ import { Encounters } from './pages/desk/encounters';
 import { Crosswalk } from './pages/desk/crosswalk';
 import { Identity } from './pages/desk/identity';
 import { Experts } from './pages/experts/page';
+import { Films } from './pages/films/page';
 import { Indicators } from './pages/indicators/page';
 import { Patients } from './pages/patients/search';
 import { PeerReview } from './pages/peer_review/page';
@@ -37,6 +38,7 @@ import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
 import { Sensitivity } from './pages/sensitivity/page';
 import { Statistics } from './pages/statistics/overview';
+import { Transfers } from './pages/transfers';
 import { Upload } from './pages/upload/page';
 import { useRoute } from './route';
 import { useSession } from './session/state';
@@ -67,9 +69,11 @@ const PAGES: Page[] = [
   { id: 'encounters', permission: 'encounters', View: Encounters, showsPatients: true },
   { id: 'quality', permission: 'quality', View: Quality, showsPatients: true, needsHospital: true },
   { id: 'peer-review', permission: 'peer-review', View: PeerReview, showsPatients: true, needsHospital: true },
+  { id: 'films', permission: 'films', View: Films, showsPatients: true, needsHospital: true },
   { id: 'identity', permission: 'desk', View: Identity, showsPatients: true, needsSingleSite: true },
   { id: 'crosswalk', permission: 'desk', View: Crosswalk, showsPatients: true, needsSingleSite: true },
   { id: 'image-upload', permission: 'upload', View: Upload, showsPatients: true, needsHospital: true },
+  { id: 'transfers', permission: 'images', View: Transfers, showsPatients: true, needsHospital: true },
   { id: 'health', permission: 'administration', View: Health },
   { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
   { id: 'reviews', permission: 'audit', View: Reviews, Count: UnreviewedCount, showsPatients: true },

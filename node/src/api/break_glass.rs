@@ -10,6 +10,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
 use super::paging::{Page, PageParameters, Paging};
+use super::transfers::Wait;
+use crate::archive::access::RequestContext;
 use crate::control::access::{BreakGlassCase, NewBreakGlass, NewReview};
 use crate::http::problem::Problem;
 
@@ -38,6 +40,8 @@ pub async fn repeat_lookup(context: Context, PathText(id): PathText) -> Result<J
 pub struct CaseStudy {
     /// Study Instance UID.
     study: String,
+    #[serde(default)]
+    wait: Wait,
 }
 
 /// Fetch one of a case's studies. When this returns, the caller can open it by its UID.
@@ -48,7 +52,9 @@ pub async fn fetch_in_emergency(
     PathText(id): PathText,
     Body(request): Body<CaseStudy>,
 ) -> Result<StatusCode> {
-    context.operations.fetch_in_emergency(&id, &request.study).await?;
+    let fetched = async { Ok(context.operations.fetch_in_emergency(&id, &request.study).await?) };
+    let stated = RequestContext { purpose: "emergency".into(), ..RequestContext::default() };
+    request.wait.on(&context, (&request.study, &stated), fetched).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -9,7 +9,9 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::context::{Body, Context, FileBody, PathText, blocking};
+use super::transfers::Wait;
 use super::{Result, csv};
+use crate::archive::access::RequestContext;
 use crate::control::consultation::{
     CaseAction, CaseChanges, CaseList, Consultation, ConsultationSettings, ConsultationStatistics, HostingEntry,
     NewConsultation, NewMaterial, ReportDraft, ReportSubmission, RosterImport, SiteRoster, SubmissionOutcome,
@@ -155,6 +157,8 @@ pub async fn report_dicom(context: Context, path: Pair<u32>) -> Result<Response>
 pub struct CaseFetch {
     /// The UID of one of the case's studies.
     study: String,
+    #[serde(default)]
+    wait: Wait,
 }
 
 /// Fetch a study of a case that is assigned to the caller. When this returns, the caller can open it by its UID.
@@ -165,7 +169,9 @@ pub async fn fetch_for_case(
     PathText(id): PathText,
     Body(fetch): Body<CaseFetch>,
 ) -> Result<StatusCode> {
-    context.operations.fetch_for_case(&id, &fetch.study).await?;
+    let fetched = async { Ok(context.operations.fetch_for_case(&id, &fetch.study).await?) };
+    let stated = RequestContext { purpose: "consultation".into(), ..RequestContext::default() };
+    fetch.wait.on(&context, (&fetch.study, &stated), fetched).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

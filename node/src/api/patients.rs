@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
 use super::paging::{Page, PageParameters, Paging};
+use super::transfers::Wait;
 use crate::archive::access::{AccessError, RequestContext};
 use crate::archive::query::{self, LocalStudy, Query, StudyMatch};
 use crate::control::access::{OfferedStudy, RestrictedQuery};
@@ -165,6 +166,8 @@ pub struct FetchRequest {
     /// Ask the holder even if a copy is here, to get what it has added since.
     #[serde(default)]
     refresh: bool,
+    #[serde(default)]
+    wait: Wait,
     /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
     encounter: Option<String>,
 }
@@ -172,15 +175,16 @@ pub struct FetchRequest {
 /// Fetch another site's study. When this returns, DICOMweb and the viewer can open it by its UID.
 #[utoipa::path(post, path = "/fetches", request_body = FetchRequest, responses((status = NO_CONTENT)))]
 pub async fn fetch(context: Context, Body(request): Body<FetchRequest>) -> Result<StatusCode> {
-    let FetchRequest { study, patient, purpose, holder, refresh, encounter } = request;
+    let FetchRequest { study, patient, purpose, holder, refresh, wait, encounter } = request;
     Uid::parse(&study).map_err(|error| Problem::invalid("study", error))?;
     purpose.parse::<Purpose>().map_err(|error| Problem::invalid("purpose", error))?;
     if patient.trim().is_empty() {
         return Err(Problem::invalid("patient", "the patient's identifier is required"));
     }
     let context = context.acting_in(encounter.as_deref(), &patient).await?;
-    let stated = RequestContext { patient, purpose, user: context.caller.user, holder };
-    context.access.fetch(&study, &stated, refresh).await?;
+    let stated = RequestContext { patient, purpose, user: context.caller.user.clone(), holder };
+    let fetch = async { Ok(context.access.fetch(&study, &stated, refresh).await.map(drop)?) };
+    wait.on(&context, (&study, &stated), fetch).await?;
     match context.access.collides(&study, &stated).await? {
         true => Err(AccessError::UidCollision.into()),
         false => Ok(StatusCode::NO_CONTENT),

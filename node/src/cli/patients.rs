@@ -135,7 +135,8 @@ pub struct Erase {
 #[derive(Args)]
 #[command(after_help = "\
     The holder decides on the request and records the disclosure before it sends anything.\n\
-    The working copy is kept for a limited time. An interrupted fetch resumes where it stopped.\n\n\
+    The working copy is kept for a limited time. An interrupted fetch continues in the background;\n\
+    `tessera transfer list` shows it.\n\n\
     Example:\n  \
     tessera fetch 2.25.1234 --id resident:11010519491231002X --to images")]
 pub struct Fetch {
@@ -156,6 +157,9 @@ pub struct Fetch {
     /// Also write the images to this directory as DICOM files
     #[arg(long, value_name = "DIR")]
     pub to: Option<PathBuf>,
+    /// Queue the fetch behind those that readers wait for, and return at once
+    #[arg(long, conflicts_with = "to")]
+    pub background: bool,
     /// Print JSON instead of text
     #[arg(long)]
     pub json: bool,

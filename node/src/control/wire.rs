@@ -28,6 +28,9 @@ pub struct Progress {
     pub objects_total: u64,
     pub bytes_done: u64,
     pub bytes_total: u64,
+    /// An estimate, once there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remaining_s: Option<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -155,6 +158,9 @@ pub struct HistoryStudy {
     pub here: bool,
     /// A fetched copy is here.
     pub copy_here: bool,
+    /// A copy that can be viewed, although not all of it has arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete_copy: Option<IncompleteCopy>,
     /// A study of another patient is here under the same UID, so this one is not opened by it.
     #[serde(default)]
     pub collides: bool,
@@ -179,6 +185,14 @@ pub struct HistoryStudy {
     /// The sensitive marks of this site's own study.
     #[serde(default)]
     pub marks: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct IncompleteCopy {
+    pub objects_here: u32,
+    pub objects_total: u32,
+    /// False if the transfer is interrupted.
+    pub is_arriving: bool,
 }
 
 impl HistoryStudy {

@@ -82,7 +82,7 @@ impl Gateway {
 
 /// Starts the workers, which also expire what an earlier configuration left, and the listener if there is one.
 pub async fn start(member: &Arc<Member>, stop: CancellationToken) -> anyhow::Result<()> {
-    member.site.feeds.start(&member.site.supervisor);
+    member.site.feeds.start(&member.site.supervisor, member.prefetcher.clone());
     member.site.supervisor.spawn("waiting HL7 report", member, waiting::run);
     if let Some(listen) = member.hl7.config.listen {
         let listener = TcpListener::bind(listen).await.with_context(|| format!("cannot bind [hl7] listen {listen}"))?;

@@ -12,7 +12,8 @@ use utoipa::ToSchema;
 use super::error::HttpError;
 use crate::archive::access::{AccessError, HolderRefused};
 use crate::archive::query::QueryError;
-use crate::operations::{Failure, InvalidField};
+use crate::operations::{Continues, Failure, InvalidField};
+use crate::transfers::TransferError;
 
 /// Why a request failed.
 #[derive(Debug, Serialize, ToSchema)]
@@ -56,6 +57,8 @@ fn status_of(code: &str) -> StatusCode {
         | ("break_glass", "already_reviewed")
         | ("recognition", "already_decided" | "outdated" | "not_viewed")
         | ("peer_review", "closed")
+        | ("disclosure", "copy_incomplete")
+        | ("transfer", "completed" | "cancelled")
         | (
             "consultation",
             "not_active" | "not_allowed" | "already_open" | "attachment_pending" | "not_viewed" | "draft_changed"
@@ -65,15 +68,16 @@ fn status_of(code: &str) -> StatusCode {
         ("policy", "lookup_denied")
         | ("document", "observer" | "not_core" | "not_proposer" | "shared_node")
         | ("encounter", "other_clinician" | "not_a_program")
+        | ("transfer", "not_yours" | "user_changed")
         | ("break_glass", "not_a_clinician" | "own_case" | "ended") => StatusCode::FORBIDDEN,
-        ("policy" | "assessment", "unloadable") | ("message", "queue_full") | ("document", "pending") => {
+        ("policy" | "assessment", "unloadable") | ("message" | "transfer", "queue_full") | ("document", "pending") => {
             StatusCode::SERVICE_UNAVAILABLE
         }
         (_, name) if name.ends_with("not_found") => StatusCode::NOT_FOUND,
         ("consultation", "attachment_too_large") => StatusCode::PAYLOAD_TOO_LARGE,
         ("keys", "observer") => StatusCode::FORBIDDEN,
         ("storage", "disk_full" | "outbox_full") | ("keys", _) => StatusCode::SERVICE_UNAVAILABLE,
-        ("storage" | "lookup", _) => StatusCode::INTERNAL_SERVER_ERROR,
+        ("storage" | "lookup", _) | ("transfer", "crashed") => StatusCode::INTERNAL_SERVER_ERROR,
         ("disclosure", "transfer_failed" | "incomplete" | "holder_inactive" | "holder_unreachable") => {
             StatusCode::BAD_GATEWAY
         }
@@ -186,7 +190,12 @@ impl From<HolderRefused> for Problem {
 impl From<anyhow::Error> for Problem {
     fn from(error: anyhow::Error) -> Self {
         if let Some(failure) = error.downcast_ref::<Failure>() {
-            return failure.error.clone().into();
+            let mut problem = Self::from(failure.error.clone());
+            error.downcast_ref::<Continues>().iter().for_each(|it| problem.message += &format!("; {it}"));
+            return problem;
+        }
+        if let Some(error) = error.downcast_ref::<TransferError>() {
+            return Self::of_code(error.code(), error.to_string());
         }
         if let Some(InvalidField { field, message }) = error.downcast_ref() {
             return Self::invalid(field, message);

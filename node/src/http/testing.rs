@@ -97,12 +97,13 @@ impl Federated for Told {
         async move { if keyless { Err(anyhow::anyhow!("no core node answered")) } else { Ok(history) } }.boxed()
     }
 
-    fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
+    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
         assert_eq!(guard.uid(), call.study);
         self.asked.lock().expect("a lock").push(format!("{} {} {} {}", call.study, call.id, call.purpose, call.user));
         let error = *self.fetch_error.lock().expect("a lock");
         let arrives = self.arrives.lock().expect("a lock").clone();
         async move {
+            let _guard = guard;
             if let Some(error) = error {
                 return Err(error());
             }

@@ -11,12 +11,12 @@ use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_policy::{Purpose, Role};
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
-use tessera_site::catalogue::{StudyGuard, StudyRecord};
+use tessera_site::catalogue::{Catalogue, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::EXPORT_PURPOSES;
 
 use super::{Member, locked};
-use crate::archive::access::{Access, Federated};
+use crate::archive::access::{Access, Federated, RequestContext};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 use crate::http::auth::{Authenticator, Gate};
@@ -54,11 +54,38 @@ impl Federated for Web {
         self.operations.history(call).boxed()
     }
 
-    fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>> {
+    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
         if self.is_device {
             return async { anyhow::bail!("a device cannot fetch from another site") }.boxed();
         }
-        self.operations.fetch_locked(call, Reporter::silent(), guard).boxed()
+        self.operations.fetch(call, Reporter::silent(), Some(guard)).boxed()
+    }
+
+    fn lock_for_reader<'a>(
+        &'a self,
+        catalogue: &'a Catalogue,
+        study: &'a str,
+        context: &'a RequestContext,
+    ) -> BoxFuture<'a, StudyGuard> {
+        let Ok(purpose) = context.purpose.parse() else { return catalogue.lock_study(study).boxed() };
+        let (retrieval, caller) = (&self.member.site.disclosure.retrieval, self.operations.caller(&context.user));
+        async move { retrieval.lock_for_reader(&caller, study, purpose).await }.boxed()
+    }
+
+    fn viewable<'a>(&'a self, study: &'a str, purpose: Option<Purpose>) -> BoxFuture<'a, ()> {
+        let (retrieval, caller) = (&self.member.site.disclosure.retrieval, self.operations.caller(""));
+        async move { retrieval.viewable(&caller, study, purpose).await }.boxed()
+    }
+
+    fn is_running(&self, study: &str) -> bool {
+        self.member.site.disclosure.retrieval.is_running(study)
+    }
+
+    fn preview_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
+        if self.is_device {
+            return self.closed_to_device(copy);
+        }
+        Ok(self.member.site.disclosure.copies.why_preview_closed_to(&self.operations.caller(""), copy, purpose)?)
     }
 
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {

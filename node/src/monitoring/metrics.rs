@@ -31,6 +31,7 @@ pub fn collect(member: &Member, started_ms: u64, is_stopping: bool) -> anyhow::R
     member.monitoring.voters.write(member, &mut out)?;
     member.monitoring.audit_export.write(member, &mut out)?;
     member.monitoring.traffic.write(&mut out);
+    member.operations.queue.write_metrics(&mut out);
     member.hl7.write_metrics(member.site.orders.open_count(), &mut out);
     Ok(out.0)
 }

@@ -28,13 +28,13 @@ mod retrieval;
 mod sensitivity;
 #[cfg(test)]
 mod tests;
+mod transfers;
 mod users;
 mod warnings;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use anyhow::anyhow;
 use tessera_consensus::{SiteId, UnixMillis};
@@ -47,11 +47,13 @@ use crate::archive::Archive;
 use crate::config::Config;
 use crate::control::wire::Progress;
 use crate::member::rfc3339;
+use crate::transfers::Queue;
 
 pub use consultation::{file_reports, send_notices, settlement_table};
 pub use errors::{Failure, InvalidField};
 pub use indicators::{quality_table, recognition_table};
 pub use policy::policies_used;
+pub use retrieval::Continues;
 pub use users::{parse_roles, parse_title, role_name};
 
 #[derive(Clone)]
@@ -63,8 +65,7 @@ pub struct Operations {
     role: Role,
     /// If set, every call is this caller's, whatever user it names.
     signed_in: Option<Caller>,
-    /// The running fetches by Study Instance UID.
-    fetching: Arc<Mutex<BTreeMap<String, Progress>>>,
+    pub queue: Arc<Queue>,
 }
 
 fn users_role(config: &Config) -> anyhow::Result<Role> {
@@ -91,11 +92,11 @@ impl Operations {
     pub fn new(site: Arc<Site>, archive: Arc<Archive>, sensitivity_copy: PathBuf) -> anyhow::Result<Arc<Self>> {
         Ok(Arc::new(Self {
             role: users_role(archive.config())?,
+            queue: Queue::open(site.clone(), archive.clone())?,
             site,
             archive,
             sensitivity_copy,
             signed_in: None,
-            fetching: Arc::default(),
         }))
     }
 
@@ -137,6 +138,7 @@ impl Operations {
                 objects_total: progress.objects_total,
                 bytes_done: progress.bytes_done,
                 bytes_total: progress.bytes_total,
+                remaining_s: None,
             });
         })
     }

@@ -1,78 +1,119 @@
-//! `tessera fetch`, and the fetches that the web pages start.
+//! `tessera fetch`, and the fetches that the web pages start. Each is put in the queue, and waits for one attempt.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use tessera_policy::{Identifier, Purpose, Uid};
+use anyhow::Context;
+use tessera_policy::{Identifier, Uid};
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::{FetchStudy, Fetched};
 
-use super::{Operations, parse_field, parse_purpose};
+use super::{InvalidField, Operations, parse_field, parse_purpose};
 use crate::archive::export::export;
 use crate::control::access::{OfferedStudy, RestrictedQuery};
 use crate::control::server::Reporter;
 use crate::control::wire::{FetchCall, FetchDone, Progress};
+use crate::transfers::{Attempted, Phase, Record, Snapshot, Source, Submitted, TransferError, audit_failure};
 
-/// Lists a fetch's progress until it ends or is cancelled.
-struct Running {
-    table: Arc<Mutex<BTreeMap<String, Progress>>>,
-    study: String,
-}
+const REPORT_PAUSE: Duration = Duration::from_millis(100);
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-impl Running {
-    fn observer(&self, reporter: Reporter) -> impl Fn(Progress) + use<> {
-        let (table, study) = (self.table.clone(), self.study.clone());
-        lock(&table).insert(study.clone(), Progress::default());
-        move |progress| {
-            lock(&table).entry(study.clone()).and_modify(|listed| listed.clone_from(&progress));
-            reporter.step(progress);
-        }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        lock(&self.table).remove(&self.study);
-    }
-}
+/// The context of an error after which the transfer with this ID is retried.
+#[derive(Debug, thiserror::Error)]
+#[error("transfer {0} continues in the background")]
+pub struct Continues(String);
 
 impl Operations {
+    fn progress_of(&self, transfer: &Snapshot) -> Progress {
+        let counts = transfer.record.counts;
+        let stage = match (transfer.phase, &transfer.record.holder) {
+            (Phase::Running, _) if transfer.estimate.has_begun() => "fetching".to_owned(),
+            (Phase::Running, Some(holder)) => format!("asking {}", self.site_name(holder)),
+            (Phase::Running, None) => "looking up".to_owned(),
+            _ => "queued".to_owned(),
+        };
+        Progress {
+            stage,
+            objects_done: counts.objects_done,
+            objects_total: counts.objects_total,
+            bytes_done: counts.bytes_done,
+            bytes_total: counts.bytes_total,
+            remaining_s: transfer.estimate.remaining_s(),
+        }
+    }
+
+    fn running(&self, study: &str) -> Option<Snapshot> {
+        let running = self.queue.select(|it| it.phase == Phase::Running && it.record.study == study.trim());
+        running.into_iter().max_by_key(|it| (it.estimate.has_begun(), it.record.counts.bytes_done))
+    }
+
     pub fn fetch_progress(&self, study: &str) -> Option<Progress> {
-        lock(&self.fetching).get(study).cloned()
+        self.running(study).map(|it| self.progress_of(&it))
     }
 
-    /// The study stays locked until it is exported, so that it is not evicted meanwhile.
-    pub async fn fetch(&self, call: FetchCall, reporter: Reporter) -> anyhow::Result<FetchDone> {
-        let guard = self.archive.catalogue().lock_study(&call.study).await;
-        self.fetch_locked(call, reporter, &guard).await
+    /// Whether a holder has accepted a running transfer of the study.
+    pub fn is_arriving(&self, study: &str) -> bool {
+        self.running(study).is_some_and(|it| it.estimate.has_begun())
     }
 
-    pub async fn fetch_locked(
+    pub(super) fn fetch_record(&self, call: &FetchCall, is_background: bool) -> anyhow::Result<Record> {
+        let purpose = parse_purpose(&call.purpose).map_err(|error| InvalidField::new("purpose", error))?;
+        let source = Source::Study { patient: self.patient(&call.id), purpose, holder: call.holder.clone() };
+        Ok(Record::new(self.caller(&call.user), call.study.clone(), source, is_background))
+    }
+
+    async fn await_attempt(&self, submitted: &mut Submitted, reporter: &Reporter) -> anyhow::Result<Attempted> {
+        loop {
+            match tokio::time::timeout(REPORT_PAUSE, &mut submitted.attempt).await {
+                Ok(attempted) => return attempted.context("the node is stopping"),
+                Err(_) => self.queue.get(&submitted.id).iter().for_each(|it| reporter.step(self.progress_of(it))),
+            }
+        }
+    }
+
+    /// Queues a fetch, and returns its next attempt if that succeeds.
+    async fn attempt(
+        &self,
+        record: Record,
+        lock: Option<StudyGuard>,
+        reporter: &Reporter,
+    ) -> anyhow::Result<Attempted> {
+        let submit = |lock| self.queue.submit(record.clone(), lock).map_err(|error| self.transfer_failed(error));
+        let mut submitted = submit(lock)?;
+        let mut attempted = self.await_attempt(&mut submitted, reporter).await?;
+        match (&mut attempted.result, submitted.joined_at) {
+            (Ok(Some(fetched)), Some(bytes)) => fetched.resumed_bytes = fetched.resumed_bytes.max(bytes),
+            // What made an earlier attempt fail may have been put right before this request.
+            (Err(TransferError::Site(_)), Some(_)) => {
+                attempted.lock = None;
+                submitted = submit(None)?;
+                attempted = self.await_attempt(&mut submitted, reporter).await?;
+            }
+            _ => {}
+        }
+        match attempted.result {
+            Ok(_) => Ok(attempted),
+            Err(error) if attempted.is_retried && self.queue.sync().await.is_ok() => {
+                Err(self.transfer_failed(error).context(Continues(submitted.id)))
+            }
+            Err(error) => Err(self.transfer_failed(error)),
+        }
+    }
+
+    /// `lock` is the study's, if the caller has taken it. The study stays locked until it is exported, so that it is not
+    /// evicted meanwhile.
+    pub async fn fetch(
         &self,
         call: FetchCall,
         reporter: Reporter,
-        guard: &StudyGuard,
+        lock: Option<StudyGuard>,
     ) -> anyhow::Result<FetchDone> {
-        let (started, caller) = (Instant::now(), self.caller(&call.user));
-        let request = FetchStudy {
-            purpose: parse_purpose(&call.purpose)?,
-            patient: self.patient(&call.id),
-            study: call.study,
-            holder: call.holder,
-        };
-        let running = Running { table: self.fetching.clone(), study: request.study.clone() };
-        let progress = self.report_to(running.observer(reporter));
-        let fetched = self.site.disclosure.retrieval.fetch(&caller, &request, progress, guard).await;
-        let fetched = self.audited(&caller.user, &request, fetched).await?;
-        let about = Concerning::Copy(fetched.copy.clone(), request.study.clone());
+        let started = Instant::now();
+        let Attempted { result, lock: _lock, .. } =
+            self.attempt(self.fetch_record(&call, false)?, lock, &reporter).await?;
+        let fetched = result?.context("the fetch gave no result")?;
+        let about = Concerning::Copy(fetched.copy.clone(), call.study.clone());
         let mut done = FetchDone {
-            study: request.study,
+            study: call.study,
             holder: self.site_name(&fetched.copy.holder),
             disclosure: fetched.disclosure.to_string(),
             objects: fetched.objects.into(),
@@ -82,63 +123,54 @@ impl Operations {
             files: Vec::new(),
         };
         if let Some(directory) = call.to {
-            self.record(&caller.user, Action::Export, about, "to files".into()).await;
+            self.record(&call.user, Action::Export, about, "to files".into()).await;
             let archive = self.archive.clone();
             done.files = tokio::task::spawn_blocking(move || export(&archive, &fetched.copy, &directory)).await??;
         }
         Ok(done)
     }
 
+    /// Audits the failure of a fetch that is not queued.
     pub(super) async fn audited(
         &self,
         user: &str,
         request: &FetchStudy,
         fetched: tessera_site::Result<Fetched>,
     ) -> anyhow::Result<Fetched> {
-        let (action, about, detail) = match &fetched {
-            Ok(Fetched { copy, .. }) => {
-                let about = Concerning::Copy(copy.clone(), request.study.clone());
-                (Action::Fetch, about, format!("from {} for {}", copy.holder, request.purpose))
-            }
-            Err(error) => {
-                let detail = format!("{} for {}: {}", request.study, request.purpose, error.code());
-                (Action::FetchFailed, Concerning::Patient(request.patient.clone()), detail)
-            }
-        };
-        self.record(user, action, about, detail).await;
+        if let Err(error) = &fetched {
+            audit_failure(&self.site, &self.caller(user), request.clone(), error.code()).await;
+        }
         self.answer(fetched)
+    }
+
+    async fn fetch_as_reader(&self, study: &Uid, source: Source) -> anyhow::Result<()> {
+        let record = Record::new(self.caller(""), study.to_string(), source, false);
+        self.attempt(record, None, &Reporter::silent()).await.map(drop)
     }
 
     /// Fetches a study that the holder offered in one of the caller's break-glass cases.
     pub async fn fetch_in_emergency(&self, case: &str, study: &str) -> anyhow::Result<()> {
-        let (caller, study) = (self.caller(""), parse_field::<Uid>("study", study)?.to_string());
-        let found = self.answer(self.site.access.break_glass.active_case(&caller, case))?;
+        let study = parse_field::<Uid>("study", study)?;
+        let found = self.answer(self.site.access.break_glass.active_case(&self.caller(""), case))?;
         let patient = found.patient.first().map(Identifier::reveal_command_form).unwrap_or_default();
-        let guard = self.archive.catalogue().lock_study(&study).await;
-        let running = Running { table: self.fetching.clone(), study: study.clone() };
-        let progress = self.report_to(running.observer(Reporter::silent()));
-        let fetched = self.site.access.break_glass.fetch(&caller, case, progress, &guard).await;
-        let request = FetchStudy { patient, study, purpose: Purpose::Emergency, holder: None };
-        self.audited(&caller.user, &request, fetched).await.map(drop)
+        self.fetch_as_reader(&study, Source::Emergency { case: case.trim().to_owned(), patient }).await
     }
 
     /// Fetches the study of one of the caller's peer review assignments.
     pub async fn fetch_for_review(&self, assignment: &str) -> anyhow::Result<()> {
-        let (caller, review) = (self.caller(""), &self.site.exchange.peer_review);
-        let study = self.answer(review.to_review(&caller, assignment))?.terms.study.study_uid.to_string();
-        let guard = self.archive.catalogue().lock_study(&study).await;
-        let running = Running { table: self.fetching.clone(), study: study.clone() };
-        let progress = self.report_to(running.observer(Reporter::silent()));
-        let fetched = review.fetch(&caller, assignment, progress, &guard).await;
-        let request = FetchStudy { patient: String::new(), study, purpose: Purpose::QualityReview, holder: None };
-        self.audited(&caller.user, &request, fetched).await.map(drop)
+        let found = self.answer(self.site.exchange.peer_review.to_review(&self.caller(""), assignment))?;
+        let source = Source::Review { assignment: assignment.trim().to_owned() };
+        self.fetch_as_reader(&found.terms.study.study_uid, source).await
     }
 
     /// Fetches a study of a consultation that is assigned to the signed-in caller.
     pub async fn fetch_for_case(&self, case: &str, study: &str) -> anyhow::Result<()> {
-        let running = Running { table: self.fetching.clone(), study: study.trim().to_owned() };
-        let progress = self.report_to(running.observer(Reporter::silent()));
-        self.answer(self.consultations().fetch(&self.caller(""), case, study, progress).await)
+        let (caller, consultations) = (self.caller(""), self.consultations());
+        let study = self.answer(consultations.study(&caller, case, study))?;
+        if self.answer(consultations.is_here(&caller, &study))? {
+            return Ok(());
+        }
+        self.fetch_as_reader(&study.uid, Source::consultation(case.trim().to_owned(), &study)).await
     }
 
     pub async fn restricted_studies(&self, user: &str, query: RestrictedQuery) -> anyhow::Result<Vec<OfferedStudy>> {

@@ -18,6 +18,7 @@ pub mod messages;
 pub mod orders;
 pub mod peer_review;
 pub mod policy;
+pub mod prefetch;
 pub mod recognition;
 pub mod registration;
 pub mod sensitivity;

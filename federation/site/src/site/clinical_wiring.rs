@@ -109,6 +109,7 @@ impl RecognitionServices {
             alerts: alerts.clone(),
             standards: quality.standards.clone(),
             copies: disclosure.copies.clone(),
+            retrieval: disclosure.retrieval.clone(),
             audit: users.audit.clone(),
             catalogue: base.catalogue.clone(),
             clock: base.clock.clone(),
@@ -163,6 +164,7 @@ impl ExchangeServices {
         let consultations = Arc::new(Consultations {
             book: base.consultations.clone(),
             writer,
+            queue: Default::default(),
             config: base.config.clone(),
             standards: quality.standards.clone(),
             messages: messages.clone(),

@@ -7,6 +7,7 @@ use crate::Result;
 use crate::features::history::History;
 use crate::features::identity::IdentityFeed;
 use crate::features::orders::{OrderBook, OrderFollowUp, Orders, Step};
+use crate::features::prefetch::PrefetchQueue;
 use crate::supervisor::Supervisor;
 
 pub struct FeedServices {
@@ -45,9 +46,11 @@ impl FeedServices {
     }
 
     /// Starts the workers for orders. A process that has no feed need not.
-    pub fn start(&self, supervisor: &Arc<Supervisor>) {
-        supervisor.spawn("order check", &self.follow_up, |it| it.run(Step::Check));
-        supervisor.spawn("order prefetch", &self.follow_up, |it| it.run(Step::Prefetch));
+    pub fn start(&self, supervisor: &Arc<Supervisor>, queue: Arc<dyn PrefetchQueue>) {
+        for (worker, step) in [("order check", Step::Check), ("order prefetch", Step::Prefetch)] {
+            let queue = queue.clone();
+            supervisor.spawn(worker, &self.follow_up, move |it| it.run(step, queue.clone()));
+        }
         supervisor.spawn("order closing", &self.follow_up.orders, Orders::run_closing);
     }
 }

@@ -4,8 +4,10 @@ import { ACCESS_ERRORS } from './access_errors';
 import { CONSULTATION_ERRORS } from './consultation_errors';
 import { CROSSWALK_ERRORS } from './crosswalk';
 import { DEVICE_ERRORS } from './devices';
+import { FILM_ERRORS } from './films';
 import { HL7_ERRORS } from './hl7';
 import { RECOGNITION_ERRORS } from './recognition_errors';
+import { TRANSFER_ERRORS } from './transfers';
 
 export const ERRORS = {
   ...CROSSWALK_ERRORS,
@@ -90,6 +92,7 @@ export const ERRORS = {
   ],
   'consent.rejected': ['The federation rejected this record.', '联盟未接受该记录。'],
   'consent.too_many_codes': ['This patient has too many unused codes.', '该患者未使用的授权码过多。'],
+  ...TRANSFER_ERRORS,
   'holder.cannot_decide': ['The holding hospital cannot decide right now.', '影像所在医院暂时无法处理该请求。'],
   'holder.denied': ['The holding hospital denied access.', '影像所在医院拒绝了本次调阅。'],
   'holder.not_here': ['That hospital no longer holds the study.', '该医院已不再保存此检查。'],
@@ -107,6 +110,8 @@ export const ERRORS = {
   'access.copy_closed': ['Access to the fetched copy has ended.', '已调取副本的调阅权限已终止。'],
   'access.closed_after_fetch': ['Access ended while the study was being fetched.', '调取过程中调阅权限已终止。'],
   'access.*': ['The study cannot be opened now.', '暂时无法调阅该检查。'],
+  'disclosure.copy_incomplete': ['Not all images of this study have arrived. Wait until it is complete.', '该检查的图像尚未全部传输，请等待传输完成。'],
+  'access.incomplete': ['The transfer of this study is interrupted. Try again later.', '该检查的传输已中断，请稍后重试。'],
   'disclosure.access_ended': ['Access has ended. A new consent is required.', '调阅权限已终止，需患者重新授权。'],
   'disclosure.opted_out': ['The patient has refused this hospital access.', '患者已拒绝本院调阅。'],
   'disclosure.revoked_here': ['The consent was revoked. A new consent is required.', '授权已撤销，需患者重新授权。'],
@@ -171,4 +176,5 @@ export const ERRORS = {
   ...CONSULTATION_ERRORS,
   ...HL7_ERRORS,
   ...DEVICE_ERRORS,
+  ...FILM_ERRORS,
 } satisfies Record<string, Entry>;

@@ -5,7 +5,9 @@ import { CONSULTATION_TEXT } from './consultation_text';
 import { DEVICE_TEXT } from './devices';
 import { POLICY_TEXT } from './policy_text';
 import { CROSSWALK_TEXT } from './crosswalk';
+import { FILM_TEXT } from './films';
 import { HARVEST_TEXT } from './harvest';
+import { TRANSFER_TEXT } from './transfers';
 import { HL7_TEXT } from './hl7';
 import { QUALITY_TEXT } from './quality_text';
 import { RECOGNITION_TEXT } from './recognition_text';
@@ -299,4 +301,6 @@ export const TEXT = {
   ...HL7_TEXT,
   ...DEVICE_TEXT,
   ...HARVEST_TEXT,
+  ...TRANSFER_TEXT,
+  ...FILM_TEXT,
 } satisfies Record<string, Entry>;

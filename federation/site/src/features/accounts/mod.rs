@@ -7,6 +7,7 @@ mod directory;
 mod external;
 mod lockout;
 mod password;
+mod renewal;
 mod sessions;
 mod sign_in;
 mod tokens;

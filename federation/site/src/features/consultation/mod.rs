@@ -28,7 +28,7 @@ mod studies;
 pub mod wire;
 mod writer;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_clinical::consultation::routing::Obstacle;
@@ -54,6 +54,7 @@ use crate::features::assessment::Standards;
 use crate::features::audit::Audit;
 use crate::features::disclosure::{Holder, Retrieval};
 use crate::features::messages::Messages;
+use crate::features::prefetch::PrefetchQueue;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::Store;
@@ -118,6 +119,8 @@ fn required(field: &'static str, text: &str, chars_max: usize) -> crate::Result<
 pub struct Consultations {
     pub book: Arc<CaseBook>,
     pub writer: CaseWriter,
+    /// Without one, prefetches are made directly.
+    pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) messages: Arc<Messages>,

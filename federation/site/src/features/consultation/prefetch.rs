@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -14,10 +14,11 @@ use tessera_policy::Purpose;
 
 use super::wire::{EntryId, Source, Study};
 use super::{Case, ConsultationError, Consultations};
+use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::{self, CopyId, CopyRecord};
-use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::FetchStudy;
-use crate::ports::OnProgress;
+use crate::features::prefetch::Prefetch;
+use crate::ports::{OnProgress, Priority};
 use crate::retry::ROUND_PAUSE;
 use crate::{Caller, Result};
 
@@ -29,18 +30,26 @@ const RETRY_MS_MAX: u64 = 120_000;
 /// One version of one study, for one assignment.
 type Job = (ConsultationId, EntryId, String, Option<CopyId>);
 
+fn listed(case: &Case, uid: &str) -> Result<Study> {
+    let found = case.state.studies.iter().find(|it| it.uid.as_str() == uid.trim());
+    Ok(found.cloned().ok_or(ConsultationError::NotFound)?)
+}
+
+pub(super) fn is_version(study: &Study, copy: &CopyId) -> bool {
+    match &study.source {
+        Source::Owner { .. } => study.copy().as_ref() == Some(copy),
+        Source::Elsewhere { .. } => copy.holder == study.holder,
+        Source::Withdrawn => false,
+    }
+}
+
 impl Consultations {
-    /// The working copy of a case's study that the caller may see.
+    /// The complete working copy of a case's study that the caller may see.
     pub(super) fn open_copy(&self, caller: &Caller, study: &Study) -> Result<Option<CopyRecord>> {
-        let is_version = |it: &CopyRecord| match &study.source {
-            Source::Owner { .. } => study.copy().as_ref() == Some(&it.id),
-            Source::Elsewhere { .. } => it.id.holder == study.holder,
-            Source::Withdrawn => false,
-        };
         let is_open = |it: &CopyRecord| matches!(self.retrieval.copies.why_closed_to(caller, it, None), Ok(None));
         Ok(copies::of_study(self.catalogue.view(), study.uid.as_str())?
             .into_iter()
-            .find(|it| is_version(it) && is_open(it)))
+            .find(|it| is_version(study, &it.id) && is_open(it)))
     }
 
     /// Whether the caller can view a case's study without a fetch.
@@ -49,33 +58,46 @@ impl Consultations {
         Ok(study.source != Source::Withdrawn && (is_own || self.open_copy(caller, study)?.is_some()))
     }
 
+    /// One of the studies of a case that the caller may see.
+    pub fn study(&self, caller: &Caller, id: &str, uid: &str) -> Result<Study> {
+        listed(&*self.find(caller, id)?, uid)
+    }
+
     /// Makes one of a case's studies viewable to its assignee.
     pub async fn fetch(&self, caller: &Caller, id: &str, uid: &str, progress: OnProgress) -> Result<()> {
-        let listed = |case: &Case| case.state.studies.iter().find(|it| it.uid.as_str() == uid.trim()).cloned();
-        let study = listed(&*self.find(caller, id)?).ok_or(ConsultationError::NotFound)?;
-        let lock = self.catalogue.lock_study(study.uid.as_str()).await;
+        let study = self.study(caller, id, uid)?;
+        let lock = self.retrieval.lock_for_reader(caller, study.uid.as_str(), Purpose::Consultation).await;
+        self.fetch_locked(caller, id, Priority::Reader, progress, &lock).await
+    }
+
+    /// The same for the study whose lock the caller holds.
+    pub async fn fetch_locked(
+        &self,
+        caller: &Caller,
+        id: &str,
+        priority: Priority,
+        progress: OnProgress,
+        lock: &StudyGuard,
+    ) -> Result<()> {
         // The case may have changed while another fetch held the lock.
         let case = self.find(caller, id)?;
-        let study = listed(&case).ok_or(ConsultationError::NotFound)?;
+        let study = listed(&case, lock.uid())?;
         if self.is_here(caller, &study)? {
             return Ok(());
         }
         let has_access = case.assignment_to(caller).is_some_and(|it| it.has_access);
-        let fetched = match &study.source {
+        match &study.source {
             Source::Owner { reference, .. } if has_access => {
-                self.retrieval.fetch_for_case(caller, case.id(), reference, progress, &lock).await
+                self.retrieval.fetch_for_case(caller, case.id(), reference, priority, progress, lock).await.map(drop)
             }
             Source::Elsewhere { patient } if has_access || case.is_requested_by(caller) => {
                 let (patient, holder) = (patient.clone(), Some(study.holder.to_string()));
                 let request =
                     FetchStudy { patient, study: study.uid.to_string(), purpose: Purpose::Consultation, holder };
-                self.retrieval.fetch(caller, &request, progress, &lock).await
+                self.retrieval.fetch_with(caller, &request, priority, progress, lock).await.map(drop)
             }
             _ => Err(ConsultationError::NotAllowed("fetch this study").into()),
-        }?;
-        let detail = format!("from {} for consultation {}", study.holder, case.id());
-        self.audit.record_change(caller, Action::Fetch, Concerning::Copy(fetched.copy, study.uid.into()), detail).await;
-        Ok(())
+        }
     }
 
     /// What this node's experts will want, the most pressing first; with whether it is an emergency's main study.
@@ -98,12 +120,22 @@ impl Consultations {
         jobs.into_iter().map(|(_, job, is_urgent)| (job, is_urgent)).collect()
     }
 
-    async fn prefetch(&self, (id, assignment, uid, _): &Job) -> Result<()> {
+    async fn prefetch(&self, (id, assignment, uid, _): &Job, is_urgent: bool) -> Result<()> {
         let case = self.book.get(id)?.ok_or(ConsultationError::NotFound)?;
         let expert = &case.state.assignment(*assignment).ok_or(ConsultationError::NotFound)?.offer.expert;
         let (account, role) = (self.accounts.enabled(&expert.user)?, self.reading_role(&expert.site, &expert.user)?);
         let (account, role) = account.zip(role).ok_or(ConsultationError::NotAllowed("fetch this study"))?;
-        self.fetch(&account.acting_as(role), &id.to_string(), uid, Arc::new(drop)).await
+        let (caller, study) = (account.acting_as(role), listed(&case, uid)?);
+        let Some(queue) = self.queue.get().and_then(Weak::upgrade) else {
+            return self.fetch(&caller, &id.to_string(), uid, Arc::new(drop)).await;
+        };
+        if self.is_here(&caller, &study)? {
+            return Ok(());
+        }
+        match queue.prefetch(&caller, Prefetch::Case { case: *id, study: Box::new(study), is_urgent }).await? {
+            true => Ok(()),
+            false => Err(ConsultationError::NotAllowed("queue this study").into()),
+        }
     }
 
     pub(crate) async fn run_prefetch(self: Arc<Self>) -> Result<()> {
@@ -117,7 +149,7 @@ impl Consultations {
             for (job, is_urgent) in jobs.iter().cloned() {
                 let is_due = tried.get(&job).is_none_or(|(_, again)| again.is_some_and(|at| at <= now));
                 if is_due && (is_urgent || busy.len() < RUNNING_MAX) && busy.insert(job.clone()) {
-                    running.push(async move { (this.prefetch(&job).await, job) });
+                    running.push(async move { (this.prefetch(&job, is_urgent).await, job) });
                 }
             }
             let retry = tried.values().filter_map(|(_, again)| again.filter(|at| *at > now)).min();

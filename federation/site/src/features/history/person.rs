@@ -148,6 +148,11 @@ pub struct Persons {
 }
 
 impl Persons {
+    /// Whether the rules let the caller look up a patient. It looks up and logs nothing.
+    pub fn may_look_up(&self, caller: &Caller, patient: &str) -> Result<bool> {
+        Ok(self.gate.refusal(caller, &self.input.parse(patient)?)?.is_none())
+    }
+
     /// Looks up an identifier as it was typed. The lookup is durably logged before this returns.
     pub(crate) async fn look_up(&self, caller: &Caller, typed: &Identifier, occasion: Occasion) -> Result<Person> {
         // No rule may keep a patient from withdrawing consent at the desk.

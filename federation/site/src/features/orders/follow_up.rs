@@ -9,11 +9,14 @@ use futures::future::join_all;
 use tessera_policy::{Purpose, Role, VisibilityClass};
 
 use super::service::is_open;
-use super::{Order, Orders, Step};
+use super::{Order, OrderId, Orders, Step};
+use crate::catalogue::StudyGuard;
 use crate::features::audit::{Action, Concerning};
-use crate::features::disclosure::{DisclosureError, FetchStudy, Retrieval};
+use crate::features::disclosure::{DisclosureError, FetchStudy, Fetched, Retrieval};
 use crate::features::history::{History, HistoryEntry};
+use crate::features::prefetch::{Prefetch, PrefetchQueue};
 use crate::features::recognition::{CheckGap, OrderChecks, Prompt};
+use crate::ports::{OnProgress, Priority};
 use crate::retry::{ROUND_PAUSE, retry_on_error};
 use crate::{Caller, Result, SiteError};
 
@@ -101,30 +104,41 @@ impl OrderFollowUp {
         Ok(!check.gaps.iter().any(is_transient))
     }
 
-    /// Returns whether every prior is here or was refused. Each fetch is decided by its holder, as the clinician's own.
-    async fn prefetch(&self, order: &Order, clinician: &Caller) -> Result<bool> {
+    /// Returns whether every prior is here, refused or queued. Each fetch is decided by its holder, as the clinician's own.
+    async fn prefetch(&self, order: &Order, clinician: &Caller, queue: &dyn PrefetchQueue) -> Result<bool> {
         let (patient, mut is_complete) = (order.patient.reveal_command_form(), true);
         for (study, holder) in priors(order, &self.history.of(clinician, &patient).await?.studies) {
-            let lock = self.orders.catalogue.lock_study(&study).await;
-            if !self.orders.book.get(order.id).is_some_and(|it| is_open(&it)) {
+            if !self.is_open(order.id) {
                 break;
             }
-            let detail = format!("{study} from {holder} for treatment, prefetched for an order");
             let request =
                 FetchStudy { patient: patient.clone(), study, purpose: Purpose::Treatment, holder: Some(holder) };
-            let (action, about, detail) = match self.retrieval.fetch(clinician, &request, Arc::new(drop), &lock).await {
-                Ok(fetched) => {
-                    self.update(order, |it| it.prefetched.push(request.study.clone()))?;
-                    (Action::Fetch, Concerning::Copy(fetched.copy, request.study), detail)
-                }
-                Err(error) => {
-                    is_complete &= is_final(&error);
-                    (Action::FetchFailed, Concerning::Patient(request.patient), format!("{detail}: {}", error.code()))
-                }
-            };
-            self.orders.audit.record_change(clinician, action, about, detail).await;
+            let queued = queue.prefetch(clinician, Prefetch::Prior { order: order.id, request }).await;
+            is_complete &= queued.unwrap_or(true);
         }
         Ok(is_complete)
+    }
+
+    /// Whether an order still wants its priors.
+    pub fn is_open(&self, order: OrderId) -> bool {
+        self.orders.book.get(order).is_some_and(|it| is_open(&it))
+    }
+
+    /// One attempt to fetch a prior of an order. The caller holds the study's lock.
+    pub async fn fetch_prior(
+        &self,
+        clinician: &Caller,
+        (order, request): (OrderId, &FetchStudy),
+        progress: OnProgress,
+        lock: &StudyGuard,
+    ) -> Result<Fetched> {
+        let fetched = self.retrieval.fetch_with(clinician, request, Priority::Background, progress, lock).await?;
+        self.orders.book.update(order, |it| {
+            if !it.prefetched.contains(&request.study) {
+                it.prefetched.push(request.study.clone());
+            }
+        })?;
+        Ok(fetched)
     }
 
     /// Does nothing if the order has started over in the meantime.
@@ -137,14 +151,14 @@ impl OrderFollowUp {
     }
 
     /// Returns whether the step is done.
-    async fn attempt(&self, order: &Order) -> Result<bool> {
+    async fn attempt(&self, order: &Order, queue: &dyn PrefetchQueue) -> Result<bool> {
         let program =
             Caller { is_confined: true, ..Caller::operator(order.site.clone(), &order.placed_by, Role::Service) };
         let Some(clinician) = self.orders.encounters.clinician_of_site(&program, &order.details.clinician)? else {
             return Ok(true);
         };
         if order.step == Step::Prefetch {
-            return if order.prefetch_max == 0 { Ok(true) } else { self.prefetch(order, &clinician).await };
+            return if order.prefetch_max == 0 { Ok(true) } else { self.prefetch(order, &clinician, queue).await };
         }
         let about = Concerning::Patient(order.patient.reveal_command_form());
         let detail = format!("for {}'s order", clinician.user);
@@ -152,8 +166,8 @@ impl OrderFollowUp {
         self.check(order, &clinician).await
     }
 
-    async fn advance(&self, order: &Order) -> Result<()> {
-        let is_done = self.attempt(order).await.unwrap_or_else(|error| {
+    async fn advance(&self, order: &Order, queue: &dyn PrefetchQueue) -> Result<()> {
+        let is_done = self.attempt(order, queue).await.unwrap_or_else(|error| {
             tracing::warn!(code = error.code(), step = ?order.step, "failed to follow up an order");
             is_final(&error)
         });
@@ -170,7 +184,7 @@ impl OrderFollowUp {
     }
 
     /// Works on the open orders that are at this step, the urgent ones first.
-    pub async fn run(self: Arc<Self>, step: Step) -> Result<()> {
+    pub async fn run(self: Arc<Self>, step: Step, queue: Arc<dyn PrefetchQueue>) -> Result<()> {
         let (book, runtime) = (&self.orders.book, &self.orders.runtime);
         self.checks.ledger.caught_up().await;
         loop {
@@ -184,7 +198,7 @@ impl OrderFollowUp {
                 let idle_ms = later.iter().map(|it| it.due.since(now)).fold(IDLE_MS_MAX, u64::min);
                 runtime.timeout(Duration::from_millis(idle_ms), changed).await;
             }
-            for result in join_all(due.iter().map(|order| self.advance(order))).await {
+            for result in join_all(due.iter().map(|order| self.advance(order, &*queue))).await {
                 is_paused |= result.is_err();
                 retry_on_error(result, "an order's next step")?;
             }

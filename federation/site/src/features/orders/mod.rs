@@ -13,7 +13,7 @@ use strum::{IntoStaticStr, VariantNames};
 
 pub(crate) use book::OrderBook;
 pub use follow_up::OrderFollowUp;
-pub use order::{Order, OrderDetails, OrderState, Step};
+pub use order::{Order, OrderDetails, OrderId, OrderState, Step};
 pub use service::{OrderChange, OrderRequest, Orders, Treating, Unapplied};
 pub use studies::ReportSubject;
 

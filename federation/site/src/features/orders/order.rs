@@ -9,7 +9,7 @@ use tessera_policy::Identifier;
 
 use crate::features::identity::PatientRecord;
 
-pub(super) type OrderId = [u8; 16];
+pub type OrderId = [u8; 16];
 
 /// One requested procedure, with values as DICOM has them.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -32,8 +32,15 @@ pub struct LookupGate {
 impl LookupGate {
     /// A refusal is added to the audit trail.
     pub(crate) async fn admit(&self, caller: &Caller, typed: &Identifier) -> Result<()> {
+        let Some(refusal) = self.refusal(caller, typed)? else { return Ok(()) };
+        let event = Event { detail: refusal.to_string(), ..Event::by(caller, Action::LookupDenied) };
+        self.log.append_event(caller, event, vec![typed.clone()]).await?;
+        Err(refusal.into())
+    }
+
+    pub(crate) fn refusal(&self, caller: &Caller, typed: &Identifier) -> Result<Option<PolicyError>> {
         if !caller.is_confined {
-            return Ok(());
+            return Ok(None);
         }
         let has_encounter = self.encounters.find(caller, &self.input.aliases(typed)?).is_some();
         let duty = if has_encounter { Duty::Encounter } else { Duty::Roster };
@@ -53,10 +60,7 @@ impl LookupGate {
                 now: policy_time(self.clock.now()),
             },
         };
-        let Decision::Deny { reasons } = self.policy.in_force(&caller.site)?.decide(&request) else { return Ok(()) };
-        let refusal = PolicyError::LookupDenied(reasons);
-        let event = Event { detail: refusal.to_string(), ..Event::by(caller, Action::LookupDenied) };
-        self.log.append_event(caller, event, vec![typed.clone()]).await?;
-        Err(refusal.into())
+        let Decision::Deny { reasons } = self.policy.in_force(&caller.site)?.decide(&request) else { return Ok(None) };
+        Ok(Some(PolicyError::LookupDenied(reasons)))
     }
 }

@@ -3,6 +3,7 @@ import { useMutation } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
+import { Continuing } from '../../components/transfer';
 import { formatId, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { OfferedStudies } from '../patients/offered';
@@ -21,7 +22,7 @@ export function CaseView({ shown, onAnswer, onOtherHolder }: Props) {
   const { t, term } = useText();
   const params = { path: { id: shown.id } };
   const repeat = useMutation({ mutationFn: () => call(api.POST('/break-glass/{id}/lookup', { params })), onSuccess: onAnswer });
-  const fetch = useMutation({ mutationFn: (study: string) => call(api.POST('/break-glass/{id}/fetches', { params, body: { study } })) });
+  const fetch = useMutation({ mutationFn: (study: string) => call(api.POST('/break-glass/{id}/fetches', { params, body: { study, wait: 'viewable' } })) });
   useViewer(fetch.isSuccess, [fetch.variables ?? ''], fetch.reset);
   const site = shown.holder_name;
   const telephone = t('lastResort', { site });
@@ -37,7 +38,7 @@ export function CaseView({ shown, onAnswer, onOtherHolder }: Props) {
       )}
       {!!shown.withheld && <Notice type="warning" title={t('withheld', { count: shown.withheld })} lines={[t('withheldHelp', { site })]} />}
       {fetch.isPending && <Transfer study={fetch.variables} siteName={site} />}
-      {fetch.error && <><RefusalNotice error={fetch.error} /><p className="muted">{telephone}</p></>}
+      {fetch.error && <><RefusalNotice error={fetch.error} /><Continuing study={fetch.variables} /><p className="muted">{telephone}</p></>}
       {!!shown.studies.length && <OfferedStudies studies={shown.studies} isBusy={fetch.isPending} onOpen={it => fetch.mutate(it.study)} />}
       <Failure error={repeat.error} />
       <div className="row">

@@ -5,6 +5,7 @@ import { useEffect, useRef, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { type Case, caseKey, isOpen, type Study } from '../../api/consultation';
+import { Continuing } from '../../components/transfer';
 import { useText } from '../../i18n';
 import { useActivityReports } from '../../session/state';
 import { RefusalNotice } from '../patients/refusal';
@@ -41,10 +42,15 @@ export function Images({ of, view, onClose }: { of: Case; view: View; onClose: (
   useEffect(() => {
     if (view.asked) pane.current?.scrollIntoView({ block: 'nearest' });
   }, [view]);
-  const missing = of.studies.find(it => view.uids.includes(it.study_uid) && !it.here);
+  // Studies that can be viewed while they arrive. One that is replaced after it has arrived is fetched again.
+  const [arriving, setArriving] = useState<string[]>([]);
+  useEffect(() => setArriving(uids => uids.filter(uid => of.studies.some(it => it.study_uid === uid && !it.here))), [of]);
+  const missing = of.studies.find(it => view.uids.includes(it.study_uid) && !it.here && !arriving.includes(it.study_uid));
   return (
     <section ref={pane} className="images stack tight" aria-label={t('viewer')}>
-      {missing ? <Fetching key={missing.study_uid} id={of.summary.id} study={missing} /> : (
+      {missing ? (
+        <Fetching key={missing.study_uid} id={of.summary.id} study={missing} onViewable={() => setArriving(uids => [...uids, missing.study_uid])} />
+      ) : (
         <div className="frame">
           <iframe key={view.asked} title={t('viewer')} src={addressOf(view)} onLoad={event => setFrame({ events: event.currentTarget.contentDocument })} />
         </div>
@@ -57,18 +63,21 @@ export function Images({ of, view, onClose }: { of: Case; view: View; onClose: (
   );
 }
 
-function Fetching({ id, study: { study_uid: study, holder_name } }: { id: string; study: Study }) {
+function Fetching({ id, study: { study_uid: study, holder_name }, onViewable }: { id: string; study: Study; onViewable: () => void }) {
   const { t } = useText();
   const client = useQueryClient();
   const { mutate, error, isError, isSuccess } = useMutation({
-    mutationFn: () => call(api.POST('/consultations/{id}/fetches', { params: { path: { id } }, body: { study } })),
-    onSuccess: () => client.invalidateQueries({ queryKey: caseKey(id) }),
+    mutationFn: () => call(api.POST('/consultations/{id}/fetches', { params: { path: { id } }, body: { study, wait: 'viewable' } })),
+    onSuccess() {
+      onViewable();
+      return client.invalidateQueries({ queryKey: caseKey(id) });
+    },
   });
   useEffect(() => mutate(), []);
   if (!isError && !isSuccess) return <Transfer study={study} siteName={holder_name} />;
   return (
     <>
-      {error && <RefusalNotice error={error} />}
+      {error && <><RefusalNotice error={error} /><Continuing study={study} /></>}
       <div><Button onClick={() => mutate()}>{t('retry')}</Button></div>
     </>
   );

@@ -1,7 +1,11 @@
 // What the requester asks, and the studies and attachments that come with it.
+import { useQueryClient } from '@tanstack/react-query';
 import { Button, Card } from 'antd';
+import { useEffect } from 'react';
 import type { Schema } from '../../api/client';
-import { type Case, caseAddress, type Study } from '../../api/consultation';
+import { type Case, caseAddress, caseKey, type Study } from '../../api/consultation';
+import { isIncomplete, useTransferOf } from '../../api/transfers';
+import { IncompleteTag, TransferProgress } from '../../components/transfer';
 import { formatBytes, formatDate, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { type Show, useIsViewable } from './images';
@@ -29,12 +33,23 @@ export function Material({ of, show }: { of: Case; show: Show }) {
   const { t } = useText();
   const isViewable = useIsViewable(of);
   const main = of.studies[0]!.study_uid;
+  const transferOf = useTransferOf();
+  const client = useQueryClient();
+  const arrived = of.studies.filter(it => !it.here && transferOf(it.study_uid)?.state === 'completed').length;
+  useEffect(() => {
+    if (arrived) void client.invalidateQueries({ queryKey: caseKey(of.summary.id) });
+  }, [arrived]);
+  const progress = ({ study_uid, here, withdrawn }: Study) => {
+    const transfer = transferOf(study_uid);
+    return !here && !withdrawn && transfer && isIncomplete(transfer) && <><IncompleteTag /><TransferProgress transfer={transfer} /></>;
+  };
   const study = (it: Study) => (
     <li key={it.study_uid} className="row spread">
       <div className="grow">
         <strong>{formatDate(it.study_date)} {studyOf(it)}</strong> {it.prior && <span className="tag plain">{t('prior')}</span>}{' '}
         {it.withdrawn && <span className="tag alarm">{t('studyWithdrawn')}</span>}
         <p className="muted">{it.holder_name} · {t('images', { count: it.objects })}</p>
+        {progress(it)}
       </div>
       {isViewable(it.study_uid) && (
         <div className="row">

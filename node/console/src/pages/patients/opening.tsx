@@ -4,6 +4,7 @@ import { Button } from 'antd';
 import { useEffect, useState } from 'react';
 import { api, call } from '../../api/client';
 import { Dialog } from '../../components/form';
+import { Continuing } from '../../components/transfer';
 import { downloadStudy } from '../../download';
 import { useText } from '../../i18n';
 import { useCare, wouldEncounterHelp } from './care';
@@ -63,7 +64,7 @@ function Fetching({ targets, errand, isDownload, onClose }: Props) {
     async mutationFn(purpose: string) {
       for (const next of targets.filter(it => !it.isOwn)) {
         setTarget(next);
-        const body = { study: next.uid, holder: next.site, patient, purpose };
+        const body = { study: next.uid, holder: next.site, patient, purpose, wait: isDownload ? 'complete' : 'viewable' } as const;
         await call(api.POST('/fetches', { body }));
         await errand?.afterFetch(() => call(api.POST('/fetches', { body: { ...body, refresh: true } })));
       }
@@ -81,7 +82,12 @@ function Fetching({ targets, errand, isDownload, onClose }: Props) {
     <Dialog title={target.title} onClose={onClose}>
       {!isError && !target.isOwn && <Transfer study={target.uid} siteName={target.siteName} />}
       {/* It stays mounted during a retry, so that a mistyped code can be corrected. */}
-      <div hidden={!isError}>{!!error && <Refusal error={error} source={target} retry={mutate} />}</div>
+      <div hidden={!isError}>
+        <div className="stack">
+          {isError && <Continuing study={target.uid} />}
+          {!!error && <Refusal error={error} source={target} retry={mutate} />}
+        </div>
+      </div>
     </Dialog>
   );
 }

@@ -6,13 +6,16 @@ import { type ReactNode, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { useNames } from '../../api/catalogue';
 import type { Schema } from '../../api/client';
+import { isIncomplete, type Transfer, useTransferOf } from '../../api/transfers';
 import { AssessmentTags } from '../../components/assessment';
 import { ClassificationTags, isConcealed } from '../../components/classification';
 import { CARE_PURPOSES } from '../../components/consent_fields';
 import { Notice } from '../../components/feedback';
+import { IncompleteTag, TransferProgress } from '../../components/transfer';
 import { formatDate, formatName } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { isUsable, RequestDialog } from '../consultation/request';
+import { FilmDialog } from '../films/film_dialog';
 import { AttachDialog } from '../reports/attaching';
 import { useCare } from './care';
 import { Opening, type Target } from './opening';
@@ -35,7 +38,7 @@ function useTargets() {
     siteName: study.site_name,
     title: `${formatDate(study.study_date)} ${study.modalities.join('/')} ${term('region', study.body_region)}`,
     isOwn: study.here,
-    isFetched: study.copy_here,
+    isFetched: study.copy_here || !!study.incomplete_copy,
     isRestricted: isConcealed(study.visibility),
   });
 }
@@ -50,6 +53,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const { patient, purpose, setPurpose } = useCare();
   const { may } = useAbilities();
   const mayOpen = may('images');
+  const transferOf = useTransferOf();
   const [consulting, setConsulting] = useState<Study>();
   const destinations = useDestinations(mayOpen);
   const [sending, setSending] = useState<Study>();
@@ -105,7 +109,10 @@ export function Timeline({ history }: { history: Schema['History'] }) {
             {current && <Notice type="info" title={t('choosePrior')} />}
             <ol className="timeline">
               {studies.map(study => (
-                <Entry key={study.record} study={study} showsName={names.size > 1}>{mayOpen && actions(study)}</Entry>
+                <Entry key={study.record} study={study} transfer={study.here ? undefined : transferOf(study.study_uid, study.site)} showsName={names.size > 1}>
+                  {!current && may('films') && study.here && <FilmAction study={study} />}
+                  {mayOpen && actions(study)}
+                </Entry>
               ))}
             </ol>
           </div>
@@ -117,6 +124,17 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       {saving && <Opening targets={[targetOf(saving)]} isDownload onClose={() => setSaving(undefined)} />}
       {consulting && <RequestDialog study={consulting} history={studies} onClose={() => setConsulting(undefined)} />}
       {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}
+    </>
+  );
+}
+
+function FilmAction({ study }: { study: Study }): ReactNode {
+  const title = `${formatName(study.patient_name ?? '')} · ${useTargets()(study).title}`;
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Action label="films" onClick={() => setOpen(true)} />
+      {isOpen && <FilmDialog study={study.study_uid} title={title} onClose={() => setOpen(false)} />}
     </>
   );
 }
@@ -138,7 +156,7 @@ function ReportActions({ study }: { study: Study }) {
   );
 }
 
-function Entry({ study, showsName, children }: { study: Study; showsName: boolean; children: ReactNode }) {
+function Entry({ study, transfer, showsName, children }: { study: Study; transfer?: Transfer; showsName: boolean; children: ReactNode }) {
   const { t, term } = useText();
   const { namesOf } = useNames();
   const isRestricted = isUndescribed(study);
@@ -146,6 +164,8 @@ function Entry({ study, showsName, children }: { study: Study; showsName: boolea
   const facts = [study.site_name, extent, showsName && formatName(study.patient_name ?? '')];
   // The holder's own link is the ordinary case.
   const linkedBy = study.linked_by?.filter(name => name !== study.site_name).join(', ');
+  const isFetched = study.copy_here || transfer?.state === 'completed';
+  const isPartial = !isFetched && (!!study.incomplete_copy || isIncomplete(transfer));
   const state = term('studyState', study.state, '');
   return (
     <li>
@@ -156,11 +176,13 @@ function Entry({ study, showsName, children }: { study: Study; showsName: boolea
           {study.description || namesOf(study.assessment?.items ?? [])}
           <AssessmentTags assessment={study.assessment} />
           {study.here && <span className="tag own">{t('own')}</span>}
-          {study.copy_here && <span className="tag copy">{t('copyHere')}</span>}
+          {isFetched && <span className="tag copy">{t('copyHere')}</span>}
+          {isPartial && <IncompleteTag />}
           {state && <span className="tag alarm">{state}</span>}
           {study.here && <ClassificationTags visibility={isConcealed(study.visibility) ? study.visibility : undefined} marks={study.marks} />}
         </div>
         <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
+        {isPartial && transfer && <TransferProgress transfer={transfer} />}
         {!!linkedBy && <p className="muted">{t('linked', { sites: linkedBy })}</p>}
         {study.collides && <Notice type="warning" title={t('collides')} />}
       </div>

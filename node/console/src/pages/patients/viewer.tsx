@@ -3,6 +3,8 @@ import { useQuery } from '@tanstack/react-query';
 import { Progress } from 'antd';
 import { useEffect } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
+import { useTransfersChanged } from '../../api/transfers';
+import { useDuration } from '../../components/transfer';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 
@@ -35,6 +37,10 @@ export function useViewer(isReady: boolean, uids: string[], onOpen: () => void, 
 
 export function Transfer({ study, siteName }: { study: string; siteName: string }) {
   const { t } = useText();
+  const duration = useDuration();
+  // When the waiting ends, the page's own marks take over.
+  const changed = useTransfersChanged();
+  useEffect(() => changed, []);
   const { data: progress } = useQuery({
     queryKey: ['progress', study],
     queryFn: () => call(api.GET('/fetches/{study}', { params: { path: { study } }, ...BACKGROUND })),
@@ -46,6 +52,7 @@ export function Transfer({ study, siteName }: { study: string; siteName: string 
       <p>{t('fetching', { site: siteName })}</p>
       <Progress percent={percent} status="active" />
       {!!progress?.objects_total && <p className="muted">{t('fetched', { done: progress.objects_done, total: progress.objects_total })}</p>}
+      {progress?.remaining_s != null && <p className="muted">{t('transferRemaining', { time: duration(progress.remaining_s) })}</p>}
     </div>
   );
 }

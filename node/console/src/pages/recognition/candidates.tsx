@@ -4,7 +4,9 @@ import { type ReactNode, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { useNames } from '../../api/catalogue';
 import type { Schema } from '../../api/client';
+import { isIncomplete, type Transfer, useTransferOf } from '../../api/transfers';
 import { AssessmentTags } from '../../components/assessment';
+import { IncompleteTag, TransferProgress } from '../../components/transfer';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { type Errand, Opening, type Target } from '../patients/opening';
@@ -17,7 +19,7 @@ interface Props {
   /** What opening a candidate's images serves. */
   errand?: (candidate: Candidate) => Errand;
   /** Further buttons. */
-  actions?: (candidate: Candidate) => ReactNode;
+  actions?: (candidate: Candidate, isArriving: boolean) => ReactNode;
   /** Opening the images is the next step. */
   urgesOpening?: boolean;
 }
@@ -33,6 +35,8 @@ export function Candidates({ candidates, errand, actions, urgesOpening }: Props)
   const mayOpen = useAbilities().may('images');
   const ownSite = useSession().session.user.site;
   const [shown, setShown] = useState<{ candidate: Candidate; part: 'images' | 'reports' }>();
+  const findTransfer = useTransferOf();
+  const transferOf = ({ study_uid, site }: Candidate) => findTransfer(study_uid, site);
   const close = () => setShown(undefined);
   const targetOf = (candidate: Candidate): Target => ({
     uid: candidate.study_uid,
@@ -45,14 +49,14 @@ export function Candidates({ candidates, errand, actions, urgesOpening }: Props)
     <>
       <ol className="timeline">
         {candidates.map(candidate => (
-          <Entry key={candidate.record} candidate={candidate}>
+          <Entry key={candidate.record} candidate={candidate} transfer={transferOf(candidate)}>
             {mayOpen && candidate.assessment?.has_report && (
               <Button onClick={() => setShown({ candidate, part: 'reports' })}>{t('readReport')}</Button>
             )}
             {mayOpen && (
               <Button type={urgesOpening ? 'primary' : 'default'} onClick={() => setShown({ candidate, part: 'images' })}>{t('openImages')}</Button>
             )}
-            {actions?.(candidate)}
+            {actions?.(candidate, transferOf(candidate)?.state === 'running')}
           </Entry>
         ))}
       </ol>
@@ -62,7 +66,7 @@ export function Candidates({ candidates, errand, actions, urgesOpening }: Props)
   );
 }
 
-function Entry({ candidate, children }: { candidate: Candidate; children: ReactNode }) {
+function Entry({ candidate, transfer, children }: { candidate: Candidate; transfer?: Transfer; children: ReactNode }) {
   const { t, term } = useText();
   const nameOf = useCandidateName();
   const { assessment, valid_until, hr_mark, reasons, explanations } = candidate;
@@ -80,8 +84,10 @@ function Entry({ candidate, children }: { candidate: Candidate; children: ReactN
           <strong>{nameOf(candidate)}</strong>
           {hr_mark && <span className={candidate.recognisable ? 'tag own' : 'tag plain'}>{hr_mark}</span>}
           <AssessmentTags assessment={assessment} />
+          {isIncomplete(transfer) && <IncompleteTag />}
         </div>
         <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
+        {transfer && isIncomplete(transfer) && <TransferProgress transfer={transfer} />}
         {reasons.map((code, index) => <p key={code} className="objection">{term('objection', code, explanations[index])}</p>)}
       </div>
       <div className="row">{children}</div>

@@ -77,8 +77,8 @@ export function PromptView({ first }: { first: Prompt }) {
     returnRoute: promptRoute(prompt.id),
     afterFetch: refresh => recordView(prompt.id, study_uid, refresh).then(setPrompt),
   });
-  const accept = (candidate: Candidate) => (
-    <Button type="primary" disabled={!prompt.viewed} onClick={() => setDeciding(candidate)}>{t('acceptStudy')}</Button>
+  const accept = (candidate: Candidate, isArriving: boolean) => (
+    <Button type="primary" disabled={!prompt.viewed || isArriving} onClick={() => setDeciding(candidate)}>{t('acceptStudy')}</Button>
   );
   return (
     <div className="stack">

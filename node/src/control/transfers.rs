@@ -1,0 +1,101 @@
+//! Transfers, as the control socket, `--json` and the API show them. Fields are added, never renamed.
+
+use std::sync::Arc;
+
+use axum::Router;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::server::route;
+use crate::operations::Operations;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum TransferState {
+    /// Other transfers go first.
+    Queued,
+    Running,
+    /// An attempt has failed, and another follows.
+    Waiting,
+    Completed,
+    Failed,
+    Cancelled,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum TransferKind {
+    Fetch,
+    /// For an order.
+    Prefetch,
+    Emergency,
+    PeerReview,
+    Consultation,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum TransferPriority {
+    Reader,
+    /// It pauses while a reader's transfer runs.
+    Background,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Transfer {
+    pub id: String,
+    /// Study Instance UID.
+    pub study: String,
+    /// Null for a peer review or a consultation.
+    pub patient: Option<String>,
+    /// The site's ID, once it is known.
+    pub holder: Option<String>,
+    pub holder_name: Option<String>,
+    pub user: String,
+    pub purpose: String,
+    pub kind: TransferKind,
+    pub priority: TransferPriority,
+    pub state: TransferState,
+    pub objects_done: u64,
+    pub objects_total: u64,
+    pub bytes_done: u64,
+    pub bytes_total: u64,
+    /// The part of `bytes_done` that was here before the last attempt.
+    pub bytes_resumed: u64,
+    /// What crossed the link in the last attempt.
+    pub wire_bytes: u64,
+    pub link_bytes_per_s: Option<u64>,
+    /// Original bytes for each byte on the link.
+    pub compression_ratio: Option<f64>,
+    pub remaining_s: Option<u64>,
+    pub attempts: u32,
+    /// When it was last requested.
+    pub created: String,
+    pub ended: Option<String>,
+    pub next_retry_in_s: Option<u64>,
+    /// The last error, in English.
+    pub error: Option<String>,
+    pub error_code: Option<String>,
+    /// It is retried, and has long brought nothing.
+    pub is_stuck: bool,
+    /// The caller may cancel and retry it.
+    pub is_own: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Transfers {
+    /// The unfinished ones first, and then the newest.
+    pub transfers: Vec<Transfer>,
+}
+
+pub fn router(operations: Arc<Operations>) -> Router {
+    type O = Arc<Operations>;
+    type By = (String, String);
+    Router::new()
+        .route("/transfer/start", route(|o: O, call, _| async move { o.start_transfer(call).await }))
+        .route("/transfer/list", route(|o: O, (by, ()): (String, ()), _| async move { o.transfers(&by, false).await }))
+        .route("/transfer/show", route(|o: O, (by, id): By, _| async move { o.transfer(&by, &id).await }))
+        .route("/transfer/cancel", route(|o: O, (by, id): By, _| async move { o.cancel_transfer(&by, &id).await }))
+        .route("/transfer/retry", route(|o: O, (by, id): By, _| async move { o.retry_transfer(&by, &id).await }))
+        .with_state(operations)
+}

@@ -1,0 +1,295 @@
+//! The durable queue of fetches, which run independently of the requests that start them.
+//!
+//! Each unfinished transfer has one [driver](driver::Driver). Whoever ends or restarts a transfer cancels the driver's
+//! token under the table's lock, after which that driver changes nothing.
+
+mod driver;
+mod estimate;
+mod prefetch;
+mod record;
+mod retry;
+mod slots;
+mod upkeep;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use tessera_site::catalogue::StudyGuard;
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::disclosure::{FetchStudy, Fetched};
+use tessera_site::store::Prefix;
+use tessera_site::{Caller, Site, SiteError};
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+
+use crate::archive::Archive;
+use crate::archive::ingest::now_ms;
+use crate::member::locked;
+
+use driver::Driver;
+use estimate::Estimate;
+pub use prefetch::Prefetcher;
+pub use record::{Counts, End, Record, Source};
+
+/// Unfinished transfers. Background ones may fill half of it, and an emergency is never refused.
+const UNFINISHED_MAX: usize = 1_000;
+/// A transfer is given up this long after it was requested.
+const AGE_HOURS_MAX: u64 = 24;
+
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum TransferError {
+    #[error(transparent)]
+    Site(#[from] SiteError),
+    #[error("no such transfer; an ended one is listed for a day")]
+    NotFound,
+    #[error("only the user who started a transfer, or the node's operator, can cancel or retry it")]
+    NotYours,
+    #[error("the transfer has already completed")]
+    Completed,
+    #[error("too many transfers are waiting; cancel some, or wait until they end")]
+    QueueFull,
+    #[error("the transfer was cancelled")]
+    Cancelled,
+    #[error("the transfer did not complete within {AGE_HOURS_MAX} hours; retry it if the study is still needed")]
+    TooOld,
+    #[error("the user's account is disabled, or no longer has the role in which the study was requested")]
+    UserChanged,
+    #[error("the order is no longer open")]
+    OrderClosed,
+    #[error("internal error; see the node's log")]
+    Crashed,
+}
+
+impl TransferError {
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Site(error) => error.code(),
+            Self::NotFound => "transfer.not_found",
+            Self::NotYours => "transfer.not_yours",
+            Self::Completed => "transfer.completed",
+            Self::QueueFull => "transfer.queue_full",
+            Self::Cancelled => "transfer.cancelled",
+            Self::TooOld => "transfer.too_old",
+            Self::UserChanged => "transfer.user_changed",
+            Self::OrderClosed => "transfer.order_closed",
+            Self::Crashed => "transfer.crashed",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// It waits for a slot, or for another transfer of the study.
+    Queued,
+    Running,
+    /// Until this monotonic time.
+    Waiting(u64),
+    Ended(End),
+}
+
+/// A transfer at one moment.
+#[derive(Clone)]
+pub struct Snapshot {
+    pub record: Record,
+    pub phase: Phase,
+    pub estimate: Estimate,
+    /// The last error, unless the node has restarted since.
+    pub cause: Option<TransferError>,
+}
+
+/// How an attempt ended.
+#[derive(Clone)]
+pub struct Attempted {
+    /// A consultation's fetch gives no details.
+    pub result: Result<Option<Fetched>, TransferError>,
+    pub is_retried: bool,
+    /// It keeps the copy from being evicted while the requester reads it.
+    pub lock: Option<Arc<StudyGuard>>,
+}
+
+/// A requester's handle on a transfer. Dropping it cancels nothing.
+pub struct Submitted {
+    pub id: String,
+    /// If an attempt was running already: the bytes that were here.
+    pub joined_at: Option<u64>,
+    pub attempt: oneshot::Receiver<Attempted>,
+}
+
+struct Entry {
+    now: Snapshot,
+    driver: CancellationToken,
+    slot: Option<slots::Slot>,
+    waiters: Vec<oneshot::Sender<Attempted>>,
+}
+
+impl Entry {
+    fn new(record: Record) -> Self {
+        let phase = record.end.map_or(Phase::Waiting(0), |(end, _)| Phase::Ended(end));
+        let now = Snapshot { record, phase, estimate: Estimate::default(), cause: None };
+        Self { now, driver: CancellationToken::new(), slot: None, waiters: Vec::new() }
+    }
+
+    /// Tells the waiters, and ends the transfer unless it is retried.
+    fn conclude(&mut self, attempted: &Attempted) {
+        let (now, error) = (&mut self.now, attempted.result.as_ref().err());
+        now.record.error = error.map(|error| (error.code().to_owned(), error.to_string()));
+        (now.cause, now.estimate, self.slot) = (error.cloned(), Estimate::default(), None);
+        if !attempted.is_retried {
+            let end = match error {
+                None => End::Completed,
+                Some(TransferError::Cancelled | TransferError::OrderClosed) => End::Cancelled,
+                Some(_) => End::Failed,
+            };
+            (now.phase, now.record.end) = (Phase::Ended(end), Some((end, now_ms())));
+            self.driver.cancel();
+        }
+        self.waiters.drain(..).for_each(|waiter| drop(waiter.send(attempted.clone())));
+    }
+
+    fn stop(&mut self, error: TransferError) {
+        self.conclude(&Attempted { result: Err(error), is_retried: false, lock: None });
+    }
+}
+
+type Table = BTreeMap<String, Entry>;
+
+pub struct Queue {
+    site: Arc<Site>,
+    archive: Arc<Archive>,
+    table: Mutex<Table>,
+    slots: slots::Slots,
+    totals: Mutex<upkeep::Totals>,
+}
+
+/// Adds a failed fetch to the audit trail.
+pub async fn audit_failure(site: &Site, caller: &Caller, request: FetchStudy, code: &str) {
+    let detail = format!("{} for {}: {code}", request.study, request.purpose);
+    site.users.audit.record_change(caller, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
+}
+
+fn check_room(table: &Table, record: &Record) -> Result<(), TransferError> {
+    let limit = if record.is_background { UNFINISHED_MAX / 2 } else { UNFINISHED_MAX };
+    let has_room = table.values().filter(|it| it.now.record.end.is_none()).count() < limit;
+    if has_room || matches!(record.source, Source::Emergency { .. }) { Ok(()) } else { Err(TransferError::QueueFull) }
+}
+
+impl Queue {
+    /// Loads the transfers. [`Self::run`] resumes them.
+    pub fn open(site: Arc<Site>, archive: Arc<Archive>) -> tessera_site::Result<Arc<Self>> {
+        let records: Vec<Record> = site.base.store.all(Prefix::Transfers, 4 * UNFINISHED_MAX)?;
+        Ok(Arc::new(Self {
+            table: Mutex::new(records.into_iter().map(|record| (record.id.clone(), Entry::new(record))).collect()),
+            site,
+            archive,
+            slots: Default::default(),
+            totals: Mutex::default(),
+        }))
+    }
+
+    /// Starts a transfer, with the study's lock if the requester has it. An earlier one that asks the same is joined
+    /// or tried again at once. The record is durable after [`Self::sync`], and before any image that it brings.
+    pub fn submit(self: &Arc<Self>, request: Record, lock: Option<StudyGuard>) -> Result<Submitted, TransferError> {
+        let mut table = locked(&self.table);
+        let earlier = table.values().map(|it| &it.now.record).find(|it| it.asks_the_same(&request));
+        let (id, is_unfinished) = earlier.map_or((request.id.clone(), false), |it| (it.id.clone(), it.end.is_none()));
+        if !is_unfinished {
+            check_room(&table, &request)?;
+        }
+        let mut record = earlier.unwrap_or(&request).clone();
+        record.renew(&request);
+        self.save(&record)?;
+        let entry = table.entry(id.clone()).or_insert_with(|| Entry::new(request));
+        let joined_at = (entry.now.phase == Phase::Running).then_some(record.counts.bytes_done);
+        let keeps_place = entry.now.phase == Phase::Queued && entry.now.record.is_background == record.is_background;
+        entry.now.record = record;
+        if joined_at.is_none() && !keeps_place {
+            entry.now.phase = Phase::Queued;
+            Driver::replace(self, entry).start(lock);
+        }
+        let (waiter, attempt) = oneshot::channel();
+        entry.waiters.retain(|it| !it.is_closed());
+        entry.waiters.push(waiter);
+        Ok(Submitted { id, joined_at, attempt })
+    }
+
+    pub async fn sync(&self) -> Result<(), TransferError> {
+        Ok(self.site.base.store.sync().await?)
+    }
+
+    /// Stops a transfer. What has arrived is kept for as long as any partial copy.
+    pub async fn cancel(&self, caller: &Caller, id: &str) -> Result<(), TransferError> {
+        let record = self.owned(caller, id)?;
+        if record.end.is_none() {
+            self.change(&record.id, |entry| {
+                entry.now.record.end.is_none().then(|| entry.stop(TransferError::Cancelled))
+            })?;
+            audit_failure(&self.site, caller, record.fetch_request(), TransferError::Cancelled.code()).await;
+        }
+        self.sync().await
+    }
+
+    /// Makes the next attempt now, also of a failed or cancelled transfer.
+    pub async fn retry(self: &Arc<Self>, caller: &Caller, id: &str) -> Result<(), TransferError> {
+        self.submit(self.owned(caller, id)?, None)?;
+        self.sync().await
+    }
+
+    /// An incomplete transfer that the caller may change.
+    fn owned(&self, caller: &Caller, id: &str) -> Result<Record, TransferError> {
+        match self.find(caller, id)?.record {
+            record if caller.is_confined && !record.is_of(caller) => Err(TransferError::NotYours),
+            Record { end: Some((End::Completed, _)), .. } => Err(TransferError::Completed),
+            record => Ok(record),
+        }
+    }
+
+    /// A user sees a colleague's transfer only if it is an ordinary one, of a patient whom the user may look up.
+    fn is_visible(&self, caller: &Caller, record: &Record) -> bool {
+        let may_look_up = |patient| self.site.lookups.persons.may_look_up(caller, patient).unwrap_or(false);
+        match &record.source {
+            _ if !caller.is_confined || record.is_of(caller) => true,
+            Source::Study { patient, .. } | Source::Prior { patient, .. } => {
+                record.site == caller.site && may_look_up(patient)
+            }
+            Source::Emergency { .. } | Source::Review { .. } | Source::Consultation { .. } => false,
+        }
+    }
+
+    pub fn get(&self, id: &str) -> Option<Snapshot> {
+        locked(&self.table).get(id.trim()).map(|entry| entry.now.clone())
+    }
+
+    pub fn find(&self, caller: &Caller, id: &str) -> Result<Snapshot, TransferError> {
+        self.get(id).filter(|it| self.is_visible(caller, &it.record)).ok_or(TransferError::NotFound)
+    }
+
+    pub fn select(&self, is_wanted: impl Fn(&Snapshot) -> bool) -> Vec<Snapshot> {
+        locked(&self.table).values().map(|entry| &entry.now).filter(|it| is_wanted(it)).cloned().collect()
+    }
+
+    /// The transfers that the caller may see: the unfinished ones first, and then the newest. It may block.
+    pub fn list(&self, caller: &Caller, is_wanted: impl Fn(&Snapshot) -> bool) -> Vec<Snapshot> {
+        let mut found = self.select(is_wanted);
+        found.retain(|it| self.is_visible(caller, &it.record));
+        found.sort_by_key(|it| (it.record.end.is_some(), std::cmp::Reverse(it.record.requested_ms)));
+        found
+    }
+
+    fn save(&self, record: &Record) -> tessera_site::Result<()> {
+        self.site.base.store.write(Prefix::Transfers, record.id.as_bytes(), record).map(drop)
+    }
+
+    /// Changes and stores a transfer, if it still exists.
+    fn change<T>(&self, id: &str, change: impl FnOnce(&mut Entry) -> T) -> tessera_site::Result<()> {
+        let mut table = locked(&self.table);
+        let Some(entry) = table.get_mut(id) else { return Ok(()) };
+        change(entry);
+        self.save(&entry.now.record)
+    }
+
+    fn remove(&self, table: &mut Table, id: &str) -> tessera_site::Result<()> {
+        self.site.base.store.remove(Prefix::Transfers, id.as_bytes())?;
+        table.remove(id);
+        Ok(())
+    }
+}
