@@ -1,5 +1,5 @@
-//! Embeds the built console, and the descriptions of the configuration keys. Without a console, empty files stand in,
-//! so that `cargo build` works without Node.js.
+//! Embeds the built console and patient's page, and the descriptions of the configuration keys. Without the pages,
+//! empty files stand in, so that `cargo build` works without Node.js.
 
 use std::io::{ErrorKind, Result};
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ const BUILT: &str = "console/dist";
 fn main() -> Result<()> {
     println!("cargo::rerun-if-changed={BUILT}");
     let out = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo sets it"));
-    for name in ["index.html", "app.js.gz", "app.css.gz"] {
+    for name in ["index.html", "app.js.gz", "app.css.gz", "portal.html", "portal.js.gz", "portal.css.gz"] {
         let content = match std::fs::read(Path::new(BUILT).join(name)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
             content => content?,

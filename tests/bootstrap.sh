@@ -12,6 +12,7 @@ ohif_version=3.12.10
 # The newest that run on Debian 12's Node.js 18.
 playwright_version=1.61.1
 oidc_provider_version=8.8.1
+jsqr_version=1.4.0
 fhir_version=4.12.0
 mkdir -p "$cache/state" "$cache/logs"
 
@@ -279,18 +280,18 @@ viewer() {
     return 1
 }
 
-# What drives a real browser, and the identity provider that it signs in at; the stamp names the Node.js that was seen to run it.
+# What drives a real browser, the identity provider that it signs in at, and a QR code reader; the stamp names the Node.js that was seen to run it.
 playwright() {
     local folder="$cache/playwright" stamp
-    stamp="$playwright_version and $oidc_provider_version on Node.js $(node --version 2>/dev/null)"
+    stamp="$playwright_version, $oidc_provider_version and $jsqr_version on Node.js $(node --version 2>/dev/null)"
     [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$stamp" ] && [ -d "$folder/node_modules/playwright-core" ] && return 0
     have_npm || { left_out browser "npm is missing; install with: $advice"; return 1; }
-    say "installing playwright-core $playwright_version and oidc-provider $oidc_provider_version into $folder"
+    say "installing playwright-core $playwright_version, oidc-provider $oidc_provider_version and jsqr $jsqr_version into $folder"
     rm -rf "$folder"
     mkdir -p "$folder"
     logged playwright npm install --prefix "$folder" --no-audit --no-fund --loglevel=error --save-exact \
-        "playwright-core@$playwright_version" "oidc-provider@$oidc_provider_version" ||
-        { left_out browser "npm could not install playwright-core and oidc-provider; see $cache/logs/playwright.log"; return 1; }
+        "playwright-core@$playwright_version" "oidc-provider@$oidc_provider_version" "jsqr@$jsqr_version" ||
+        { left_out browser "npm could not install playwright-core, oidc-provider and jsqr; see $cache/logs/playwright.log"; return 1; }
     logged playwright node -e "require('$folder/node_modules/playwright-core')" ||
         { left_out browser "playwright-core does not run on Node.js $(node --version); see $cache/logs/playwright.log"; return 1; }
     printf '%s\n' "$stamp" >"$folder/.stamp"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the console into dist/, which node/build.rs embeds: `build.sh [build|check|is-current]`.
+# Builds the console and the patient's page into dist/, which node/build.rs embeds: `build.sh [build|check|is-current]`.
 #
 # `check` type-checks it. `is-current` succeeds if dist/ matches the sources, and needs no Node.js.
 # The work is done on a copy in the cache, so the clone holds no packages and no generated types.
@@ -7,7 +7,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 api=$here/../../docs/reference/openapi.json
 work=${TESSERA_CACHE:-$HOME/.cache/tessera}/console
-outputs=(app.js.gz app.css.gz index.html)
+outputs=(app.js.gz app.css.gz index.html portal.js.gz portal.css.gz portal.html)
 
 # A hash of the inputs and the outputs.
 fingerprint() {
@@ -27,8 +27,8 @@ install_packages() {
 
 prepare() {
     cd "$work"
-    rm -rf src dist
-    cp -R "$here"/{src,package.json,package-lock.json,tsconfig.json,bundle.mjs} .
+    rm -rf src portal dist
+    cp -R "$here"/{src,portal,package.json,package-lock.json,tsconfig.json,bundle.mjs} .
     install_packages
     node_modules/.bin/openapi-typescript "$api" --default-non-nullable=false --output src/api/schema.d.ts >/dev/null
 }

@@ -1,28 +1,39 @@
-// Bundles src/ into dist/: the compressed script and style sheet, and the page that names them by their hashes.
+// Bundles the console (src/) and the patient's page (portal/) into dist/. Each is a compressed script and style sheet,
+// and a page that names them by their hashes.
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 
-const { outputFiles } = await build({
-  entryPoints: { app: 'src/main.tsx' },
-  outdir: 'dist',
-  write: false,
-  bundle: true,
-  minify: true,
-  charset: 'utf8',
-  target: ['chrome100', 'firefox102', 'safari15.4'],
-  define: { 'process.env.NODE_ENV': '"production"' },
-  logLevel: 'warning',
-});
+/** Returns the files that went into the bundle. */
+async function bundle(entryPoints, template, target) {
+  const { outputFiles, metafile } = await build({
+    entryPoints,
+    outdir: 'dist',
+    write: false,
+    metafile: true,
+    bundle: true,
+    minify: true,
+    charset: 'utf8',
+    target,
+    define: { 'process.env.NODE_ENV': '"production"' },
+    logLevel: 'warning',
+  });
+  let page = readFileSync(template, 'utf8');
+  for (const { path, contents } of outputFiles) {
+    const name = basename(path);
+    const hash = createHash('sha256').update(contents).digest('hex').slice(0, 16);
+    page = page.replace(`${name}"`, `${name}?v=${hash}"`);
+    writeFileSync(`dist/${name}.gz`, gzipSync(contents, { level: 9 }));
+  }
+  writeFileSync(`dist/${basename(template)}`, page);
+  return Object.keys(metafile.inputs);
+}
 
 mkdirSync('dist', { recursive: true });
-let page = readFileSync('src/index.html', 'utf8');
-for (const { path, contents } of outputFiles) {
-  const name = basename(path);
-  const hash = createHash('sha256').update(contents).digest('hex').slice(0, 16);
-  page = page.replace(`/console/${name}`, `/console/${name}?v=${hash}`);
-  writeFileSync(`dist/${name}.gz`, gzipSync(contents, { level: 9 }));
-}
-writeFileSync('dist/index.html', page);
+await bundle({ app: 'src/main.tsx' }, 'src/index.html', ['chrome100', 'firefox102', 'safari15.4']);
+// Patients' phones are older than the hospital's computers.
+const inputs = await bundle({ portal: 'portal/main.ts' }, 'portal/portal.html', ['es2019']);
+const foreign = inputs.filter(file => !file.startsWith('portal/'));
+if (foreign.length) throw new Error(`the patient's page is public and may import only from portal/, not ${foreign.join(', ')}`);

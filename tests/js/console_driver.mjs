@@ -99,12 +99,18 @@ export async function startDriver(shots, patients) {
     });
   }
 
-  async function signIn({ url, name, password }, locale) {
-    const context = await browser.newContext({ viewport: DESKTOP, locale, timezoneId: 'Asia/Shanghai' });
+  /** Opens the address in a browser context of its own. */
+  async function open(url, options) {
+    const context = await browser.newContext({ timezoneId: 'Asia/Shanghai', ...options });
     context.setDefaultTimeout(WAIT_MS);
     watch(context, new URL(url).origin);
     const page = await context.newPage();
     await page.goto(url);
+    return page;
+  }
+
+  async function signIn({ url, name, password }, locale) {
+    const page = await open(url, { viewport: DESKTOP, locale });
     await enterCredentials(page, name, password);
     return page;
   }
@@ -161,5 +167,5 @@ export async function startDriver(shots, patients) {
     process.exitCode = faults.length ? 1 : 0;
   }
 
-  return { signIn, capture, captureBoth, openViewer, run };
+  return { open, signIn, capture, captureBoth, openViewer, run };
 }

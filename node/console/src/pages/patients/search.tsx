@@ -10,7 +10,7 @@ import { useText } from '../../i18n';
 import { BreakGlassDialog, OwnCases, type Step } from '../break_glass/dialog';
 import { History } from './history';
 
-const isId = (text: string) => /[\d:]/.test(text);
+export const isId = (text: string) => /[\d:]/.test(text);
 
 export function Patients() {
   const { t } = useText();
@@ -42,7 +42,7 @@ export function Patients() {
   );
 }
 
-function NameMatches({ search, onPick }: { search: Search; onPick: (patient: string) => void }) {
+export function NameMatches({ search, onPick }: { search: Search; onPick: (patient: string) => void }) {
   const { t, term } = useText();
   const body = { name: search.text };
   const pages = usePages(['names', search], params => call(api.POST('/patients/search', { params, body })));

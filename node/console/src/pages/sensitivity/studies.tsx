@@ -2,6 +2,7 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Button, Checkbox, Form, Input } from 'antd';
 import { useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { ClassificationFields, ClassificationTags } from '../../components/classification';
 import { Loaded } from '../../components/feedback';
@@ -10,6 +11,7 @@ import type { Search } from '../../components/search_box';
 import { DataTable } from '../../components/table';
 import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
+import { FilmDialog } from '../films/film_dialog';
 import { AccessExplanation } from './explanation';
 
 type Study = Schema['ClassifiedStudy'];
@@ -21,6 +23,8 @@ export function PatientStudies({ search }: { search: Search }) {
   const client = useQueryClient();
   const [changing, setChanging] = useState<Study>();
   const [explaining, setExplaining] = useState<Study>();
+  const [issuing, setIssuing] = useState<Study>();
+  const { may } = useAbilities();
   const [queryKey, body] = [['classified', search], { patient: search.text }];
   const query = useQuery({ queryKey, queryFn: () => call(api.POST('/studies/search', { body })) });
 
@@ -52,11 +56,13 @@ export function PatientStudies({ search }: { search: Search }) {
                 <div className="row">
                   <Button size="small" onClick={() => setChanging(row)}>{t('classify')}</Button>
                   <Button size="small" onClick={() => setExplaining(row)}>{t('whoMaySee')}</Button>
+                  {may('films') && <Button size="small" onClick={() => setIssuing(row)}>{t('films')}</Button>}
                 </div>
               )],
             ]}
           />
           {changing && <Override study={changing} onChanged={changed} onClose={() => setChanging(undefined)} />}
+          {issuing && <FilmDialog study={issuing.study} title={`${formatName(issuing.patient_name)} · ${titleOf(issuing)}`} onClose={() => setIssuing(undefined)} />}
           {explaining && <AccessExplanation study={explaining.study} title={titleOf(explaining)} onClose={() => setExplaining(undefined)} />}
         </>
       )}

@@ -1,0 +1,102 @@
+// Calls the portal's routes. Addresses are relative, so the page works under any path prefix.
+
+const TIMEOUT_MS = 45_000;
+/** How often a read is sent while the node is busy, or is fetching the study from the PACS. */
+const ATTEMPTS_MAX = new Map([['busy', 4], ['preparing', 15]]);
+const RETRY_MS = 1000;
+
+export interface Session {
+  role: 'patient' | 'expert';
+  study: string;
+  expires: string;
+}
+
+export interface Series {
+  number: string;
+  modality: string;
+  description: string;
+  instances: { uid: string; frames: number; rows: number; columns: number }[];
+}
+
+export interface Report {
+  uid: string;
+  title: string;
+  author: string;
+  time: string;
+  format: 'text' | 'pdf';
+  text: string | null;
+}
+
+export interface Study {
+  hospital: string;
+  patient_name: string;
+  sex: string;
+  age: string;
+  study_date: string;
+  description: string;
+  accession: string;
+  modalities: string[];
+  film_expires: string;
+  series: Series[];
+  reports: Report[];
+  download_bytes: number;
+}
+
+/** `code` is the portal's, or `offline`. */
+export class Problem extends Error {
+  constructor(readonly code: string, readonly attemptsLeft?: number) {
+    super(code);
+  }
+}
+
+export const codeOf = (error: unknown): string => (error instanceof Problem ? error.code : 'unexpected');
+
+let clockOffsetMs = 0;
+let sessionEnded: (() => void) | undefined;
+
+/** By the node's clock, because a phone's may be wrong. */
+export const msUntil = (time: string): number => Date.parse(time) - Date.now() - clockOffsetMs;
+
+export function onSessionEnd(listener: (() => void) | undefined): void {
+  sessionEnded = listener;
+}
+
+async function send(method: string, path: string, body?: object): Promise<Response> {
+  const abort = new AbortController();
+  const timer = setTimeout(() => abort.abort(), TIMEOUT_MS);
+  const content = body && { headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) };
+  try {
+    const response = await fetch(`api/${path}`, { method, credentials: 'same-origin', signal: abort.signal, ...content });
+    // The header is rounded down to a second.
+    const offset = Date.parse(response.headers.get('Date') ?? '') + 1000 - Date.now();
+    if (!Number.isNaN(offset)) clockOffsetMs = offset;
+    return response;
+  } catch {
+    throw new Problem('offline');
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function request(method: string, path: string, body?: object): Promise<Response> {
+  for (let attempt = 1; ; attempt++) {
+    const response = await send(method, path, body);
+    if (response.ok) return response;
+    // A proxy answers with pages of its own.
+    const { code = 'unavailable', attempts_left }: { code?: string; attempts_left?: number } = await response.json().catch(() => ({}));
+    if (code === 'no_session') sessionEnded?.();
+    if (method !== 'GET' || attempt >= (ATTEMPTS_MAX.get(code) ?? 1)) throw new Problem(code, attempts_left);
+    await new Promise(resolve => setTimeout(resolve, RETRY_MS));
+  }
+}
+
+const cutOff = (): never => {
+  throw new Problem('offline');
+};
+
+export async function call<T = void>(method: 'GET' | 'POST' | 'DELETE', path: string, body?: object): Promise<T> {
+  const response = await request(method, path, body);
+  return response.status === 204 ? (undefined as T) : response.json().catch(cutOff);
+}
+
+export const fetchBlob = async (path: string): Promise<Blob> => (await request('GET', path)).blob().catch(cutOff);

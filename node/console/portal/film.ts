@@ -1,0 +1,87 @@
+// An opened examination: its tabs, summary, reports and download.
+import { call, type Report, type Session, type Study } from './api';
+import { actionButton, button, card, type Child, el, IS_WECHAT, loaded, muted, show } from './dom';
+import { formatAge, formatBytes, formatDate, formatName, formatTime, joined } from './format';
+import { accessLog, ExpertLinks } from './sharing';
+import { t, term, type TextKey } from './text';
+import { imageCount, Viewer } from './viewer';
+
+type Tab = 'report' | 'images' | 'share' | 'accesses';
+
+export function showFilm(session: Session, leave: () => void): void {
+  const path = `studies/${session.study}`;
+  const load = (): Promise<Study> => call('GET', path);
+  const draw = (study: Study): Child[] => {
+    showTabs(session, study, leave);
+    return [];
+  };
+  show(() => ({ title: 'film', leave, content: [loaded(load, draw)] }));
+}
+
+function showTabs(session: Session, study: Study, leave: () => void): void {
+  const path = `studies/${session.study}`;
+  const isExpert = session.role === 'expert';
+  const [viewer, links] = [new Viewer(path, study, isExpert), new ExpertLinks(path)];
+  const tabs: Tab[] = isExpert ? ['report', 'images'] : ['report', 'images', 'share', 'accesses'];
+  const contents: Record<Tab, () => Child[]> = {
+    report: () => [
+      isExpert && el('p', 'note', t('expertNote', { time: formatTime(session.expires) })),
+      summary(study, isExpert, () => open('images')),
+      ...(study.reports.length ? study.reports.map(it => report(it, path, isExpert)) : [card(muted(t('noReport')))]),
+      card(
+        el('h2', '', t('originals')),
+        muted(t('originalsHelp')),
+        download(t('download', { size: formatBytes(study.download_bytes) }), `${path}/download`, isExpert),
+      ),
+    ],
+    images: () => viewer.draw(),
+    share: () => [links.draw()],
+    accesses: () => [accessLog(path)],
+  };
+  function open(tab: Tab): void {
+    show(() => ({
+      title: 'film',
+      leave,
+      content: contents[tab](),
+      isFixed: tab === 'images' && !!study.series.length,
+      tabs: el('nav', '', ...tabs.map(it => button(t(it), () => open(it), { 'aria-current': String(it === tab) }))),
+    }));
+  }
+  open('report');
+}
+
+function summary(study: Study, isExpert: boolean, openImages: () => void): HTMLElement {
+  const facts: [TextKey, string][] = [
+    ['hospital', study.hospital],
+    ['examination', joined([study.modalities.filter(it => it !== 'SR' && it !== 'DOC').join('/'), study.description])],
+    ['date', formatDate(study.study_date)],
+    ['accession', study.accession],
+    ['validUntil', isExpert ? '' : formatTime(study.film_expires)],
+  ];
+  const rows = facts.filter(([, value]) => value).flatMap(([key, value]) => [el('dt', 'muted', t(key)), el('dd', '', value)]);
+  const count = study.series.reduce((sum, series) => sum + imageCount(series), 0);
+  return card(
+    el('h2', '', joined([formatName(study.patient_name), term('sex', study.sex), formatAge(study.age)])),
+    el('dl', '', ...rows),
+    count > 0 && button(t('showImages', { count }), openImages, { class: 'primary' }),
+  );
+}
+
+function report({ uid, title, author, time, format, text }: Report, path: string, isExpert: boolean): HTMLElement {
+  return card(
+    el('h2', '', title || t('report')),
+    muted(joined([formatName(author), time])),
+    text && el('p', 'written', text),
+    format === 'pdf' ? download(t('savePdf'), `${path}/reports/${uid}`, isExpert) : !text && muted(t('unreadableReport')),
+  );
+}
+
+function download(label: string, path: string, isExpert: boolean): HTMLElement {
+  async function save(): Promise<void> {
+    // The browser would hide the reason for a refused download.
+    await call('GET', 'session');
+    el('a', { href: `api/${path}`, download: '' }).click();
+  }
+  const hint = IS_WECHAT && el('p', 'note', t(isExpert ? 'expertWeChatDownload' : 'weChatDownload'));
+  return el('div', 'stack', actionButton(label, save, ''), hint);
+}

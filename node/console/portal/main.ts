@@ -1,0 +1,80 @@
+// The entry point: reads the link, and opens, resumes and ends its session.
+//
+// The token stays in the fragment. It reaches no proxy log there, and WeChat's "Open in Browser" passes it on.
+import { call, msUntil, onSessionEnd, Problem, type Session } from './api';
+import { type ConsentSession, showConsents } from './consent';
+import { askCode, inviteExpert, showExpertClosed, showMessage } from './entry';
+import { showFilm } from './film';
+import { discardFrames } from './frames';
+import './portal.css';
+import { t } from './text';
+
+const STORAGE_KEY = 'tessera.opened';
+const EXPIRY_CHECK_MS = 1000;
+
+const [, kind, token = ''] = /^#([fec])=([\w.-]+)/.exec(location.hash) ?? [];
+const sessionPath = kind === 'c' ? 'consent-session' : 'session';
+let current: Session | ConsentSession | undefined;
+
+/** A family may open several links on one phone. The cookie is the last one's, so a tab resumes only its own session. */
+const identityOf = (session: Session | ConsentSession): string =>
+  JSON.stringify([token, 'study' in session ? [session.role, session.study] : [session.patient, session.expires]]);
+
+/** Without storage, a reload asks for the code again. */
+function withStorage<T>(use: (storage: Storage) => T): T | undefined {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return undefined;
+  }
+}
+
+function begin(session: Session | ConsentSession): void {
+  current = session;
+  withStorage(storage => storage.setItem(STORAGE_KEY, identityOf(session)));
+  onSessionEnd(expire);
+  if ('study' in session) showFilm(session, signOut);
+  else showConsents(session, signOut);
+}
+
+function end(reason?: Problem): void {
+  current = undefined;
+  withStorage(storage => storage.removeItem(STORAGE_KEY));
+  onSessionEnd(undefined);
+  discardFrames();
+  if (kind === 'e') showExpertClosed();
+  else enter(reason);
+}
+
+const expire = (): void => end(new Problem('no_session'));
+
+/** The page is cleared even if the node cannot be told. */
+function signOut(): void {
+  end();
+  call('DELETE', sessionPath).catch(() => undefined);
+}
+
+function enter(reason?: Problem): void {
+  const open = async (path: string, body: object): Promise<void> => begin(await call('POST', path, body));
+  if (kind === 'e') inviteExpert(() => open('expert-session', { token }));
+  else askCode(kind === 'c' ? 'consent' : 'film', code => open(sessionPath, { token, code }), reason);
+}
+
+const readSession = (): Promise<Session | ConsentSession | undefined> => call<Session | ConsentSession>('GET', sessionPath).catch(() => undefined);
+
+async function start(): Promise<void> {
+  if (!kind) return showMessage('film', () => t('noLink'));
+  const opened = withStorage(storage => storage.getItem(STORAGE_KEY));
+  const session = opened ? await readSession() : undefined;
+  if (session && identityOf(session) === opened) begin(session);
+  else enter();
+}
+
+window.addEventListener('hashchange', () => location.reload());
+// While the page was in the background, its link may have been revoked, or another one opened.
+document.addEventListener('visibilitychange', async () => {
+  const session = current && !document.hidden ? await readSession() : undefined;
+  if (session && current && identityOf(session) !== identityOf(current)) expire();
+});
+setInterval(() => current && msUntil(current.expires) <= 0 && expire(), EXPIRY_CHECK_MS);
+void start();

@@ -1,0 +1,218 @@
+// The page's sentences in Chinese and English, and the chosen language.
+import { codeOf, Problem } from './api';
+
+type Entry = readonly [chinese: string, english: string];
+
+const TEXT = {
+  film: ['云胶片', 'Cloud film'],
+  otherLanguage: ['English', '中文'],
+  loading: ['正在加载……', 'Loading…'],
+  retry: ['重试', 'Try again'],
+  leave: ['退出', 'Sign out'],
+  cancel: ['取消', 'Cancel'],
+
+  code: ['访问码', 'Access code'],
+  filmEntry: ['查看您的影像和报告', 'See your images and report'],
+  filmEntryHelp: ['请输入印在二维码下方的 8 位访问码。', 'Enter the 8-digit access code printed under the QR code.'],
+  consentEntryHelp: ['请输入授权凭证上的 8 位访问码。它与云胶片的访问码不同。', "Enter the 8-digit access code on your consent credential. It differs from a cloud film's code."],
+  enter: ['进入', 'Open'],
+  lostCode: ['访问码丢失或无法打开？请携带身份证件到医院服务台办理。', "Lost the code, or cannot open the page? Take your ID to the hospital's desk."],
+  expertEntry: ['患者邀请您查看一次检查', 'A patient invites you to see an examination'],
+  expertEntryHelp: [
+    '此链接只能在一个浏览器中使用，打开后转发无效。患者可以看到您的访问记录。',
+    'This link works only in the first browser that opens it. The patient sees that you opened it.',
+  ],
+  expertWeChat: [
+    '微信内无法下载文件。如需下载，请先不要打开：点右上角“…”，选择“在浏览器中打开”。',
+    'WeChat cannot download files. If you need them, do not open the examination yet: tap "…" and choose "Open in Browser".',
+  ],
+  openStudy: ['查看检查', 'Open the examination'],
+  noLink: ['请扫描医院提供的二维码。如没有二维码，请到医院服务台领取。', "Scan the QR code that the hospital gave you. If you have none, ask at the hospital's desk."],
+  expertClosed: [
+    '此链接已过期、已撤销或已被使用。请联系患者重新分享，或咨询医院服务台。',
+    "This link has expired, was revoked or was already used. Ask the patient for a new one, or ask the hospital's desk.",
+  ],
+
+  report: ['报告', 'Report'],
+  images: ['影像', 'Images'],
+  share: ['分享', 'Share'],
+  accesses: ['访问记录', 'Access log'],
+  hospital: ['医院', 'Hospital'],
+  examination: ['检查项目', 'Examination'],
+  date: ['检查日期', 'Date'],
+  accession: ['检查号', 'Accession no.'],
+  validUntil: ['有效期至', 'Valid until'],
+  expertNote: ['患者分享给您的检查，可查看至 {time}。', 'Shared by the patient. You can view it until {time}.'],
+  showImages: ['查看影像（{count} 幅）', 'View the images ({count})'],
+  noReport: ['暂无报告。请稍后再来查看，或咨询医院服务台。', "There is no report yet. Look again later, or ask at the hospital's desk."],
+  unreadableReport: ['此报告无法在这里显示，请到医院服务台领取。', "This report cannot be shown here. Ask for it at the hospital's desk."],
+  savePdf: ['下载 PDF 报告', 'Download the PDF report'],
+  originals: ['原始影像', 'Original images'],
+  originalsHelp: [
+    '供医生在电脑上阅片的 DICOM 文件（ZIP 压缩包），内含患者个人信息。建议连接 Wi-Fi 后下载。',
+    "DICOM files in a ZIP archive, for a doctor's computer. They contain the patient's details. Wi-Fi is best for this download.",
+  ],
+  download: ['下载 DICOM（约 {size}）', 'Download DICOM ({size})'],
+  weChatDownload: ['微信内无法下载文件。请点右上角“…”，选择“在浏览器中打开”。', 'WeChat cannot download files. Tap "…" and choose "Open in Browser".'],
+  expertWeChatDownload: [
+    '微信内无法下载文件。请患者重新分享，并在浏览器中打开新链接。',
+    'WeChat cannot download files. Ask the patient for a new link, and open it in a browser.',
+  ],
+
+  noImages: ['此检查没有可在手机上显示的影像，可在“报告”页下载原始文件。', 'This examination has no images that a phone can show. Download the originals on the Report tab.'],
+  series: ['序列', 'Series'],
+  seriesChoice: ['{name}（{count} 幅）', '{name} ({count})'],
+  image: ['图像', 'Image'],
+  previous: ['上一幅', 'Previous image'],
+  next: ['下一幅', 'Next image'],
+  zoomIn: ['放大', 'Zoom in'],
+  zoomOut: ['缩小', 'Zoom out'],
+  fit: ['复位', 'Fit'],
+  sharedMark: ['GX 共享', 'GX shared'],
+  viewerHelp: ['滑动翻页，双指缩放。预览图不作诊断依据。', 'Swipe to scroll, pinch to zoom. Not for diagnosis.'],
+  original: ['默认', 'Default'],
+  lung: ['肺窗', 'Lung'],
+  softTissue: ['软组织', 'Tissue'],
+  bone: ['骨窗', 'Bone'],
+  brain: ['脑窗', 'Brain'],
+  brighter: ['调亮', 'Brighter'],
+  darker: ['调暗', 'Darker'],
+  contrast: ['高对比', 'Contrast'],
+
+  shareTitle: ['请专家看片', 'Show an expert'],
+  shareHelp: [
+    '链接须在几分钟内打开，且只能由一人使用。对方无需访问码即可查看、下载本次检查的影像和报告，请只发给您信任的医生。',
+    'The link must be opened within a few minutes, and works for one person. It shows and downloads this examination and its report without a code, so send it only to a doctor you trust.',
+  ],
+  createLink: ['生成专家链接', 'Create an expert link'],
+  expertLink: ['专家链接', 'Expert link'],
+  scanOrCopy: ['请专家扫码，或复制链接发给专家。', 'Let the expert scan this, or copy the link and send it.'],
+  copy: ['复制链接', 'Copy the link'],
+  copied: ['已复制', 'Copied'],
+  copyByHand: ['请长按上方链接复制。', 'Press and hold the link above to copy it.'],
+  created: ['生成于 {time}', 'Created {time}'],
+  timeLeft: ['剩余时间 ', 'Time left '],
+  revoke: ['撤销链接', 'Revoke the link'],
+  accessesHelp: ['如有您不了解的访问，请联系医院服务台。', "If you do not recognise an entry, ask at the hospital's desk."],
+  noAccesses: ['暂无访问记录。', 'Nobody has accessed this examination.'],
+  accessesCut: ['仅显示最近的记录。完整记录请到医院服务台查询。', "Only the latest entries are shown. The hospital's desk has the rest."],
+
+  consent: ['跨院调阅授权', 'Consent for other hospitals'],
+  consentOf: ['{hospital} · 患者 {patient}', '{hospital} · patient {patient}'],
+  consents: ['我的授权', 'My consents'],
+  noConsents: ['您尚未授权任何医院。', 'You have not given consent to any hospital.'],
+  allHospitals: ['所有为您诊疗的医院', 'All hospitals that treat you'],
+  anyPurpose: ['所有用途', 'Any purpose'],
+  allStudies: ['全部检查', 'All examinations'],
+  someStudies: ['部分检查', 'Some examinations'],
+  until: ['至 {time}', 'until {time}'],
+  withdraw: ['撤回授权', 'Withdraw'],
+  askWithdraw: [
+    '撤回后，{hospital}不能再凭此授权调阅您的检查。如该授权是在其他医院办理的，再次授权须到服务台。',
+    '{hospital} can then no longer open your examinations under this consent. If you gave it at another hospital, only the desk can restore it.',
+  ],
+  confirmWithdraw: ['确认撤回', 'Yes, withdraw'],
+  withdrawn: ['授权已撤回。', 'The consent is withdrawn.'],
+  grant: ['授权其他医院', 'Give consent to a hospital'],
+  chooseHospital: ['请选择医院', 'Choose a hospital'],
+  noHospitals: ['目前没有可授权的其他医院。', 'There is no other hospital to give consent to.'],
+  purpose: ['用途', 'Purpose'],
+  duration: ['期限', 'Duration'],
+  days: ['{count} 天', '{count} days'],
+  proceed: ['下一步', 'Continue'],
+  askGrant: [
+    '您同意{hospital}在 {count} 天内，为“{purpose}”调阅您在{holder}的影像和报告，包括敏感检查。您可以随时撤回。',
+    'You allow {hospital} to open your images and reports from {holder}, sensitive ones too, for {count} days. Purpose: {purpose}. You can withdraw this at any time.',
+  ],
+  confirmGrant: ['同意授权', 'I consent'],
+  granted: ['授权已生效。', 'The consent is in force.'],
+  queued: ['已记录，正在通知其他医院。请稍后再来确认。', 'Recorded. The other hospitals are still being told; check again later.'],
+} satisfies Record<string, Entry>;
+
+/** Names for the portal's codes, by group. */
+const TERMS = {
+  error: {
+    code_format: ['访问码是 8 位数字，请核对后重新输入。', 'The access code has 8 digits. Check it and enter it again.'],
+    wrong_code: ['访问码不正确，还可以尝试 {count} 次。如访问码丢失，请到医院服务台补办。', "Wrong access code. Attempts left: {count}. If you lost it, ask at the hospital's desk."],
+    locked: ['访问码输错次数过多，已被锁定。请携带身份证件到医院服务台解锁。', "Locked after too many wrong codes. Take your ID to the hospital's desk to have it unlocked."],
+    not_found: ['此链接无效、已过期或已被撤销。请携带身份证件到医院服务台重新领取。', "This link is not valid, has expired or was revoked. Take your ID to the hospital's desk for a new one."],
+    no_session: ['本次访问已结束，请重新输入访问码。', 'This visit has ended. Enter the access code again.'],
+    offline: ['网络连接中断，请检查网络后重试。如仍无法打开，请到医院服务台求助。', "The connection was lost. Check your network and try again, or ask at the hospital's desk."],
+    busy: ['访问人数较多，请稍后重试。', 'The service is busy. Try again in a moment.'],
+    preparing: ['医院仍在调取影像，请稍后重试，或咨询医院服务台。', "The hospital is still retrieving the images. Try again later, or ask at the hospital's desk."],
+    too_many: ['数量已达上限。请先撤销不再需要的，或咨询医院服务台。', "The limit is reached. Revoke one that you no longer need, or ask at the hospital's desk."],
+    unrenderable: ['这幅图像无法在手机上显示，可在“报告”页下载原始文件。', 'A phone cannot show this image. Download the originals on the Report tab.'],
+    unavailable: ['暂时无法完成，请稍后重试，或到医院服务台求助。', "This is not possible at the moment. Try again later, or ask at the hospital's desk."],
+  },
+  sex: { M: ['男', 'male'], F: ['女', 'female'], O: ['', ''] },
+  age: { Y: ['岁', 'years'], M: ['个月', 'months'], W: ['周', 'weeks'], D: ['天', 'days'] },
+  link: { waiting: ['等待打开', 'Not opened yet'], opened: ['已打开', 'Opened'], expired: ['已过期', 'Expired'], revoked: ['已撤销', 'Revoked'] },
+  who: {
+    staff: ['本院工作人员', "This hospital's staff"],
+    hospital: ['其他医院', 'Another hospital'],
+    expert: ['专家（通过您的链接）', 'An expert, with your link'],
+    patient: ['持访问码的人（通常是您）', 'Someone with the code, usually you'],
+    system: ['医院信息系统', 'A hospital system'],
+  },
+  action: { view: ['查看', 'Viewed'], download: ['下载', 'Downloaded'], disclosure: ['调阅', 'Retrieved'] },
+  role: {
+    physician: ['临床医师', 'Physician'],
+    radiologist: ['影像科医师', 'Radiologist'],
+    technologist: ['技师', 'Technologist'],
+    nurse: ['护士', 'Nurse'],
+    registrar: ['登记员', 'Registrar'],
+    'privacy-officer': ['隐私保护专员', 'Privacy officer'],
+    administrator: ['系统管理员', 'Administrator'],
+    regulator: ['监管人员', 'Regulator'],
+    'quality-reviewer': ['质控人员', 'Quality reviewer'],
+    researcher: ['科研人员', 'Researcher'],
+    'insurance-assessor': ['医保审核员', 'Insurance assessor'],
+    service: ['对接系统', 'Program'],
+  },
+  purpose: {
+    treatment: ['诊疗', 'Treatment'],
+    recognition: ['检查结果互认', 'Recognition of results'],
+    consultation: ['会诊', 'Consultation'],
+    emergency: ['急救', 'Emergency'],
+    'quality-review': ['质控', 'Quality review'],
+    research: ['科研', 'Research'],
+    insurance: ['医保审核', 'Insurance'],
+    'patient-access': ['患者查阅', 'Patient access'],
+    legal: ['司法调取', 'Legal'],
+  },
+  consent: {
+    pending: ['待生效', 'Pending'],
+    active: ['生效中', 'In force'],
+    blocked: ['已暂停，请咨询服务台', 'Blocked: ask at the desk'],
+    expired: ['已过期', 'Expired'],
+    withdrawn: ['已撤回', 'Withdrawn'],
+    void: ['无效', 'Void'],
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export type TextKey = keyof typeof TEXT;
+type Values = Record<string, string | number>;
+
+let isEnglish = navigator.language.startsWith('en');
+
+export const language = (): string => (isEnglish ? 'en' : 'zh-CN');
+
+export function switchLanguage(): void {
+  isEnglish = !isEnglish;
+}
+
+const fill = (entry: Entry, values: Values): string =>
+  entry[isEnglish ? 1 : 0].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? ''));
+
+export const t = (key: TextKey, values: Values = {}): string => fill(TEXT[key], values);
+
+/** An unknown code is shown as it is. */
+export function term(group: keyof typeof TERMS, code: string | null, values: Values = {}): string {
+  const found = Object.entries<Entry>(TERMS[group]).find(([key]) => key === code);
+  return found ? fill(found[1], values) : code ?? '';
+}
+
+export function explain(error: unknown): string {
+  const count = error instanceof Problem ? error.attemptsLeft ?? 0 : 0;
+  return term('error', codeOf(error) in TERMS.error ? codeOf(error) : 'unavailable', { count });
+}

@@ -1,0 +1,50 @@
+// Issues a study's cloud film, and lists its earlier ones.
+import { useQuery } from '@tanstack/react-query';
+import { Input, InputNumber } from 'antd';
+import { type ReactNode, useState } from 'react';
+import { api, call, problemOf, type Schema } from '../../api/client';
+import { ActionForm, Dialog, Field } from '../../components/form';
+import { useText } from '../../i18n';
+import { LinkTable, PortalNote, usePortal } from './links';
+import { Sheet } from './sheet';
+
+interface Props {
+  study: string;
+  title: string;
+  onClose: () => void;
+}
+
+export function FilmDialog({ study, title, onClose }: Props): ReactNode {
+  const { t } = useText();
+  const portal = usePortal().data;
+  const [issued, setIssued] = useState<Schema['IssuedLink']>();
+  const [isSensitive, setSensitive] = useState(false);
+  const query = useQuery({ queryKey: ['films', study], queryFn: () => call(api.GET('/films', { params: { query: { study } } })) });
+
+  async function issue({ days, sensitive_reason }: Schema['NewFilm']): Promise<void> {
+    try {
+      setIssued(await call(api.POST('/films', { body: { study, days, sensitive_reason } })));
+    } catch (error) {
+      if (problemOf(error).code === 'portal.sensitive') setSensitive(true);
+      throw error;
+    }
+    void query.refetch();
+  }
+
+  return (
+    <Dialog title={`${t('films')} · ${title}`} width={800} onClose={onClose}>
+      {issued ? <Sheet issued={issued} onDone={() => setIssued(undefined)} /> : (
+        <div className="stack">
+          <PortalNote />
+          {portal?.enabled && (
+            <ActionForm submit="issueFilm" action={issue} initial={{ days: portal.film_days }}>
+              <Field name="days" label="days" required><InputNumber min={1} max={portal.film_days} precision={0} /></Field>
+              {isSensitive && <Field name="sensitive_reason" label="filmSensitive" extra={t('filmSensitiveHelp')} required><Input autoFocus /></Field>}
+            </ActionForm>
+          )}
+          {query.data?.length !== 0 && <LinkTable query={query} onReissued={portal?.enabled ? setIssued : undefined} />}
+        </div>
+      )}
+    </Dialog>
+  );
+}

@@ -1,0 +1,75 @@
+// The desk's cloud film page: finds a patient, and lists this hospital's studies and the patient's consent credentials.
+import { useQuery } from '@tanstack/react-query';
+import { Button, Tabs } from 'antd';
+import { type ReactNode, useState } from 'react';
+import { useAbilities } from '../../abilities';
+import { api, call, type Schema } from '../../api/client';
+import { ClassificationTags, isConcealed } from '../../components/classification';
+import { Loaded } from '../../components/feedback';
+import { newSearch, type Search, SearchBox } from '../../components/search_box';
+import { DataTable } from '../../components/table';
+import { formatDate, formatName } from '../../format';
+import { useText } from '../../i18n';
+import { isId, NameMatches } from '../patients/search';
+import { Credentials } from './credentials';
+import { FilmDialog } from './film_dialog';
+import { PortalNote } from './links';
+
+type Study = Schema['HistoryStudy'];
+
+const nameOf = (study: Study): string => formatName(study.patient_name ?? '');
+const titleOf = (study: Study): string => `${formatDate(study.study_date)} ${study.modalities.join('/')} ${study.description ?? ''}`;
+
+export function Films(): ReactNode {
+  const { t } = useText();
+  const [search, setSearch] = useState<Search>();
+  return (
+    <>
+      <PortalNote />
+      <SearchBox label="searchPatient" onSearch={setSearch} />
+      {!search ? <p className="muted">{t('filmsHelp')}</p>
+        : isId(search.text) ? <PatientLinks key={search.id} search={search} />
+        : <NameMatches search={search} onPick={patient => setSearch(newSearch(patient))} />}
+    </>
+  );
+}
+
+function PatientLinks({ search }: { search: Search }): ReactNode {
+  const { t } = useText();
+  const studies = <OwnStudies search={search} />;
+  if (!useAbilities().may('desk')) return studies;
+  const tabs = [
+    { key: 'studies', label: t('ownStudies'), children: studies },
+    { key: 'credentials', label: t('credential'), children: <Credentials search={search} /> },
+  ];
+  return <Tabs items={tabs} />;
+}
+
+function OwnStudies({ search }: { search: Search }): ReactNode {
+  const { t } = useText();
+  const [chosen, setChosen] = useState<Study>();
+  const query = useQuery({ queryKey: ['history', search], queryFn: () => call(api.POST('/patients/history', { body: { patient: search.text } })) });
+  return (
+    <Loaded query={query}>
+      {({ studies }) => (
+        <>
+          <DataTable
+            rows={studies.filter(study => study.here).sort((one, other) => other.study_date.localeCompare(one.study_date))}
+            keyOf={row => row.record}
+            columns={[
+              ['patientName', nameOf],
+              ['study', row => (
+                <div className="row prose">
+                  {titleOf(row)}
+                  <ClassificationTags visibility={isConcealed(row.visibility) ? row.visibility : undefined} marks={row.marks} />
+                </div>
+              )],
+              ['actions', row => <Button type="primary" onClick={() => setChosen(row)}>{t('films')}</Button>],
+            ]}
+          />
+          {chosen && <FilmDialog study={chosen.study_uid} title={`${nameOf(chosen)} · ${titleOf(chosen)}`} onClose={() => setChosen(undefined)} />}
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,44 @@
+// The printed sheet of a cloud film or a consent credential.
+import { Button } from 'antd';
+import type { ReactNode } from 'react';
+import type { Schema } from '../../api/client';
+import { Notice } from '../../components/feedback';
+import { formatDate, formatMinute, formatName } from '../../format';
+import { type TextKey, useText } from '../../i18n';
+
+interface Props {
+  issued: Schema['IssuedLink'];
+  /** The identifier on a credential. Whoever finds the sheet sees only its end. */
+  patient?: string;
+  onDone: () => void;
+}
+
+export function Sheet({ issued, patient = '', onDone }: Props): ReactNode {
+  const { t } = useText();
+  const isFilm = issued.link.kind === 'film';
+  const facts: [TextKey, string][] = [
+    ['patient', isFilm ? formatName(issued.patient_name) : `****${patient.slice(-4)}`],
+    ['study', issued.description],
+    ['studyDate', issued.study_date && formatDate(issued.study_date)],
+    ['accession', issued.accession],
+    ['until', formatMinute(issued.link.expires)],
+  ];
+  const steps: TextKey[] = ['filmScan', 'filmEnter', isFilm ? 'filmUse' : 'credentialUse'];
+  return (
+    <div className="stack">
+      <Notice type="warning" title={t('sheetOnce')} />
+      <section className="slip sheet stack tight">
+        <h2>{issued.hospital} · {t(isFilm ? 'films' : 'credential')}</h2>
+        <img alt={t('qrCode')} src={`data:image/svg+xml,${encodeURIComponent(issued.qr_svg)}`} />
+        <p>{t('accessCode')} <span className="secret">{issued.code}</span></p>
+        <dl>{facts.filter(([, value]) => value).map(([key, value]) => <div key={key}><dt>{t(key)}</dt><dd>{value}</dd></div>)}</dl>
+        <ol>{steps.map(step => <li key={step}>{t(step)}</li>)}</ol>
+        <p><strong>{t(isFilm ? 'filmKeep' : 'credentialKeep')}</strong> {t('sheetHelp')}</p>
+      </section>
+      <div className="row">
+        <Button type="primary" onClick={() => window.print()}>{t('print')}</Button>
+        <Button onClick={onDone}>{t('done')}</Button>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,90 @@
+//! Serves the patient's page, embedded by `build.rs` or added by `tessera install-web`. It shares no file with the console.
+
+use std::future::ready;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use axum::Router;
+use axum::body::Bytes;
+use axum::http::{StatusCode, header};
+use axum::response::Html;
+use axum::routing::{MethodRouter, get};
+
+use crate::web_files;
+
+/// The page, its script and its style sheet.
+type Files = [Bytes; 3];
+
+/// Empty if the program was built without npm.
+const EMBEDDED: [&[u8]; 3] = [
+    include_bytes!(concat!(env!("OUT_DIR"), "/portal.html")),
+    include_bytes!(concat!(env!("OUT_DIR"), "/portal.js.gz")),
+    include_bytes!(concat!(env!("OUT_DIR"), "/portal.css.gz")),
+];
+const NOT_INSTALLED: &str = "<!doctype html><meta name=viewport content='width=device-width'><title>云胶片</title>\
+    <p>医院尚未安装云胶片页面，请到医院服务台求助。\
+    <p>The hospital has not installed the cloud film page. Ask at the hospital's desk.";
+
+pub fn routes() -> Router {
+    routes_of(match EMBEDDED[0].is_empty() {
+        false => Ok(EMBEDDED.map(Bytes::from_static)),
+        true => web_files::console().context("it is not installed").and_then(|folder| read(&folder)),
+    })
+}
+
+fn read(folder: &Path) -> anyhow::Result<Files> {
+    ensure!(web_files::console_fits(folder), "the installed one is for another version of this program");
+    let read = |name: &str| std::fs::read(folder.join(name)).with_context(|| format!("cannot read {name}"));
+    Ok([read("portal.html")?, read("portal.js.gz")?, read("portal.css.gz")?].map(Bytes::from))
+}
+
+fn routes_of(files: anyhow::Result<Files>) -> Router {
+    match files {
+        Ok([page, script, style]) => Router::new()
+            .route("/", get(Html(page)))
+            .route("/portal.js", asset("text/javascript; charset=utf-8", script))
+            .route("/portal.css", asset("text/css; charset=utf-8", style)),
+        Err(error) => {
+            tracing::warn!("cannot serve the patient's page: {error:#}; run `tessera install-web` and restart");
+            Router::new().route("/", get((StatusCode::SERVICE_UNAVAILABLE, Html(NOT_INSTALLED))))
+        }
+    }
+}
+
+/// The page names each asset with a hash of its content, so browsers may keep them. All browsers accept gzip.
+fn asset(media_type: &'static str, gzip: Bytes) -> MethodRouter {
+    let caching = (header::CACHE_CONTROL, "max-age=31536000, immutable");
+    let headers = [(header::CONTENT_TYPE, media_type), (header::CONTENT_ENCODING, "gzip"), caching];
+    get(move || ready((headers.clone(), gzip.clone())))
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::{Body, to_bytes};
+    use axum::http::Request;
+    use tower::ServiceExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_installed_page_is_served_without_the_console_and_only_if_it_fits() {
+        let folder = tempfile::tempdir().expect("a directory");
+        for name in ["portal.html", "portal.js.gz", "portal.css.gz", "index.html", "app.js.gz"] {
+            std::fs::write(folder.path().join(name), name).expect("written");
+        }
+        let own = crate::api::description_json().expect("JSON");
+        for (description, path, status, expected) in [
+            (own.as_str(), "/", StatusCode::OK, "portal.html"),
+            (own.as_str(), "/portal.js", StatusCode::OK, "portal.js.gz"),
+            (own.as_str(), "/app.js", StatusCode::NOT_FOUND, ""),
+            ("{}", "/", StatusCode::SERVICE_UNAVAILABLE, "has not installed the cloud film page"),
+        ] {
+            std::fs::write(folder.path().join("openapi.json"), description).expect("written");
+            let request = Request::get(path).body(Body::empty()).expect("a request");
+            let response = routes_of(read(folder.path())).oneshot(request).await.expect("a response");
+            assert_eq!(response.status(), status, "{path}");
+            let body = to_bytes(response.into_body(), usize::MAX).await.expect("a body");
+            assert!(String::from_utf8_lossy(&body).contains(expected), "{body:?}");
+        }
+    }
+}
