@@ -13,6 +13,8 @@
 //! - [`ingest`]: what happens to one received object
 //! - [`missed`]: what a crash kept from the catalogue
 //! - [`copying`]: what was fetched from other sites, kept apart from the own studies
+//! - [`pixel_layout`]: where an object's pixels are, for transfers
+//! - [`arrivals`]: the copies that are being downloaded
 //! - [`aside`]: how much may be kept of senders that nobody listed
 //! - [`releasing`], [`review`]: the quarantine, and decisions on its objects
 //! - [`correction`]: rewriting a study's objects with corrected patient attributes
@@ -22,6 +24,7 @@
 //! - [`sink`], [`import`]: the doors
 
 pub mod access;
+pub mod arrivals;
 pub mod aside;
 #[cfg(test)]
 mod catalogue_tests;
@@ -34,6 +37,7 @@ pub mod describe;
 pub mod export;
 mod files;
 pub mod flags;
+pub mod headers;
 pub mod import;
 pub mod ingest;
 mod inspection;
@@ -42,6 +46,7 @@ pub mod missed;
 #[cfg(test)]
 mod missed_tests;
 mod outside;
+pub mod pixel_layout;
 #[cfg(test)]
 mod quarantine_tests;
 pub mod query;
@@ -124,6 +129,7 @@ pub struct Archive {
     emptied: Mutex<BTreeSet<u64>>,
     /// Bytes of objects of unlisted senders that are being received.
     coming_aside: AtomicU64,
+    arrivals: arrivals::Arrivals,
     devices: Arc<Devices>,
     config: Config,
     condition: scrubbing::Condition,
@@ -161,6 +167,7 @@ impl Archive {
             keeping: RwLock::new(()),
             emptied: Mutex::default(),
             coming_aside: AtomicU64::new(0),
+            arrivals: arrivals::Arrivals::default(),
             devices: Devices::new(&config),
             config,
             condition: scrubbing::Condition::default(),
@@ -183,6 +190,10 @@ impl Archive {
 
     pub fn pixels(&self) -> &Arc<PixelStore> {
         &self.pixels
+    }
+
+    pub fn arrivals(&self) -> &arrivals::Arrivals {
+        &self.arrivals
     }
 
     pub fn devices(&self) -> &Arc<Devices> {

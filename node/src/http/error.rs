@@ -54,6 +54,9 @@ pub enum HttpError {
          contact the node's operator; `tessera status` lists the damage"
     )]
     Damaged(String),
+    /// The study has not arrived completely.
+    #[error("{0}")]
+    Incomplete(String),
     #[error("too many transfers are running; try again in a few seconds")]
     Busy,
     #[error("cannot read the archive; see the node's log")]
@@ -83,7 +86,7 @@ impl HttpError {
             Self::Elsewhere(_) => StatusCode::BAD_GATEWAY,
             Self::Unprocessable(_) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::ClientLeft => StatusCode::REQUEST_TIMEOUT,
-            Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Busy | Self::Incomplete(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Internal(_) | Self::Damaged(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
@@ -111,6 +114,7 @@ impl From<AccessError> for HttpError {
             AccessError::OtherPatient | AccessError::ObjectNotFound => Self::NotFound(text),
             AccessError::NotHeld => Self::NotFound(format!("{text}. If another site does, {HOW_TO_FETCH}")),
             AccessError::CopyClosed(_) => Self::Refused(format!("{text}; {HOW_TO_FETCH}")),
+            AccessError::Incomplete => Self::Incomplete(text),
             AccessError::ClosedAfterFetch(_) => Self::Refused(text),
             AccessError::HolderRefused(refused) => Self::HolderRefused(refused),
             AccessError::PatientUnverified(_) | AccessError::FetchFailed(_) | AccessError::MissingAfterFetch => {
@@ -172,7 +176,7 @@ impl IntoResponse for HttpError {
         }
         let mut response = (self.status(), format!("{self}\n")).into_response();
         let again = match self {
-            Self::Busy => Some(BUSY_SECONDS),
+            Self::Busy | Self::Incomplete(_) => Some(BUSY_SECONDS),
             Self::HolderRefused(refused) => refused.code.passes_in_s(),
             _ => None,
         };

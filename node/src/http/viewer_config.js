@@ -119,7 +119,8 @@ window.config = {
   showLoadingIndicator: true,
   strictZSpacingForVolumeViewport: true,
   investigationalUseDialog: { option: 'never' },
-  maxNumRequests: { interaction: 20, thumbnail: 10, prefetch: 10 },
+  // Thumbnails are asked for first, and a browser has six connections: one stays free for the displayed image.
+  maxNumRequests: { interaction: 20, thumbnail: 1, prefetch: 4 },
   defaultDataSourceName: 'tessera',
   dataSources: [
     {

@@ -9,7 +9,9 @@ use tessera_site::features::identity::Hint;
 use super::catalogue::ItemNames;
 use super::sensitivity::mark_names;
 use super::{Operations, joined, time_text};
-use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy, LookupShown, LookupsCall, LookupsDone};
+use crate::control::wire::{
+    HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
+};
 use crate::member::rfc3339;
 
 /// Days that a warning names.
@@ -116,6 +118,11 @@ impl Operations {
             revision: entry.revision,
             here: entry.is_own,
             copy_here: entry.has_copy,
+            incomplete_copy: entry.incomplete_copy.map(|it| IncompleteCopy {
+                objects_here: it.objects_here,
+                objects_total: it.objects_total,
+                is_arriving: it.is_arriving,
+            }),
             collides: entry.collides,
             assessment: entry.assessed.as_ref().map(|assessed| items.assessment(assessed)),
             certified: entry.is_certified,

@@ -1,9 +1,12 @@
 //! Begins, fills and completes a working copy. Each step takes the writer lock; the caller holds the study's lock.
 
+use std::collections::BTreeSet;
+
 use tessera_federation::wire::v1::Manifest;
+use tessera_policy::Purpose;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::copies::{self, Authorisation, CopyId, CopyRecord, CopyState};
+use super::copies::{self, Authorisation, CopyId, CopyRecord, CopyState, REFUSED_MS};
 use super::records::insert_bounded;
 use super::{Catalogue, CatalogueError, ObjectRecord, Phase, StudyRecord, patient_of};
 
@@ -32,6 +35,36 @@ impl Catalogue {
         copies::copy(self.view(), id)?.ok_or(CatalogueError::CopyEvicted)?;
         let mut batch = Batch::new();
         copies::put_object(&mut batch, id, object);
+        self.submit(batch)?;
+        Ok(())
+    }
+
+    /// Lets a copy be previewed under `authorisation` while it is incomplete.
+    pub fn authorise_copy(&self, id: &CopyId, authorisation: Authorisation) -> Result<CopyRecord, CatalogueError> {
+        let _writing = self.lock();
+        let mut copy = copies::copy(self.view(), id)?.ok_or(CatalogueError::CopyEvicted)?;
+        let manifest = copies::manifest(self.view(), id)?.ok_or(CatalogueError::CopyEvicted)?;
+        let series = BTreeSet::from_iter(manifest.objects.iter().map(|it| it.series_uid.as_str()));
+        // The manifest bounds both counts.
+        (copy.study.objects, copy.study.series) = (manifest.objects.len() as u32, series.len() as u32);
+        copy.authorisations.retain(|known| known.purpose != authorisation.purpose);
+        copy.authorisations.push(authorisation);
+        self.put_copy(&copy).map(|()| copy)
+    }
+
+    /// Ends an incomplete copy's authorisation for a purpose, because the holder has refused the rest.
+    pub fn close_incomplete_copy(&self, id: &CopyId, purpose: Purpose) -> Result<(), CatalogueError> {
+        let _writing = self.lock();
+        let Some(mut copy) = copies::copy(self.view(), id)?.filter(|it| it.state == CopyState::Partial) else {
+            return Ok(());
+        };
+        copy.authorisations.iter_mut().filter(|it| it.purpose == purpose).for_each(|it| it.expires_ms = REFUSED_MS);
+        self.put_copy(&copy)
+    }
+
+    fn put_copy(&self, copy: &CopyRecord) -> Result<(), CatalogueError> {
+        let mut batch = Batch::new();
+        copies::put(&mut batch, copy);
         self.submit(batch)?;
         Ok(())
     }

@@ -89,6 +89,11 @@ impl Catalogue {
         self.study_locks.lock(uid).await
     }
 
+    /// Waits for a [joining](StudyGuard::is_joining) guard.
+    pub(crate) async fn join_study(&self, uid: &str, reader: &str) -> StudyGuard {
+        self.study_locks.join(uid, reader).await
+    }
+
     /// Like [`Self::lock_study`], but returns `None` if the study is locked.
     pub fn try_lock_study(&self, uid: &str) -> Option<StudyGuard> {
         self.study_locks.try_lock(uid)

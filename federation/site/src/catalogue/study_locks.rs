@@ -16,6 +16,7 @@ pub(super) struct StudyLocks(Mutex<BTreeMap<String, Weak<AsyncMutex<()>>>>);
 pub struct StudyGuard {
     uid: String,
     lock: Weak<AsyncMutex<()>>,
+    is_joining: bool,
     _guard: OwnedMutexGuard<()>,
 }
 
@@ -23,6 +24,11 @@ impl StudyGuard {
     /// The Study Instance UID of the locked study.
     pub fn uid(&self) -> &str {
         &self.uid
+    }
+
+    /// Whether it only keeps one reader from joining a transfer twice. The study's lock is then still to be taken.
+    pub fn is_joining(&self) -> bool {
+        self.is_joining
     }
 
     /// Whether another task is waiting for the lock.
@@ -35,13 +41,17 @@ impl StudyLocks {
     pub async fn lock(&self, uid: &str) -> StudyGuard {
         let mutex = self.mutex(uid);
         let lock = Arc::downgrade(&mutex);
-        StudyGuard { uid: uid.to_owned(), lock, _guard: mutex.lock_owned().await }
+        StudyGuard { uid: uid.to_owned(), lock, is_joining: false, _guard: mutex.lock_owned().await }
+    }
+
+    pub async fn join(&self, uid: &str, reader: &str) -> StudyGuard {
+        StudyGuard { uid: uid.to_owned(), is_joining: true, ..self.lock(&format!("{uid}\0{reader}")).await }
     }
 
     pub fn try_lock(&self, uid: &str) -> Option<StudyGuard> {
         let mutex = self.mutex(uid);
         let guard = mutex.try_lock_owned()?;
-        Some(StudyGuard { uid: uid.to_owned(), lock: Arc::downgrade(&mutex), _guard: guard })
+        Some(StudyGuard { uid: uid.to_owned(), lock: Arc::downgrade(&mutex), is_joining: false, _guard: guard })
     }
 
     fn mutex(&self, uid: &str) -> Arc<AsyncMutex<()>> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{Base, ConsentServices, IdentityServices, LookupServices, UserServices};
+use crate::features::audit::Audit;
 use crate::features::break_glass::BreakGlass;
 use crate::features::disclosure::{
     Authoriser, CopyOrigins, DirectLookups, Holder, Offers, Receipts, Retrieval, WorkingCopies,
@@ -75,6 +76,7 @@ impl DisclosureServices {
             peers: base.ports.peers.clone(),
         });
         let retrieval = Arc::new(Retrieval {
+            audit: audit(base, identity, lookups, &copies),
             config: base.config.clone(),
             input: identity.input.clone(),
             persons: lookups.persons.clone(),
@@ -91,6 +93,20 @@ impl DisclosureServices {
         });
         Self { authoriser, holder, receipts, origins: copies.origins.clone(), copies, retrieval }
     }
+}
+
+fn audit(base: &Base, identity: &IdentityServices, lookups: &LookupServices, copies: &WorkingCopies) -> Arc<Audit> {
+    Arc::new(Audit {
+        config: base.config.clone(),
+        log: lookups.log.clone(),
+        input: identity.input.clone(),
+        identities: identity.identities.clone(),
+        origins: copies.origins.clone(),
+        catalogue: base.catalogue.clone(),
+        store: base.store.clone(),
+        runtime: base.ports.runtime.clone(),
+        recent: Default::default(),
+    })
 }
 
 fn working_copies(base: &Base, identity: &IdentityServices, consent: &ConsentServices) -> Arc<WorkingCopies> {
@@ -120,6 +136,7 @@ fn working_copies(base: &Base, identity: &IdentityServices, consent: &ConsentSer
         runtime: base.ports.runtime.clone(),
         cache: Default::default(),
         fetched: Default::default(),
+        running: Default::default(),
     })
 }
 

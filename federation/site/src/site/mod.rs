@@ -107,7 +107,7 @@ impl Site {
         let lookups = LookupServices::new(&base, &identity, &registrations);
         let consent = ConsentServices::new(&base, &identity, &lookups);
         let disclosure = DisclosureServices::new(&base, &identity, &registrations, &lookups, &consent);
-        let users = UserServices::open(&base, &identity, &lookups, &disclosure)?;
+        let users = UserServices::open(&base, &disclosure)?;
         let access = AccessServices::new(&base, &identity, &disclosure, &users);
         let quality = QualityServices::new(&base, &registrations, &users);
         let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);

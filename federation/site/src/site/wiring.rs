@@ -349,23 +349,8 @@ pub struct UserServices {
 }
 
 impl UserServices {
-    pub(super) fn open(
-        base: &Base,
-        identity: &IdentityServices,
-        lookups: &LookupServices,
-        disclosure: &DisclosureServices,
-    ) -> Result<Self> {
-        let audit = Arc::new(Audit {
-            config: base.config.clone(),
-            log: lookups.log.clone(),
-            input: identity.input.clone(),
-            identities: identity.identities.clone(),
-            origins: disclosure.origins.clone(),
-            catalogue: base.catalogue.clone(),
-            store: base.store.clone(),
-            runtime: base.ports.runtime.clone(),
-            recent: Default::default(),
-        });
+    pub(super) fn open(base: &Base, disclosure: &DisclosureServices) -> Result<Self> {
+        let audit = disclosure.retrieval.audit.clone();
         let accounts = Arc::new(Accounts::open(
             base.config.clone(),
             base.store.clone(),

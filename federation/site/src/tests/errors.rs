@@ -95,6 +95,7 @@ const CODES: &[&str] = &[
     "disclosure.access_ended",
     "disclosure.consents_unreadable",
     "disclosure.copy_consents_unreadable",
+    "disclosure.copy_incomplete",
     "disclosure.copy_keys_missing",
     "disclosure.diverged",
     "disclosure.hidden_identifier",

@@ -24,6 +24,7 @@ mod patient_keys;
 mod peer_review;
 mod policies;
 mod population;
+mod previews;
 mod receipts;
 mod recognition;
 mod registrar;

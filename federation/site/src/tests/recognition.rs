@@ -8,7 +8,7 @@ use tessera_policy::{Purpose, VisibilityClass};
 
 use super::harness::{A, B, C, CLINIC, EXAMINED, REGULATOR, World, error_code, examined, ok, patient, ready};
 use crate::catalogue::{self, evidence};
-use crate::features::disclosure::FetchScope;
+use crate::features::disclosure::{Allowed, FetchScope};
 use crate::features::indicators::PromptCounts;
 use crate::features::policy::PolicyDocument;
 use crate::features::recognition::{AlertKind, CheckGap, CheckState, Choice, OrderCheck, Prompt};
@@ -36,7 +36,8 @@ fn fetch(world: &World, at: usize, prompt: &Prompt) {
     }
     let scope = FetchScope { holder: &study.site, study: &study.uid, purpose: Purpose::Treatment, at: world.now() };
     let (person, seen) = (node.person(&patient(1)), node.replica().certified_size().0);
-    ok(node.disclosure.copies.authorise(&study.copy(), &person, &scope, DisclosureId::from_bytes([1; 16]), seen));
+    let allowed = Allowed { disclosure: DisclosureId::from_bytes([1; 16]), is_complete: true };
+    ok(node.disclosure.copies.authorise(&study.copy(), &person, &scope, allowed, seen));
 }
 
 fn decide(world: &World, at: usize, prompt: &Prompt, reason: Option<&str>) -> Result<Prompt> {

@@ -11,7 +11,7 @@ use crate::DAY_MS;
 use crate::catalogue::ObjectRecord;
 use crate::catalogue::copies::{self, Closed, CopyId, CopyRecord};
 use crate::features::consent::Revoked;
-use crate::features::disclosure::FetchScope;
+use crate::features::disclosure::{Allowed, FetchScope};
 use crate::store::Prefix;
 
 const STUDY: &str = "1.2.3";
@@ -47,8 +47,8 @@ fn fetch(world: &World) -> CopyRecord {
     let object = object("hospital-b", image(STUDY, 1), now_ms);
     node.base.catalogue.begin_copy(&id, &manifest(world, &object), now_ms, now_ms + DAY_MS).expect("a working disk");
     node.base.catalogue.add_to_copy(&id, &object).expect("a working disk");
-    let disclosure = DisclosureId::from_bytes([1; 16]);
-    ok(node.disclosure.copies.authorise(&id, &person, &scope(world, &id.holder, &study), disclosure, seen))
+    let allowed = Allowed { disclosure: DisclosureId::from_bytes([1; 16]), is_complete: true };
+    ok(node.disclosure.copies.authorise(&id, &person, &scope(world, &id.holder, &study), allowed, seen))
 }
 
 fn why_closed(world: &World) -> Option<Closed> {

@@ -42,6 +42,10 @@ pub enum AccessError {
     /// The request lacks the patient, purpose or user that a new fetch needs.
     #[error("the working copy cannot be shown: {0}")]
     CopyClosed(CopyUnavailable),
+    #[error(
+        "not all images of this study have arrived, and its transfer is interrupted; try again later, or fetch it again"
+    )]
+    Incomplete,
     #[error(transparent)]
     HolderRefused(HolderRefused),
     #[error("cannot fetch the study: {0:#}")]
@@ -68,6 +72,7 @@ impl AccessError {
             Self::PatientUnverified(_) => "access.patient_unverified",
             Self::NotHeld => "access.not_held",
             Self::CopyClosed(_) => "access.copy_closed",
+            Self::Incomplete => "access.incomplete",
             Self::HolderRefused(_) => "access.holder_refused",
             Self::FetchFailed(_) => "access.fetch_failed",
             Self::ClosedAfterFetch(_) => "access.closed_after_fetch",

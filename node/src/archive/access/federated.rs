@@ -8,9 +8,10 @@ use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
-use tessera_site::catalogue::{StudyGuard, StudyRecord};
+use tessera_site::catalogue::{Catalogue, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 
+use super::RequestContext;
 use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 
 /// What the gateways need from this node as a member of the federation. The synchronous methods block for the disk.
@@ -19,7 +20,29 @@ pub trait Federated: Send + Sync + 'static {
     fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>>;
     /// Fetches another site's study into this archive. `guard` is the lock on that study. A refusal by the holder is
     /// a [`HolderRefused`]; any other error is a failure of this node, the holder's node or the network.
-    fn fetch<'a>(&'a self, call: FetchCall, guard: &'a StudyGuard) -> BoxFuture<'a, anyhow::Result<FetchDone>>;
+    /// Once polled, the transfer goes on even if the future is dropped.
+    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>>;
+    /// Takes a study's lock for [`Self::fetch`], or a guard with which that joins a running transfer.
+    fn lock_for_reader<'a>(
+        &'a self,
+        catalogue: &'a Catalogue,
+        study: &'a str,
+        _context: &'a RequestContext,
+    ) -> BoxFuture<'a, StudyGuard> {
+        Box::pin(catalogue.lock_study(study))
+    }
+    /// Hurries the study's transfer, and resolves once its copy can be previewed.
+    fn viewable<'a>(&'a self, _study: &'a str, _purpose: Option<Purpose>) -> BoxFuture<'a, ()> {
+        Box::pin(std::future::pending())
+    }
+    /// Whether a transfer of the study is running.
+    fn is_running(&self, _study: &str) -> bool {
+        false
+    }
+    /// Like [`Self::copy_closed`], but an incomplete copy may be open.
+    fn preview_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
+        self.copy_closed(copy, purpose)
+    }
     /// Returns why a copy must not be shown now, or `None` if it may. Without a `purpose`, any purpose counts. Reads
     /// only the local replica.
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;

@@ -1,15 +1,16 @@
 //! Opens a study, fetching it first if necessary.
 //!
 //! A viewer sends dozens of requests for a study at once. One of them fetches under the study's lock; the others wait
-//! for the lock and then find the copy.
+//! until the copy can be previewed, or for the lock if they need all of it.
 
 use std::sync::Arc;
 
+use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::audit::Action;
 
 use super::patient_match::lists_copy;
-use super::presence::Presence;
-use super::{Access, AccessError, HolderRefused, RequestContext, StudyAccess};
+use super::presence::{Extent, Presence};
+use super::{Access, AccessError, CopyUnavailable, HolderRefused, RequestContext, StudyAccess};
 use crate::control::wire::{FetchCall, FetchDone};
 
 impl Access {
@@ -22,6 +23,38 @@ impl Access {
             proof = self.find_or_fetch(study, context).await?;
         }
         self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+    }
+
+    /// Like [`Self::open`], but returns as soon as the holder has allowed the study. The proof may then be of an
+    /// [incomplete](StudyAccess::incomplete) copy.
+    pub async fn open_preview(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
+        let mut proof = self.find_or_fetch_preview(study, context).await?;
+        if self.pin(&proof).await? {
+            proof = self.find_or_fetch_preview(study, context).await?;
+        }
+        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+    }
+
+    /// Like [`Self::open_listing`], for a copy that may be incomplete.
+    pub async fn open_preview_listing(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
+        let proof = self.find_or_fetch_preview(study, context).await?;
+        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+    }
+
+    /// Whether a viewer can open the study now, complete or not. It neither fetches nor audits.
+    pub async fn is_viewable(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<bool, AccessError> {
+        match self.presence_of(study, context, Extent::Preview).await {
+            Err(AccessError::OtherPatient) => Ok(false),
+            presence => Ok(matches!(presence?, Presence::Open(_))),
+        }
     }
 
     /// Opens a study to list its series, for which its images can stay in the PACS.
@@ -41,8 +74,9 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<Option<StudyAccess>, AccessError> {
-        let proof = match self.presence(study, context).await {
-            Ok(Presence::Open(proof)) => proof,
+        let extent = if self.federated.is_running(study) { Extent::Preview } else { Extent::Complete };
+        let proof = match self.presence_of(study, context, extent).await {
+            Ok(Presence::Open(proof)) => self.outline(proof).await?,
             Ok(_) | Err(AccessError::OtherPatient) => return Ok(None),
             Err(error) => return Err(error),
         };
@@ -58,6 +92,42 @@ impl Access {
     /// A gateway calls this before it sends a study's objects as files.
     pub async fn record_export(&self, proof: &StudyAccess) -> Result<(), AccessError> {
         self.record(Action::Export, proof.concerning(), "DICOM objects".into()).await
+    }
+
+    async fn find_or_fetch_preview(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+    ) -> Result<StudyAccess, AccessError> {
+        if let Presence::Open(proof) = self.presence_of(study, context, Extent::Preview).await? {
+            let arrival = proof.incomplete().and_then(|copy| self.archive.arrivals().of(&copy.id));
+            arrival.inspect(|arrival| arrival.hurry());
+            return Ok(proof);
+        }
+        let purpose = context.parsed_purpose()?;
+        let preview = async {
+            self.federated.viewable(study, purpose).await;
+            match self.presence_of(study, context, Extent::Preview).await {
+                Ok(Presence::Open(proof)) => Some(proof),
+                _ => None,
+            }
+        };
+        tokio::select! {
+            complete = self.find_or_fetch(study, context) => complete,
+            Some(proof) = preview => Ok(proof),
+        }
+    }
+
+    /// Starts an interrupted transfer again, and returns once it runs or has failed. Only a refusal is an error.
+    pub(super) async fn resume(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<(), AccessError> {
+        let purpose = context.parsed_purpose()?;
+        tokio::select! {
+            fetched = self.fetch(study, context, false) => match fetched {
+                Err(AccessError::FetchFailed(_)) => Ok(()),
+                fetched => fetched.map(drop),
+            },
+            () = self.federated.viewable(study, purpose) => Ok(()),
+        }
     }
 
     async fn find_or_fetch(
@@ -85,15 +155,28 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let _guard = self.archive.catalogue().lock_study(study).await;
-        match self.presence(study, context).await? {
-            Presence::Open(proof) => Ok(proof),
-            Presence::Closed(reason) => Err(AccessError::CopyClosed(reason)),
-            Presence::Absent => Err(AccessError::NotHeld),
+        let hurry = async {
+            self.federated.viewable(study, None).await;
+            std::future::pending().await
+        };
+        let _guard = tokio::select! {
+            biased;
+            guard = self.archive.catalogue().lock_study(study) => guard,
+            never = hurry => never,
+        };
+        if let Presence::Open(proof) = self.presence(study, context).await? {
+            return Ok(proof);
         }
+        Err(match self.presence_of(study, context, Extent::Preview).await? {
+            Presence::Open(_) | Presence::Closed(CopyUnavailable::Closed(Closed::Incomplete)) => {
+                AccessError::Incomplete
+            }
+            Presence::Closed(reason) => AccessError::CopyClosed(reason),
+            Presence::Absent => AccessError::NotHeld,
+        })
     }
 
-    /// Fetches a study, or returns `None` if it can already be shown. With `refresh` it fetches in any case, to get
+    /// Fetches a study, or returns `None` if it is complete and can be shown. With `refresh` it fetches in any case, to get
     /// what the holder has added since.
     pub async fn fetch(
         self: &Arc<Self>,
@@ -101,7 +184,7 @@ impl Access {
         context: &RequestContext,
         refresh: bool,
     ) -> Result<Option<FetchDone>, AccessError> {
-        let guard = self.archive.catalogue().lock_study(study).await;
+        let guard = self.federated.lock_for_reader(self.archive.catalogue(), study, context).await;
         let has_outdated_copy = refresh
             || match self.presence(study, context).await {
                 Ok(Presence::Open(_)) => return Ok(None),
@@ -110,7 +193,6 @@ impl Access {
                 Ok(Presence::Closed(_)) | Err(AccessError::OtherPatient) => true,
                 Err(error) => return Err(error),
             };
-        let _slot = self.fetch_slots.acquire().await.map_err(|closed| AccessError::Internal(closed.to_string()))?;
         let call = FetchCall {
             study: study.to_owned(),
             id: context.patient.clone(),
@@ -119,11 +201,11 @@ impl Access {
             holder: context.holder.clone(),
             to: None,
         };
-        let done = self.federated.fetch(call, &guard).await.map_err(fetch_error)?;
-        if has_outdated_copy {
-            // The new copy may be of a record that cached lookups do not have.
-            self.lookups.forget(study);
-        }
+        // The new copy may be of a record that cached lookups do not have, and is previewed before the fetch ends.
+        let forget_lookups = || has_outdated_copy.then(|| self.lookups.forget(study));
+        forget_lookups();
+        let done = self.federated.fetch(call, guard).await.map_err(fetch_error)?;
+        forget_lookups();
         Ok(Some(done))
     }
 }

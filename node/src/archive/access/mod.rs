@@ -4,8 +4,9 @@
 //! before each chunk that it sends. Only this module can construct that proof.
 //!
 //! Invariants:
-//! - A working copy is shown only while it is complete, unexpired and not closed by the ledger. This also holds during
+//! - A working copy is shown only while it is unexpired and not closed by the ledger. This also holds during
 //!   a transfer (DESIGN P5).
+//! - An incomplete copy is opened only as a preview, whose lists are those of the complete study.
 //! - A request that names a patient is shown nothing of another patient.
 //! - A caller who has signed in sees only its own site's studies and copies, and each access is audited first.
 //! - Concurrent requests for a study cause one fetch.
@@ -16,6 +17,7 @@ mod fetch;
 mod patient_match;
 mod pinning;
 mod presence;
+mod preview;
 mod priors;
 mod proof;
 mod sharing;
@@ -27,25 +29,23 @@ use tessera_site::Caller;
 use tessera_site::catalogue::StudyRecord;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::engine::View;
-use tokio::sync::Semaphore;
 
 use super::Archive;
+use super::headers::HeaderCache;
 use crate::control::wire::{HistoryCall, HistoryDone, StatusDone};
 
 pub use error::{AccessError, CopyUnavailable};
 pub use federated::{Federated, HolderRefused};
+pub use preview::{ArrivalStatus, Listed};
 pub use priors::{PRIORS_MAX, PriorsGap};
 pub use proof::StudyAccess;
 
-/// The most fetches that run at once.
-const FETCHES_MAX: usize = 4;
-
-/// The access checks of one node. All gateways share one instance, and with it the fetch limit and the lookup cache.
+/// The access checks of one node. All gateways share one instance, and with it the lookup cache.
 pub struct Access {
     archive: Arc<Archive>,
     federated: Arc<dyn Federated>,
-    fetch_slots: Arc<Semaphore>,
     lookups: Arc<patient_match::LookupCache>,
+    headers: Arc<HeaderCache>,
     /// `None` where nobody signs in.
     caller: Option<Caller>,
 }
@@ -75,8 +75,7 @@ impl RequestContext {
 
 impl Access {
     pub fn new(archive: Arc<Archive>, federated: Arc<dyn Federated>) -> Arc<Self> {
-        let fetch_slots = Arc::new(Semaphore::new(FETCHES_MAX));
-        Arc::new(Self { archive, federated, fetch_slots, lookups: Arc::default(), caller: None })
+        Arc::new(Self { archive, federated, lookups: Arc::default(), headers: Arc::default(), caller: None })
     }
 
     /// The checks for a caller who has signed in.
@@ -90,13 +89,8 @@ impl Access {
     }
 
     fn confined(&self, caller: &Caller, federated: Arc<dyn Federated>) -> Arc<Self> {
-        Arc::new(Self {
-            archive: self.archive.clone(),
-            federated,
-            fetch_slots: self.fetch_slots.clone(),
-            lookups: self.lookups.clone(),
-            caller: Some(caller.clone()),
-        })
+        let (archive, lookups, headers) = (self.archive.clone(), self.lookups.clone(), self.headers.clone());
+        Arc::new(Self { archive, federated, lookups, headers, caller: Some(caller.clone()) })
     }
 
     /// The signed-in caller's name, or else the one that the request asserts.

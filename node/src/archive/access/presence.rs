@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
-use tessera_site::catalogue::copies::{self, CopyRecord};
+use tessera_site::catalogue::copies::{self, Closed, CopyRecord, CopyState};
 use tessera_site::catalogue::{self, StudyRecord};
 
 use super::patient_match::lists_copy;
@@ -19,6 +19,13 @@ pub(super) enum Presence {
     Absent,
 }
 
+/// Whether a request can use an incomplete copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    Complete,
+    Preview,
+}
+
 /// Everything stored under a study's UID, whichever patient it belongs to.
 struct Candidates {
     own: Option<StudyRecord>,
@@ -28,7 +35,7 @@ struct Candidates {
 
 impl Candidates {
     /// Considers only the holder that the request names, if any. Blocks for the disk.
-    fn find(access: &Access, study: &str, context: &RequestContext) -> Result<Self, AccessError> {
+    fn find(access: &Access, study: &str, context: &RequestContext, extent: Extent) -> Result<Self, AccessError> {
         let (view, purpose) = (access.view(), context.parsed_purpose()?);
         let is_holder = |site: &SiteId| context.holder.as_ref().is_none_or(|holder| site.as_str() == holder);
         let own = match access.archive.config().site.iter().any(|site| is_holder(&site.id)) {
@@ -37,6 +44,7 @@ impl Candidates {
         };
         let mut copies = copies::newest_first(copies::of_study(view, study)?);
         copies.retain(|copy| is_holder(&copy.id.holder) && !copy.authorisations.is_empty());
+        copies.retain(|copy| extent == Extent::Preview || copy.state == CopyState::Complete);
         let checked = |copy| {
             let check = access.check_copy(&copy, purpose);
             (copy, check)
@@ -68,14 +76,14 @@ impl Candidates {
     }
 
     /// Prefers the own study, then the most recently fetched open copy.
-    fn select(self, study: &str, purpose: Option<Purpose>) -> Presence {
+    fn select(self, study: &str, context: &RequestContext, purpose: Option<Purpose>) -> Presence {
         if self.own.is_some() {
             return Presence::Open(StudyAccess::own(study.to_owned()));
         }
         let mut presence = Presence::Absent;
         for (copy, check) in self.copies {
             match check {
-                Ok(()) => return Presence::Open(StudyAccess::working_copy(copy, study.to_owned(), purpose)),
+                Ok(()) => return Presence::Open(StudyAccess::working_copy(copy, study, context, purpose)),
                 Err(reason) => presence = Presence::Closed(reason),
             }
         }
@@ -84,16 +92,25 @@ impl Candidates {
 }
 
 impl Access {
-    /// Finds what may be shown of a study, restricted to the patient if the request names one. Every [`StudyAccess`]
-    /// comes from here.
     pub(super) async fn presence(
         self: &Arc<Self>,
         study: &str,
         context: &RequestContext,
     ) -> Result<Presence, AccessError> {
+        self.presence_of(study, context, Extent::Complete).await
+    }
+
+    /// Finds what may be shown of a study, restricted to the patient if the request names one. Every [`StudyAccess`]
+    /// comes from here.
+    pub(super) async fn presence_of(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+        extent: Extent,
+    ) -> Result<Presence, AccessError> {
         let (uid, request, purpose) = (study.to_owned(), context.clone(), context.parsed_purpose()?);
         let find = move |access: &Self| {
-            let found = Candidates::find(access, &uid, &request)?;
+            let found = Candidates::find(access, &uid, &request, extent)?;
             if request.patient.is_empty() && request.holder.is_none() && found.is_ambiguous(&*access.federated) {
                 return Err(AccessError::AmbiguousStudy);
             }
@@ -104,16 +121,26 @@ impl Access {
         if !(context.patient.is_empty() || is_known || found.is_empty()) {
             found = found.of_patient(&self.study_records(study, context).await?)?;
         }
-        Ok(found.select(study, purpose))
+        Ok(found.select(study, context, purpose))
     }
 
-    /// Whether a copy may be shown now for any purpose. Blocks for the disk.
+    /// Whether a copy is complete and may be shown now for any purpose. Blocks for the disk.
     pub fn is_open(&self, copy: &CopyRecord) -> bool {
-        self.check_copy(copy, None).is_ok()
+        copy.state == CopyState::Complete && self.check_copy(copy, None).is_ok()
     }
 
+    /// Whether a copy may be shown now, or only its missing objects prevent that. Blocks for the disk.
+    pub fn is_allowed(&self, copy: &CopyRecord) -> bool {
+        matches!(self.check_copy(copy, None), Ok(()) | Err(CopyUnavailable::Closed(Closed::Incomplete)))
+    }
+
+    /// An incomplete copy can pass, so only a proof that knows it as incomplete may rest on that.
     pub(super) fn check_copy(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<(), CopyUnavailable> {
-        match self.federated.copy_closed(copy, purpose) {
+        let closed = match copy.state {
+            CopyState::Complete => self.federated.copy_closed(copy, purpose),
+            CopyState::Partial => self.federated.preview_closed(copy, purpose),
+        };
+        match closed {
             Ok(None) => Ok(()),
             Ok(Some(closed)) => Err(CopyUnavailable::Closed(closed)),
             Err(error) => Err(CopyUnavailable::Unverifiable(format!("{error:#}"))),

@@ -11,7 +11,7 @@ use tessera_site::catalogue::copies::{self, CopyRecord};
 use tessera_site::catalogue::{self, StudyRecord, summary};
 
 use super::patient_match::lists_copy;
-use super::presence::Presence;
+use super::presence::{Extent, Presence};
 use super::{Access, AccessError, RequestContext, StudyAccess};
 
 /// The most own studies of a patient that are considered as priors.
@@ -41,8 +41,8 @@ impl Access {
     ) -> Result<(Vec<StudyRecord>, Vec<PriorsGap>), AccessError> {
         let (mut open, mut gaps) = (Vec::new(), Vec::new());
         for uid in open_uids {
-            if let Presence::Open(proof) = self.presence(uid, context).await? {
-                open.extend(self.find_priors(proof, &context.user, &mut gaps).await?);
+            if let Presence::Open(proof) = self.presence_of(uid, context, Extent::Preview).await? {
+                open.extend(self.find_priors(self.outline(proof).await?, &context.user, &mut gaps).await?);
             }
         }
         let is_shared = |uid: &String| open.iter().all(|open| open.priors.contains_key(uid));

@@ -1,17 +1,27 @@
 //! The proof that a study may be shown, and the reads that require it.
 
+use std::sync::Arc;
+
 use tessera_policy::Purpose;
-use tessera_site::catalogue::copies::{self, CopyRecord};
-use tessera_site::catalogue::{self, ObjectRecord};
+use tessera_site::catalogue::copies::{self, CopyRecord, CopyState};
+use tessera_site::catalogue::{self, ObjectRecord, SeriesRecord, StudyRecord};
 use tessera_site::features::audit::Concerning;
 
-use super::{Access, AccessError, CopyUnavailable};
+use super::{Access, AccessError, CopyUnavailable, RequestContext};
 
 /// Proof that one request may see one study. Access to a working copy can end at any time: see [`Access::recheck`].
 #[derive(Clone)]
 pub struct StudyAccess {
     study_uid: String,
     source: Source,
+    preview: Option<Arc<Preview>>,
+}
+
+/// What goes with the proof of an incomplete copy.
+struct Preview {
+    context: RequestContext,
+    /// Empty until [`Access::outline`] has listed them.
+    series: Vec<SeriesRecord>,
 }
 
 #[derive(Clone)]
@@ -23,11 +33,42 @@ enum Source {
 
 impl StudyAccess {
     pub(super) fn own(study_uid: String) -> Self {
-        Self { study_uid, source: Source::Own }
+        Self { study_uid, source: Source::Own, preview: None }
     }
 
-    pub(super) fn working_copy(copy: CopyRecord, study_uid: String, purpose: Option<Purpose>) -> Self {
-        Self { study_uid, source: Source::Copy(Box::new(copy), purpose) }
+    pub(super) fn working_copy(
+        copy: CopyRecord,
+        study_uid: &str,
+        context: &RequestContext,
+        purpose: Option<Purpose>,
+    ) -> Self {
+        let preview = || Arc::new(Preview { context: context.clone(), series: Vec::new() });
+        let preview = (copy.state == CopyState::Partial).then(preview);
+        Self { study_uid: study_uid.to_owned(), source: Source::Copy(Box::new(copy), purpose), preview }
+    }
+
+    /// Adds an incomplete copy's series, and lets `describe` fill in its study.
+    pub(super) fn outlined(mut self, series: Vec<SeriesRecord>, describe: impl FnOnce(&mut StudyRecord)) -> Self {
+        if let Source::Copy(copy, _) = &mut self.source {
+            describe(&mut copy.study);
+        }
+        self.preview = self.preview.map(|it| Arc::new(Preview { context: it.context.clone(), series }));
+        self
+    }
+
+    /// The working copy, if it was incomplete when it was opened.
+    pub fn incomplete(&self) -> Option<&CopyRecord> {
+        self.copy().filter(|_| self.preview.is_some())
+    }
+
+    /// The series of an incomplete copy.
+    pub(in crate::archive) fn outline(&self) -> Option<&[SeriesRecord]> {
+        self.preview.as_ref().map(|it| &it.series[..])
+    }
+
+    /// The request that opened an incomplete copy.
+    pub(super) fn context(&self) -> Option<&RequestContext> {
+        self.preview.as_ref().map(|it| &it.context)
     }
 
     pub fn study_uid(&self) -> &str {
@@ -76,6 +117,7 @@ impl Access {
         let objects = match (proof.copy(), instance) {
             (None, None) => catalogue::objects_of(view, &proof.study_uid, series)?,
             (None, Some(instance)) => catalogue::object(view, instance)?.into_iter().filter(is_within).collect(),
+            (Some(_), None) if proof.preview.is_some() => return Err(AccessError::Incomplete),
             (Some(copy), None) => copies::objects(view, &copy.id, series)?,
             (Some(copy), Some(instance)) => {
                 copies::object(view, &copy.id, series.unwrap_or_default(), instance)?.into_iter().collect()
@@ -89,6 +131,10 @@ impl Access {
     pub fn recheck(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
         let Source::Copy(opened, purpose) = &proof.source else { return Ok(()) };
         match copies::copy(self.view(), &opened.id) {
+            // An eviction begins by making the copy partial.
+            Ok(Some(copy)) if copy.state == CopyState::Partial && proof.preview.is_none() => {
+                Err(CopyUnavailable::Evicted)
+            }
             Ok(Some(copy)) => self.check_copy(&copy, *purpose),
             Ok(None) => Err(CopyUnavailable::Evicted),
             Err(error) => Err(CopyUnavailable::Unverifiable(error.to_string())),

@@ -27,7 +27,7 @@ use std::sync::Arc;
 use tessera_site::catalogue::SeriesRecord;
 use tessera_site::features::audit::{Action, Concerning};
 
-use self::attributes::{Level, PATIENT_ID};
+use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
 use self::patient_studies::QueriedPatient;
 use self::search::{Hit, Search};
 use super::access::{Access, AccessError, RequestContext, StudyAccess};
@@ -137,7 +137,17 @@ async fn below_study(
     if within.is_none() {
         record_search(access, &query, if level == Level::Series { "series" } else { "instances" }).await?;
     }
-    Ok(Search::new(access, query, level, within))
+    let Some(proof) = within.clone().filter(|proof| proof.incomplete().is_some()) else {
+        return Ok(Search::new(access, query, level, within));
+    };
+    let (proof, mut objects) = (access.outline(proof).await?, Vec::new());
+    if level == Level::Instance {
+        let [series, instance] = [SERIES_INSTANCE_UID, SOP_INSTANCE_UID].map(|tag| search::only_value(&query, tag));
+        let listed = access.list_incomplete(&proof, series, instance).await?;
+        objects.extend(listed.into_iter().flatten().map(|it| it.record));
+    }
+    let incomplete = proof.outline().map(|series| (series.to_vec(), objects));
+    Ok(Search::new(access, query, level, Some(proof)).within_incomplete(incomplete))
 }
 
 async fn record_search(access: &Access, query: &Query, level: &str) -> Result<(), QueryError> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tessera_site::catalogue::copies::CopyState;
 use tessera_site::catalogue::{self, StudyRecord, copies};
 use tessera_site::features::audit::{Action, Concerning};
 
@@ -30,7 +31,8 @@ pub fn copied_objects(archive: &Archive, history: &HistoryDone) -> Result<BTreeM
     let mut objects = BTreeMap::new();
     for study in history.studies.iter().filter(|study| study.copy_here) {
         let copies = copies::of_study(view, &study.study_uid)?;
-        let of_site = copies.iter().filter(|copy| copy.id.holder.as_str() == study.site);
+        let of_site =
+            copies.iter().filter(|copy| copy.id.holder.as_str() == study.site && copy.state == CopyState::Complete);
         objects.extend(of_site.map(|copy| copy.study.objects).max().map(|count| (study.study_uid.clone(), count)));
     }
     Ok(objects)

@@ -11,13 +11,14 @@ use dicom_dictionary_std::tags;
 
 use super::cache::{self, Cache};
 use super::object::Object;
-use super::{Pairs, Target, must_take_json, open_study, root};
+use super::{Pairs, Target, must_take_json, open_preview, root};
+use crate::archive::access::{AccessError, Listed};
 use crate::archive::ingest::charset_policy;
 use crate::dicom::bulk::BulkPath;
 use crate::dicom::dataset::DataSetError;
 use crate::dicom::facts::ObjectFacts;
 use crate::dicom::json::{self, JsonError};
-use crate::dicom::source::in_file;
+use crate::dicom::source::{in_file, in_memory};
 use crate::dicom::walk::WalkError;
 use crate::http::error::HttpError;
 use crate::http::stream::{Sink, StreamError};
@@ -35,17 +36,28 @@ pub async fn metadata(
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
     must_take_json(&headers)?;
-    let (proof, root) = (open_study(&service, &target, &headers, &pairs).await?, root(&headers));
+    let (proof, root) = (open_preview(&service, &target, &headers, &pairs).await?, root(&headers));
+    let incomplete =
+        service.access.list_incomplete(&proof, target.series.as_deref(), target.instance.as_deref()).await?;
+    if incomplete.as_ref().is_some_and(Vec::is_empty) {
+        return Err(AccessError::ObjectNotFound.into());
+    }
     let write = move |service: &Service, proof: &_, sink: &mut Sink| {
-        for (index, record) in target.objects(service, proof)?.into_iter().enumerate() {
+        let all = match incomplete {
+            Some(all) => all,
+            None => target.objects(service, proof)?.into_iter().map(|record| Listed { record, header: None }).collect(),
+        };
+        for (index, Listed { record, header }) in all.into_iter().enumerate() {
             let (key, separator) = (cache::key(&record, &root), if index == 0 { b"[" } else { b"," });
             if let Some(json) = service.metadata.get(&key) {
                 sink.send([&separator[..], &json].concat())?;
                 continue;
             }
             let mut out = Output { sink, pending: separator.to_vec(), is_whole: true };
-            write_object(service, &Object::new(record)?, &root, &mut out)?;
-            if out.is_whole {
+            let stand_in = header.map(|header| header.data_set());
+            write_object(service, &Object::new(record)?, stand_in.as_deref(), &root, &mut out)?;
+            // A header lacks whatever follows the pixels.
+            if out.is_whole && stand_in.is_none() {
                 service.metadata.put(key, Bytes::copy_from_slice(&out.pending[1..]), out.pending.len());
             }
             out.sink.send(out.pending)?;
@@ -78,15 +90,26 @@ impl Write for Output<'_> {
     }
 }
 
-/// Walks the object twice, because all of its text decides on the character set.
-fn write_object(service: &Service, object: &Object, root: &str, out: &mut Output<'_>) -> Result<(), StreamError> {
+/// Walks the object twice, because all of its text decides on the character set. `stand_in` is read in place of an
+/// object that has not arrived.
+fn write_object(
+    service: &Service,
+    object: &Object,
+    stand_in: Option<&[u8]>,
+    root: &str,
+    out: &mut Output<'_>,
+) -> Result<(), StreamError> {
     let (Object { record, syntax, .. }, url) = (object, object.url(root));
     let unusable = |error: &dyn std::fmt::Display| {
         let instance = &record.description.sop_instance;
         HttpError::Unprocessable(format!("instance {instance} has no metadata: {error}; retrieve it as a file")).into()
     };
     let (mut reader, policy) = (service.archive.sparse_reader(record), record.receipt.character_set.as_deref());
-    let facts = match ObjectFacts::read(in_file(&mut reader, record.size, syntax), syntax, &charset_policy(policy)) {
+    let source = match stand_in {
+        Some(bytes) => in_memory(bytes, syntax),
+        None => in_file(&mut reader, record.size, syntax),
+    };
+    let facts = match ObjectFacts::read(source, syntax, &charset_policy(policy)) {
         Ok(facts) => facts,
         Err(DataSetError::Unreadable(error)) => return Err(error.into()),
         Err(error) => return Err(unusable(&error)),
@@ -99,7 +122,11 @@ fn write_object(service: &Service, object: &Object, root: &str, out: &mut Output
         // For viewers that ask what frames will come in (PS3.18 table 8.7.3).
         defaults: &[(tags::AVAILABLE_TRANSFER_SYNTAX_UID, VR::UI, record.receipt.transfer_syntax.as_str())],
     };
-    json::write(in_file(reader, record.size, syntax), &context, out).map_err(|error| match error {
+    let source = match stand_in {
+        Some(bytes) => in_memory(bytes, syntax),
+        None => in_file(reader, record.size, syntax),
+    };
+    json::write(source, &context, out).map_err(|error| match error {
         JsonError::Write(error) | JsonError::Walk(WalkError::Read(error)) => error.into(),
         error => unusable(&error),
     })

@@ -5,7 +5,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use super::items::{self, Endpoint, Item};
-use super::{Pairs, Target, must_take_json, open_study, parameters, request_context, root};
+use super::{Pairs, Target, must_take_json, open_preview, parameters, request_context, root};
 use crate::archive::access::StudyAccess;
 use crate::archive::query::attributes::{Level, SERIES_INSTANCE_UID};
 use crate::archive::query::{self, Coverage, Found, Query, Warning};
@@ -73,11 +73,11 @@ async fn prepare(
         return Ok((query, None));
     }
     if level == Level::Instance {
-        return Ok((query, Some(open_study(service, target, headers, pairs).await?)));
+        return Ok((query, Some(open_preview(service, target, headers, pairs).await?)));
     }
     target.check()?;
     let context = request_context(service, headers, &pairs.0);
-    Ok((query, Some(service.access.open_listing(&target.study, &context).await?)))
+    Ok((query, Some(service.access.open_preview_listing(&target.study, &context).await?)))
 }
 
 /// Encodes the results on a blocking thread, because a full page has tens of thousands of values.

@@ -10,7 +10,7 @@ use tessera_storage::pixels::ObjectHash;
 
 use super::object::Object;
 use super::packaging::Packaging;
-use super::{Pairs, Target, download, open_study, root};
+use super::{Pairs, Target, download, open_complete, open_study, root};
 use crate::archive::Archive;
 use crate::dicom::identifiers::Uid;
 use crate::dicom::part10::file_head;
@@ -34,13 +34,17 @@ pub async fn objects(
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
-    let proof = open_study(&service, &target, &headers, &pairs).await?;
+    let (ranges, root) = (negotiation::accepted(&headers), root(&headers));
+    let is_zip = ranges.first().is_some_and(|range| range.media == download::ZIP);
+    let proof = match is_zip {
+        true => open_complete(&service, &target, &headers, &pairs).await?,
+        false => open_study(&service, &target, &headers, &pairs).await?,
+    };
     service.access.record_export(&proof).await?;
     let turn = service.streams.turn().await?;
     let (shared, found, is_one) = (service.clone(), proof.clone(), target.instance.is_some());
     let records = blocking(move || sound(&shared.archive, target.objects(&shared, &found)?)).await?;
-    let (ranges, root) = (negotiation::accepted(&headers), root(&headers));
-    if ranges.first().is_some_and(|range| range.media == download::ZIP) {
+    if is_zip {
         return download::respond(&service, turn, proof, records, &ranges).await;
     }
     let (packing, files) = negotiate(&ranges, records, DICOM, is_one)?;

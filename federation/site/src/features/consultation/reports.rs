@@ -6,6 +6,7 @@ use tessera_clinical::consultation::report::{self, Subject};
 use tessera_consensus::wire::encode;
 
 use super::book::expert_key;
+use super::prefetch::is_version;
 use super::wire::{Entry, Event, Report, StudyChange, Text};
 use super::{Case, ConsultationError, Consultations, checked, required};
 use crate::catalogue::{ObjectRecord, copies, evidence};
@@ -135,8 +136,12 @@ impl Consultations {
         if !warnings.is_empty() && !submission.is_confirmed {
             return Ok((false, warnings));
         }
+        let study = seen.state.study();
+        if !self.is_here(caller, study)? {
+            self.retrieval.require_complete(caller, study.uid.as_str(), |copy| is_version(study, copy)).await?;
+        }
         // An eviction must not delete the objects that become evidence. A prior that is still arriving was not read.
-        let mut locks = vec![self.catalogue.lock_study(seen.state.study().uid.as_str()).await];
+        let mut locks = vec![self.retrieval.lock_hurrying(study.uid.as_str()).await];
         locks.extend(seen.state.studies[1..].iter().filter_map(|it| self.catalogue.try_lock_study(it.uid.as_str())));
         let make = |case: &Case, change: &mut super::writer::Change| {
             let corrected = case.state.signed().filter(|_| step == "correct");

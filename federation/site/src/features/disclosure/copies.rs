@@ -3,8 +3,11 @@
 //! Every opening is checked, strictly. The copy closes on a revocation of any consent that lets this site see the study,
 //! on a denial, and on the holder's withdrawal, even before the entry is certified. Only a new fetch, and so a new
 //! decision by the holder, opens it again. The patient's keys are stored with the copy, so no network is needed.
+//!
+//! An incomplete copy passes the same checks, but only as a *preview*: for every other use it counts as closed.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,8 +20,9 @@ use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_policy::{ConsentDecision, ConsentId, Purpose, Uid};
 
 use super::grants::FetchScope;
+use super::running::RunningTransfers;
 use super::{CopyOrigins, DisclosureError};
-use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord};
+use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord, CopyState};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::clock::Clock;
 use crate::features::break_glass::Case;
@@ -68,6 +72,22 @@ pub(crate) struct CopyFacts {
     is_withdrawn: bool,
 }
 
+/// A holder's decision, and whether all objects have arrived under it.
+#[derive(Clone, Copy)]
+pub(crate) struct Allowed {
+    pub disclosure: DisclosureId,
+    pub is_complete: bool,
+}
+
+/// A copy that can be viewed although objects are missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IncompleteCopy {
+    pub objects_here: u32,
+    pub objects_total: u32,
+    /// Its transfer is running.
+    pub is_arriving: bool,
+}
+
 pub struct WorkingCopies {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) consents: Arc<ConsentRecords>,
@@ -84,6 +104,7 @@ pub struct WorkingCopies {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) cache: Mutex<BTreeMap<CopyId, Arc<CopyFacts>>>,
     pub(crate) fetched: Trigger,
+    pub(crate) running: RunningTransfers,
 }
 
 fn share_a_key(ours: &[IdentifierKey], theirs: &[IdentifierKey]) -> bool {
@@ -97,13 +118,22 @@ impl WorkingCopies {
     /// Why a copy may not be shown now, for a purpose or for any; `None` if it may. It may block.
     pub fn why_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
         let now = self.clock.wall().max(self.clock.lower_bound());
-        copy.closed(purpose, now.0, |authorisation| match authorisation.seen {
-            WITHOUT_CONSENTS => Ok(self.facts(copy).is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
-            seen => Ok(self.closed_since(&*self.facts(copy)?, seen)),
-        })
+        copy.closed(purpose, now.0, |authorisation| self.closed_by_ledger(copy, authorisation))
     }
 
-    /// The same for one caller, who may use only what was fetched for its site.
+    pub(super) fn why_preview_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
+        let now = self.clock.wall().max(self.clock.lower_bound());
+        copy.preview_closed(purpose, now.0, |authorisation| self.closed_by_ledger(copy, authorisation))
+    }
+
+    fn closed_by_ledger(&self, copy: &CopyRecord, authorisation: &Authorisation) -> Result<Option<Closed>> {
+        match authorisation.seen {
+            WITHOUT_CONSENTS => Ok(self.facts(copy).is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
+            seen => Ok(self.closed_since(&*self.facts(copy)?, seen)),
+        }
+    }
+
+    /// Like [`Self::why_closed`] for one caller, who may use only what was fetched for its site.
     pub fn why_closed_to(
         &self,
         caller: &Caller,
@@ -113,11 +143,44 @@ impl WorkingCopies {
         self.why_closed(&self.origins.as_seen_by(caller, copy)?, purpose)
     }
 
+    /// The same for a viewer, which marks an incomplete copy and so may show it.
+    pub fn why_preview_closed_to(
+        &self,
+        caller: &Caller,
+        copy: &CopyRecord,
+        purpose: Option<Purpose>,
+    ) -> Result<Option<Closed>> {
+        self.why_preview_closed(&self.origins.as_seen_by(caller, copy)?, purpose)
+    }
+
+    /// The newest incomplete copy of a study that is meant, and that the caller may view. It may block.
+    pub(crate) fn incomplete(
+        &self,
+        caller: &Caller,
+        study: &str,
+        is_meant: impl Fn(&CopyId) -> bool,
+    ) -> Result<Option<IncompleteCopy>> {
+        let view = self.catalogue.view();
+        let is_shown = |copy: &CopyRecord| {
+            copy.state == CopyState::Partial
+                && is_meant(&copy.id)
+                && matches!(self.why_preview_closed_to(caller, copy, None), Ok(None))
+        };
+        let Some(copy) = copies::newest_first(copies::of_study(view, study)?).into_iter().find(is_shown) else {
+            return Ok(None);
+        };
+        Ok(Some(IncompleteCopy {
+            objects_here: copies::received(view, &copy.id)?,
+            objects_total: copy.study.objects,
+            is_arriving: self.running.of(study).is_some_and(|it| it.copy == copy.id),
+        }))
+    }
+
     /// Whether all users of the caller's site may see a copy for this purpose.
     pub(super) fn is_open_to_site(&self, id: &CopyId, caller: &Caller, purpose: Purpose) -> Result<bool> {
         let Some(copy) = copies::copy(self.catalogue.view(), id)? else { return Ok(false) };
         let colleague = Caller { user: String::new(), ..caller.clone() };
-        Ok(self.why_closed_to(&colleague, &copy, Some(purpose)).is_ok_and(|closed| closed.is_none()))
+        Ok(self.why_preview_closed_to(&colleague, &copy, Some(purpose)).is_ok_and(|closed| closed.is_none()))
     }
 
     /// Whether two copies were fetched for one patient.
@@ -149,13 +212,13 @@ impl WorkingCopies {
         Ok(is_complete)
     }
 
-    /// Marks a fully downloaded copy as authorised. `seen` is the certified size at which the holder was asked.
+    /// Authorises a copy. `seen` is the certified size at which the holder was asked.
     pub(crate) async fn authorise(
         &self,
         copy: &CopyId,
         person: &Person,
         scope: &FetchScope<'_>,
-        disclosure: DisclosureId,
+        allowed: Allowed,
         seen: u64,
     ) -> Result<CopyRecord> {
         let (purpose, fetched_ms) = (scope.purpose, scope.at.0);
@@ -167,7 +230,7 @@ impl WorkingCopies {
         let expires_ms =
             limits.into_iter().flatten().fold(fetched_ms.saturating_add(self.config.working_copy_ms), u64::min);
         self.store_keys(copy, &person.keys)?;
-        self.complete(copy, Authorisation { purpose, disclosure, seen, fetched_ms, expires_ms }).await
+        self.open(copy, (purpose, allowed), seen, fetched_ms..expires_ms).await
     }
 
     /// The same for a break-glass case, which requests no keys. With cached ones, a withdrawal still closes the copy.
@@ -175,8 +238,8 @@ impl WorkingCopies {
         &self,
         copy: &CopyId,
         case: &Case,
-        disclosure: DisclosureId,
-    ) -> Result<()> {
+        allowed: Allowed,
+    ) -> Result<CopyRecord> {
         if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
             let mut keys = Vec::new();
             for (identifier, year) in case.patient.iter().flat_map(|it| self.keys.years().map(move |year| (it, year))) {
@@ -187,8 +250,7 @@ impl WorkingCopies {
         let (purpose, fetched_ms) = (Purpose::Emergency, self.clock.now().0);
         // The limit of each user ends with their own case, so another user's fetch must not shorten it.
         let expires_ms = fetched_ms + UNREGISTERED_LIFETIME_MS;
-        let authorisation = Authorisation { purpose, disclosure, seen: WITHOUT_CONSENTS, fetched_ms, expires_ms };
-        self.complete(copy, authorisation).await.map(drop)
+        self.open(copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
     }
 
     /// The same under an assignment, where the patient's keys are not known here. A consultation's owner tells this site
@@ -197,16 +259,14 @@ impl WorkingCopies {
         &self,
         copy: &CopyId,
         purpose: Purpose,
-        disclosure: DisclosureId,
-    ) -> Result<()> {
+        allowed: Allowed,
+    ) -> Result<CopyRecord> {
         if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
             self.store_keys(copy, &[])?;
         }
         let (fetched_ms, is_review) = (self.clock.now().0, purpose == Purpose::QualityReview);
         let expires_ms = fetched_ms + if is_review { PARTIAL_LOOKUP_LIFETIME_MS } else { UNREGISTERED_LIFETIME_MS };
-        self.complete(copy, Authorisation { purpose, disclosure, seen: WITHOUT_CONSENTS, fetched_ms, expires_ms })
-            .await
-            .map(drop)
+        self.open(copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
     }
 
     fn store_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {
@@ -216,9 +276,20 @@ impl WorkingCopies {
         Ok(())
     }
 
-    async fn complete(&self, copy: &CopyId, authorisation: Authorisation) -> Result<CopyRecord> {
+    async fn open(
+        &self,
+        copy: &CopyId,
+        (purpose, Allowed { disclosure, is_complete }): (Purpose, Allowed),
+        seen: u64,
+        Range { start: fetched_ms, end: expires_ms }: Range<u64>,
+    ) -> Result<CopyRecord> {
         let (catalogue, id) = (self.catalogue.clone(), copy.clone());
-        Ok(self.runtime.offload(move || catalogue.complete_copy(&id, authorisation)).await?)
+        let authorisation = Authorisation { purpose, disclosure, seen, fetched_ms, expires_ms };
+        let open = move || match is_complete {
+            true => catalogue.complete_copy(&id, authorisation),
+            false => catalogue.authorise_copy(&id, authorisation),
+        };
+        Ok(self.runtime.offload(open).await?)
     }
 
     /// What has closed a copy that was fetched at the certified size `seen`. What cannot be read closes it.

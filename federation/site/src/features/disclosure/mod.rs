@@ -11,6 +11,7 @@ mod authoriser;
 mod case_access;
 mod copies;
 mod direct;
+mod download;
 mod explanation;
 mod export;
 mod grants;
@@ -22,6 +23,7 @@ mod origins;
 mod pinning;
 mod receipts;
 mod retrieval;
+mod running;
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;
@@ -34,7 +36,9 @@ use tessera_policy::ConsentId;
 pub use authoriser::{AccessRequest, Authoriser, Claim, HeldStudy, Review, Verdict};
 pub use case_access::CaseClaim;
 pub(crate) use case_access::CaseEvidence;
-pub use copies::WorkingCopies;
+#[cfg(test)]
+pub(crate) use copies::Allowed;
+pub use copies::{IncompleteCopy, WorkingCopies};
 pub use direct::DirectLookups;
 pub(crate) use direct::Question;
 pub use explanation::{Explanation, SiteAccess, SupposedUser};
@@ -67,6 +71,8 @@ pub enum DisclosureError {
     CopyConsentsUnreadable(Problem),
     #[error("the patient's keys are not stored with this working copy; fetch it again")]
     CopyKeysMissing,
+    #[error("only {here} of the study's {total} images have arrived; wait until it is complete, or fetch it again")]
+    CopyIncomplete { here: u32, total: u32 },
 
     #[error("this node has not caught up yet; try again in a moment")]
     NotCaughtUp,

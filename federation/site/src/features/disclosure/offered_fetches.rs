@@ -7,12 +7,13 @@ use tessera_federation::retrieve::wire::v1::{BreakGlass, Confirmation, REASON_BY
 use tessera_federation::wire::v2::AssignmentTerms;
 use tessera_policy::{Purpose, UserAssertion};
 
+use super::download::{Download, Entitlement, Fetching};
 use super::grounds::{in_assignment, in_case, in_consultation};
 use super::origins::Limit;
 use super::{Fetched, Retrieval};
 use crate::catalogue::StudyGuard;
 use crate::features::break_glass::{BreakGlassError, Case};
-use crate::ports::OnProgress;
+use crate::ports::{OnProgress, Priority};
 use crate::{Caller, Result, SiteError};
 
 /// As much of a break-glass reason as a retrieval request holds. The holder has all of it in the case.
@@ -46,10 +47,7 @@ impl Retrieval {
         let break_glass = Some(BreakGlass { reason: wire_reason(case.emergency.reason.reveal()), confirmation });
         let (user, basis) = (case.user.clone(), in_case(case.id()));
         let intent = Intent { user, basis, break_glass, ..self.intent(caller, study, Purpose::Emergency)? };
-        let fetched = self.download(intent, Vec::new(), progress, false).await?;
-        let limit = Some(Limit::Case(case.id()));
-        self.copies.origins.put(&fetched.copy, &case.patient, Purpose::Emergency, caller, limit)?;
-        self.copies.authorise_in_emergency(&fetched.copy, case, fetched.disclosure).await.map(|()| fetched)
+        self.download_offered(caller, &intent, Entitlement::Emergency(case), &Fetching::by_reader(progress, lock)).await
     }
 
     /// Fetches the locked study of an open assignment to the caller.
@@ -65,18 +63,8 @@ impl Retrieval {
         }
         let intent =
             Intent { basis: in_assignment(terms.id), ..self.intent(caller, &terms.study, Purpose::QualityReview)? };
-        let fetched = self.download(intent, Vec::new(), progress, false).await?;
-        self.copies.origins.put(
-            &fetched.copy,
-            &[],
-            Purpose::QualityReview,
-            caller,
-            Some(Limit::Assignment(terms.id)),
-        )?;
-        self.copies
-            .authorise_assigned(&fetched.copy, Purpose::QualityReview, fetched.disclosure)
-            .await
-            .map(|()| fetched)
+        let entitlement = Entitlement::Assigned(Limit::Assignment(terms.id));
+        self.download_offered(caller, &intent, entitlement, &Fetching::by_reader(progress, lock)).await
     }
 
     /// Fetches the locked study of a consultation that is assigned to the caller.
@@ -85,16 +73,25 @@ impl Retrieval {
         caller: &Caller,
         case: ConsultationId,
         study: &StudyRef,
+        priority: Priority,
         progress: OnProgress,
         lock: &StudyGuard,
     ) -> Result<Fetched> {
         if lock.uid() != study.study_uid.as_str() {
             return Err(SiteError::inconsistent("a fetch holds the lock of another study"));
         }
-        let purpose = Purpose::Consultation;
-        let intent = Intent { basis: in_consultation(case), ..self.intent(caller, study, purpose)? };
-        let fetched = self.download(intent, Vec::new(), progress, false).await?;
-        self.copies.origins.put(&fetched.copy, &[], purpose, caller, Some(Limit::Consultation(case)))?;
-        self.copies.authorise_assigned(&fetched.copy, purpose, fetched.disclosure).await.map(|()| fetched)
+        let intent = Intent { basis: in_consultation(case), ..self.intent(caller, study, Purpose::Consultation)? };
+        let entitlement = Entitlement::Assigned(Limit::Consultation(case));
+        self.download_offered(caller, &intent, entitlement, &Fetching { priority, progress, lock }).await
+    }
+
+    async fn download_offered(
+        &self,
+        caller: &Caller,
+        intent: &Intent,
+        entitlement: Entitlement<'_>,
+        how: &Fetching<'_>,
+    ) -> Result<Fetched> {
+        Download { retrieval: self, caller, intent, denials: &[], entitlement, how }.study().await
     }
 }

@@ -1,6 +1,6 @@
 //! Fetches a study from its holder into a working copy.
 //!
-//! The copy is never registered as this site's own study, and is shown only once it is complete. An interrupted fetch
+//! The copy is never registered as this site's own study, and can be viewed while it arrives. An interrupted fetch
 //! resumes from the objects that have arrived.
 
 use std::collections::BTreeSet;
@@ -8,30 +8,28 @@ use std::sync::Arc;
 
 use tessera_consensus::SiteId;
 use tessera_federation::history::{FoundConsent, FoundStudy};
-use tessera_federation::retrieve::wire::v1::{Basis, RefusalCode, RetrievalId, StudyRef};
-use tessera_federation::retrieve::{Failure, Intent, Selection, Summary};
+use tessera_federation::retrieve::wire::v1::{Basis, RetrievalId, StudyRef};
+use tessera_federation::retrieve::{Intent, Selection};
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_federation::wire::v2::OfferedStudy;
 use tessera_federation::{DisclosureId, policy_site};
 use tessera_policy::{Identifier, Purpose, Uid};
 
+use super::download::{Download, Entitlement, Fetching};
 use super::grants::FetchScope;
 use super::grounds::in_encounter;
-use super::origins::Limit;
-use super::pinning::{REPEAT_PAUSE, RETRIEVING_MAX_MS};
 use super::{DirectLookups, DisclosureError, PinStage, Question, Receipts, WorkingCopies};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::CopyId;
 use crate::clock::Clock;
-use crate::features::audit::{Action, Event};
+use crate::features::audit::{Action, Audit, Event};
 use crate::features::consent::{BlockingDenial, blocking_denials};
 use crate::features::encounters::{EncounterBook, EncounterId};
 use crate::features::history::{Occasion, Person, Persons};
 use crate::features::identity::PatientInput;
 use crate::features::policy::Policy;
 use crate::ledger::Ledger;
-use crate::ports::{OnProgress, Peers, Progress, Runtime, Stage, Transfer, Transfers};
-use crate::retry::Trigger;
+use crate::ports::{OnProgress, Peers, Priority, Runtime, Transfers};
 use crate::{Caller, Result, SiteConfig, SiteError};
 
 #[derive(Clone, Debug)]
@@ -64,6 +62,7 @@ pub struct Retrieval {
     pub(crate) policy: Arc<Policy>,
     pub(crate) copies: Arc<WorkingCopies>,
     pub(crate) receipts: Arc<Receipts>,
+    pub(crate) audit: Arc<Audit>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) peers: Arc<dyn Peers>,
@@ -79,15 +78,6 @@ struct Prepared {
     encounter: Option<EncounterId>,
 }
 
-/// Wakes the eviction worker however a transfer ends: even a cancelled one may leave a partial copy.
-struct FireOnDrop<'a>(&'a Trigger);
-
-impl Drop for FireOnDrop<'_> {
-    fn drop(&mut self) {
-        self.0.fire();
-    }
-}
-
 impl Retrieval {
     /// Fetches a study. The caller holds its lock, because two fetches would write the same partial objects.
     pub async fn fetch(
@@ -97,29 +87,24 @@ impl Retrieval {
         progress: OnProgress,
         lock: &StudyGuard,
     ) -> Result<Fetched> {
-        let (Prepared { person, intent, encounter, .. }, fetched) =
-            self.prepare_and_download(caller, request, (progress, false), lock).await?;
-        let (study, purpose, seen) = (intent.study, request.purpose, intent.seen.size.0);
-        let is_approved = encounter.is_some() && self.policy.in_force(&caller.site)?.settings.encounter_access;
-        // An encounter does not take a copy away from colleagues who read it under a consent.
-        let (copy, is_shared) = (&fetched.copy, self.copies.is_open_to_site(&fetched.copy, caller, purpose)?);
-        let limit = encounter.filter(|_| !is_shared).map(|id| Limit::Encounter { id, is_approved });
-        self.copies.origins.put(copy, &person.identifiers, purpose, caller, limit)?;
-        let scope = FetchScope { holder: &study.site, study: &study.study_uid, purpose, at: self.clock.now() };
-        let record = self.copies.authorise(copy, &person, &scope, fetched.disclosure, seen).await?;
-        if limit.is_none() {
-            self.copies.origins.remove_limits(copy, purpose)?;
-        }
-        match self.copies.why_closed(&record, Some(purpose))? {
-            Some(why) => Err(DisclosureError::AccessEnded(why).into()),
-            None => Ok(fetched),
-        }
+        self.fetch_with(caller, request, Priority::Reader, progress, lock).await
+    }
+
+    pub async fn fetch_with(
+        &self,
+        caller: &Caller,
+        request: &FetchStudy,
+        priority: Priority,
+        progress: OnProgress,
+        lock: &StudyGuard,
+    ) -> Result<Fetched> {
+        self.prepare_and_download(caller, request, &Fetching { priority, progress, lock }, false).await
     }
 
     /// Fetches only a study's reports, under the same decision as its images. Nothing is authorised for later: the
     /// caller reads them from the copy while it holds the lock, and the holder decides again at the next reading.
     pub async fn fetch_reports(&self, caller: &Caller, request: &FetchStudy, lock: &StudyGuard) -> Result<Fetched> {
-        Ok(self.prepare_and_download(caller, request, (Arc::new(drop), true), lock).await?.1)
+        self.prepare_and_download(caller, request, &Fetching::by_reader(Arc::new(drop), lock), true).await
     }
 
     /// Starts again with the verified revision if the holder had to retrieve the study from its PACS.
@@ -127,19 +112,21 @@ impl Retrieval {
         &self,
         caller: &Caller,
         request: &FetchStudy,
-        (progress, is_reports_only): (OnProgress, bool),
-        lock: &StudyGuard,
-    ) -> Result<(Prepared, Fetched)> {
-        let download =
-            |it: &Prepared| self.download(it.intent.clone(), it.denials.clone(), progress.clone(), is_reports_only);
-        let mut prepared = self.prepare(caller, request, lock).await?;
-        let mut fetched = download(&prepared).await;
-        if fetched.as_ref().err().and_then(PinStage::of_error) == Some(PinStage::PacsRetrieved) {
-            self.await_verified_revision(&prepared.person, &prepared.intent.study).await;
-            prepared = self.prepare(caller, request, lock).await?;
-            fetched = download(&prepared).await;
+        how: &Fetching<'_>,
+        is_reports_only: bool,
+    ) -> Result<Fetched> {
+        let mut is_repeated = false;
+        loop {
+            let Prepared { person, intent, denials, encounter } = &self.prepare(caller, request, how.lock).await?;
+            let entitlement = Entitlement::Patient(person, *encounter);
+            let download = Download { retrieval: self, caller, intent, denials, entitlement, how };
+            let fetched = if is_reports_only { download.reports().await } else { download.study().await };
+            if is_repeated || fetched.as_ref().err().and_then(PinStage::of_error) != Some(PinStage::PacsRetrieved) {
+                return fetched;
+            }
+            self.await_verified_revision(person, &intent.study).await;
+            is_repeated = true;
         }
-        Ok((prepared, fetched?))
     }
 
     /// Finds the study, and refuses what this node knows that the holder would or should refuse.
@@ -289,45 +276,6 @@ impl Retrieval {
         Ok(is_usable.then_some(encounter.id))
     }
 
-    /// Transfers a study, and records the receipt. `denials` explain a refusal.
-    pub(super) async fn download(
-        &self,
-        intent: Intent,
-        denials: Vec<BlockingDenial>,
-        progress: OnProgress,
-        is_reports_only: bool,
-    ) -> Result<Fetched> {
-        let (node, StudyRef { site: holder, record, revision, .. }) = (intent.holder, intent.study.clone());
-        progress(Progress::at(Stage::Contacting(holder.clone())));
-        let copy = CopyId { holder: holder.clone(), record, revision };
-        let summary =
-            self.transfer(copy.clone(), intent, progress, is_reports_only).await.map_err(|failure| match failure {
-                Failure::Refused(signed) => {
-                    let (code, reasons) = (signed.refusal.code, signed.refusal.reasons);
-                    let denials = if code == RefusalCode::DENIED { denials } else { Vec::new() };
-                    DisclosureError::Refused { holder, code, reasons, denials }
-                }
-                failure => {
-                    if failure.is_holders_fault() {
-                        self.peers.report_fault(node, &format_args!("study {record}: {failure}"));
-                    }
-                    DisclosureError::TransferFailed { holder, failure }
-                }
-            })?;
-        self.receipts.record_as_requester(&summary.receipt).await?;
-        let Summary { disclosure, missing, held, received_bytes, reused_bytes, .. } = summary;
-        if !missing.is_empty() {
-            return Err(DisclosureError::Incomplete { holder: copy.holder, missing, received: held }.into());
-        }
-        Ok(Fetched {
-            copy,
-            disclosure,
-            objects: held,
-            bytes: received_bytes + reused_bytes,
-            resumed_bytes: reused_bytes,
-        })
-    }
-
     /// The requested study at the named site, or at the first other site that holds it.
     fn find(&self, person: &Person, request: &FetchStudy) -> Result<StudyRef> {
         let uid_of = |found: &FoundStudy| -> Option<Uid> {
@@ -374,43 +322,4 @@ impl Retrieval {
             selection: Selection::All,
         })
     }
-
-    async fn transfer(
-        &self,
-        copy: CopyId,
-        intent: Intent,
-        progress: OnProgress,
-        is_reports_only: bool,
-    ) -> Result<Summary, Failure> {
-        let _eviction = FireOnDrop(&self.copies.fetched);
-        let (ledger, runtime) = (self.ledger.clone(), self.runtime.clone());
-        let next_intent = move || renewed(intent.clone(), &ledger, &*runtime);
-        let (started, started_monotonic, runtime) = (self.clock.now(), self.runtime.monotonic(), self.runtime.clone());
-        let now = Arc::new(move || started.plus_ms(runtime.monotonic().since(started_monotonic)));
-        loop {
-            let (copy, next_intent, now) = (copy.clone(), Box::new(next_intent.clone()), now.clone());
-            let transfer = Transfer { copy, is_reports_only, next_intent, now, progress: progress.clone() };
-            match self.transfers.fetch(transfer).await {
-                Err(Failure::Refused(signed))
-                    if PinStage::of(&signed.refusal.reasons) == Some(PinStage::PacsRetrieving)
-                        && self.runtime.monotonic().since(started_monotonic) < RETRIEVING_MAX_MS =>
-                {
-                    self.runtime.sleep(REPEAT_PAUSE).await;
-                }
-                ended => return ended,
-            }
-        }
-    }
-}
-
-/// The request for a new attempt: with a new ID, the newest certificate, and the holder's present node and key.
-fn renewed(mut intent: Intent, ledger: &Ledger, runtime: &dyn Runtime) -> Intent {
-    intent.id = RetrievalId::from_bytes(runtime.random());
-    if let Ok(Some(holder)) = ledger.node_of(&intent.study.site) {
-        (intent.holder, intent.holder_key) = (holder.join.node_id(), holder.keys.command);
-    }
-    // In this order, so that the note proves at least what is claimed as seen.
-    intent.seen = ledger.seen().unwrap_or(intent.seen);
-    intent.note = ledger.replica().certificate().map(|certificate| certificate.signed().to_note());
-    intent
 }

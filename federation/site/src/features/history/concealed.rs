@@ -29,6 +29,7 @@ fn describe(entries: &mut Vec<HistoryEntry>, study: &StudyRecord, record: Record
             class: Class::default(),
             reached_by: None,
             has_copy: false,
+            incomplete_copy: None,
             collides: false,
             description: None,
         }),
@@ -62,7 +63,7 @@ impl History {
             restricted.map(|it| CopyId { holder: it.site.clone(), record: it.record, revision: it.revision });
         for id in restricted.chain(unregistered.iter().cloned()).collect::<Vec<_>>() {
             if let Some(copy) = copies::copy(self.catalogue.view(), &id)?
-                && matches!(self.copies.why_closed_to(caller, &copy, None), Ok(None))
+                && matches!(self.copies.why_preview_closed_to(caller, &copy, None), Ok(None))
             {
                 describe(entries, &copy.study, id.record, false)?;
             }

@@ -15,7 +15,7 @@ use super::{Gap, Occasion, Person, Persons};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{Catalogue, Description, StudyRecord};
 use crate::clock::Clock;
-use crate::features::disclosure::WorkingCopies;
+use crate::features::disclosure::{IncompleteCopy, WorkingCopies};
 use crate::features::encounters::{Encounter, EncounterBook};
 use crate::features::identity::{Hint, Identities, PatientInput};
 use crate::features::policy::Policy;
@@ -69,6 +69,8 @@ pub struct HistoryEntry {
     pub reached_by: Option<LinkPath>,
     /// A working copy is here and may be shown.
     pub has_copy: bool,
+    /// One that may be viewed, although it is not complete.
+    pub incomplete_copy: Option<IncompleteCopy>,
     /// Another patient's study with the same UID is here, so this one cannot be opened by its UID.
     pub collides: bool,
     /// What the images say, if they are here. The ledger holds no names.
@@ -164,6 +166,7 @@ impl History {
             class: Class { visibility: found.details.visibility, ..Class::default() },
             reached_by,
             has_copy: false,
+            incomplete_copy: None,
             collides: false,
             description: None,
         })
@@ -189,8 +192,9 @@ impl History {
         let is_registered = studies.iter().any(|study| self.config.is_own(&study.details.site) && has_uid(study));
         let is_own = |own: &StudyRecord| is_registered || self.identities.belongs_to(own, &person.identifiers);
         let found = copies::of_patient(view, uid, is_own, is_patients, &is_open)?;
-        let is_of_entry = |copy: &CopyRecord| copy.id.holder == entry.site && copy.id.record == entry.record;
-        let has_copy = copies::of_study(view, uid)?.iter().any(|copy| is_of_entry(copy) && is_open(copy));
+        let is_of_entry = |copy: &CopyId| copy.holder == entry.site && copy.record == entry.record;
+        let has_copy = copies::of_study(view, uid)?.iter().any(|copy| is_of_entry(&copy.id) && is_open(copy));
+        entry.incomplete_copy = self.copies.incomplete(caller, uid, is_of_entry)?;
         entry.has_copy = !entry.is_own && has_copy;
         entry.collides = found.collides;
         if let Some(Shown::Own(own)) = found.shown.as_ref().filter(|_| entry.is_own) {

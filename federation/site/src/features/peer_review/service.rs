@@ -10,6 +10,7 @@ use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
 use super::{Assignment, AssignmentState, Assignments, PeerReviewError};
+use crate::catalogue::copies::CopyId;
 use crate::catalogue::{Catalogue, StudyGuard};
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;
@@ -102,6 +103,9 @@ impl PeerReview {
             return Err(PeerReviewError::InvalidFinding.into());
         }
         let due = (!problem.is_empty()).then(|| at.plus_ms(u64::from(days) * DAY_MS));
+        let study = self.to_review(caller, id)?.terms.study;
+        let is_reviewed = |copy: &CopyId| (copy.record, copy.revision) == (study.record, study.revision);
+        self.retrieval.require_complete(caller, study.study_uid.as_str(), is_reviewed).await?;
         let finding = Finding { grade: grade as u8, problem, at, due };
         self.change(caller, (id, true), "reviewed", |it| {
             self.require_open(it)?;

@@ -15,7 +15,7 @@ use crate::catalogue::{Catalogue, ObjectRecord, evidence};
 use crate::clock::Clock;
 use crate::features::assessment::Standards;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::WorkingCopies;
+use crate::features::disclosure::{Retrieval, WorkingCopies};
 use crate::{Caller, InputError, Result};
 
 pub(super) const NOTE_CHARS_MAX: usize = 500;
@@ -40,6 +40,7 @@ pub struct Decisions {
     pub(crate) alerts: Arc<Alerts>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) copies: Arc<WorkingCopies>,
+    pub(crate) retrieval: Arc<Retrieval>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) clock: Arc<Clock>,
@@ -66,7 +67,7 @@ impl Decisions {
         self.book.find(caller, id)
     }
 
-    /// The copy of exactly this revision, if the caller may see it for the patient's care.
+    /// The complete copy of exactly this revision, if the caller may see it for the patient's care.
     fn open_copy(&self, caller: &Caller, study: &PriorStudy) -> Result<Option<CopyRecord>> {
         let Some(copy) = copies::copy(self.catalogue.view(), &study.copy())? else { return Ok(None) };
         let is_open = |purpose: &Purpose| matches!(self.copies.why_closed_to(caller, &copy, Some(*purpose)), Ok(None));
@@ -85,8 +86,10 @@ impl Decisions {
 
     /// Counts the prompt as viewed, once and only before its decision.
     pub async fn record_view(&self, caller: &Caller, id: &str, study: &str) -> Result<Prompt> {
-        let (_, copy) = self.chosen(caller, &self.book.find(caller, id)?, Some(study))?;
-        copy.ok_or(RecognitionError::NotViewed)?;
+        let (study, copy) = self.chosen(caller, &self.book.find(caller, id)?, Some(study))?;
+        if copy.is_none() && self.copies.incomplete(caller, study.uid.as_str(), |it| *it == study.copy())?.is_none() {
+            return Err(RecognitionError::NotViewed.into());
+        }
         let (prompt, ticket) = {
             let _updating = self.book.lock();
             let mut prompt = self.book.find(caller, id)?;
@@ -106,9 +109,13 @@ impl Decisions {
         let prompt = self.book.find(caller, id)?;
         let statistics = self.statistics(&prompt, &choice)?;
         let (study, _) = self.chosen(caller, &prompt, choice.study.as_deref())?;
-        // The copy must not be evicted while it becomes evidence.
-        let _study = match choice.is_acceptance && prompt.decision.is_none() {
-            true => Some(self.catalogue.lock_study(study.uid.as_str()).await),
+        if choice.is_acceptance && !choice.is_reported && prompt.decision.is_none() {
+            self.retrieval.require_complete(caller, study.uid.as_str(), |it| *it == study.copy()).await?;
+        }
+        // The copy must not be evicted while it becomes evidence. Without a complete one, nothing waits for a transfer.
+        let is_kept = choice.is_acceptance && prompt.decision.is_none() && self.open_copy(caller, &study)?.is_some();
+        let _study = match is_kept {
+            true => Some(self.retrieval.lock_hurrying(study.uid.as_str()).await),
             false => None,
         };
         let Some((prompt, ticket)) = self.store_decision(caller, id, &choice, study, statistics)? else {

@@ -10,6 +10,7 @@ use crate::features::consultation::wire::{Body, CaseMessage, Entry, Event, Perso
 use crate::features::consultation::{ATTACHMENT_BYTES_MAX, File};
 use crate::features::disclosure::FetchStudy;
 use crate::features::sensitivity::Class;
+use crate::ports::Priority;
 use crate::tests::harness::{error_code, patient};
 
 fn is_here(alliance: &Alliance, user: &str, id: &str) -> bool {
@@ -39,7 +40,14 @@ fn only_the_assignee_opens_only_the_case_and_a_contract_alone_opens_nothing() {
         let reference = alliance[CLINIC].registration.registrations.reference_to(&held).unwrap();
         let (caller, guard) = (alliance.user(user).1, ready(alliance[B].base.catalogue.lock_study(uid)));
         assert_eq!(
-            error_code(ready(retrieval.fetch_for_case(&caller, case, &reference, Arc::new(drop), &guard))),
+            error_code(ready(retrieval.fetch_for_case(
+                &caller,
+                case,
+                &reference,
+                Priority::Reader,
+                Arc::new(drop),
+                &guard
+            ))),
             expected
         );
         let plain = FetchStudy {

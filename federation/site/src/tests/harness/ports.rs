@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
+use futures::channel::oneshot;
 use futures::future::{self, BoxFuture};
 use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::follow::{self, FollowReply, FollowRequest};
@@ -12,6 +13,7 @@ use tessera_consensus::kernel::Outcome;
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{LedgerIndex, NodeId, UnixMillis};
 use tessera_federation::outbox::SubmitOutcome;
+use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
@@ -28,6 +30,9 @@ pub struct Network {
     pub(super) submitted: Mutex<Vec<Submission>>,
     /// Nodes that no other site reaches.
     pub cut_off: Mutex<BTreeSet<NodeId>>,
+    /// The next transfer stops after its first object, and ends with what arrives here; `None` lets it complete.
+    pub paused_transfer: Mutex<Option<oneshot::Receiver<Option<RefusalCode>>>>,
+    pub hurried: Mutex<BTreeSet<CopyId>>,
     is_down: AtomicBool,
     evaluation_panics: AtomicBool,
 }

@@ -9,6 +9,7 @@ use tessera_federation::retrieve::{Failure, Ruling, Summary};
 
 use super::founding::Credentials;
 use super::ports::Network;
+use crate::catalogue::copies::CopyId;
 use crate::ledger::Changes;
 use crate::ports::{Transfer, Transfers};
 use crate::{catalogue, lock};
@@ -48,22 +49,32 @@ impl TestTransfers {
             created: time,
             seen: it.seen,
         };
+        let refused = |code, reasons| {
+            let (retrieval, seen) = (Some(retrieval), None);
+            let refusal =
+                Refusal { version, federation, holder, requester, challenge, retrieval, code, reasons, time, seen };
+            Failure::Refused(Box::new(refusal.sign(&self.own.command)))
+        };
         let manifest = match other.disclosure.holder.rule(&request).await.map_err(|_| Failure::Broken)? {
             Ruling::Allow(allowed) => allowed.manifest,
-            Ruling::Deny { code, reasons } => {
-                let (retrieval, seen) = (Some(retrieval), None);
-                let refusal =
-                    Refusal { version, federation, holder, requester, challenge, retrieval, code, reasons, time, seen };
-                return Err(Failure::Refused(Box::new(refusal.sign(&self.own.command))));
-            }
+            Ruling::Deny { code, reasons } => return Err(refused(code, reasons)),
         };
-        site.base.catalogue.begin_copy(&transfer.copy, &manifest, time.0, time.0).expect("a working disk");
-        for listed in &manifest.objects {
+        let (disclosure, objects) = (DisclosureId::of(&holder, retrieval.as_bytes()), manifest.objects.len() as u32);
+        if !transfer.is_joining {
+            site.base.catalogue.begin_copy(&transfer.copy, &manifest, time.0, time.0).expect("a working disk");
+            (transfer.offered)(disclosure);
+        }
+        for listed in manifest.objects.iter().filter(|_| !transfer.is_joining) {
             let object =
                 catalogue::object(other.base.catalogue.view(), listed.sop_instance.as_str()).expect("a working disk");
             site.base.catalogue.add_to_copy(&transfer.copy, &object.expect("it is listed")).expect("a working disk");
+            let paused = lock(&self.network.paused_transfer).take();
+            if let Some(paused) = paused
+                && let Some(code) = paused.await.map_err(|_| Failure::Broken)?
+            {
+                return Err(refused(code, Vec::new()));
+            }
         }
-        let (disclosure, objects) = (DisclosureId::of(&holder, retrieval.as_bytes()), manifest.objects.len() as u32);
         let (by, transcript, bytes, complete) = (Party::Requester, commitment, 0, true);
         let receipt = Receipt {
             version,
@@ -96,6 +107,10 @@ impl TestTransfers {
 impl Transfers for TestTransfers {
     fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
         Box::pin(self.copy(transfer))
+    }
+
+    fn hurry(&self, copy: &CopyId) {
+        lock(&self.network.hurried).insert(copy.clone());
     }
 
     fn access_changed(&self, changes: Changes) {

@@ -1,0 +1,100 @@
+//! Describes an object of a working copy from its verified first bytes, before its pixels have arrived.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use bytes::Bytes;
+use tessera_federation::wire::v1::{ManifestObject, ObjectContent};
+use tessera_site::catalogue::ObjectRecord;
+use tessera_site::catalogue::copies::{self, CopyId};
+
+use super::ingest::charset_policy;
+use super::{Archive, describe, locked, pixel_layout};
+use crate::dicom::facts::ObjectFacts;
+use crate::dicom::identifiers::Uid;
+use crate::dicom::syntax::TransferSyntax;
+
+const UNDEFINED_LENGTH: [u8; 4] = [0xFF; 4];
+const SEQUENCE_DELIMITER: [u8; 8] = [0xFE, 0xFF, 0xDD, 0xE0, 0, 0, 0, 0];
+/// The length and the value of a placeholder.
+const TWO_BYTES_LITTLE: [u8; 6] = [2, 0, 0, 0, 0, 0];
+const TWO_BYTES_BIG: [u8; 6] = [0, 0, 0, 2, 0, 0];
+
+/// The most bytes of cached headers; beyond this the cache is cleared.
+const CACHED_BYTES_MAX: usize = 32 << 20;
+/// What a cache entry costs besides its header.
+const ENTRY_BYTES: usize = 256;
+
+/// An object's verified first bytes, and the holder's character set override.
+pub type Received = (Bytes, Option<String>);
+
+/// Keeps the headers that readers have asked for, so that a series still opens after its transfer is interrupted.
+#[derive(Default)]
+pub struct HeaderCache(Mutex<Cached>);
+
+#[derive(Default)]
+struct Cached {
+    headers: BTreeMap<(CopyId, [u8; 32]), Received>,
+    bytes: usize,
+}
+
+impl HeaderCache {
+    /// Stores a header that was just received, and otherwise returns the cached one.
+    pub fn keep_or_get(&self, copy: &CopyId, object: &ManifestObject, received: Option<Received>) -> Option<Received> {
+        let ObjectContent::Verified { hash, .. } = &object.content else { return None };
+        let (key, mut cached) = ((copy.clone(), *hash.as_bytes()), locked(&self.0));
+        let Some(received) = received else { return cached.headers.get(&key).cloned() };
+        let bytes = received.0.len() + ENTRY_BYTES;
+        if cached.bytes + bytes > CACHED_BYTES_MAX {
+            *cached = Cached::default();
+        }
+        if cached.headers.insert(key, received.clone()).is_none() {
+            cached.bytes += bytes;
+        }
+        Some(received)
+    }
+}
+
+/// A data set up to the value of its Pixel Data.
+pub struct Header {
+    bytes: Bytes,
+    is_big_endian: bool,
+}
+
+impl Header {
+    fn new(transfer_syntax: &str, first_bytes: &Bytes) -> Option<Self> {
+        let start = usize::try_from(pixel_layout::find(transfer_syntax, first_bytes)?.start).ok()?;
+        let bytes = first_bytes.slice_ref(first_bytes.get(..start)?);
+        Some(Self { bytes, is_big_endian: transfer_syntax == crate::dicom::syntax::EXPLICIT_BIG })
+    }
+
+    /// A well-formed data set with the same attributes, whose Pixel Data is a placeholder.
+    pub fn data_set(&self) -> Vec<u8> {
+        match self.bytes.split_last_chunk() {
+            Some((_, &UNDEFINED_LENGTH)) => [&self.bytes[..], &SEQUENCE_DELIMITER].concat(),
+            Some((_, [0, 0, 0, 0])) | None => self.bytes.to_vec(),
+            Some((before, _)) => [before, if self.is_big_endian { &TWO_BYTES_BIG } else { &TWO_BYTES_LITTLE }].concat(),
+        }
+    }
+}
+
+impl Archive {
+    /// The record that the object will have. `None` if the header is unreadable or contradicts the manifest.
+    pub(super) fn describe_header(
+        &self,
+        copy: &CopyId,
+        study: &str,
+        listed: &ManifestObject,
+        character_set: Option<&str>,
+        first_bytes: Bytes,
+    ) -> Option<(ObjectRecord, Header)> {
+        let ObjectContent::Verified { transfer_syntax, bytes: size, hash } = &listed.content else { return None };
+        let header = Header::new(transfer_syntax.as_str(), &first_bytes)?;
+        let syntax = TransferSyntax::of(&Uid::parse(transfer_syntax.as_str()).ok()?);
+        let facts = ObjectFacts::of(&header.data_set(), &syntax, &charset_policy(character_set)).ok()?;
+        let description = describe::from_facts(&facts, "");
+        copies::check_against_manifest(study, listed, &description).ok()?;
+        let receipt = self.copy_receipt(copy, listed, character_set).ok()?;
+        Some((ObjectRecord { description, receipt, hash: *hash.as_bytes(), size: *size, is_damaged: false }, header))
+    }
+}

@@ -1,0 +1,20 @@
+//! Tells a viewer how much of a study has arrived. It is not part of DICOMweb.
+
+use axum::Json;
+use axum::extract::{Extension, Path};
+use axum::http::HeaderMap;
+
+use super::{Pairs, Target, request_context};
+use crate::archive::access::ArrivalStatus;
+use crate::http::Shared;
+use crate::http::error::HttpError;
+
+pub async fn status(
+    Extension(service): Extension<Shared>,
+    Path(target): Path<Target>,
+    headers: HeaderMap,
+    pairs: Pairs,
+) -> Result<Json<ArrivalStatus>, HttpError> {
+    target.check()?;
+    Ok(Json(service.access.arrival_status(&target.study, &request_context(&service, &headers, &pairs.0)).await?))
+}
