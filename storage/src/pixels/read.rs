@@ -110,12 +110,23 @@ impl OpenRecord {
         let count = segment_count(self.header.body_bytes);
         let start = segment_offset(from);
         let end = segment_offset(to).min(sealed_bytes(self.header.body_bytes));
-        let mut sealed = self.read_at(HEADER_BYTES as u64 + start, end - start, DamageKind::Body)?;
-        for (number, piece) in (from..to).zip(sealed.chunks_mut(SEGMENT_BYTES + TAG_BYTES)) {
-            let opened = self.key.open_segment(Stream::Body, number, number + 1 == count, piece);
-            out.extend_from_slice(opened.map_err(|_| self.damage(DamageKind::Body))?);
-        }
-        Ok(())
+        // Decrypting in place closes the gaps that the tags leave, which saves a copy.
+        let (mut plain_end, mut sealed_at) = (out.len(), out.len());
+        out.resize(sealed_at + (end - start) as usize, 0);
+        let read = read_exact_at(&self.file, &mut out[sealed_at..], self.place.offset + HEADER_BYTES as u64 + start);
+        let opened = read.map_err(|error| self.failed(&error, DamageKind::Body)).and_then(|()| {
+            for number in from..to {
+                let sealed_end = out.len().min(sealed_at + SEGMENT_BYTES + TAG_BYTES);
+                let buffer = &mut out[plain_end..sealed_end];
+                let opened = self.key.open_body_within(number, number + 1 == count, buffer, sealed_at - plain_end);
+                plain_end += opened.map_err(|_| self.damage(DamageKind::Body))?;
+                sealed_at = sealed_end;
+            }
+            Ok(())
+        });
+        // Also after an error, only authenticated bytes remain.
+        out.truncate(plain_end);
+        opened
     }
 
     /// Bytes `offset .. offset + bytes` of the object.
@@ -130,7 +141,7 @@ impl OpenRecord {
         }
         let segment = SEGMENT_BYTES as u64;
         let (first, behind) = (offset / segment, segment_count(end));
-        let mut plain = Vec::with_capacity((bytes + 2 * segment) as usize);
+        let mut plain = Vec::new();
         self.segments(first.min(behind - 1), behind, &mut plain)?;
         plain.drain(..(offset - first.min(behind - 1) * segment) as usize);
         plain.truncate(bytes as usize);

@@ -130,6 +130,18 @@ impl RecordKey {
         opened.map_err(|_| NotAuthentic)
     }
 
+    /// Decrypts the body segment at `buffer[from..]` to the start of `buffer`, and returns its length.
+    pub(crate) fn open_body_within(
+        &self,
+        number: u64,
+        last: bool,
+        buffer: &mut [u8],
+        from: usize,
+    ) -> Result<usize, NotAuthentic> {
+        let opened = self.0.open_within(nonce(Stream::Body, number, last), Aad::from(SEGMENT_AAD), buffer, from..);
+        opened.map(|plain| plain.len()).map_err(|_| NotAuthentic)
+    }
+
     /// Appends `plain`, sealed as a whole stream, to `out`.
     pub(crate) fn seal_stream(&self, stream: Stream, plain: &[u8], out: &mut Vec<u8>) {
         let segments = segment_count(plain.len() as u64);
