@@ -8,18 +8,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_consensus::UnixMillis;
+use tessera_consensus::wire::decode;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
+use super::control::{Part, TransferControl};
+use super::frames::Framing;
 use super::handle::{NetError, NetHandle};
-use super::pump::{Pump, SessionInput};
+use super::pump::{Outgoing, Pump, SessionInput};
+use super::steering::Steering;
 use super::streams::PeerStream;
 use crate::ids::DisclosureId;
 use crate::retrieve::frame::{Frame, FrameError};
-use crate::retrieve::groups::GroupHash;
+use crate::retrieve::groups::{GROUP_BYTES, GroupHash};
 use crate::retrieve::wire::v1::{Reading, ToHolder, ToRequester};
+use crate::retrieve::wire::v2::{HEADER_LIST_BYTES_MAX, HeaderList, HolderExtension, RequesterExtension};
 use crate::retrieve::{
-    Awaited, Failure, Have, Identity, Intent, ObjectPlace, RequesterInput, RequesterOutput, RequesterSession, Summary,
-    WINDOW_GROUPS,
+    Awaited, Failure, Have, IDLE_TIMEOUT_MS, Identity, Intent, ObjectPlace, RequesterInput, RequesterOutput,
+    RequesterSession, Summary, WINDOW_GROUPS,
 };
 use crate::wire::v1::Manifest;
 
@@ -30,6 +36,8 @@ const KEEPS_MAX: usize = 32;
 /// Pauses between attempts of [`fetch_through`].
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// How often a paused or throttled session tells the holder that it is still there.
+const KEEPALIVE: Duration = Duration::from_millis(IDLE_TIMEOUT_MS / 4);
 
 /// Where fetched objects go. Calls may block; they run where blocking is allowed. An error's text is for the user.
 pub trait ObjectSink: Send + Sync + 'static {
@@ -61,14 +69,31 @@ pub struct Fetch {
 
 /// Fetches once over `stream`.
 pub async fn fetch(stream: PeerStream, fetch: Fetch) -> Result<Summary, Failure> {
+    fetch_once(stream, fetch, TransferControl::unsteered()).await
+}
+
+async fn fetch_once(stream: PeerStream, fetch: Fetch, control: Arc<TransferControl>) -> Result<Summary, Failure> {
     if stream.node() != fetch.intent.holder {
         return Err(Failure::Breach("the stream is connected to a different node"));
     }
     let Fetch { me, intent, sink, now } = fetch;
     let session = RequesterSession::open(now(), me, intent).only_classes(sink.wanted_classes());
-    let pump = Pump::open(stream.into_inner(), LANE_JOBS_MAX);
-    let keeps = Arc::new(Semaphore::new(KEEPS_MAX));
-    Fetching { sink, now, session, pump, places: Arc::new([]), keeps, outcome: None }.run().await
+    let (read_limit, meter) = (control.downloads.limit.clone(), Arc::clone(&control.meter));
+    let framing = Framing { has_extensions: stream.has_extensions, read_limit, write_limit: None, meter };
+    let fetching = Fetching {
+        sink,
+        now,
+        session,
+        pump: Pump::open(stream.into_inner(), framing, LANE_JOBS_MAX),
+        places: Arc::new([]),
+        listed: 0,
+        keeps: Arc::new(Semaphore::new(KEEPS_MAX)),
+        heard: (control.wire_bytes(), Instant::now()),
+        keepalive_at: Instant::now(),
+        steering: Steering::new(control),
+        outcome: None,
+    };
+    fetching.run().await
 }
 
 /// Opens streams and fetches until it is done, for as long as the line breaks and `attempts` are left. A new intent is
@@ -77,13 +102,23 @@ pub async fn fetch(stream: PeerStream, fetch: Fetch) -> Result<Summary, Failure>
 pub async fn fetch_through(
     net: &NetHandle,
     attempts: u32,
+    next: impl FnMut() -> Fetch + Send,
+) -> Result<Summary, Failure> {
+    fetch_controlled(net, attempts, TransferControl::unsteered(), next).await
+}
+
+/// [`fetch_through`] under a control, which the caller [ends](TransferControl::end) afterwards.
+pub async fn fetch_controlled(
+    net: &NetHandle,
+    attempts: u32,
+    control: Arc<TransferControl>,
     mut next: impl FnMut() -> Fetch + Send,
 ) -> Result<Summary, Failure> {
     let mut pause = PAUSE_MIN;
     for left in (0..attempts.max(1)).rev() {
         let attempt = next();
-        let failure = match net.open_stream(attempt.intent.holder).await {
-            Ok(stream) => match fetch(stream, attempt).await {
+        let failure = match net.open_extended_stream(attempt.intent.holder).await {
+            Ok(stream) => match fetch_once(stream, attempt, Arc::clone(&control)).await {
                 Ok(summary) => return Ok(summary),
                 Err(failure) => failure,
             },
@@ -110,45 +145,167 @@ struct Fetching {
     sink: Arc<dyn ObjectSink>,
     now: Arc<dyn Fn() -> UnixMillis + Send + Sync>,
     session: RequesterSession,
-    pump: Pump<RequesterInput>,
+    pump: Pump<Event>,
     /// By number in the manifest, as the inspection listed them.
     places: Arc<[ObjectPlace]>,
+    /// Objects in the manifest.
+    listed: u32,
     keeps: Arc<Semaphore>,
+    steering: Steering,
+    /// The bytes received so far, and since when the holder may have owed more.
+    heard: (u64, Instant),
+    keepalive_at: Instant,
     outcome: Option<Result<Summary, Failure>>,
 }
 
-impl SessionInput for RequesterInput {
+enum Event {
+    Session(RequesterInput),
+    ExtensionsSupported,
+    /// `None` if the block is corrupt.
+    Headers(Option<HeaderList>),
+    RequestsChanged,
+}
+
+impl SessionInput for Event {
     type Incoming = ToRequester;
     type Outgoing = ToHolder;
+    type IncomingExtension = HolderExtension;
+    type OutgoingExtension = RequesterExtension;
 
     fn received(frame: Frame<ToRequester>) -> Self {
-        Self::Received(frame)
+        Self::Session(RequesterInput::Received(frame))
+    }
+    fn extension(message: HolderExtension) -> Self {
+        match message {
+            HolderExtension::Supported => Self::ExtensionsSupported,
+            // A corrupt block becomes an empty group, which fails its hash like any other wrong bytes.
+            HolderExtension::Group { object, group, size, block } => {
+                let bytes = decompress(&block, size, GROUP_BYTES).unwrap_or_default();
+                Self::received(Frame::Data { object, group, bytes })
+            }
+            HolderExtension::Headers { size, block } => {
+                let bytes = decompress(&block, size, HEADER_LIST_BYTES_MAX);
+                Self::Headers(bytes.and_then(|bytes| decode("headers", &bytes, HEADER_LIST_BYTES_MAX).ok()))
+            }
+        }
     }
     fn garbage(error: FrameError) -> Self {
-        Self::Garbage(error)
+        Self::Session(RequesterInput::Garbage(error))
     }
     fn closed() -> Self {
-        Self::Closed
+        Self::Session(RequesterInput::Closed)
     }
     fn tick() -> Self {
-        Self::Tick
+        Self::Session(RequesterInput::Tick)
     }
-    fn data_sent() -> Option<Self> {
+    fn sent(_: &Outgoing<Self>) -> Option<Self> {
         None
     }
 }
 
+fn decompress(block: &[u8], size: u32, size_max: usize) -> Option<Vec<u8>> {
+    if size as usize > size_max {
+        return None;
+    }
+    tessera_codec::decompress(block, size as usize).ok()
+}
+
 impl Fetching {
     async fn run(mut self) -> Result<Summary, Failure> {
-        while self.outcome.is_none() {
-            let input = self.pump.next().await;
-            let outputs = self.session.step((self.now)(), input);
-            for output in outputs {
+        let mut event = Event::RequestsChanged;
+        loop {
+            let was_transferring = self.session.is_transferring();
+            let affects_requests = matches!(event, Event::RequestsChanged | Event::Headers(_));
+            for output in self.handle(event) {
                 self.carry_out(output);
             }
+            if self.outcome.is_some() {
+                break;
+            }
+            for output in self.steer(affects_requests || !was_transferring) {
+                self.carry_out(output);
+            }
+            event = tokio::select! {
+                event = self.pump.next() => event,
+                () = self.steering.changed() => Event::RequestsChanged,
+            };
         }
+        drop(self.steering);
         self.pump.farewell().await;
         self.outcome.unwrap_or(Err(Failure::Broken))
+    }
+
+    fn handle(&mut self, event: Event) -> Vec<RequesterOutput> {
+        let taken = match event {
+            Event::Session(input) => self.observe(&input).map(|()| self.session.step((self.now)(), input)),
+            Event::ExtensionsSupported => {
+                self.steering.has_extensions = true;
+                Ok(Vec::new())
+            }
+            Event::Headers(Some(headers)) => self.steering.take_headers(headers, &self.places).map(|()| Vec::new()),
+            Event::Headers(None) => Err(Failure::Breach("a corrupt block of headers")),
+            Event::RequestsChanged => Ok(Vec::new()),
+        };
+        taken.unwrap_or_else(|failure| self.session.fail(failure))
+    }
+
+    /// Tells the readers and the steering what the session is about to hear.
+    fn observe(&mut self, input: &RequesterInput) -> Result<(), Failure> {
+        let control = &self.steering.control;
+        match input {
+            RequesterInput::Received(Frame::Data { bytes, .. }) => self.steering.group_arrived(bytes.len()),
+            RequesterInput::Received(Frame::Control(ToRequester::Unavailable { object, .. }))
+                if *object < self.listed =>
+            {
+                control.add_unavailable([*object]);
+            }
+            RequesterInput::Inspected(have) => {
+                let stored = self.places.iter().zip(have).filter(|(_, have)| **have == Have::All);
+                control.add_stored(stored.map(|(place, _)| place.object));
+                let is_absent = |object: &u32| self.places.binary_search_by_key(object, |place| place.object).is_err();
+                control.add_unavailable((0..self.listed).filter(is_absent));
+            }
+            RequesterInput::ObjectKept { object } => control.add_stored([*object]),
+            RequesterInput::Tick => return self.tick(),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Keeps both ends from taking a slow frame or a pause for silence, and times out requests for headers.
+    fn tick(&mut self) -> Result<(), Failure> {
+        let bytes = self.steering.control.wire_bytes();
+        let has_heard = bytes > self.heard.0;
+        if has_heard {
+            self.session.heard((self.now)());
+        }
+        if has_heard || !self.steering.awaits_headers() {
+            self.heard = (bytes, Instant::now());
+        }
+        if !self.session.is_transferring() {
+            return Ok(());
+        }
+        // Not if the sink is stuck: the holder then ends the session.
+        if (has_heard || self.steering.yields) && self.keepalive_at.elapsed() > KEEPALIVE {
+            self.keepalive_at = Instant::now();
+            self.pump.send(Frame::Control(ToHolder::Want(Vec::new())));
+        }
+        match self.heard.1.elapsed() > Duration::from_millis(IDLE_TIMEOUT_MS) {
+            true => Err(Failure::TimedOut(Awaited::Images)),
+            false => Ok(()),
+        }
+    }
+
+    fn steer(&mut self, have_requests_changed: bool) -> Vec<RequesterOutput> {
+        let is_transferring = self.session.is_transferring();
+        if let Some(message) = self.steering.compression() {
+            self.pump.send_extension(message);
+        }
+        if have_requests_changed && is_transferring {
+            self.steering.request_headers().into_iter().for_each(|request| self.pump.send_extension(request));
+        }
+        let urgent = have_requests_changed.then(|| self.steering.control.wanted(Part::Object));
+        self.session.steer((self.now)(), self.steering.window(is_transferring), urgent)
     }
 
     fn carry_out(&mut self, output: RequesterOutput) {
@@ -156,6 +313,7 @@ impl Fetching {
         match output {
             RequesterOutput::Send(frame) => self.pump.send(frame),
             RequesterOutput::Offered { disclosure, manifest, readings } => {
+                self.listed = manifest.objects.len() as u32;
                 self.in_order(move || sink.offered(disclosure, &manifest, readings).map(|()| None));
             }
             RequesterOutput::Inspect(places) => {
@@ -194,6 +352,6 @@ impl Fetching {
 }
 
 /// What the sink did, as the machine hears of it.
-fn told(result: Result<Option<RequesterInput>, String>) -> Option<RequesterInput> {
-    result.unwrap_or_else(|why| Some(RequesterInput::SinkFailed { why }))
+fn told(result: Result<Option<RequesterInput>, String>) -> Option<Event> {
+    result.unwrap_or_else(|why| Some(RequesterInput::SinkFailed { why })).map(Event::Session)
 }

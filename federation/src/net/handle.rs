@@ -266,6 +266,11 @@ impl NetHandle {
         streams::open(self.streams.clone(), node, peer).await
     }
 
+    /// Opens a retrieval stream in the newest version that the member knows.
+    pub(super) async fn open_extended_stream(&self, node: NodeId) -> Result<PeerStream, NetError> {
+        streams::open_extended(self.streams.clone(), node, self.reach(node).await?).await
+    }
+
     /// Sends a request to another site's node, and waits for its reply.
     pub async fn ask_site(&self, node: NodeId, request: &SiteRequest) -> Result<SiteReply, NetError> {
         messages::exchange(self.streams.clone(), self.reach(node).await?, request).await

@@ -5,16 +5,19 @@
 //!   of them, and keeps connections to some that can be reached. Who dialled makes no difference afterwards.
 //! - [`NetHandle`] asks ([`PeerRequest`]), gossips and opens streams, to whoever is connected or can be reached;
 //!   [`NetEvent`] is what comes in.
-//! - [`Server`] and [`fetch()`] run retrievals ([`crate::retrieve`]) over streams.
+//! - [`Server`] and [`fetch()`] run retrievals ([`crate::retrieve`]) over streams. A [`TransferControl`] lets readers
+//!   decide what comes first.
 //! - A member that nobody can dial waits at [relays](RelayBudget); connections through those are like all others.
 //!
 //! Bounds: every queue has a named length; when one is full, requests are answered *busy*, gossip and streams are
 //! dropped (the sender asks again), word of a peer's garbage is dropped, and only `PeerUp` and `PeerDown` wait, for they are as few as connections.
 
 mod announcements;
+mod bandwidth;
 mod behaviour;
 mod circuits;
 mod codec;
+mod control;
 mod dialer;
 mod directory;
 mod doorstep;
@@ -22,6 +25,7 @@ mod fetch;
 mod floods;
 mod frames;
 mod handle;
+mod holder_extensions;
 mod lane;
 mod messages;
 pub mod proxy;
@@ -29,13 +33,16 @@ mod pump;
 mod relay;
 mod reservations;
 mod serve;
+mod steering;
 mod streams;
 mod visitors;
 mod visits;
 mod wire;
 mod worker;
 
-pub use fetch::{Fetch, ObjectSink, fetch, fetch_through};
+pub use bandwidth::BandwidthLimit;
+pub use control::{Compression, Downloads, Interrupted, TransferControl};
+pub use fetch::{Fetch, ObjectSink, fetch, fetch_controlled, fetch_through};
 pub use handle::{GossipVerdict, Net, NetError, NetEvent, NetHandle, ReplySender, StartError, Verdict};
 pub use relay::RelayBudget;
 pub use reservations::Reservation;

@@ -10,11 +10,13 @@ use std::future::Future;
 use std::time::Duration;
 
 use futures::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Interval;
 
-use super::frames::{self, ReadError};
+use super::frames::{Framing, Packet, ReadError};
 use super::lane::{Lane, LaneFull};
 use crate::retrieve::frame::{Frame, FrameError, Message};
 
@@ -29,23 +31,29 @@ const FAREWELL: Duration = Duration::from_secs(10);
 pub(super) trait SessionInput: Send + Sized + 'static {
     type Incoming: Message + Send + 'static;
     type Outgoing: Message + Send + 'static;
+    type IncomingExtension: Serialize + DeserializeOwned + Send + 'static;
+    type OutgoingExtension: Serialize + Send + 'static;
 
     fn received(frame: Frame<Self::Incoming>) -> Self;
+    /// May block to decompress.
+    fn extension(message: Self::IncomingExtension) -> Self;
     /// The peer sent what is no message.
     fn garbage(error: FrameError) -> Self;
     /// The stream ended or broke.
     fn closed() -> Self;
     fn tick() -> Self;
-    /// A data frame has left for the transport; `None`: this side counts none.
-    fn data_sent() -> Option<Self>;
+    /// What to tell the session once this packet has left for the transport.
+    fn sent(packet: &Outgoing<Self>) -> Option<Self>;
 }
+
+pub(super) type Outgoing<I> = Packet<<I as SessionInput>::Outgoing, <I as SessionInput>::OutgoingExtension>;
 
 /// See the module's header.
 pub(super) struct Pump<I: SessionInput> {
     inputs: mpsc::Receiver<I>,
     input: mpsc::Sender<I>,
-    wire: mpsc::Sender<Frame<I::Outgoing>>,
-    queue: VecDeque<Frame<I::Outgoing>>,
+    wire: mpsc::Sender<Outgoing<I>>,
+    queue: VecDeque<Outgoing<I>>,
     /// What is queued waits.
     held: bool,
     tick: Interval,
@@ -56,7 +64,7 @@ pub(super) struct Pump<I: SessionInput> {
 
 impl<I: SessionInput> Pump<I> {
     /// `jobs_max`: jobs that may wait in the lane.
-    pub fn open<S>(stream: S, jobs_max: usize) -> Self
+    pub fn open<S>(stream: S, framing: Framing, jobs_max: usize) -> Self
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -65,8 +73,8 @@ impl<I: SessionInput> Pump<I> {
         // One frame beside the one that is being written: what is queued here can still be taken back.
         let (wire, frames) = mpsc::channel(1);
         let (mut tasks, mut writing) = (JoinSet::new(), JoinSet::new());
-        tasks.spawn(read_all(reader, input.clone()));
-        writing.spawn(write_all(writer, frames, input.clone()));
+        tasks.spawn(read_all(reader, framing.clone(), input.clone()));
+        writing.spawn(write_all(writer, framing, frames, input.clone()));
         let lane = Lane::open(jobs_max, &mut tasks);
         let tick = tokio::time::interval(TICK);
         Self { inputs, input, wire, queue: VecDeque::new(), held: false, tick, lane, tasks, writing }
@@ -74,7 +82,12 @@ impl<I: SessionInput> Pump<I> {
 
     /// Queues a frame; it goes while [`Self::next`] is awaited.
     pub fn send(&mut self, frame: Frame<I::Outgoing>) {
-        self.queue.push_back(frame);
+        self.queue.push_back(Packet::Frame(frame));
+    }
+
+    /// Queues an extension message, which is held and discarded like a frame.
+    pub fn send_extension(&mut self, message: I::OutgoingExtension) {
+        self.queue.push_back(Packet::Extension(message));
     }
 
     /// What is queued waits for [`Self::resume`]. The writer has two frames at most, which go.
@@ -160,13 +173,25 @@ fn answer<I>(input: &mpsc::Sender<I>, message: Option<I>) {
 }
 
 /// Reads frames until the stream ends.
-async fn read_all<I: SessionInput>(mut reader: impl AsyncRead + Unpin + Send, input: mpsc::Sender<I>) {
+async fn read_all<I: SessionInput>(
+    mut reader: impl AsyncRead + Unpin + Send,
+    framing: Framing,
+    input: mpsc::Sender<I>,
+) {
     loop {
-        let last = match frames::read(&mut reader).await {
-            Ok(frame) => match input.send(I::received(frame)).await {
-                Ok(()) => continue,
-                Err(_) => return,
-            },
+        let last = match framing.read(&mut reader).await {
+            Ok(packet) => {
+                let received = match packet {
+                    Packet::Frame(frame) => I::received(frame),
+                    Packet::Extension(message) => {
+                        tokio::task::spawn_blocking(|| I::extension(message)).await.unwrap_or_else(|_| I::closed())
+                    }
+                };
+                match input.send(received).await {
+                    Ok(()) => continue,
+                    Err(_) => return,
+                }
+            }
             Err(ReadError::Garbage(error)) => I::garbage(error),
             Err(ReadError::Ended(_)) => I::closed(),
         };
@@ -179,12 +204,13 @@ async fn read_all<I: SessionInput>(mut reader: impl AsyncRead + Unpin + Send, in
 /// Writes frames until there are no more or the stream breaks, and closes it.
 async fn write_all<I: SessionInput>(
     mut writer: impl AsyncWrite + Unpin + Send,
-    mut frames: mpsc::Receiver<Frame<I::Outgoing>>,
+    framing: Framing,
+    mut frames: mpsc::Receiver<Outgoing<I>>,
     input: mpsc::Sender<I>,
 ) {
     while let Some(frame) = frames.recv().await {
-        let is_data = matches!(frame, Frame::Data { .. });
-        let mut written = frames::write(&mut writer, frame).await;
+        let report = I::sent(&frame);
+        let mut written = framing.write(&mut writer, frame).await;
         if frames.is_empty() && written.is_ok() {
             written = writer.flush().await;
         }
@@ -192,7 +218,7 @@ async fn write_all<I: SessionInput>(
             // The reader notices too, and tells the session.
             return;
         }
-        if let Some(report) = I::data_sent().filter(|_| is_data) {
+        if let Some(report) = report {
             // A session that has ended needs no report.
             let _ = input.send(report).await;
         }
@@ -210,7 +236,7 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
-    use crate::retrieve::HolderInput;
+    use crate::net::serve::Event;
     use crate::retrieve::wire::v1::{ToRequester, UnavailableCode};
 
     /// Never says anything, and keeps what it hears.
@@ -242,12 +268,12 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_held_leaves_only_when_it_is_resumed() {
-        type Turn = fn(&mut Pump<HolderInput>);
+        type Turn = fn(&mut Pump<Event>);
         // (what happens after the first frame was held; the frames that leave by the end)
         let table: [(Turn, &[u32]); 3] = [(|_| {}, &[]), (Pump::resume, &[1, 2]), (Pump::discard_unsent, &[2])];
         for (turn, expected) in table {
             let line = Line::default();
-            let mut pump = Pump::<HolderInput>::open(line.clone(), 1);
+            let mut pump = Pump::<Event>::open(line.clone(), Framing::default(), 1);
             pump.hold();
             pump.send(frame(1));
             while pump.next().now_or_never().is_some() {}

@@ -6,15 +6,20 @@
 use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tessera_codec::PixelLayout;
 use tessera_consensus::{Hash, UnixMillis};
 use tokio::sync::watch;
 
-use super::pump::{Pump, SessionInput};
+use super::bandwidth::BandwidthLimit;
+use super::frames::{Framing, Packet};
+use super::holder_extensions::{Blocks, ObjectReader};
+use super::pump::{Outgoing, Pump, SessionInput};
 use super::streams::PeerStream;
 use crate::ids::DisclosureId;
 use crate::retrieve::frame::{Frame, FrameError};
 use crate::retrieve::groups::GroupHash;
 use crate::retrieve::wire::v1::{Challenge, Seen, SignedReceipt, ToHolder, ToRequester};
+use crate::retrieve::wire::v2::{HEADER_REQUESTS_MAX, HolderExtension, RequesterExtension};
 use crate::retrieve::{
     Busy, Desk, Facts, HolderInput, HolderOutput, HolderSession, HolderView, Identity, NewDisclosure, Outcome, Ruling,
 };
@@ -50,6 +55,14 @@ pub trait HolderHost: HolderView + Send + Sync + 'static {
     fn group_hashes(&self, hash: &Hash, size: u64) -> Option<Vec<GroupHash>>;
     /// `None` when the object is damaged or not here.
     fn read_group(&self, hash: &Hash, size: u64, group: u32) -> Option<Vec<u8>>;
+    /// Finds the pixels in an object's first group. Without them the object has no header, and compresses less well.
+    fn pixel_layout(&self, _transfer_syntax: &str, _first_group: &[u8]) -> Option<PixelLayout> {
+        None
+    }
+    /// Compresses a group that starts at `offset` in its object. `None` sends it as it is.
+    fn compress(&self, group: &[u8], offset: u64, layout: Option<&PixelLayout>) -> Option<Vec<u8>> {
+        tessera_codec::compress_group(group, offset, layout)
+    }
 }
 
 /// Serves retrieval streams. Clones share the desk.
@@ -59,6 +72,7 @@ pub struct Server {
     host: Arc<dyn HolderHost>,
     changes: watch::Receiver<Changes>,
     desk: Arc<Mutex<Desk>>,
+    limit: Option<BandwidthLimit>,
 }
 
 /// Gives a session's place back however the session ends.
@@ -85,7 +99,13 @@ impl Drop for Place {
 
 impl Server {
     pub fn new(me: Identity, host: Arc<dyn HolderHost>, changes: watch::Receiver<Changes>) -> Self {
-        Self { me, host, changes, desk: Arc::default() }
+        Self { me, host, changes, desk: Arc::default(), limit: None }
+    }
+
+    /// Limits what all sessions send together.
+    #[must_use]
+    pub fn with_limit(self, limit: Option<BandwidthLimit>) -> Self {
+        Self { limit, ..self }
     }
 
     /// Serves one stream to its end. [`Busy`] closes it, and the requester comes back later.
@@ -95,9 +115,24 @@ impl Server {
         let place = Place { desk: Arc::clone(&self.desk), peer };
         let challenge = Challenge::from_bytes(rand::random());
         let (session, outputs) = HolderSession::open(self.host.now(), self.me.clone(), peer, challenge);
-        let pump = Pump::open(stream.into_inner(), LANE_JOBS_MAX);
-        let (host, changes) = (Arc::clone(&self.host), self.changes.clone());
-        Ok(Serving { host, changes, place, session, pump, outcome: None }.run(outputs).await)
+        let has_extensions = stream.has_extensions;
+        let framing = Framing { has_extensions, write_limit: self.limit.clone(), ..Framing::default() };
+        let mut serving = Serving {
+            host: Arc::clone(&self.host),
+            changes: self.changes.clone(),
+            place,
+            session,
+            pump: Pump::open(stream.into_inner(), framing, LANE_JOBS_MAX),
+            reader: Arc::new(ObjectReader::new(Arc::clone(&self.host))),
+            compresses: false,
+            blocks: Blocks::default(),
+            header_requests: 0,
+            outcome: None,
+        };
+        if has_extensions {
+            serving.pump.send_extension(HolderExtension::Supported);
+        }
+        Ok(serving.run(outputs).await)
     }
 }
 
@@ -106,28 +141,52 @@ struct Serving {
     changes: watch::Receiver<Changes>,
     place: Place,
     session: HolderSession,
-    pump: Pump<HolderInput>,
+    pump: Pump<Event>,
+    reader: Arc<ObjectReader>,
+    compresses: bool,
+    blocks: Blocks,
+    /// Requests for headers whose answers have not been sent.
+    header_requests: usize,
     outcome: Option<Outcome>,
 }
 
-impl SessionInput for HolderInput {
+pub(super) enum Event {
+    Session(HolderInput),
+    Extension(RequesterExtension),
+    GroupRead { object: u32, group: u32, bytes: Option<Vec<u8>>, block: Option<Vec<u8>> },
+    HeadersRead(HolderExtension),
+    HeadersSent,
+}
+
+impl SessionInput for Event {
     type Incoming = ToHolder;
     type Outgoing = ToRequester;
+    type IncomingExtension = RequesterExtension;
+    type OutgoingExtension = HolderExtension;
 
     fn received(frame: Frame<ToHolder>) -> Self {
-        Self::Received(frame)
+        Self::Session(HolderInput::Received(frame))
+    }
+    fn extension(message: RequesterExtension) -> Self {
+        Self::Extension(message)
     }
     fn garbage(error: FrameError) -> Self {
-        Self::Garbage(error)
+        Self::Session(HolderInput::Garbage(error))
     }
     fn closed() -> Self {
-        Self::Closed
+        Self::Session(HolderInput::Closed)
     }
     fn tick() -> Self {
-        Self::Tick
+        Self::Session(HolderInput::Tick)
     }
-    fn data_sent() -> Option<Self> {
-        Some(Self::DataSent)
+    fn sent(packet: &Outgoing<Self>) -> Option<Self> {
+        match packet {
+            Packet::Frame(Frame::Data { .. }) | Packet::Extension(HolderExtension::Group { .. }) => {
+                Some(Self::Session(HolderInput::DataSent))
+            }
+            Packet::Extension(HolderExtension::Headers { .. }) => Some(Self::HeadersSent),
+            Packet::Frame(Frame::Control(_)) | Packet::Extension(HolderExtension::Supported) => None,
+        }
     }
 }
 
@@ -149,11 +208,60 @@ impl Serving {
                     // The node is ending.
                     Err(_) => self.outcome = Some(Outcome::Broken),
                 },
-                input = self.pump.next() => self.step(input),
+                event = self.pump.next() => self.handle(event),
             }
         }
         self.pump.farewell().await;
         self.outcome.unwrap_or(Outcome::Broken)
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Session(input) => self.step(input),
+            Event::Extension(RequesterExtension::Compress(compresses)) => self.compresses = compresses,
+            Event::Extension(RequesterExtension::WantHeaders(objects)) => self.read_headers(objects),
+            Event::GroupRead { object, group, bytes, block } => {
+                if let Some(block) = block {
+                    self.blocks.put(object, group, block);
+                }
+                self.step(HolderInput::GroupRead { object, group, bytes });
+            }
+            Event::HeadersRead(answer) if self.session.is_serving() => self.pump.send_extension(answer),
+            Event::HeadersRead(_) => {}
+            Event::HeadersSent => self.header_requests -= 1,
+        }
+    }
+
+    fn read_headers(&mut self, objects: Vec<u32>) {
+        // The next request can overtake the report that an answer was sent.
+        if !self.session.is_serving() || objects.is_empty() || self.header_requests >= 2 * HEADER_REQUESTS_MAX {
+            self.outcome = Some(Outcome::Breach("an unexpected request for headers"));
+            return;
+        }
+        self.header_requests += 1;
+        let wanted = objects.into_iter().map(|object| (object, self.session.served(object).cloned())).collect();
+        let reader = Arc::clone(&self.reader);
+        self.pump.beside(ready(()), move |()| Some(Event::HeadersRead(reader.headers(wanted))));
+    }
+
+    fn read_group(&mut self, object: u32, group: u32, hash: Hash, size: u64) {
+        let (host, reader) = (Arc::clone(&self.host), Arc::clone(&self.reader));
+        let to_compress = self.session.served(object).filter(|_| self.compresses).cloned();
+        self.pump.beside(ready(()), move |()| {
+            let bytes = host.read_group(&hash, size, group);
+            let block =
+                to_compress.zip(bytes.as_ref()).and_then(|(served, bytes)| reader.compress(&served, group, bytes));
+            Some(Event::GroupRead { object, group, bytes, block })
+        });
+    }
+
+    fn send(&mut self, frame: Frame<ToRequester>) {
+        if let Frame::Data { object, group, ref bytes } = frame
+            && let Some(block) = self.blocks.take(object, group)
+        {
+            return self.pump.send_extension(HolderExtension::Group { object, group, size: bytes.len() as u32, block });
+        }
+        self.pump.send(frame);
     }
 
     fn step(&mut self, input: HolderInput) {
@@ -166,7 +274,7 @@ impl Serving {
         for output in outputs {
             let host = Arc::clone(&self.host);
             match output {
-                HolderOutput::Send(frame) => self.pump.send(frame),
+                HolderOutput::Send(frame) => self.send(frame),
                 HolderOutput::Hold => self.pump.hold(),
                 HolderOutput::Resume => self.pump.resume(),
                 HolderOutput::DiscardUnsent => self.pump.discard_unsent(),
@@ -189,11 +297,9 @@ impl Serving {
                     Some(if written { HolderInput::ReceiptDurable } else { HolderInput::ReceiptFailed })
                 }),
                 HolderOutput::ReadHashes { object, hash, size } => self.pump.beside(ready(()), move |()| {
-                    Some(HolderInput::HashesRead { object, hashes: host.group_hashes(&hash, size) })
+                    Some(Event::Session(HolderInput::HashesRead { object, hashes: host.group_hashes(&hash, size) }))
                 }),
-                HolderOutput::ReadGroup { object, group, hash, size } => self.pump.beside(ready(()), move |()| {
-                    Some(HolderInput::GroupRead { object, group, bytes: host.read_group(&hash, size, group) })
-                }),
+                HolderOutput::ReadGroup { object, group, hash, size } => self.read_group(object, group, hash, size),
                 HolderOutput::End(outcome) => self.outcome = Some(*outcome),
             }
         }
@@ -201,7 +307,7 @@ impl Serving {
 
     /// Runs a job in the lane; a lane that is full ends the session, since a ruling that nobody makes opens nothing.
     fn in_order(&mut self, job: impl FnOnce() -> Option<HolderInput> + Send + 'static) {
-        if self.pump.in_order(job).is_err() {
+        if self.pump.in_order(|| job().map(Event::Session)).is_err() {
             self.outcome = Some(Outcome::Broken);
         }
     }

@@ -20,6 +20,8 @@ use super::handle::{NetError, NetEvent};
 
 /// The protocol's name on the wire.
 pub const PROTOCOL: StreamProtocol = StreamProtocol::new("/tessera/retrieve/1");
+/// The same with [extension messages](crate::retrieve::wire::v2).
+pub const EXTENDED_PROTOCOL: StreamProtocol = StreamProtocol::new("/tessera/retrieve/2");
 /// What the accepting side says first.
 const GREETING: u8 = 1;
 /// How long opening, and then the greeting, may take.
@@ -32,6 +34,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 pub struct PeerStream {
     node: NodeId,
     stream: libp2p::Stream,
+    pub(super) has_extensions: bool,
 }
 
 impl PeerStream {
@@ -47,7 +50,12 @@ impl PeerStream {
 }
 
 /// Hands inbound streams to the node; those that it has no room for are closed.
-pub async fn accept(mut incoming: IncomingStreams, directory: Arc<Directory>, events: mpsc::WeakSender<NetEvent>) {
+pub async fn accept(
+    mut incoming: IncomingStreams,
+    has_extensions: bool,
+    directory: Arc<Directory>,
+    events: mpsc::WeakSender<NetEvent>,
+) {
     while let Some((peer, stream)) = incoming.next().await {
         let Some(events) = events.upgrade() else { break };
         let Some(node) = directory.node(&peer) else { continue };
@@ -57,7 +65,7 @@ pub async fn accept(mut incoming: IncomingStreams, directory: Arc<Directory>, ev
         };
         tokio::spawn(async move {
             match greet(stream).await {
-                Ok(stream) => drop(room.send(NetEvent::Stream(PeerStream { node, stream }))),
+                Ok(stream) => drop(room.send(NetEvent::Stream(PeerStream { node, stream, has_extensions }))),
                 Err(error) => tracing::debug!(?node, %error, "stream failed before the handshake"),
             }
         });
@@ -76,7 +84,16 @@ pub async fn greet(mut stream: libp2p::Stream) -> io::Result<libp2p::Stream> {
 
 /// Opens a retrieval stream and waits until the other side has taken it.
 pub async fn open(control: Control, node: NodeId, peer: PeerId) -> Result<PeerStream, NetError> {
-    Ok(PeerStream { node, stream: open_for(control, peer, PROTOCOL).await? })
+    Ok(PeerStream { node, stream: open_for(control, peer, PROTOCOL).await?, has_extensions: false })
+}
+
+/// The same with extensions, if the other side knows them.
+pub async fn open_extended(control: Control, node: NodeId, peer: PeerId) -> Result<PeerStream, NetError> {
+    match open_for(control.clone(), peer, EXTENDED_PROTOCOL).await {
+        Ok(stream) => Ok(PeerStream { node, stream, has_extensions: true }),
+        Err(NetError::Unknown(_)) => open(control, node, peer).await,
+        Err(error) => Err(error),
+    }
 }
 
 /// The same for any protocol whose streams are [greeted](greet).

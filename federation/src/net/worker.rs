@@ -99,11 +99,13 @@ pub async fn start(
     let mut swarm = behaviour::swarm(config.federation, &keypair, config.proxy.clone())?;
     let listening = listen(&mut swarm, &config.listen).await?;
     let mut control = swarm.behaviour().streams.new_control();
-    let incoming = control.accept(streams::PROTOCOL).map_err(|error| StartError::Transport(error.to_string()))?;
-    tokio::spawn(streams::accept(incoming, Arc::clone(&directory), events.downgrade()));
     let accept = |control: &mut libp2p_stream::Control, protocol| {
         control.accept(protocol).map_err(|error| StartError::Transport(error.to_string()))
     };
+    for (protocol, has_extensions) in [(streams::PROTOCOL, false), (streams::EXTENDED_PROTOCOL, true)] {
+        let incoming = accept(&mut control, protocol)?;
+        tokio::spawn(streams::accept(incoming, has_extensions, Arc::clone(&directory), events.downgrade()));
+    }
     let mut serving = JoinSet::new();
     let me = keypair.public().to_peer_id();
     let key = SigningKey::from_seed(config.transport_seed);

@@ -1,21 +1,38 @@
 //! The objects of a running session at the requester: what is asked for, what has come, what is checked and kept.
 //!
-//! A window of [`WINDOW_GROUPS`] groups moves over the objects in the manifest's order. Each object goes from
+//! A window of [`WINDOW_GROUPS`] groups moves over the urgent objects, then over the rest in the manifest's order.
+//! Each object goes from
 //! *waiting* through *fetching* and *keeping* to *held*, or ends as *missing* when the holder cannot send it; every
 //! other arrival is a breach or tampering, and the session ends with it ([`super::RequesterSession`]).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use tessera_consensus::Hash;
 
 use super::frame::Frame;
-use super::groups::{GroupHash, GroupSet, group_bytes, group_count, group_hash, leads_to};
+use super::groups::{GROUP_BYTES, GroupHash, GroupSet, group_bytes, group_count, group_hash, leads_to};
 use super::requester::{Absent, Failure, Have, ObjectPlace, RequesterOutput};
 use super::wire::v1::{ToHolder, ToRequester, UnavailableCode, Want, transcript};
 use super::{WANTS_MAX, WINDOW_GROUPS};
 use crate::ids::DisclosureId;
 
 type Outputs = Vec<RequesterOutput>;
+
+/// Groups that may be outstanding in any case: the link carries one while the other is requested.
+const OUTSTANDING_GROUPS_MIN: u32 = 2;
+
+/// Limits what a requester asks for ahead. An urgent object waits for all that was asked for before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    /// Bytes that may be requested and not yet received.
+    pub bytes: u64,
+    /// Asks for urgent objects only.
+    pub is_paused: bool,
+}
+
+impl Window {
+    pub const OPEN: Self = Self { bytes: u64::MAX, is_paused: false };
+}
 
 /// What a holder sends while objects travel.
 pub(super) enum Arrival {
@@ -69,8 +86,7 @@ impl Fetching {
             Have::Nothing => (Progress::Waiting(GroupSet::all(count)), 0),
             Have::Groups(here) => {
                 let missing = GroupSet::from_fn(count, |group| !here.contains(group));
-                let reused = (0..count).filter(|group| here.contains(*group));
-                let reused = reused.map(|group| group_bytes(place.size, group) as u64).sum();
+                let reused = bytes_of(place.size, (0..count).filter(|group| here.contains(*group)));
                 (Progress::Waiting(missing), reused)
             }
         };
@@ -104,6 +120,12 @@ pub(super) struct Transfer {
     declared: Vec<Absent>,
     /// Everything before it has been asked for.
     cursor: usize,
+    /// Indices of the objects to ask for before those at the cursor.
+    urgent: VecDeque<usize>,
+    pub window: Window,
+    /// Requested and not yet received.
+    outstanding_groups: u32,
+    outstanding_bytes: u64,
     /// Objects that are neither held nor missing.
     open: usize,
     /// Places taken in the window: groups asked for and not yet written, and objects that are not yet durable.
@@ -114,7 +136,25 @@ pub(super) struct Transfer {
 impl Transfer {
     pub fn new(disclosure: DisclosureId, objects: Vec<Fetching>, declared: Vec<Absent>) -> Self {
         let open = objects.iter().filter(|object| !object.is_settled()).count();
-        Self { disclosure, objects, declared, cursor: 0, open, in_flight: 0, received_bytes: 0 }
+        Self {
+            disclosure,
+            objects,
+            declared,
+            cursor: 0,
+            urgent: VecDeque::new(),
+            window: Window::OPEN,
+            outstanding_groups: 0,
+            outstanding_bytes: 0,
+            open,
+            in_flight: 0,
+            received_bytes: 0,
+        }
+    }
+
+    /// Replaces the urgent objects. Numbers that are not part of this transfer are ignored.
+    pub fn prioritise(&mut self, numbers: &[u32]) {
+        let index = |number: &u32| self.objects.binary_search_by_key(number, |object| object.place.object).ok();
+        self.urgent = numbers.iter().filter_map(index).collect();
     }
 
     pub fn disclosure(&self) -> DisclosureId {
@@ -135,8 +175,7 @@ impl Transfer {
 
     /// Whether the holder owes something.
     pub fn awaits(&self) -> bool {
-        let owes = |object: &Fetching| matches!(&object.progress, Progress::Fetching(g) if !g.asked.is_empty());
-        self.objects.iter().any(owes)
+        self.outstanding_groups > 0
     }
 
     fn held_objects(&self) -> impl Iterator<Item = &Fetching> {
@@ -170,24 +209,39 @@ impl Transfer {
         }
     }
 
+    /// Groups that may be asked for now.
+    fn room(&self) -> u32 {
+        let by_bytes = self.window.bytes.saturating_sub(self.outstanding_bytes).div_ceil(GROUP_BYTES as u64);
+        let by_bytes = u32::try_from(by_bytes).unwrap_or(u32::MAX);
+        let least = OUTSTANDING_GROUPS_MIN.saturating_sub(self.outstanding_groups);
+        by_bytes.max(least).min(WINDOW_GROUPS.saturating_sub(self.in_flight))
+    }
+
     /// Asks for as many groups as the window has room for.
     pub fn refill(&mut self, out: &mut Outputs) {
         let mut wants = Vec::new();
-        while self.in_flight < WINDOW_GROUPS && wants.len() < WANTS_MAX {
-            let Some(object) = self.objects.get_mut(self.cursor) else { break };
+        while let room @ 1.. = self.room()
+            && wants.len() < WANTS_MAX
+        {
+            let next = self.urgent.front().copied().or((!self.window.is_paused).then_some(self.cursor));
+            let Some(object) = next.and_then(|index| self.objects.get_mut(index)) else { break };
             let began = matches!(object.progress, Progress::Waiting(_));
             object.start(out);
             let number = object.place.object;
             let run = match &mut object.progress {
-                Progress::Fetching(groups) => groups.ask(WINDOW_GROUPS - self.in_flight),
+                Progress::Fetching(groups) => groups.ask(room),
                 _ => None,
             };
             let Some((first, count)) = run else {
-                self.cursor += 1;
+                if self.urgent.pop_front().is_none() {
+                    self.cursor += 1;
+                }
                 continue;
             };
             let hashes = began && group_count(object.place.size) > 1;
             self.in_flight += count;
+            self.outstanding_groups += count;
+            self.outstanding_bytes += bytes_of(object.place.size, first..first + count);
             wants.push(Want { object: number, hashes, first, count });
         }
         if !wants.is_empty() {
@@ -243,6 +297,8 @@ impl Transfer {
         }
         groups.writing.insert(group);
         self.received_bytes += bytes.len() as u64;
+        self.outstanding_groups -= 1;
+        self.outstanding_bytes -= bytes.len() as u64;
         out.push(RequesterOutput::WriteGroup { object: number, group, bytes });
         Ok(())
     }
@@ -252,7 +308,10 @@ impl Transfer {
         match &object.progress {
             Progress::Fetching(groups) => {
                 let freed = groups.asked.len() + groups.writing.len();
+                let (asked, bytes) = (groups.asked.len(), bytes_of(object.place.size, groups.asked.iter().copied()));
                 object.progress = Progress::Missing(code);
+                self.outstanding_groups -= asked as u32;
+                self.outstanding_bytes -= bytes;
                 self.in_flight -= freed as u32;
                 self.open -= 1;
                 Ok(())
@@ -286,6 +345,10 @@ impl Transfer {
             self.in_flight -= 1;
         }
     }
+}
+
+fn bytes_of(size: u64, groups: impl Iterator<Item = u32>) -> u64 {
+    groups.map(|group| group_bytes(size, group) as u64).sum()
 }
 
 impl Groups {

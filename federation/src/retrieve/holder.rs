@@ -21,7 +21,7 @@ use super::groups::GroupHash;
 use super::port::{
     Allowed, Facts, Freshness, HolderInput, HolderOutput, HolderView, Identity, NewDisclosure, Outcome, Ruling, Stage,
 };
-use super::serving::Serving;
+use super::serving::{ServedObject, Serving};
 use super::wire::v1::{
     Challenge, Party, Receipt, Refusal, RefusalCode, RetrievalRequest, Seen, SignedReceipt, SignedRequest, ToHolder,
     ToRequester, VERSION,
@@ -98,6 +98,20 @@ impl HolderSession {
 
     pub fn has_ended(&self) -> bool {
         matches!(self.phase, Phase::Ended)
+    }
+
+    /// Whether the disclosure is durable and the session has not been refused or finished. Only then may a driver send
+    /// anything about the study, and it must respect [`HolderOutput::Hold`].
+    pub fn is_serving(&self) -> bool {
+        matches!(self.phase, Phase::Serving(_))
+    }
+
+    /// An object of the offered manifest, while the session [is serving](Self::is_serving).
+    pub fn served(&self, object: u32) -> Option<&ServedObject> {
+        match &self.phase {
+            Phase::Serving(serving) => serving.object(object),
+            _ => None,
+        }
     }
 
     pub fn step(&mut self, now: UnixMillis, input: HolderInput, view: &dyn HolderView) -> Vec<HolderOutput> {

@@ -26,11 +26,13 @@ pub mod frame;
 pub mod groups;
 mod holder;
 mod port;
+pub mod prefix;
 mod requester;
 mod serving;
 pub mod wire;
 
 pub use desk::{Busy, Desk};
+pub use fetching::Window;
 pub use holder::HolderSession;
 pub use port::{
     Allowed, Facts, Freshness, HolderInput, HolderOutput, HolderView, Identity, NewDisclosure, Outcome,
@@ -40,6 +42,7 @@ pub use requester::{
     Absent, Awaited, Failure, Have, Intent, ObjectPlace, RequesterInput, RequesterOutput, RequesterSession, Selection,
     Summary,
 };
+pub use serving::ServedObject;
 
 use frame::{Frame, Message};
 use tessera_consensus::wire::DecodeError;

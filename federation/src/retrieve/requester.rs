@@ -17,7 +17,7 @@ use tessera_consensus::keys::PublicKey;
 use tessera_consensus::{Hash, NodeId, SiteId, UnixMillis};
 use tessera_policy::{Purpose, Uid, UserAssertion};
 
-use super::fetching::{Arrival, Fetching, Transfer};
+use super::fetching::{Arrival, Fetching, Transfer, Window};
 use super::frame::{Frame, FrameError};
 use super::groups::GroupHash;
 use super::port::Identity;
@@ -181,11 +181,11 @@ pub enum Failure {
     Breach(&'static str),
     #[error("the holder sent a malformed message: {0}; tell the holder's operator")]
     Garbage(FrameError),
-    #[error("timed out waiting for the holder ({0}); retry later to resume the transfer")]
+    #[error("timed out waiting for the holder ({0})")]
     TimedOut(Awaited),
-    #[error("the connection to the holder was lost; retry later to resume the transfer")]
+    #[error("the connection to the holder was lost")]
     Broken,
-    #[error("the holder cannot be reached: {0}; retry later to resume the transfer")]
+    #[error("the holder cannot be reached: {0}")]
     Unreachable(String),
     #[error("cannot store the images on this node: {0}")]
     Sink(String),
@@ -259,6 +259,8 @@ pub struct RequesterSession {
     active: UnixMillis,
     /// Narrows the intent's selection by SOP Class UID.
     wants_class: fn(&str) -> bool,
+    window: Window,
+    urgent: Vec<u32>,
 }
 
 type Outputs = Vec<RequesterOutput>;
@@ -266,7 +268,8 @@ type Outputs = Vec<RequesterOutput>;
 impl RequesterSession {
     /// Waits for the holder's greeting on a stream to `intent.holder`, whose identity the transport proved.
     pub fn open(now: UnixMillis, me: Identity, intent: Intent) -> Self {
-        Self { me, intent, phase: Phase::AwaitHello { since: now }, active: now, wants_class: |_| true }
+        let phase = Phase::AwaitHello { since: now };
+        Self { me, intent, phase, active: now, wants_class: |_| true, window: Window::OPEN, urgent: Vec::new() }
     }
 
     /// Fetches only the objects whose SOP Class UID `wants_class` accepts.
@@ -277,6 +280,45 @@ impl RequesterSession {
 
     pub fn has_ended(&self) -> bool {
         matches!(self.phase, Phase::Ended)
+    }
+
+    /// Whether the offer has been accepted, and objects are still missing.
+    pub fn is_transferring(&self) -> bool {
+        matches!(self.phase, Phase::Transferring { .. })
+    }
+
+    /// Sets the window and, if given, replaces the objects that are asked for first, by their places in the manifest.
+    pub fn steer(&mut self, now: UnixMillis, window: Window, urgent: Option<Vec<u32>>) -> Vec<RequesterOutput> {
+        let mut out = Vec::new();
+        self.window = window;
+        match (&mut self.phase, urgent) {
+            (Phase::Transferring { transfer, .. }, urgent) => {
+                if !transfer.awaits() {
+                    // A pause is not the holder's silence.
+                    self.active = now;
+                }
+                transfer.window = window;
+                if let Some(urgent) = urgent {
+                    transfer.prioritise(&urgent);
+                }
+                transfer.refill(&mut out);
+            }
+            (_, Some(urgent)) => self.urgent = urgent,
+            (_, None) => {}
+        }
+        out
+    }
+
+    /// Ends the session for a fault that the driver found in an extension message.
+    pub fn fail(&mut self, failure: Failure) -> Vec<RequesterOutput> {
+        let mut out = Vec::new();
+        self.settle(Err(failure), &mut out);
+        out
+    }
+
+    /// Part of a frame has arrived, so the holder is not idle.
+    pub fn heard(&mut self, now: UnixMillis) {
+        self.active = now;
     }
 
     pub fn step(&mut self, now: UnixMillis, input: RequesterInput) -> Vec<RequesterOutput> {
@@ -502,6 +544,8 @@ impl RequesterSession {
         };
         let objects = places.into_iter().zip(have).map(|(place, have)| Fetching::new(place, have));
         let mut transfer = Box::new(Transfer::new(disclosure, objects.collect(), declared));
+        transfer.window = self.window;
+        transfer.prioritise(&std::mem::take(&mut self.urgent));
         transfer.keep_whole(out);
         transfer.refill(out);
         self.phase = Phase::Transferring { challenge, transfer };

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 
 use tessera_consensus::{Hash, UnixMillis};
+use tessera_policy::Uid;
 
 use super::frame::Frame;
 use super::groups::{GroupHash, group_bytes, group_count, is_transferable};
@@ -21,10 +22,12 @@ use crate::wire::v1::ObjectContent;
 type Outputs = Vec<HolderOutput>;
 
 /// An object of the offered manifest whose bytes this node holds and hashed.
-#[derive(Clone, Copy)]
-struct Offered {
-    hash: Hash,
-    size: u64,
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ServedObject {
+    pub hash: Hash,
+    pub size: u64,
+    pub transfer_syntax: Uid,
 }
 
 /// Something asked for, in the order in which it goes out.
@@ -40,7 +43,7 @@ pub(super) struct Serving {
     pub asked: Asked,
     pub disclosure: DisclosureId,
     /// In the manifest's order; `None`: only declared.
-    objects: Vec<Option<Offered>>,
+    objects: Vec<Option<ServedObject>>,
     /// When it must be decided again.
     pub until: Option<UnixMillis>,
     /// This node's knowledge had grown old when it was looked at last.
@@ -59,9 +62,9 @@ pub(super) struct Serving {
 impl Serving {
     /// Begins with the offer as the first thing to send.
     pub fn new(asked: Asked, disclosure: DisclosureId, allowed: &Allowed) -> Self {
-        let objects = allowed.manifest.objects.iter().map(|object| match object.content {
-            ObjectContent::Verified { bytes, hash, .. } if is_transferable(&hash, bytes) => {
-                Some(Offered { hash, size: bytes })
+        let objects = allowed.manifest.objects.iter().map(|object| match &object.content {
+            ObjectContent::Verified { bytes, hash, transfer_syntax } if is_transferable(hash, *bytes) => {
+                Some(ServedObject { hash: *hash, size: *bytes, transfer_syntax: transfer_syntax.clone() })
             }
             _ => None,
         });
@@ -82,6 +85,10 @@ impl Serving {
         }
     }
 
+    pub fn object(&self, object: u32) -> Option<&ServedObject> {
+        self.objects.get(object as usize)?.as_ref()
+    }
+
     /// A data frame is on the wire.
     pub fn data_sent(&mut self, out: &mut Outputs) {
         self.unsent = self.unsent.saturating_sub(1);
@@ -91,7 +98,7 @@ impl Serving {
     pub fn take_wants(&mut self, wants: Vec<Want>) -> Result<(), &'static str> {
         for want in wants {
             let object = self.objects.get(want.object as usize).ok_or("an object that is not in the manifest")?;
-            let groups = object.map_or(u32::MAX, |object| group_count(object.size));
+            let groups = object.as_ref().map_or(u32::MAX, |object| group_count(object.size));
             let inside = want.first.checked_add(want.count).is_some_and(|end| end <= groups);
             if !inside || (want.count == 0 && !want.hashes) {
                 return Err("groups that the object does not have");
@@ -132,7 +139,7 @@ impl Serving {
     fn next_slot(&mut self, out: &mut Outputs) -> Option<Slot> {
         let want = self.wanted.front_mut()?;
         let object = want.object;
-        let Some(Offered { hash, size }) = self.objects[object as usize] else {
+        let Some(ServedObject { hash, size, .. }) = self.objects[object as usize] else {
             self.drop_wants(object);
             return Some(Slot::Unavailable { object, code: UnavailableCode::NOT_PINNED });
         };
@@ -171,7 +178,7 @@ impl Serving {
     }
 
     pub fn fill_group(&mut self, object: u32, group: u32, bytes: Option<Vec<u8>>) {
-        let size = self.objects.get(object as usize).copied().flatten().map_or(0, |offered| offered.size);
+        let size = self.object(object).map_or(0, |offered| offered.size);
         let awaits = |slot: &&mut Slot| matches!(slot, Slot::Group { object: o, group: g, ready: None } if (*o, *g) == (object, group));
         let Some(slot) = self.slots.iter_mut().find(awaits) else { return };
         match bytes.filter(|bytes| bytes.len() == group_bytes(size, group)) {

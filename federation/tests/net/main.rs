@@ -4,6 +4,7 @@
 
 mod liars;
 mod node;
+mod progressive;
 mod relays;
 mod rude;
 #[allow(dead_code)]

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use tessera_codec::PixelLayout;
 use tessera_consensus::keys::SigningKey;
 use tessera_consensus::{Hash, NodeId, UnixMillis};
 use tessera_federation::ids::DisclosureId;
@@ -23,6 +24,9 @@ use crate::world::{self, SALT, Study, T0, World, federation, identity};
 
 /// Long enough for a busy machine; a test that waits so long has failed.
 pub const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Where the pixels of every larger object start.
+pub const HEADER_BYTES: usize = 2048;
 
 pub struct Node {
     pub me: Identity,
@@ -111,6 +115,8 @@ pub struct Host {
     pub requester_node: NodeId,
     pub certified: Mutex<Seen>,
     pub allowed: AtomicBool,
+    /// A group that is read with its first byte changed.
+    pub forged: Mutex<Option<Vec<u8>>>,
     pub disclosures: AtomicUsize,
     pub receipts: Mutex<Vec<SignedReceipt>>,
     pub reads: AtomicUsize,
@@ -133,6 +139,7 @@ impl Host {
             requester_node: requester.node,
             certified: Mutex::new(world::seen(12, T0)),
             allowed: AtomicBool::new(true),
+            forged: Mutex::default(),
             disclosures: AtomicUsize::new(0),
             receipts: Mutex::default(),
             reads: AtomicUsize::new(0),
@@ -214,7 +221,15 @@ impl HolderHost for Host {
 
     fn read_group(&self, hash: &Hash, _: u64, group: u32) -> Option<Vec<u8>> {
         self.reads.fetch_add(1, Ordering::SeqCst);
-        Some(cut(self.study.objects.get(hash)?, group).to_vec())
+        let mut bytes = cut(self.study.objects.get(hash)?, group).to_vec();
+        if lock(&self.forged).as_ref() == Some(&bytes) {
+            bytes[0] ^= 1;
+        }
+        Some(bytes)
+    }
+
+    fn pixel_layout(&self, _: &str, first_group: &[u8]) -> Option<PixelLayout> {
+        (first_group.len() > HEADER_BYTES).then_some(PixelLayout { start: HEADER_BYTES as u64, raster: None })
     }
 }
 

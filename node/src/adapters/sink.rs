@@ -14,21 +14,29 @@ use tessera_federation::retrieve::wire::v1::Reading;
 use tessera_federation::retrieve::{Have, ObjectPlace};
 use tessera_federation::wire::v1::{Manifest, ManifestObject};
 use tessera_site::catalogue::copies::{self, CopyId};
-use tessera_site::ports::{OnProgress, Progress, Stage};
-use tessera_storage::pixels::{ObjectHash, Partial, group_count};
+use tessera_site::ports::{OnProgress, Progress, Stage, Transfer};
+use tessera_storage::pixels::{ObjectHash, Partial, group_bytes, group_count};
 
 use crate::archive::Archive;
+use crate::archive::arrivals::Arrival;
 use crate::member::locked;
+
+/// What a transfer is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    Study,
+    Reports,
+    /// Only the holder's decision, about a copy that another transfer is filling.
+    Decision,
+}
 
 pub struct CopySink {
     archive: Arc<Archive>,
     copy: CopyId,
-    is_reports_only: bool,
+    scope: Scope,
+    arrival: Arc<Arrival>,
+    on_offer: Arc<dyn Fn(DisclosureId) + Send + Sync>,
     on_progress: OnProgress,
-    /// Set once the holder has offered it and it matches the ledger.
-    manifest: Mutex<Option<Arc<Manifest>>>,
-    /// The holder's character set overrides.
-    readings: Mutex<Vec<Reading>>,
     partials: Mutex<BTreeMap<ObjectHash, Arc<Partial>>>,
     progress: Mutex<Progress>,
     /// Single-group objects that are not stored yet; at most one transfer window of them.
@@ -36,28 +44,18 @@ pub struct CopySink {
 }
 
 impl CopySink {
-    pub fn new(archive: Arc<Archive>, copy: CopyId, is_reports_only: bool, on_progress: OnProgress) -> Self {
-        let progress = Progress::at(Stage::Fetching);
-        let (manifest, readings) = (Mutex::default(), Mutex::default());
-        let (partials, whole) = (Mutex::default(), Mutex::default());
+    pub fn new(archive: Arc<Archive>, transfer: &Transfer, scope: Scope, arrival: Arc<Arrival>) -> Self {
         Self {
             archive,
-            copy,
-            is_reports_only,
-            on_progress,
-            manifest,
-            readings,
-            partials,
-            progress: Mutex::new(progress),
-            whole,
+            copy: transfer.copy.clone(),
+            scope,
+            arrival,
+            on_offer: transfer.offered.clone(),
+            on_progress: transfer.progress.clone(),
+            partials: Mutex::default(),
+            progress: Mutex::new(Progress::at(Stage::Fetching)),
+            whole: Mutex::default(),
         }
-    }
-
-    /// The holder's setting for the device that an object came from.
-    fn character_set(&self, place: &ObjectPlace) -> Option<String> {
-        let readings = locked(&self.readings);
-        let reading = readings.iter().find(|reading| reading.covers(place.object));
-        reading.map(|reading| reading.character_set.clone())
     }
 
     fn partial(&self, place: &ObjectPlace) -> Result<Arc<Partial>, String> {
@@ -68,11 +66,12 @@ impl CopySink {
     fn step(&self, change: impl FnOnce(&mut Progress)) {
         let mut progress = locked(&self.progress);
         change(&mut progress);
+        progress.wire_bytes = self.arrival.wire_bytes();
         (self.on_progress)(progress.clone());
     }
 
     fn manifest(&self) -> anyhow::Result<Arc<Manifest>> {
-        locked(&self.manifest).clone().context("received an object before the offer")
+        self.arrival.manifest().context("received an object before the offer")
     }
 
     fn offer(&self, manifest: &Manifest) -> anyhow::Result<()> {
@@ -81,8 +80,11 @@ impl CopySink {
             (manifest.record, manifest.revision) == (record, revision),
             "the manifest's record or revision does not match the ledger; notify the holder's operator"
         );
-        self.archive.begin_copy(&self.copy, manifest)?;
-        *locked(&self.manifest) = Some(Arc::new(manifest.clone()));
+        if self.scope != Scope::Decision {
+            return self.archive.begin_copy(&self.copy, manifest);
+        }
+        let stored = copies::manifest(&**self.archive.engine(), &self.copy)?;
+        ensure!(stored.as_ref() == Some(manifest), "the study changed while it was being fetched; fetch it again");
         Ok(())
     }
 
@@ -97,7 +99,7 @@ impl CopySink {
         let (series, sop) = (listed.series_uid.as_str(), listed.sop_instance.as_str());
         let known = copies::object(&**archive.engine(), &self.copy, series, sop)?;
         if known.is_none_or(|known| known.hash != *place.hash.as_bytes()) {
-            let set = self.character_set(place);
+            let set = self.arrival.character_set(place.object);
             archive.copy_stored(&self.copy, manifest.study_uid.as_str(), listed, set.as_deref(), None)?;
         }
         Ok(true)
@@ -108,7 +110,7 @@ impl CopySink {
         let archive = &self.archive;
         let manifest = self.manifest()?;
         let (listed, study) = (listed(&manifest, place)?, manifest.study_uid.as_str());
-        let set = self.character_set(place);
+        let set = self.arrival.character_set(place.object);
         let whole = locked(&self.whole).remove(&place.object);
         if let Some(bytes) = whole {
             return archive.copy_whole(&self.copy, study, listed, set.as_deref(), &bytes);
@@ -135,12 +137,17 @@ fn object_hash(place: &ObjectPlace) -> ObjectHash {
 
 impl ObjectSink for CopySink {
     fn wanted_classes(&self) -> fn(&str) -> bool {
-        if self.is_reports_only { is_report } else { |_| true }
+        match self.scope {
+            Scope::Study => |_| true,
+            Scope::Reports => is_report,
+            Scope::Decision => |_| false,
+        }
     }
 
-    fn offered(&self, _: DisclosureId, manifest: &Manifest, readings: Vec<Reading>) -> Result<(), String> {
-        *locked(&self.readings) = readings;
+    fn offered(&self, disclosure: DisclosureId, manifest: &Manifest, readings: Vec<Reading>) -> Result<(), String> {
         self.offer(manifest).map_err(|error| format!("{error:#}"))?;
+        self.arrival.set_offer(manifest.clone(), readings);
+        (self.on_offer)(disclosure);
         let (objects, bytes) = (manifest.objects.len() as u64, manifest.bytes());
         self.step(|progress| (progress.objects_total, progress.bytes_total) = (objects, bytes));
         Ok(())
@@ -148,19 +155,26 @@ impl ObjectSink for CopySink {
 
     fn inspect(&self, places: &[ObjectPlace]) -> Result<Vec<Have>, String> {
         let pixels = self.archive.pixels();
-        let mut have = Vec::with_capacity(places.len());
+        let (mut have, mut objects, mut bytes) = (Vec::with_capacity(places.len()), 0, 0);
         for place in places {
             if self.is_here(place).map_err(|error| format!("{error:#}"))? {
-                self.step(|progress| progress.objects_done += 1);
+                (objects, bytes) = (objects + 1, bytes + place.size);
                 have.push(Have::All);
                 continue;
             }
             let count = group_count(place.size);
             let arrived = pixels.partial_groups(&object_hash(place)).filter(|groups| groups.len() as u64 == count);
+            let here = arrived.iter().flatten().zip(0..).filter(|(is_here, _)| **is_here);
+            bytes += here.filter_map(|(_, group)| group_bytes(group, place.size)).sum::<u64>();
             have.push(arrived.map_or(Have::Nothing, |groups| {
                 Have::Groups(GroupSet::from_fn(groups.len() as u32, |group| groups[group as usize]))
             }));
         }
+        // A later attempt finds what the earlier ones have counted already.
+        self.step(|progress| {
+            progress.bytes_resumed += bytes.saturating_sub(progress.bytes_done);
+            (progress.objects_done, progress.bytes_done) = (objects, bytes);
+        });
         Ok(have)
     }
 

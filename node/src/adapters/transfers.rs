@@ -3,25 +3,28 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tessera_codec::PixelLayout;
 use tessera_consensus::{Hash, NodeId, UnixMillis, follow};
 use tessera_federation::DisclosureId;
-use tessera_federation::net::{Changes, Fetch, HolderHost, fetch_through};
+use tessera_federation::net::{Changes, Downloads, Fetch, HolderHost, TransferControl, fetch_controlled};
 use tessera_federation::retrieve::groups::GroupHash;
 use tessera_federation::retrieve::wire::v1::{RetrievalRequest, Seen, SignedReceipt};
 use tessera_federation::retrieve::{
     Facts, Failure, HolderView, Identity, NewDisclosure, RequesterRecord, Ruling, Summary,
 };
 use tessera_site::DisclosureServices;
+use tessera_site::catalogue::copies::CopyId;
 use tessera_site::features::disclosure::Holder;
 use tessera_site::ledger;
-use tessera_site::ports::{Transfer, Transfers};
+use tessera_site::ports::{Priority, Transfer, Transfers};
 use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, StoreError, group_bytes};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::Network;
-use super::sink::CopySink;
-use crate::archive::Archive;
+use super::sink::{CopySink, Scope};
+use crate::archive::arrivals::Arrival;
+use crate::archive::{Archive, pixel_layout};
 use crate::member::Member;
 
 /// Attempts after a lost connection. They take 8 s in all if the holder is gone.
@@ -31,20 +34,35 @@ pub struct NetTransfers {
     pub network: Arc<Network>,
     pub archive: Arc<Archive>,
     pub identity: Identity,
+    pub downloads: Arc<Downloads>,
     /// The transfers that this node serves watch it.
     pub changes: watch::Sender<Changes>,
 }
 
 impl Transfers for NetTransfers {
     fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>> {
-        let Transfer { copy, is_reports_only, next_intent, now, progress } = transfer;
-        let sink = Arc::new(CopySink::new(self.archive.clone(), copy, is_reports_only, progress));
+        let scope = match (transfer.is_joining, transfer.is_reports_only) {
+            (true, _) => Scope::Decision,
+            (false, true) => Scope::Reports,
+            (false, false) => Scope::Study,
+        };
+        let control = TransferControl::new(self.downloads.clone(), transfer.priority == Priority::Background);
+        let arrival = Arrival::new(control.clone());
+        let sink = Arc::new(CopySink::new(self.archive.clone(), &transfer, scope, arrival.clone()));
+        let Transfer { copy, next_intent, now, .. } = transfer;
         let next =
             move || Fetch { me: self.identity.clone(), intent: next_intent(), sink: sink.clone(), now: now.clone() };
         Box::pin(async move {
             let peers = self.network.peers().map_err(|error| Failure::Unreachable(error.to_string()))?;
-            fetch_through(peers.net(), ATTEMPTS, next).await
+            let _listed = (scope == Scope::Study).then(|| self.archive.arrivals().list(copy, arrival));
+            fetch_controlled(peers.net(), ATTEMPTS, control, next).await
         })
+    }
+
+    fn hurry(&self, copy: &CopyId) {
+        if let Some(arrival) = self.archive.arrivals().of(copy) {
+            arrival.hurry();
+        }
     }
 
     fn access_changed(&self, changes: ledger::Changes) {
@@ -127,6 +145,20 @@ impl HolderHost for Host {
         let bytes = group_bytes(group.into(), size)?;
         let hash = ObjectHash::blake3(*hash.as_bytes());
         logged(self.member.archive.pixels().read_range(&hash, u64::from(group) * GROUP_BYTES, bytes))
+    }
+
+    fn pixel_layout(&self, transfer_syntax: &str, first_group: &[u8]) -> Option<PixelLayout> {
+        pixel_layout::find(transfer_syntax, first_group)
+    }
+
+    /// Tests let a development build damage its blocks; a release build never does.
+    fn compress(&self, group: &[u8], offset: u64, layout: Option<&PixelLayout>) -> Option<Vec<u8>> {
+        let mut block = tessera_codec::compress_group(group, offset, layout)?;
+        if cfg!(debug_assertions) && std::env::var_os("TESSERA_TEST_CORRUPT_BLOCKS").is_some() {
+            let middle = block.len() / 2;
+            block[middle] ^= 0xff;
+        }
+        Some(block)
     }
 }
 

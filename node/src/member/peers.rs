@@ -177,7 +177,8 @@ pub async fn start(
     member.network.set_peers(Peers { net: net.clone() })?;
     membership::admit(member).await?;
     let (host, transfers) = (Arc::new(Host::new(member.clone())), &member.transfers);
-    let server = Server::new(transfers.identity.clone(), host, transfers.changes.subscribe());
+    let limit = member.config.transfers.as_ref().and_then(|settings| settings.upload_limit());
+    let server = Server::new(transfers.identity.clone(), host, transfers.changes.subscribe()).with_limit(limit);
     let (site, member) = (member.site.clone(), member.clone());
     let answer_site = move |from, request| {
         let (site, runtime) = (site.clone(), tokio::runtime::Handle::current());

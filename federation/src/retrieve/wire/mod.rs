@@ -5,3 +5,4 @@
 //! Golden bytes in `federation/tests/golden` hold the formats still.
 
 pub mod v1;
+pub mod v2;
