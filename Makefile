@@ -34,7 +34,7 @@ DATA ?=
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
-	test-upgrade package test-package test-git-install fuzz \
+	bench-wan test-upgrade package test-package test-git-install fuzz \
 	lint style clippy clippy-fuzz doc simnet-alone fmt deny bootstrap
 
 help: ## List the commands
@@ -167,7 +167,13 @@ bench-gateway: ## C-STORE, C-MOVE, queries and DICOMweb, compared with Orthanc (
 	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc" $(ARGS)
 
-bench: bench-access bench-gateway bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench-wan: ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
+	@tests/bootstrap.sh network
+	cargo build --locked --release --workspace --bin tessera
+	cargo build --locked --workspace --example bench_wan
+	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_wan $(ARGS)
+
+bench: bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

@@ -6,24 +6,29 @@ use std::process::Command;
 
 use serde_json::json;
 use tessera_tests::{
-    A, ALLIANCE, B, C, Client, D, Federation, REGULATOR, WORK_DEADLINE, entries_of, objects, run, wait_until, warns,
+    A, ALLIANCE, B, C, Client, D, Federation, REGULATOR, WORK_DEADLINE, assert_same_data_sets, ct_study, entries_of,
+    objects, run, wait_until, warns,
 };
 
 /// Two chest CTs of today that the release stores at hospital A, and their patient.
 const CHEST_CTS: [&str; 2] = ["2.25.901", "2.25.902"];
 const CT_PATIENT: &str = "hospital:SITEA/900";
 
-/// Stores a study of a new patient at `holder`, which `requester` then fetches with a consent.
-fn exchange(federation: &Federation, number: usize, holder: usize, requester: usize) -> (String, String) {
-    let (study, issuer) = (format!("2.25.{number}"), federation.nodes[holder].seat.issuer);
-    let object = json!({"StudyInstanceUID": study, "PatientID": number.to_string(), "IssuerOfPatientID": issuer});
-    federation.nodes[holder].send(&[&objects(&federation.scratch.folder(&study), &[object])[0].file]);
+/// Stores a compressible study of a new patient at `holder`, which `requester` then fetches with a consent, byte for
+/// byte.
+fn exchange(federation: &Federation, number: u32, holder: usize, requester: usize) -> (String, String) {
+    let (issuer, id) = (federation.nodes[holder].seat.issuer, number.to_string());
+    let [sent, received] = ["sent", "received"].map(|name| federation.scratch.folder(&format!("{name}-{number}")));
+    let samples = ct_study(&sent, number, &[1, 5], [issuer, &id], &[]);
+    federation.nodes[holder].send(&samples);
     federation.settle();
     let patient = format!("hospital:{issuer}/{number}");
     federation.allow(holder, requester, &patient);
+    let (study, to) = (samples[0].study.clone(), received.display().to_string());
     federation.nodes[requester]
-        .run(&["fetch", &study, "--id", &patient, "--purpose", "treatment", "--user", "li"])
+        .run(&["fetch", &study, "--id", &patient, "--purpose", "treatment", "--user", "li", "--to", &to])
         .success();
+    assert_same_data_sets(&received, &samples);
     (study, patient)
 }
 
@@ -92,10 +97,11 @@ fn main() {
     let (study, patient) = exchange(&federation, 1, A, B);
     let date = today();
     store_cts_and_agree_on_review(&federation, &date);
-    for (number, node) in [A, D, B, C].into_iter().enumerate() {
+    for (number, node) in (0..).zip([A, D, B, C]) {
         if node == C {
             federation.nodes[A].run(&["protocol", "2"]).exits_with(1).says("yet: hospital-c");
         }
+        federation.nodes[node].replace_section("transfers", "compression = 'always'");
         federation.nodes[node].replace_program(&current);
         let other = if node == C { A } else { C };
         exchange(&federation, 10 + number, node, other);

@@ -5,6 +5,7 @@ PACKET_VNET_HDR the kernel hands that out with each frame and takes it back.
 """
 
 import collections
+import contextlib
 import select
 import socket
 import sys
@@ -15,11 +16,15 @@ ALL_PROTOCOLS = 3
 FRAME_BYTES_MAX = 1 << 17
 # As a router does: what no longer fits is lost.
 WAITING_MAX = 10_000
+# For frames that wait to be read, or in a shaped device's queue. The kernel may grant less.
+BUFFER_BYTES = 4 << 20
 
 
 def device(name):
     end = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_PROTOCOLS))
     end.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
+    for buffer in (socket.SO_RCVBUF, socket.SO_SNDBUF):
+        end.setsockopt(socket.SOL_SOCKET, buffer, BUFFER_BYTES)
     end.bind((name, ALL_PROTOCOLS))
     return end
 
@@ -38,7 +43,9 @@ def main():
                 waiting.append((time.monotonic() + delay, other[end], frame))
         while waiting and waiting[0][0] <= time.monotonic():
             _, end, frame = waiting.popleft()
-            end.send(frame)
+            # A full queue loses the frame.
+            with contextlib.suppress(OSError):
+                end.send(frame, socket.MSG_DONTWAIT)
 
 
 if __name__ == "__main__":

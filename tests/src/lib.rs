@@ -27,7 +27,8 @@ mod web;
 pub use browser::{Browser, Visit};
 pub use chance::Chance;
 pub use clients::{
-    Answer, cache_folder, curl, dcmtk, page, python, python_program, retrieve, storescu_answers, tests_folder,
+    Answer, cache_folder, curl, dcmtk, page, python, python_command, python_program, retrieve, storescu_answers,
+    tests_folder,
 };
 pub use device::Devices;
 pub use federation::{
@@ -41,7 +42,10 @@ pub use orthanc::Orthanc;
 pub use port::free_port;
 pub use process::Process;
 pub use program::{Outcome, run, tessera, tessera_program, viewer_folder};
-pub use samples::{DataSet, RealFile, Sample, data_sets, large_object, objects, real_files, small_objects};
+pub use samples::{
+    DataSet, RealFile, Sample, assert_same_data_sets, ct_study, data_sets, large_object, objects, real_files,
+    real_studies, small_objects,
+};
 pub use scratch::Scratch;
 pub use wait::{PAUSE_MAX, let_pass, poll, wait_until};
 pub use web::{Client, Reply};

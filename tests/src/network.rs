@@ -36,12 +36,13 @@ impl Place {
         inside
     }
 
+    /// Runs a script there, and returns its output.
     #[track_caller]
-    fn shell(&self, script: &str) {
+    pub fn shell(&self, script: &str) -> String {
         let mut command = Command::new("sh");
         // Where tc(8) is, and an ordinary user does not look.
         command.args(["-ec", &format!("PATH=$PATH:/usr/sbin:/sbin\n{script}")]);
-        run(self.inside(&command)).success();
+        run(self.inside(&command)).success().stdout
     }
 }
 
@@ -132,6 +133,26 @@ impl Network {
         let mut relay = Process::start("network-distance", &self.logs, self.hub.inside(&relay));
         relay.wait_for_log(&format!("{port} is distant"), START_DEADLINE);
         self.distance = Some((index, relay));
+    }
+
+    /// Makes this place's line a wide-area link. Packets queue after their delay, as at a distant router: a queue on
+    /// the sender's own device would slow its socket down without filling.
+    #[track_caller]
+    pub fn wide_area(&mut self, index: usize, mbit: u32, round_trip_ms: u32) {
+        self.distant(index, round_trip_ms / 2);
+        // 5 ms of traffic, so that a late timer costs no capacity.
+        let burst = (mbit * 625).max(8_192);
+        for device in [port(index).as_str(), "near"] {
+            self.hub.shell(&format!("tc qdisc add dev {device} root tbf rate {mbit}mbit burst {burst} latency 100ms"));
+        }
+    }
+
+    /// The bytes that a wide-area link has carried to its place, with each packet's Ethernet, IP and TCP headers.
+    #[track_caller]
+    pub fn bytes_carried_to(&self, index: usize) -> u64 {
+        let queues = self.hub.shell(&format!("tc -s -j qdisc show dev {}", port(index)));
+        let queues: serde_json::Value = serde_json::from_str(&queues).expect("JSON");
+        queues[0]["bytes"].as_u64().expect("a counter")
     }
 
     /// Every line is as it was at the beginning.

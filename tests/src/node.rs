@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::clients::python_command;
 use crate::network::Place;
-use crate::{Outcome, Process, Scratch, free_port, run, tessera, tessera_program, viewer_folder, wait_until};
+use crate::{Outcome, Process, Scratch, free_port, run, tessera_program, viewer_folder, wait_until};
 
 /// How long a node may take from its start to its first answer.
 pub const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -84,6 +84,13 @@ pub struct Ports {
     pub peer: u16,
 }
 
+impl Ports {
+    fn free(seat: Seat) -> Ports {
+        let port_if = |wanted: bool| if wanted { free_port() } else { 0 };
+        Ports { core: port_if(seat.may_vote), peer: port_if(seat.reachable), dicom: free_port(), http: free_port() }
+    }
+}
+
 pub struct Node {
     pub seat: Seat,
     pub directory: PathBuf,
@@ -113,11 +120,16 @@ impl Node {
     /// The same in a place of a [`crate::Network`]; its DICOM and web ports are on loopback there too.
     #[track_caller]
     pub fn init_at(place: Option<Place>, scratch: &Scratch, seat: Seat) -> Node {
-        let port_if = |wanted: bool| if wanted { free_port() } else { 0 };
-        let (core, peer) = (port_if(seat.may_vote), port_if(seat.reachable));
-        let ports = Ports { dicom: free_port(), http: free_port(), core, peer };
-        let node = Node { place, ..Node::existing(scratch, seat, ports) };
+        let node = Node { place, ..Node::existing(scratch, seat, Ports::free(seat)) };
         node.create(viewer_folder().as_deref());
+        node
+    }
+
+    /// The same on loopback with another program, which also runs the node and its commands.
+    #[track_caller]
+    pub fn init_with(program: &Path, scratch: &Scratch, seat: Seat) -> Node {
+        let node = Node { program: Some(program.to_owned()), ..Node::existing(scratch, seat, Ports::free(seat)) };
+        node.create(None);
         node
     }
 
@@ -164,7 +176,9 @@ impl Node {
         if peer != 0 {
             option("--peer", format!("/ip4/{address}/tcp/{peer}"));
         }
-        tessera(&arguments).success();
+        let mut command = self.command();
+        command.args(arguments);
+        run(command).success();
     }
 
     /// Writes other values for these keys into its configuration, which counts from its next start on.
@@ -180,6 +194,21 @@ impl Node {
         std::fs::write(&file, lines.join("\n")).expect("written");
     }
 
+    /// Replaces a section of its configuration with these lines of TOML, from its next start on.
+    #[track_caller]
+    pub fn replace_section(&self, name: &str, lines: &str) {
+        let file = self.directory.join("tessera.toml");
+        let mut all: toml::Table = std::fs::read_to_string(&file).expect("the configuration").parse().expect("TOML");
+        all.insert(name.to_owned(), toml::Value::Table(lines.parse().expect("TOML")));
+        std::fs::write(&file, all.to_string()).expect("written");
+    }
+
+    /// Sets or removes an environment variable, from its next start on.
+    pub fn set_variable(&mut self, name: &'static str, value: Option<&str>) {
+        self.environment.retain(|(other, _)| *other != name);
+        self.environment.extend(value.map(|value| (name, value.into())));
+    }
+
     /// What the node logs from its next start on (`TESSERA_LOG`).
     pub fn log_filter(&mut self, filter: &str) {
         self.environment.push(("TESSERA_LOG", filter.into()));
@@ -193,7 +222,8 @@ impl Node {
         self.start();
     }
 
-    fn command(&self) -> Command {
+    /// Its program, without arguments.
+    pub fn command(&self) -> Command {
         Command::new(self.program.clone().unwrap_or_else(tessera_program))
     }
 
@@ -305,7 +335,7 @@ impl Node {
     }
 
     /// The same command where the node is.
-    fn beside(&self, command: Command) -> Command {
+    pub fn beside(&self, command: Command) -> Command {
         match self.place {
             Some(place) => place.inside(&command),
             None => command,

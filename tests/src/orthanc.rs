@@ -1,17 +1,18 @@
-//! Debian's Orthanc as a hospital's PACS, on loopback, with DICOMweb below `/dicom-web`.
+//! Debian's Orthanc as a hospital's PACS, on loopback or in a network namespace, with DICOMweb below `/dicom-web`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::{Client, Process, Reply, START_DEADLINE, Scratch, cache_folder, free_port, retrieve};
+use crate::{Client, Place, Process, Reply, START_DEADLINE, Scratch, cache_folder, free_port, retrieve};
 
 pub struct Orthanc {
     // Dropped first, so that it can show its log and releases its folder.
     process: Option<Process>,
     scratch: Scratch,
     settings: Value,
+    place: Option<Place>,
     pub ae_title: String,
     pub dicom_port: u16,
     pub http_port: u16,
@@ -23,6 +24,13 @@ impl Orthanc {
     /// `LimitFindResults`.
     #[track_caller]
     pub fn start(ae_title: &str, modalities: &[(&str, u16)], settings: Value) -> Orthanc {
+        Orthanc::start_at(None, ae_title, modalities, settings)
+    }
+
+    /// The same in a place of a [`crate::Network`], where it listens on that namespace's addresses. Only
+    /// [`Orthanc::load`] and commands that run there reach it.
+    #[track_caller]
+    pub fn start_at(place: Option<Place>, ae_title: &str, modalities: &[(&str, u16)], settings: Value) -> Orthanc {
         let (scratch, dicom_port, http_port) = (Scratch::new(), free_port(), free_port());
         let modalities = modalities.iter().map(|(title, port)| (*title, json!([title, "127.0.0.1", port])));
         let defaults = json!({
@@ -33,7 +41,8 @@ impl Orthanc {
             "SyncStorageArea": false, "Plugins": [cache_folder().join("orthanc/libOrthancDicomWeb.so")],
         });
         let ae_title = ae_title.to_owned();
-        let mut orthanc = Orthanc { process: None, scratch, settings: defaults, ae_title, dicom_port, http_port };
+        let mut orthanc =
+            Orthanc { process: None, scratch, settings: defaults, place, ae_title, dicom_port, http_port };
         orthanc.restart_with(settings);
         orthanc
     }
@@ -56,15 +65,23 @@ impl Orthanc {
         for (key, value) in settings.as_object().expect("settings are a JSON object") {
             self.settings[key] = value.clone();
         }
-        let program = cache_folder().join("orthanc/Orthanc");
+        // The launcher confines the server to loopback, which a namespace makes unnecessary.
+        let program = cache_folder().join(if self.place.is_some() { "orthanc/server" } else { "orthanc/Orthanc" });
         assert!(program.is_file(), "{} is missing: run tests/bootstrap.sh orthanc", program.display());
         let mut command = Command::new(program);
         command.arg(self.scratch.file("orthanc.json", self.settings.to_string())).env("TCP_NODELAY", "1");
         // An earlier run's log would pass for this start.
         self.scratch.file("orthanc.log", "");
-        let mut process = Process::start("orthanc", self.scratch.path(), command);
+        let mut process = Process::start("orthanc", self.scratch.path(), self.beside(command));
         process.wait_for_log("Orthanc has started", START_DEADLINE);
         self.process = Some(process);
+    }
+
+    fn beside(&self, command: Command) -> Command {
+        match self.place {
+            Some(place) => place.inside(&command),
+            None => command,
+        }
     }
 
     /// Its DICOM address, as `HOST:PORT`.
@@ -100,7 +117,7 @@ impl Orthanc {
         let mut command = Command::new("curl");
         command.args(["--silent", "--show-error", "--fail-early", "--config"]);
         command.arg(self.scratch.file("upload.curl", arguments.trim_start_matches("next\n")));
-        crate::run(command).success();
+        crate::run(self.beside(command)).success();
     }
 
     /// The UIDs of its studies, sorted. `LimitFindResults` does not apply.

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::clients::python;
+use crate::files::files_below;
 
 /// One object in a file.
 #[derive(Clone, Debug)]
@@ -17,6 +18,12 @@ pub struct Sample {
     pub study: String,
     pub sop_instance: String,
     pub patient_id: String,
+}
+
+impl AsRef<Path> for Sample {
+    fn as_ref(&self) -> &Path {
+        &self.file
+    }
 }
 
 impl Sample {
@@ -50,6 +57,39 @@ pub fn large_object(file: &Path, seed: u32, frames: u32, patient_id: &str, issue
     let options = ["--seed", &seed, "--frames", &frames, "--patient", patient_id, "--issuer", issuer];
     let made = python("make_large.py", &[&[path.as_str()], &options[..]].concat()).success();
     Sample::of(&made.json_lines()[0])
+}
+
+/// A CT study that compresses like a real one, with an object for each number of frames of 512 KiB. `options` are those
+/// of `tests/py/make_ct.py`.
+#[track_caller]
+pub fn ct_study(folder: &Path, seed: u32, frames: &[u32], patient: [&str; 2], options: &[&str]) -> Vec<Sample> {
+    let ([issuer, patient_id], folder, seed) = (patient, folder.display().to_string(), seed.to_string());
+    let frames: Vec<String> = frames.iter().map(u32::to_string).collect();
+    let mut arguments = vec!["--seed", &seed, "--patient", patient_id, "--issuer", issuer, &folder];
+    arguments.extend(frames.iter().map(String::as_str).chain(options.iter().copied()));
+    python("make_ct.py", &arguments).success().json_lines().iter().map(Sample::of).collect()
+}
+
+/// A study for each of these files of pydicom-data; see `tests/py/real_studies.py`.
+#[track_caller]
+pub fn real_studies(folder: &Path, names: &[&str], [issuer, patient_id]: [&str; 2]) -> Vec<Sample> {
+    let folder = folder.display().to_string();
+    let arguments = [&["--patient", patient_id, "--issuer", issuer, &folder], names].concat();
+    python("real_studies.py", &arguments).success().json_lines().iter().map(Sample::of).collect()
+}
+
+/// Fails unless the files below `folder` hold exactly these data sets, byte for byte.
+#[track_caller]
+pub fn assert_same_data_sets<P: AsRef<Path>>(folder: &Path, sent: &[P]) {
+    let mut files = files_below(folder);
+    files.extend(sent.iter().map(|file| file.as_ref().to_owned()));
+    let (mut arrived, mut sent) = (Vec::new(), Vec::new());
+    for (file, data_set) in data_sets(&files) {
+        if file.starts_with(folder) { &mut arrived } else { &mut sent }.push(data_set.sha256);
+    }
+    arrived.sort();
+    sent.sort();
+    assert_eq!(arrived, sent, "other bytes arrived in {}", folder.display());
 }
 
 /// A file of pydicom's or pydicom-data's own tests, DICOM or not.

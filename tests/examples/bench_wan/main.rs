@@ -1,0 +1,27 @@
+//! Measures transfers between two nodes over a slow, long link, beside Orthanc's peer transfer. `make bench-wan` runs it
+//! against the release build, and docs/benchmarks.md describes the method.
+
+mod isolation;
+mod link;
+mod options;
+mod orthanc_peers;
+mod pair;
+mod parts;
+
+use std::process::ExitCode;
+
+use options::{Options, USAGE};
+
+fn main() -> ExitCode {
+    if std::env::args().any(|argument| argument == "--help") {
+        println!("{USAGE}");
+        return ExitCode::SUCCESS;
+    }
+    match Options::parse(std::env::args().skip(1)) {
+        Ok(options) => isolation::run(|| parts::run(&options)),
+        Err(problem) => {
+            eprintln!("{problem}\n\n{USAGE}");
+            ExitCode::from(2)
+        }
+    }
+}
