@@ -65,7 +65,11 @@ impl Operations {
         loop {
             match tokio::time::timeout(REPORT_PAUSE, &mut submitted.attempt).await {
                 Ok(attempted) => return attempted.context("the node is stopping"),
-                Err(_) => self.queue.get(&submitted.id).iter().for_each(|it| reporter.step(self.progress_of(it))),
+                Err(_) => {
+                    // It may be queued behind another user's transfer of the same study.
+                    let shown = self.queue.get(&submitted.id).map(|own| self.running(&own.record.study).unwrap_or(own));
+                    shown.iter().for_each(|it| reporter.step(self.progress_of(it)));
+                }
             }
         }
     }

@@ -242,6 +242,9 @@ fn observe(entry: &mut Entry, counts: Counts, monotonic_ms: u64) {
     if counts.fresh_bytes() > 0 && counts != now.record.counts {
         (now.record.advanced_ms, now.record.error, now.cause) = (now_ms(), None, None);
     }
-    now.record.counts = counts;
+    // An attempt reports nothing as done until it has looked at what is here.
+    if counts.bytes_done > 0 || counts.bytes_total != now.record.counts.bytes_total {
+        now.record.counts = counts;
+    }
     now.estimate.sample(monotonic_ms, counts);
 }

@@ -20,9 +20,10 @@ pub struct Estimate {
 }
 
 impl Estimate {
-    /// Resumed bytes count as done, but not towards the rate.
+    /// Resumed bytes count as done, but not towards the rate. Measuring begins with the first new bytes.
     pub fn sample(&mut self, now_ms: u64, counts: Counts) {
-        let Some((then_ms, before)) = self.last.replace((now_ms, counts)) else { return };
+        let last = self.last.replace((now_ms, counts));
+        let Some((then_ms, before)) = last.filter(|(_, before)| before.fresh_bytes() > 0) else { return };
         let seconds = now_ms.saturating_sub(then_ms) as f64 / 1e3;
         let (kept, bytes) = ((-seconds / SMOOTHING_S).exp(), counts.fresh_bytes().saturating_sub(before.fresh_bytes()));
         self.seconds = self.seconds * kept + seconds;
@@ -78,7 +79,7 @@ mod tests {
         for (what, phases, expected) in [
             ("no sample", &[][..], None),
             ("steady", &[(10, 2, 0)], Some(490)),
-            ("just begun", &[(1, 2, 0)], Some(499)),
+            ("a slow start", &[(5, 0, 0), (2, 2, 0)], Some(498)),
             ("resumed", &[(1, 2, 800), (9, 2, 0)], Some(90)),
             ("only resumed", &[(5, 0, 100)], None),
             ("one slow second", &[(100, 2, 0), (1, 0, 0)], Some(442)),

@@ -121,10 +121,7 @@ export const ERRORS = {
   ],
   'disclosure.holder_inactive': ['The holding hospital is not an active member.', '影像所在医院已暂停或退出联盟。'],
   'disclosure.incomplete': ['The transfer is incomplete. Retry to resume it.', '影像传输不完整，重试可继续传输。'],
-  'disclosure.transfer_failed': [
-    'The transfer from the holding hospital failed. Retry to resume it.',
-    '从影像所在医院传输失败，重试可继续传输。',
-  ],
+  'disclosure.transfer_failed': ['The transfer from the holding hospital was interrupted.', '与影像所在医院之间的传输已中断。'],
   'disclosure.not_caught_up': ['This node is still synchronising. Retry shortly.', '本节点正在同步数据，请稍后重试。'],
   'disclosure.study_not_found': ['The study is no longer listed. Search again.', '该检查已不在记录中，请重新查询。'],
   'disclosure.*': ['The study cannot be fetched now.', '暂时无法调取该检查。'],
