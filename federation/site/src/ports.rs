@@ -17,6 +17,7 @@ use tessera_consensus::clock::Clocks;
 use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{NodeId, SiteId, UnixMillis};
+use tessera_federation::DisclosureId;
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::retrieve::{Failure, Intent, Summary};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
@@ -144,35 +145,64 @@ pub struct Progress {
     pub stage: Stage,
     pub objects_done: u64,
     pub objects_total: u64,
+    /// Includes `bytes_resumed`.
     pub bytes_done: u64,
     pub bytes_total: u64,
+    /// Bytes that were here before this transfer began.
+    pub bytes_resumed: u64,
+    /// Bytes that crossed the link, after compression.
+    pub wire_bytes: u64,
 }
 
 impl Progress {
     pub fn at(stage: Stage) -> Self {
-        Self { stage, objects_done: 0, objects_total: 0, bytes_done: 0, bytes_total: 0 }
+        Self {
+            stage,
+            objects_done: 0,
+            objects_total: 0,
+            bytes_done: 0,
+            bytes_total: 0,
+            bytes_resumed: 0,
+            wire_bytes: 0,
+        }
     }
 }
 
 /// Receives the progress of a long operation. It must not block.
 pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
 
+/// Who waits for a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Priority {
+    Reader,
+    /// Nobody waits, so it pauses while a reader's transfer runs.
+    Background,
+}
+
 /// A study to download into a working copy.
 pub struct Transfer {
     pub copy: CopyId,
+    pub priority: Priority,
     /// Leave out every object that is not a [report](tessera_clinical::facts::is_report).
     pub is_reports_only: bool,
+    /// Get only the holder's decision, and write nothing: another transfer is bringing this copy.
+    pub is_joining: bool,
     /// The request for the next attempt.
     pub next_intent: Box<dyn Fn() -> Intent + Send + Sync>,
     /// The time to date messages with; it does not jump during the transfer.
     pub now: Arc<dyn Fn() -> UnixMillis + Send + Sync>,
     pub progress: OnProgress,
+    /// Called in each attempt once the holder's offer is verified and the copy exists. It must not block.
+    pub offered: Arc<dyn Fn(DisclosureId) + Send + Sync>,
 }
 
 /// Image transfers between sites.
 pub trait Transfers: Send + Sync + 'static {
     /// Downloads and verifies a study, and lists its objects in the catalogue's working copy.
     fn fetch(&self, transfer: Transfer) -> BoxFuture<'_, Result<Summary, Failure>>;
+
+    /// Gives a copy's running transfer a reader's priority.
+    fn hurry(&self, _copy: &CopyId) {}
 
     /// Tells the transfers that this node serves to ask for a new decision. It must not block or call the site.
     fn access_changed(&self, changes: Changes);
