@@ -197,7 +197,8 @@ fn type_name(rust_type: &str) -> &'static str {
     match rust_type.strip_prefix("Option<").map_or(rust_type, |inner| inner.trim_end_matches('>')) {
         "bool" => "boolean",
         "u32" | "u64" | "usize" => "integer",
-        "String" | "SiteId" | "ReplicaRole" => "string",
+        "f64" => "number",
+        "String" | "SiteId" | "ReplicaRole" | "CompressionMode" => "string",
         "Vec<String>" => "array of strings",
         "Vec<IpAddr>" => "array of IP addresses",
         "PathBuf" => "path",

@@ -28,7 +28,7 @@ impl Field {
     fn placeholder(&self) -> &'static str {
         match self.rust_type.trim_start_matches("Option<").trim_end_matches('>') {
             "bool" => "true",
-            "u16" | "u32" | "u64" | "usize" => "NUMBER",
+            "u16" | "u32" | "u64" | "usize" | "f64" => "NUMBER",
             "PathBuf" => "\"PATH\"",
             "SocketAddr" => "\"IP:PORT\"",
             list if list.starts_with("Vec<") => "[\"...\"]",

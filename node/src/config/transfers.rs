@@ -19,12 +19,12 @@ pub struct TransfersConfig {
     pub upload_limit_mbit: Option<f64>,
     /// Whether this node asks holders for lossless compression: `always`, `never`, or `auto`, which turns it off on
     /// links faster than about 1 Gbit/s.
-    pub compression: CompressionConfig,
+    pub compression: CompressionMode,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum CompressionConfig {
+pub enum CompressionMode {
     #[default]
     Auto,
     Always,
@@ -57,9 +57,9 @@ impl TransfersConfig {
 
     pub fn compression(&self) -> Compression {
         match self.compression {
-            CompressionConfig::Auto => Compression::Auto,
-            CompressionConfig::Always => Compression::Always,
-            CompressionConfig::Never => Compression::Never,
+            CompressionMode::Auto => Compression::Auto,
+            CompressionMode::Always => Compression::Always,
+            CompressionMode::Never => Compression::Never,
         }
     }
 }
