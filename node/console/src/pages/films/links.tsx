@@ -43,7 +43,7 @@ export function LinkTable({ query, onReissued }: Props): ReactNode {
       <div className="row">
         {state === 'locked' && action('unlockLink', 'askUnlockLink', () => call(api.POST(`${base}/{id}/unlock`, pathOf(id))))}
         {onReissued && (isOpen || state === 'expired') && action('reissue', 'askReissue', reissue)}
-        {isOpen && action('revoke', 'askRevokeLink', () => call(api.POST(`${base}/{id}/revoke`, pathOf(id))))}
+        {(isOpen || state === 'closed') && action('revoke', 'askRevokeLink', () => call(api.POST(`${base}/{id}/revoke`, pathOf(id))))}
       </div>
     );
   }
