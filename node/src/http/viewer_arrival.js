@@ -7,6 +7,7 @@ function tesseraArrivalBanner() {
   banner.style.cssText = `position: fixed; bottom: 40px; left: 50%; transform: translateX(-50%); z-index: 9998;
     width: max-content; max-width: 90vw; padding: 6px 14px; border-radius: 6px; pointer-events: none;
     text-align: center; white-space: pre-line; font: 600 14px/1.4 sans-serif`;
+  /** @type {Record<string, (count: string) => string>} */
   const texts = {
     arriving: count => `检查不完整：正在传输，已收到 ${count} 幅图像\nIncomplete study: ${count} images have arrived`,
     interrupted: count =>
@@ -31,6 +32,7 @@ function tesseraArrivalBanner() {
     page = window.location.search;
   }
 
+  /** @param {string} study */
   async function ask(study) {
     const status = await fetch(`/dicom-web/studies/${study}/arrival`, { headers: { 'Tessera-Background': '1' } })
       .then(answer => (answer.ok ? answer.json() : null))
@@ -53,14 +55,15 @@ function tesseraArrivalBanner() {
   }
 
   const open = XMLHttpRequest.prototype.open;
-  XMLHttpRequest.prototype.open = function (method, address, ...options) {
-    const study = /\/dicom-web\/studies\/([\d.]+)\/series(\?|$)/.exec(String(address))?.[1];
+  /** @param {unknown[]} options The method, the address and the rest. */
+  XMLHttpRequest.prototype.open = function (...options) {
+    const study = /\/dicom-web\/studies\/([\d.]+)\/series(\?|$)/.exec(String(options[1]))?.[1];
     if (study) {
       forgetOtherPages();
       if (!(statuses.get(study)?.state in texts)) statuses.set(study, {});
       this.addEventListener('loadend', () => ask(study).then(show));
     }
-    return open.call(this, method, address, ...options);
+    Reflect.apply(open, this, options);
   };
   setInterval(poll, 1000);
 }
