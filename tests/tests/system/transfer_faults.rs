@@ -180,12 +180,6 @@ fn a_corrupt_block_is_refused_and_uncompressed_uploads_keep_their_limit() {
     let encoded = case.store(&[1], &["--rle"]);
     case.allow();
 
-    // The holder corrupts every block that it compresses, and this object would shrink if it tried.
-    case.fetch(&encoded, &[]).success();
-    let transfer = case.completed(&encoded);
-    assert!(number(&transfer, "wire_bytes") >= number(&transfer, "bytes_total"), "{transfer:#}");
-    case.assert_identical(&encoded);
-
     let before = case.stored_bytes();
     case.fetch(&plain, &[]).exits_with(1).says("hospital-a").says("does not match its hash");
     let refused = case.await_transfer(&plain, |_| false);
@@ -196,6 +190,12 @@ fn a_corrupt_block_is_refused_and_uncompressed_uploads_keep_their_limit() {
         status["warnings"].as_array().expect("warnings").iter().any(is_named)
     });
     assert!(case.stored_bytes() < before + 4_096, "a part of a corrupt block was stored");
+
+    // The holder corrupts every block that it compresses, and this object would shrink if it tried.
+    case.fetch(&encoded, &[]).success();
+    let transfer = case.completed(&encoded);
+    assert!(number(&transfer, "wire_bytes") >= number(&transfer, "bytes_total"), "{transfer:#}");
+    case.assert_identical(&encoded);
 
     let requester = &mut case.federation.nodes[REQUESTER];
     requester.kill();
