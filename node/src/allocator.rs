@@ -7,8 +7,9 @@ use std::process::Command;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The default, a second, doubles the peak memory under many clients. With 0, page faults treble the cost of a retrieval.
-const PURGE_DELAY_MS: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "25");
+/// The default, a second, doubles the peak memory under many clients. A shorter delay than this saves no more, and its
+/// page faults slow transfers down.
+const PURGE_DELAY_MS: (&str, &str) = ("MIMALLOC_PURGE_DELAY", "100");
 
 /// Replaces this process with itself, with the delay set. mimalloc reads its options before `main`, and only unsafe
 /// code can change them later. Returns if the delay is set already, or if that fails, which only costs memory.
