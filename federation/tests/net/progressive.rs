@@ -8,7 +8,7 @@ use tessera_federation::retrieve::{Failure, Summary};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::node::{HEADER_BYTES, PATIENCE, Sink, fetch_of};
+use super::node::{HEADER_BYTES, PATIENCE as TIMEOUT, Sink, fetch_of};
 use super::world::bytes_of;
 use super::{MIB, Retrieval};
 
@@ -34,12 +34,12 @@ async fn headers_and_a_requested_object_come_before_the_rest() {
     let control = TransferControl::new(slow_downloads(), false);
     let running = start(&test, &control, &test.sink);
     let places: Vec<u32> = (100..203).collect();
-    let headers = timeout(PATIENCE, control.headers(&places)).await.expect("in time").expect("it runs");
+    let headers = timeout(TIMEOUT, control.headers(&places)).await.expect("in time").expect("it runs");
     for (place, header) in places.into_iter().zip(headers) {
         let object = bytes_of(sizes[place as usize], place as u8);
         assert_eq!(header.as_deref(), object.get(..HEADER_BYTES), "object {place}");
     }
-    timeout(PATIENCE, control.objects(&[202])).await.expect("in time").expect("it runs");
+    timeout(TIMEOUT, control.objects(&[202])).await.expect("in time").expect("it runs");
     let kept = test.kept();
     assert!(kept.len() < 100 && kept.values().any(|bytes| bytes.len() == 200_001), "{} objects", kept.len());
 
@@ -56,7 +56,7 @@ async fn a_forged_header_is_refused() {
     let forged = &test.host.study.manifest.objects[199];
     *test.host.forged.lock().expect("no panic") = Some(bytes_of(200_000, 199));
     let running = start(&test, &control, &test.sink);
-    assert_eq!(timeout(PATIENCE, control.headers(&[199])).await.expect("in time"), Err(Interrupted));
+    assert_eq!(timeout(TIMEOUT, control.headers(&[199])).await.expect("in time"), Err(Interrupted));
     let failure = running.await.expect("no panic").expect_err("it is refused");
     assert!(matches!(&failure, Failure::WrongGroup { sop_instance, .. } if *sop_instance == forged.sop_instance));
 }
@@ -68,16 +68,16 @@ async fn other_downloads_pause_while_a_reader_asks_for_images() {
         let (downloads, other_sink) = (slow_downloads(), Arc::new(Sink::default()));
         let reader = TransferControl::new(downloads.clone(), false);
         let reading = start(&test, &reader, &Arc::default());
-        timeout(PATIENCE, reader.objects(&[199])).await.expect("in time").expect("it runs");
+        timeout(TIMEOUT, reader.objects(&[199])).await.expect("in time").expect("it runs");
         let other = start(&test, &TransferControl::new(downloads, is_background), &other_sink);
         for object in 100..104 {
-            timeout(PATIENCE, reader.objects(&[object])).await.expect("in time").expect("it runs");
+            timeout(TIMEOUT, reader.objects(&[object])).await.expect("in time").expect("it runs");
         }
         // A busy machine may leave another reader's download a gap between two requests.
         assert!(*other_sink.written.borrow() <= if is_background { 0 } else { 4 });
         reading.abort();
         let mut written = other_sink.written.subscribe();
-        timeout(PATIENCE, written.wait_for(|groups| *groups > 0)).await.expect("in time").expect("it runs");
+        timeout(TIMEOUT, written.wait_for(|groups| *groups > 0)).await.expect("in time").expect("it runs");
         other.abort();
     }
 }
