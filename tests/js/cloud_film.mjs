@@ -36,6 +36,13 @@ async function shows(page, position, values, [centre, width] = [40, 400]) {
   assert(expected.every((grey, at) => Math.abs(grey - seen[at]) <= GREY_TOLERANCE), `image ${position} shows ${seen}, not ${expected}`);
 }
 
+/** The image carries the hospital's name and the sharing mark. */
+async function isMarked(page, mark) {
+  const stage = page.locator('.stage');
+  await see(stage, '测试医院 (hospital-a)');
+  await stage.getByText(mark, { exact: true }).waitFor();
+}
+
 async function enterCode(page, code) {
   await field(page, '访问码').fill(code);
   await button(page, '进入').tap();
@@ -96,10 +103,11 @@ async function readReport({ url, code }) {
   return page;
 }
 
-async function viewImages(page) {
+async function viewImages(page, { url }) {
   const preloaded = [2, 3].map(number => page.waitForEvent('requestfinished', it => it.url().includes(`${STUDY}.1.${number}/frames/`)));
   await button(page, '查看影像（14 幅）').tap();
   await shows(page, '1 / 12', [disc(1), LUNG]);
+  await isMarked(page, `GX 共享 ${/#f=(\w+)/.exec(url)[1]}`);
   await Promise.all(preloaded);
   await page.context().setOffline(true);
   await touch(page, [0, 30, 0, -30]);
@@ -153,6 +161,8 @@ async function consultExpert(patient) {
   await capture(expert, 'expert-report');
   await button(expert, 'Images').tap();
   await shows(expert, '1 / 12', [disc(1), LUNG]);
+  const [, links] = await statusOf(patient, `studies/${STUDY}/expert-links`);
+  await isMarked(expert, `GX ${JSON.parse(links)[0].id}`);
   await capture(expert, 'expert-images');
 
   const stranger = await openPhone(driver, url, WECHAT);
@@ -241,7 +251,7 @@ async function fromDeskToPhone() {
   await button(desk, '发放云胶片').click();
   const sheet = await printed(desk, 'desk-sheet');
   const patient = await readReport(sheet);
-  await viewImages(patient);
+  await viewImages(patient, sheet);
   await consultExpert(patient);
   await lockAndReissue(desk, patient, sheet);
   writeFileSync(join(folder, 'expert-link'), await createExpertLink(patient));

@@ -8,6 +8,8 @@ const RETRY_MS = 1000;
 export interface Session {
   role: 'patient' | 'expert';
   study: string;
+  /** The ID of the film or the expert link. */
+  sharing_id: string;
   expires: string;
 }
 

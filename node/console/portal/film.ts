@@ -21,7 +21,7 @@ export function showFilm(session: Session, leave: () => void): void {
 function showTabs(session: Session, study: Study, leave: () => void): void {
   const path = `studies/${session.study}`;
   const isExpert = session.role === 'expert';
-  const [viewer, links] = [new Viewer(path, study, isExpert), new ExpertLinks(path)];
+  const [viewer, links] = [new Viewer(path, study, session.sharing_id), new ExpertLinks(path)];
   const tabs: Tab[] = isExpert ? ['report', 'images'] : ['report', 'images', 'share', 'accesses'];
   const contents: Record<Tab, () => Child[]> = {
     report: () => [

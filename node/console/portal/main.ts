@@ -18,7 +18,7 @@ let current: Session | ConsentSession | undefined;
 
 /** A family may open several links on one phone. The cookie is the last one's, so a tab resumes only its own session. */
 const identityOf = (session: Session | ConsentSession): string =>
-  JSON.stringify([token, 'study' in session ? [session.role, session.study] : [session.patient, session.expires]]);
+  JSON.stringify([token, 'study' in session ? [session.sharing_id] : [session.patient, session.expires]]);
 
 /** Without storage, a reload asks for the code again. */
 function withStorage<T>(use: (storage: Storage) => T): T | undefined {

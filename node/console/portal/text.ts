@@ -68,7 +68,7 @@ const TEXT = {
   zoomIn: ['放大', 'Zoom in'],
   zoomOut: ['缩小', 'Zoom out'],
   fit: ['复位', 'Fit'],
-  sharedMark: ['GX 共享', 'GX shared'],
+  sharedMark: ['GX 共享 {id}', 'GX {id}'],
   viewerHelp: ['滑动翻页，双指缩放。预览图不作诊断依据。', 'Swipe to scroll, pinch to zoom. Not for diagnosis.'],
   original: ['默认', 'Default'],
   lung: ['肺窗', 'Lung'],

@@ -57,7 +57,7 @@ export class Viewer {
   private readonly slider = el('input', { type: 'range', min: '1' });
   private readonly presets = el('div', 'choices');
 
-  constructor(private readonly path: string, private readonly study: Study, private readonly isShared: boolean) {
+  constructor(private readonly path: string, private readonly study: Study, private readonly sharingId: string) {
     this.slider.addEventListener('input', () => this.goTo(Number(this.slider.value) - 1));
     watchGestures(this.stage, {
       isZoomed: () => this.zoom > 1,
@@ -76,8 +76,9 @@ export class Viewer {
     choice.addEventListener('change', () => this.chooseSeries(choice.selectedIndex));
     const icon = (sign: string, name: TextKey, action: () => void): HTMLElement => button(sign, action, { class: 'icon', 'aria-label': t(name) });
     const zoomBy = (factor: number) => (): void => this.move(factor, CENTRE, CENTRE);
-    const label = el('span', 'label', joined([formatName(patient_name), hospital, this.isShared && t('sharedMark')]));
-    fill(this.stage, this.image, label, this.position, this.status);
+    const label = el('span', 'label', joined([formatName(patient_name), hospital]));
+    const mark = el('span', 'mark', t('sharedMark', { id: this.sharingId }));
+    fill(this.stage, this.image, label, mark, this.position, this.status);
     this.slider.setAttribute('aria-label', t('image'));
     this.drawPresets();
     this.load();

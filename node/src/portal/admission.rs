@@ -43,6 +43,11 @@ impl Visit {
         holder_of(&self.link, self.session.expert.as_deref())
     }
 
+    /// The identifier in the sharing mark: the expert link's ID, or else the film's.
+    pub fn sharing_id(&self) -> &str {
+        self.session.expert.as_deref().unwrap_or(&self.link.id)
+    }
+
     pub fn require_patient(&self) -> Result<()> {
         if self.session.expert.is_none() { Ok(()) } else { Err(PortalError::Forbidden) }
     }

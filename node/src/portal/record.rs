@@ -155,3 +155,76 @@ impl Expert {
         self.is_revoked || self.expires_ms <= now_ms
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tessera_consensus::wire::{decode, encode};
+    use tessera_policy::{SensitiveMark, VisibilityClass};
+
+    use super::*;
+
+    fn link(subject: Subject) -> Link {
+        Link {
+            id: "f1".into(),
+            site: "aa".parse().expect("a site"),
+            subject,
+            token: Digest([1; 32]),
+            code: Digest([2; 32]),
+            issued_ms: 300,
+            issued_by: "desk".into(),
+            expires_ms: 70_000,
+            note: Some("ok".into()),
+            wrong_codes: 5,
+            is_revoked: true,
+            experts: vec![Expert {
+                id: "f1-e".into(),
+                token: Digest([3; 32]),
+                created_ms: 400,
+                expires_ms: 500,
+                is_opened: true,
+                is_revoked: false,
+            }],
+        }
+    }
+
+    #[test]
+    fn the_stored_form_is_frozen() {
+        let film = Subject::Film {
+            study: "1.2".into(),
+            patient: LocalPatient { issuer: "A".into(), patient_id: "7".into() },
+            accepted: Class { visibility: VisibilityClass::Hidden, marks: [SensitiveMark::Hiv].into() },
+        };
+        let consent = Subject::Consent(Identifier::parse("resident:11010519491231002X").expect("an identifier"));
+        let table: [(Subject, &[u8], &[u8]); 2] = [
+            (film, b"\x00\x031.2\x01A\x017\x03\x01\x02", b"1.2"),
+            (consent, b"\x01\x01\x02CN\x1211010519491231002X", b"\x01\x00\x01\x00\x02CN\x00\x1211010519491231002X"),
+        ];
+        for (subject, stored_subject, name) in table {
+            let parts: [&[u8]; 8] = [
+                b"\x02f1\x02aa",
+                stored_subject,
+                &[1; 32],
+                &[2; 32],
+                b"\xac\x02\x04desk\xf0\xa2\x04\x01\x02ok\x05\x01",
+                b"\x01\x04f1-e",
+                &[3; 32],
+                b"\x90\x03\xf4\x03\x01\x00",
+            ];
+            let stored = parts.concat();
+            assert_eq!(encode(&link(subject)), stored);
+            let read: Link = decode("link", &stored, stored.len()).expect("a link");
+            assert_eq!(read.subject.name(), name);
+        }
+    }
+
+    /// Another derivation would invalidate every printed slip.
+    #[test]
+    fn the_digests_are_frozen() {
+        let derived = |input: &[u8]| blake3::derive_key("tessera 2026-12 portal secret", input);
+        let token = Token("f1.s".into());
+        assert_eq!(token.digest().0, derived(b"\0\0\0\0\0\0\0\x04f1.s"));
+        for typed in ["01234567", "0123 4567", " ０１２３－４５６７\u{3000}"] {
+            assert_eq!(token.code_digest(typed).0, derived(b"\0\0\0\0\0\0\0\x04f1.s\0\0\0\0\0\0\0\x0801234567"));
+        }
+    }
+}

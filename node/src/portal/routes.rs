@@ -121,7 +121,7 @@ struct Secrets {
 fn session_shown(visit: &Visit) -> Response {
     let role = if visit.session.expert.is_some() { "expert" } else { "patient" };
     let (study, expires) = (visit.link.subject.study(), rfc3339(visit.session.expires_ms));
-    Json(json!({"role": role, "study": study, "expires": expires})).into_response()
+    Json(json!({"role": role, "study": study, "sharing_id": visit.sharing_id(), "expires": expires})).into_response()
 }
 
 async fn open_film(State(portal): Shared, Extension(from): Extension<Client>, body: Body<Secrets>) -> Result<Response> {

@@ -228,15 +228,14 @@ impl Portal {
         let objects = self.read(visit, None, |_, archive, objects| Ok(without_drafts(archive, objects))).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
         // An expert must not use up the allowance with which the patient signs in to revoke the link.
-        let sharing_id = visit.session.expert.clone().unwrap_or_else(|| visit.link.id.clone());
-        self.workload.admit_costly(&sharing_id)?;
+        self.workload.admit_costly(visit.sharing_id())?;
         let detail = format!("cloud film download: {} objects", objects.len());
         self.site.users.audit.record_export(&visit.caller(), &visit.link.subject.concerning(), detail).await?;
         let time = format!("{}+0000", rfc3339(self.links.now_ms()).replace(|it: char| !it.is_ascii_digit(), ""));
         let mark = Correction {
             time,
             institution: self.hospital(visit),
-            sharing_id: Some(sharing_id),
+            sharing_id: Some(visit.sharing_id().to_owned()),
             ..Correction::default()
         };
         let archive = self.access.archive().clone();

@@ -5,7 +5,7 @@ mod contents;
 mod endings;
 
 use serde_json::{Value, json};
-use tessera_tests::{A, ALLIANCE, Client, Node, Reply, Scratch, curl, files_with, free_port, objects};
+use tessera_tests::{A, ALLIANCE, Client, Node, Reply, Scratch, curl, files_with, free_port};
 
 const STUDY: &str = "2.25.1";
 const OTHER: &str = "2.25.2";
@@ -91,10 +91,6 @@ impl Hospital {
     fn open() -> Self {
         let (scratch, port) = (Scratch::new(), free_port());
         let mut node = Node::init(&scratch, ALLIANCE[A]);
-        node.start();
-        node.send(&objects(&scratch.folder("images"), &[image(OTHER, json!({"PatientID": "A-200"}))]));
-        node.run(&["film", "issue", OTHER]).exits_with(1).says("the portal is off");
-        node.kill();
         let portal = Portal::configure(&node, port, format!("http://127.0.0.1:{port}/film/"), "");
         node.own_clock();
         node.start();
@@ -148,8 +144,10 @@ fn an_expert_link_opens_once(hospital: &Hospital, patient: &Client) -> Client {
     assert_eq!(opened.iter().filter(|reply| reply.status == 200).count(), 1);
     let expert = portal.open("expert-session", &first);
     portal.assert_unknown("expert-session", &first);
-    assert_eq!(expert.post("expert-session", &json!({"token": token(&first)})).json()["role"], "expert");
+    let session = expert.post("expert-session", &json!({"token": token(&first)})).json();
+    assert_eq!([&session["role"], &session["sharing_id"]], ["expert", id(&first)]);
     assert_eq!(expert.get(&study).json()["patient_name"], NAME);
+    contents::the_download_is_marked(hospital, &first, &expert);
     for (method, path, expected) in [
         ("POST", links.clone(), 403),
         ("GET", links.clone(), 403),
@@ -180,6 +178,7 @@ fn accesses_are_listed_and_audited(hospital: &Hospital, film: &Value, patient: &
     let entries: Vec<Value> = entries.iter().map(|it| json!([it["who"], it["role"], it["action"]])).collect();
     let expected = json!([
         ["staff", "physician", "view"],
+        ["expert", null, "download"],
         ["expert", null, "view"],
         ["patient", null, "download"],
         ["patient", null, "view"]
@@ -208,8 +207,10 @@ fn a_film_opens_one_study_until_it_ends() {
     let reissued = hospital.change(&film, "reissue");
     hospital.portal.assert_unknown("session", &film);
     assert_eq!([&patient, &expert].map(|it| it.get(&format!("studies/{STUDY}")).code()), ["no_session"; 2]);
-    contents::a_study_in_the_pacs_is_retrieved(&hospital);
-    endings::a_revocation_ends_a_download(&hospital);
+    std::thread::scope(|scope| {
+        scope.spawn(|| contents::a_study_in_the_pacs_is_retrieved(&hospital));
+        endings::a_revocation_ends_a_download(&hospital);
+    });
     endings::changes_to_the_study_close_its_film(&hospital);
     endings::wrong_codes_lock_durably(&mut hospital, &reissued);
     endings::links_expire(&hospital, &reissued);

@@ -1,7 +1,7 @@
 //! From the desk's printed QR code to the images on a phone. `tests/js/cloud_film.mjs` has the walks.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -46,9 +46,7 @@ fn a_phone_goes_from_the_printed_qr_code_to_the_images_and_a_closed_link_reveals
         "PatientName": "张试一", "PatientSex": "M", "PatientBirthDate": "19500101",
     });
     objects(&others, &[other]);
-    for folder in [&images, &others] {
-        node.run(&["import", "--wait", &folder.display().to_string()]).success();
-    }
+    node.run(&["import", &images.display().to_string(), &others.display().to_string()]).success();
     let report = scratch.file("report.txt", REPORT).display().to_string();
     node.run(&["report", "attach", "--study", STUDY, &report, "--title", "CT 诊断报告", "--author", "测试医师"])
         .success();
@@ -75,7 +73,10 @@ fn a_phone_goes_from_the_printed_qr_code_to_the_images_and_a_closed_link_reveals
     run(unzip).success();
     let mut files = files_below(&unpacked);
     files.retain(|file| file.extension().is_some_and(|extension| extension == "dcm"));
-    let instances = |files: &[PathBuf]| BTreeSet::from_iter(data_sets(files).into_values().map(|it| it.sop_instance));
-    let (sent, saved) = (instances(&files_below(&images)), instances(&files));
+    let all = data_sets(&[files, files_below(&images)].concat());
+    let instances = |folder: &Path| {
+        BTreeSet::from_iter(all.iter().filter(|(file, _)| file.starts_with(folder)).map(|(_, it)| &it.sop_instance))
+    };
+    let (sent, saved) = (instances(&images), instances(&unpacked));
     assert!(sent.is_subset(&saved) && saved.len() == sent.len() + 1, "the images and the report: {saved:?}");
 }

@@ -62,6 +62,7 @@ fn only_own_grants_are_withdrawn(holder: &Node, patient: &Client) {
 fn a_credential_grants_and_withdraws_consent_for_another_hospital() {
     let (federation, portal) = hospitals();
     let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    requester.run(&["film", "issue", STUDY]).exits_with(1).says("the portal is off");
     let desk = Client::new_user(holder, "desk", &["--role", "registrar"]);
     let issue =
         |check: &str| desk.post("/api/v1/consent-credentials", &json!({"patient": "A-100", "identity_check": check}));

@@ -34,19 +34,19 @@ pub fn store(hospital: &Hospital) {
     });
     let cine = json!({"SeriesNumber": 2, "Rows": 8, "Columns": 8, "NumberOfFrames": 4});
     let images = [json!({"InstanceNumber": 10}), json!({"InstanceNumber": 9}), cine, colour].map(|it| image(STUDY, it));
-    let mut files: Vec<PathBuf> = objects(&scratch.folder("images"), &images).into_iter().map(|it| it.file).collect();
-    dcmtk("dcmcjpls", &[text(&files[0]), text(&files[0])]).success();
+    let (folder, other) = (scratch.folder("images"), image(OTHER, json!({"PatientID": "A-200"})));
+    let compressed = text(&objects(&folder, &[&images[..], &[other]].concat())[0].file);
+    dcmtk("dcmcjpls", &[&compressed, &compressed]).success();
+    node.run(&["import", &text(&folder)]).success();
     let nested =
         ["(0040,a360)", "(0008,1115)", "(0008,1199)"].map(|tag| format!("{tag} SQ\n(fffe,e000) na\n")).concat();
     let replaces = format!("{nested}(0008,1155) UI [{STUDY}.8.1]\n{}", "(fffe,e00d) na\n(fffe,e0dd) na\n".repeat(3));
-    files.extend([
+    let [replaced, current, preliminary] = [
         structured_report(hospital, 1, "被更正的报告", ""),
         structured_report(hospital, 2, "未见异常", &replaces),
         structured_report(hospital, 3, "初步报告", "(0040,a496) CS [PRELIMINARY]\n"),
-    ]);
-    for file in &files {
-        node.run(&["import", &text(file)]).success();
-    }
+    ];
+    node.run(&["import", &text(&replaced), &text(&current), &text(&preliminary)]).success();
     node.run(&["report", "attach", "--study", STUDY, &text(&scratch.file("report.pdf", PDF))]).success();
 }
 
@@ -95,16 +95,21 @@ pub fn the_study_is_shown(hospital: &Hospital, film: &Value, patient: &Client) {
     assert_eq!(column(&summary["reports"], "text"), json!([null, "未见异常"]));
     let pdf = format!("studies/{STUDY}/reports/{}", summary["reports"][0]["uid"].as_str().expect("a UID"));
     assert_eq!(download(hospital, patient, &pdf), PDF.as_bytes());
+    assert_eq!(patient.get("session").json()["sharing_id"], id(film));
+    the_download_is_marked(hospital, film, patient);
+}
 
+/// `link` is the film or the expert link that `client` has opened.
+pub fn the_download_is_marked(hospital: &Hospital, link: &Value, client: &Client) {
     let (zip, folder) =
-        (download(hospital, patient, &format!("studies/{STUDY}/download")), hospital.scratch.folder("zip"));
+        (download(hospital, client, &format!("studies/{STUDY}/download")), hospital.scratch.folder(id(link)));
     zip::ZipArchive::new(std::io::Cursor::new(zip)).and_then(|mut zip| zip.extract(&folder)).expect("an archive");
     let files: Vec<String> = files_below(&folder).iter().map(|file| text(file)).collect();
     assert_eq!(files.len(), 6, "four images and two final reports: {files:?}");
-    for file in files {
-        let mark = format!("[GX 测试医院 (hospital-a) {}]", id(film));
-        dcmtk("dcmdump", &["+U8", "+L", "+P", "0020,4000", &file]).success().says(&mark);
-    }
+    let options = ["+U8", "+L", "+P", "0020,4000"].map(String::from);
+    let comments = dcmtk("dcmdump", &[&options[..], &files[..]].concat()).success().stdout;
+    let mark = format!("[GX 测试医院 (hospital-a) {}]", id(link));
+    assert_eq!(comments.matches(&mark).count(), files.len(), "{comments}");
 }
 
 pub fn nothing_else_is_shown(hospital: &Hospital, patient: &Client) {
