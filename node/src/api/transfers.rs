@@ -47,11 +47,20 @@ impl Wait {
                 }
             }
         };
-        tokio::select! {
+        let fetched = tokio::select! {
             biased;
             fetched = fetch => fetched,
             () = viewable, if self == Self::Viewable => Ok(()),
+        };
+        // While the holder cannot be reached, the viewer shows what has arrived, under its banner.
+        if fetched.is_err()
+            && self == Self::Viewable
+            && context.operations.is_retried(study)
+            && context.access.arrival_status(study, stated).await.is_ok_and(|it| it.is_partly_here())
+        {
+            return Ok(());
         }
+        fetched
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use data_encoding::BASE64;
+use tessera_clinical::facts::is_report;
 use tessera_policy::Uid;
 use tessera_site::catalogue::{self, StudyRecord, copies};
 use tessera_site::features::audit::{Action, Concerning};
@@ -131,6 +132,16 @@ impl Operations {
         Ok(reports.into_iter().map(shown).collect())
     }
 
+    /// Lets a running transfer bring its reports first. If it is interrupted, the fetch of the reports brings them.
+    async fn await_arriving_reports(&self, study: &str) -> anyhow::Result<()> {
+        let stored = copies::of_study(self.archive.catalogue().view(), study)?;
+        let Some(arrival) = stored.iter().find_map(|copy| self.archive.arrivals().of(&copy.id)) else { return Ok(()) };
+        let Some(manifest) = arrival.manifest() else { return Ok(()) };
+        let reports = (0..).zip(&manifest.objects).filter(|(_, it)| is_report(it.sop_class.as_str()));
+        let places: Vec<u32> = reports.map(|(place, _)| place).collect();
+        arrival.objects(&places).await.or(Ok(()))
+    }
+
     async fn fetch_reports(&self, study: &str, context: RequestContext) -> anyhow::Result<Vec<StoredReport>> {
         if context.patient.is_empty() {
             bail!(InvalidField::new(
@@ -145,7 +156,10 @@ impl Operations {
             holder: context.holder,
         };
         let caller = self.caller(&context.user);
-        let guard = self.site.disclosure.retrieval.lock_for_reader(&caller, study, request.purpose).await;
+        let guard = self.site.disclosure.retrieval.lock_for_reports(&caller, study).await;
+        if guard.is_joining() {
+            self.await_arriving_reports(study).await?;
+        }
         let copy = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
             Ok(fetched) => fetched.copy,
             failed => self.audited(&caller.user, &request, failed).await?.copy,

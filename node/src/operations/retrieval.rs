@@ -55,6 +55,13 @@ impl Operations {
         self.running(study).is_some_and(|it| it.estimate.has_begun())
     }
 
+    /// Whether the signed-in caller's transfer of the study has failed an attempt, and is retried.
+    pub fn is_retried(&self, study: &str) -> bool {
+        let caller = self.caller("");
+        let own = self.queue.select(|it| it.record.study == study.trim() && it.record.is_of(&caller));
+        own.iter().any(|it| it.record.end.is_none() && it.record.error.is_some())
+    }
+
     pub(super) fn fetch_record(&self, call: &FetchCall, is_background: bool) -> anyhow::Result<Record> {
         let purpose = parse_purpose(&call.purpose).map_err(|error| InvalidField::new("purpose", error))?;
         let source = Source::Study { patient: self.patient(&call.id), purpose, holder: call.holder.clone() };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tessera_site::catalogue::StudyGuard;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Driver, Entry, Phase, Queue, Record, Source};
+use super::{Driver, Entry, Phase, Queue, Record, Source, Table};
 use crate::member::locked;
 
 /// Together they leave one of the sessions that a holder allows a node for reports and for joining readers.
@@ -25,6 +25,19 @@ pub(super) struct Slots {
 impl Default for Slots {
     fn default() -> Self {
         Self { readers: Arc::new(Semaphore::new(READERS_MAX)), background: Arc::new(Semaphore::new(BACKGROUND_MAX)) }
+    }
+}
+
+impl Slots {
+    /// A transfer that a request waits for displaces the oldest reader's that none waits for. An emergency displaces
+    /// an awaited one if it must.
+    fn displaced_by<'a>(&self, id: &str, table: &'a mut Table) -> Option<&'a mut Entry> {
+        let is_emergency = table.get(id).filter(|it| it.is_awaited() || it.is_emergency())?.is_emergency();
+        let has_slot = |it: &Entry| it.slot.as_ref().is_some_and(|it| Arc::ptr_eq(it.semaphore(), &self.readers));
+        let candidates = table.values_mut().filter(|it| has_slot(it) && !it.is_emergency());
+        candidates
+            .filter(|it| is_emergency || !it.is_awaited())
+            .min_by_key(|it| (it.is_awaited(), it.now.record.requested_ms))
     }
 }
 
@@ -78,19 +91,68 @@ impl Queue {
         }
     }
 
-    /// A transfer that a request waits for takes the slot of the oldest that none waits for, which is queued again. An
-    /// emergency takes an awaited one's if it must.
+    /// Takes another transfer's slot, and queues that transfer again.
     fn take_over(self: &Arc<Self>, id: &str) -> Option<Slot> {
         let mut table = locked(&self.table);
-        let is_emergency = table.get(id).filter(|it| it.is_awaited() || it.is_emergency())?.is_emergency();
-        let has_slot = |it: &Entry| it.slot.as_ref().is_some_and(|it| Arc::ptr_eq(it.semaphore(), &self.slots.readers));
-        let candidates = table.values_mut().filter(|it| has_slot(it) && !it.is_emergency());
-        let displaced = candidates
-            .filter(|it| is_emergency || !it.is_awaited())
-            .min_by_key(|it| (it.is_awaited(), it.now.record.requested_ms))?;
+        let displaced = self.slots.displaced_by(id, &mut table)?;
         let slot = displaced.slot.take();
         displaced.now.phase = Phase::Queued;
         Driver::replace(self, displaced).start(None);
         slot
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tessera_policy::Role;
+    use tessera_site::Caller;
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[derive(Clone, Copy, Debug, PartialEq)]
+    enum Kind {
+        Idle,
+        Awaited,
+        Emergency,
+        Background,
+    }
+
+    /// The place among the running transfers, oldest first, of the one that a new transfer displaces.
+    fn displaced(running: &[Kind], new: Kind) -> Option<u64> {
+        let (slots, mut table, mut requests) = (Slots::default(), Table::new(), Vec::new());
+        let caller = Caller::operator("county-a".parse().expect("a site"), "li", Role::Physician);
+        for (place, &kind) in running.iter().chain([&new]).enumerate() {
+            let source = match kind {
+                Kind::Emergency => Source::Emergency { case: String::new(), patient: String::new() },
+                _ => Source::Review { assignment: String::new() },
+            };
+            let mut entry = Entry::new(Record::new(caller.clone(), "1.2.3".into(), source, kind == Kind::Background));
+            let pool = if kind == Kind::Background { &slots.background } else { &slots.readers };
+            entry.slot = pool.clone().try_acquire_owned().ok().filter(|_| place < running.len());
+            entry.now.record.requested_ms = place as u64;
+            let (waiter, request) = oneshot::channel();
+            entry.waiters.push(waiter);
+            requests.extend((kind == Kind::Awaited).then_some(request));
+            // The newest has the first ID, so that the table's order decides nothing.
+            table.insert((running.len() - place).to_string(), entry);
+        }
+        slots.displaced_by("0", &mut table).map(|it| it.now.record.requested_ms)
+    }
+
+    #[test]
+    fn a_waiting_reader_displaces_an_idle_one_and_an_emergency_any() {
+        use Kind::{Awaited, Background, Emergency, Idle};
+        for (running, new, expected) in [
+            (&[Idle; READERS_MAX][..], Awaited, Some(0)),
+            (&[Background, Emergency, Awaited, Idle, Idle], Awaited, Some(3)),
+            (&[Awaited; READERS_MAX], Awaited, None),
+            (&[Idle; READERS_MAX], Idle, None),
+            (&[Awaited, Idle], Emergency, Some(1)),
+            (&[Emergency, Awaited, Awaited], Emergency, Some(1)),
+            (&[Emergency; READERS_MAX], Emergency, None),
+        ] {
+            assert_eq!(displaced(running, new), expected, "{new:?} after {running:?}");
+        }
     }
 }

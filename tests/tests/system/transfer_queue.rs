@@ -2,12 +2,20 @@
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, B, Client, Federation, Node, Role, Sample, Seat, WORK_DEADLINE, assert_same_data_sets, ct_study,
-    large_object, wait_until,
+    A, ALLIANCE, B, Client, Federation, Node, Role, Sample, Scratch, Seat, WORK_DEADLINE, assert_same_data_sets,
+    ct_study, large_object, wait_until,
 };
 
 const PATIENT: &str = "hospital:SITEA/P1";
 const OBJECTS: usize = 24;
+
+/// Hospitals A and B, and B's `[transfers]` section.
+fn hospitals(transfers: &str) -> Federation {
+    let scratch = Scratch::new();
+    let nodes = [ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)].map(|seat| Node::init(&scratch, seat));
+    nodes[B].replace_section("transfers", transfers);
+    Federation::of(scratch, nodes.into(), &[])
+}
 
 fn listed(node: &Node, study: &str) -> Option<Value> {
     node.ask(&["transfer", "list"])["transfers"].as_array()?.iter().find(|it| it["study"] == study).cloned()
@@ -42,16 +50,13 @@ fn cancel_while_viewing(node: &Node, study: &str, colleague: &Client) -> Value {
 
 #[test]
 fn a_transfer_completes_by_itself_after_a_restart_of_each_end() {
-    let mut federation = Federation::found(&[ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)], &[]);
+    let mut federation = hospitals("download_limit_mbit = 4\ncompression = 'always'");
     let make = |(seed, objects): (u32, usize)| {
         ct_study(&federation.scratch.folder(&format!("ct{seed}")), seed, &vec![1; objects], ["SITEA", "P1"], &[])
     };
     let studies: [Vec<Sample>; 3] = [(1, OBJECTS), (2, OBJECTS), (3, 1)].map(make);
     let [kept, cancelled, disabled] = studies.each_ref().map(|it| it[0].study.as_str());
     federation.nodes[A].send(&Vec::from_iter(studies.iter().flatten().map(|it| &it.file)));
-    federation.nodes[B].replace_section("transfers", "download_limit_mbit = 4\ncompression = 'always'");
-    federation.nodes[B].kill();
-    federation.nodes[B].start();
     federation.settle();
 
     let node = &federation.nodes[B];
@@ -68,11 +73,16 @@ fn a_transfer_completes_by_itself_after_a_restart_of_each_end() {
 
     federation.nodes[A].kill();
     let node = &federation.nodes[B];
-    let failed = colleague.post("/api/v1/fetches", &fetch_request(disabled));
-    assert!(failed.status == 502 && failed.text.contains("continues in the background"), "{}", failed.text);
+    let open = |study| colleague.post("/api/v1/fetches", &fetch_request(study));
+    std::thread::scope(|scope| {
+        let absent = scope.spawn(|| open(disabled));
+        let waiting = await_transfer(node, kept, "the attempt to fail", |it| it["state"] == "waiting");
+        assert_eq!(waiting["error_code"], "disclosure.transfer_failed");
+        assert_eq!(open(kept).status, 204, "what has arrived can be viewed");
+        let failed = absent.join().expect("no panic");
+        assert!(failed.status == 502 && failed.text.contains("continues in the background"), "{}", failed.text);
+    });
     node.run(&["user", "set", "wang", "--disable"]).success();
-    let waiting = await_transfer(node, kept, "the attempt to fail", |it| it["state"] == "waiting");
-    assert_eq!(waiting["error_code"], "disclosure.transfer_failed");
 
     federation.nodes[B].kill();
     federation.nodes[B].replace_section("transfers", "");
@@ -104,13 +114,10 @@ fn a_transfer_completes_by_itself_after_a_restart_of_each_end() {
 
 #[test]
 fn a_sixth_reader_takes_the_place_of_the_first() {
-    let mut federation = Federation::found(&[ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)], &[]);
+    let federation = hospitals("download_limit_mbit = 1");
     let file = |seed| federation.scratch.path().join(format!("large{seed}.dcm"));
     let studies = Vec::from_iter((1..=6).map(|seed| large_object(&file(seed), seed, 2, "P1", "SITEA")));
     federation.nodes[A].send(&studies);
-    federation.nodes[B].replace_section("transfers", "download_limit_mbit = 1");
-    federation.nodes[B].kill();
-    federation.nodes[B].start();
     federation.settle();
     federation.allow(A, B, PATIENT);
     let node = &federation.nodes[B];

@@ -1,5 +1,6 @@
 //! Who may view hospital B's copy of hospital A's study while it arrives.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -16,21 +17,32 @@ use crate::features::disclosure::{FetchStudy, Fetched};
 use crate::ports::Priority;
 use crate::{Caller, Result, lock};
 
-type Fetch<'a> = LocalBoxFuture<'a, Result<Fetched>>;
 type Ending = oneshot::Sender<Option<RefusalCode>>;
 
 /// Runs a fetch until its transfer pauses after the offer.
-fn paused<'a>(world: &World, fetch: impl Future<Output = Result<Fetched>> + 'a) -> (Fetch<'a>, Ending) {
+pub(super) fn paused<'a, T>(world: &World, fetch: impl Future<Output = T> + 'a) -> (LocalBoxFuture<'a, T>, Ending) {
     let ((ending, receiver), mut fetch) = (oneshot::channel(), fetch.boxed_local());
     *lock(&world.network.paused_transfer) = Some(receiver);
     assert!((&mut fetch).now_or_never().is_none());
     (fetch, ending)
 }
 
-async fn prefetch(world: &World) -> Result<Fetched> {
-    let (node, patient) = (&world[B], patient(1).reveal_command_form());
-    let request = FetchStudy { patient, study: STUDY.into(), purpose: Purpose::Treatment, holder: None };
-    let lock = node.base.catalogue.lock_study(STUDY).await;
+/// The result of a step that waits a moment for a transfer to end, and then goes on.
+#[track_caller]
+pub(super) fn after_waiting<T>(world: &World, step: impl Future<Output = T>) -> T {
+    let mut step = pin!(step);
+    assert!((&mut step).now_or_never().is_none());
+    world.executor.advance(5_000);
+    ready(step)
+}
+
+fn request(study: &str, purpose: Purpose) -> FetchStudy {
+    FetchStudy { patient: patient(1).reveal_command_form(), study: study.into(), purpose, holder: None }
+}
+
+pub(super) async fn prefetch(world: &World, study: &str) -> Result<Fetched> {
+    let (node, request) = (&world[B], request(study, Purpose::Treatment));
+    let lock = node.base.catalogue.lock_study(study).await;
     node.disclosure.retrieval.fetch_with(&node.physician(), &request, Priority::Background, Arc::new(drop), &lock).await
 }
 
@@ -53,7 +65,7 @@ fn an_arriving_copy_is_only_a_preview_for_those_who_may_see_the_complete_one() {
     let world = World::with_study();
     world.grant(A, &patient(1));
     let (node, doctor) = (&world[B], world[B].physician());
-    let (fetch, ending) = paused(&world, prefetch(&world));
+    let (fetch, ending) = paused(&world, prefetch(&world, STUDY));
     assert_eq!((closed(&world, &doctor, Purpose::Treatment), audited_fetches(&world)), (PREVIEW, 1));
     let others = [
         (doctor.clone(), Purpose::Consultation),
@@ -65,11 +77,6 @@ fn an_arriving_copy_is_only_a_preview_for_those_who_may_see_the_complete_one() {
     }
     let entry = &ok(node.history.of(&doctor, &patient(1).reveal_command_form())).studies[0];
     assert_eq!((entry.has_copy, entry.incomplete_copy.map(|it| it.is_arriving)), (false, Some(true)));
-
-    let mut signing = node.disclosure.retrieval.require_complete(&doctor, STUDY, |_| true).boxed_local();
-    assert!((&mut signing).now_or_never().is_none());
-    world.executor.advance(5_000);
-    assert_eq!(error_code(ready(signing)), Some("disclosure.copy_incomplete"));
 
     ending.send(None).unwrap();
     ok(fetch);
@@ -83,7 +90,7 @@ fn a_final_refusal_closes_the_preview_and_an_interruption_does_not() {
     {
         let mut world = World::with_study();
         world.grant(A, &patient(1));
-        let (fetch, ending) = paused(&world, prefetch(&world));
+        let (fetch, ending) = paused(&world, prefetch(&world, STUDY));
         match code {
             Some(code) => ending.send(Some(code)).unwrap(),
             None => drop(ending),
@@ -98,7 +105,7 @@ fn a_final_refusal_closes_the_preview_and_an_interruption_does_not() {
 fn a_revocation_that_the_holder_does_not_know_closes_the_preview_and_ends_the_transfer() {
     let world = World::with_study();
     let consent = world.grant(A, &patient(1));
-    let (mut fetch, ending) = paused(&world, prefetch(&world));
+    let (mut fetch, ending) = paused(&world, prefetch(&world, STUDY));
     world.revoke(B, consent, None).unwrap();
     assert_eq!(closed(&world, &world[B].physician(), Purpose::Treatment), [Some(Closed::Revoked(consent)); 2]);
     world.executor.advance(1_000);
@@ -114,7 +121,7 @@ fn a_reader_joins_a_prefetch_under_their_own_authorisation() {
     world.grant(A, &patient(1));
     let (node, surgeon) = (&world[B], world[B].signed_in("wang.fang", Role::Physician));
     let (retrieval, break_glass) = (&node.disclosure.retrieval, &node.access.break_glass);
-    let (prefetch, ending) = paused(&world, prefetch(&world));
+    let (prefetch, ending) = paused(&world, prefetch(&world, STUDY));
     assert!(retrieval.lock_for_reader(&surgeon, STUDY, Purpose::Treatment).now_or_never().is_none(), "it is open");
     assert_eq!(lock(&world.network.hurried).len(), 1);
 
@@ -134,4 +141,16 @@ fn a_reader_joins_a_prefetch_under_their_own_authorisation() {
     ending.send(None).unwrap();
     assert_ne!(ok(prefetch).disclosure, ok(joined).disclosure);
     assert_eq!((closed(&world, &surgeon, Purpose::Emergency), audited_fetches(&world)), ([None; 2], 2));
+}
+
+#[test]
+fn reports_are_read_beside_a_transfer_only_if_the_holder_allows_their_reader() {
+    let world = World::with_study();
+    world.grant(A, &patient(1));
+    let (doctor, retrieval) = (world[B].physician(), &world[B].disclosure.retrieval);
+    let _running = paused(&world, prefetch(&world, STUDY));
+    let guard = ready(retrieval.lock_for_reports(&doctor, STUDY));
+    let read = |purpose| error_code(ready(retrieval.fetch_reports(&doctor, &request(STUDY, purpose), &guard)));
+    assert!(read(Purpose::Recognition).is_some());
+    assert_eq!((read(Purpose::Treatment), audited_fetches(&world)), (None, 1));
 }

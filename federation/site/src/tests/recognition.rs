@@ -7,6 +7,7 @@ use tessera_federation::wire::v1::Manifest;
 use tessera_policy::{Purpose, VisibilityClass};
 
 use super::harness::{A, B, C, CLINIC, EXAMINED, REGULATOR, World, error_code, examined, ok, patient, ready};
+use super::previews::{after_waiting, paused, prefetch};
 use crate::catalogue::{self, evidence};
 use crate::features::disclosure::{Allowed, FetchScope};
 use crate::features::indicators::PromptCounts;
@@ -140,6 +141,36 @@ fn a_decision_is_made_without_the_core_survives_a_crash_and_counts_once() {
         assert_eq!(seen, [(raised.id, true, is_own)]);
     }
     assert_eq!(evidence::hashes(world[CLINIC].base.catalogue.view(), EXAMINED).unwrap().len(), 1);
+}
+
+#[test]
+fn an_incomplete_study_is_not_accepted_but_a_reported_acceptance_is_recorded_at_once() {
+    let world = World::with_assessed_study();
+    world.grant(A, &patient(1));
+    let (id, caller) = (prompt(&world, B).id.to_string(), world[B].caller());
+    let accept = |is_reported| {
+        let choice = Choice { is_acceptance: true, is_reported, ..Choice::default() };
+        world[B].recognition.decisions.decide(&caller, &id, choice)
+    };
+    let (fetch, ending) = paused(&world, prefetch(&world, EXAMINED));
+    assert_eq!(error_code(after_waiting(&world, accept(false))), Some("disclosure.copy_incomplete"));
+    drop(ending);
+    assert!(ready(fetch).is_err());
+    assert_eq!(error_code(ready(accept(false))), Some("disclosure.copy_incomplete"), "after an interruption");
+    let _resumed = paused(&world, prefetch(&world, EXAMINED));
+    assert_eq!(ok(accept(true)).decision.unwrap().evidence, None);
+}
+
+#[test]
+fn a_reported_acceptance_is_recorded_without_evidence_if_the_study_stays_locked() {
+    let world = World::with_assessed_study();
+    let (node, raised) = (&world[B], prompt(&world, B));
+    fetch(&world, B, &raised);
+    let _transfer = ready(node.base.catalogue.lock_study(EXAMINED));
+    let choice = Choice { is_acceptance: true, is_reported: true, ..Choice::default() };
+    let decided =
+        after_waiting(&world, node.recognition.decisions.decide(&node.caller(), &raised.id.to_string(), choice));
+    assert_eq!(decided.unwrap().decision.unwrap().evidence, None);
 }
 
 #[test]

@@ -48,6 +48,13 @@ pub struct ArrivalStatus {
     objects_total: u32,
 }
 
+impl ArrivalStatus {
+    /// Whether the study is incomplete, and some of it can be viewed.
+    pub fn is_partly_here(&self) -> bool {
+        self.objects_here > 0
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Need {
     Objects,

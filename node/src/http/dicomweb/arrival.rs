@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::{Extension, Path};
 use axum::http::HeaderMap;
 
-use super::{Pairs, Target, request_context};
+use super::{Pairs, Target};
 use crate::archive::access::ArrivalStatus;
 use crate::http::Shared;
 use crate::http::error::HttpError;
@@ -15,6 +15,5 @@ pub async fn status(
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Json<ArrivalStatus>, HttpError> {
-    target.check()?;
-    Ok(Json(service.access.arrival_status(&target.study, &request_context(&service, &headers, &pairs.0)).await?))
+    Ok(Json(service.access.arrival_status(&target.study, &target.context(&service, &headers, &pairs)?).await?))
 }

@@ -122,6 +122,11 @@ impl Target {
         Ok(())
     }
 
+    /// Checks the path, and reads what the request states.
+    fn context(&self, service: &Service, headers: &HeaderMap, pairs: &Pairs) -> Result<RequestContext, HttpError> {
+        self.check().map(|()| request_context(service, headers, &pairs.0))
+    }
+
     /// Returns the objects that it names in the study that `proof` opens. Blocks for the catalogue.
     fn objects(&self, service: &Service, proof: &StudyAccess) -> Result<Vec<ObjectRecord>, HttpError> {
         Ok(service.access.objects(proof, self.series.as_deref(), self.instance.as_deref())?)
@@ -150,8 +155,7 @@ async fn open_complete(
     headers: &HeaderMap,
     pairs: &Pairs,
 ) -> Result<StudyAccess, HttpError> {
-    target.check()?;
-    Ok(service.access.open(&target.study, &request_context(service, headers, &pairs.0)).await?)
+    Ok(service.access.open(&target.study, &target.context(service, headers, pairs)?).await?)
 }
 
 /// Opens the study of a target, whose objects may not have arrived yet.
@@ -161,8 +165,7 @@ async fn open_preview(
     headers: &HeaderMap,
     pairs: &Pairs,
 ) -> Result<StudyAccess, HttpError> {
-    target.check()?;
-    Ok(service.access.open_preview(&target.study, &request_context(service, headers, &pairs.0)).await?)
+    Ok(service.access.open_preview(&target.study, &target.context(service, headers, pairs)?).await?)
 }
 
 /// Reads the patient, purpose, user and holder from headers or parameters. Headers stay out of proxies' logs.

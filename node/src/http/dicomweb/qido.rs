@@ -75,8 +75,7 @@ async fn prepare(
     if level == Level::Instance {
         return Ok((query, Some(open_preview(service, target, headers, pairs).await?)));
     }
-    target.check()?;
-    let context = request_context(service, headers, &pairs.0);
+    let context = target.context(service, headers, pairs)?;
     Ok((query, Some(service.access.open_preview_listing(&target.study, &context).await?)))
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::channel::mpsc;
 use futures::future::{self, Either};
+use tessera_clinical::facts::is_report;
 use tessera_federation::DisclosureId;
 use tessera_federation::retrieve::wire::v1::{RefusalCode, RetrievalId, StudyRef};
 use tessera_federation::retrieve::{Failure, Intent, Summary};
@@ -104,9 +105,25 @@ impl Download<'_> {
         }
     }
 
+    /// Needs only the holder's decision, and so no lock, if another transfer has brought the reports.
     pub async fn reports(&self) -> Result<Fetched> {
-        let _lock = self.lock().await;
-        self.fetched(self.transfer(Wanted::Reports, Arc::new(drop)).await).await
+        let (_lock, wanted) = match self.how.lock.is_joining() && self.has_reports()? {
+            true => (None, Wanted::Decision),
+            false => (self.lock().await, Wanted::Reports),
+        };
+        self.fetched(self.transfer(wanted, Arc::new(drop)).await).await
+    }
+
+    /// Whether the copy has all the reports that its manifest lists.
+    fn has_reports(&self) -> Result<bool> {
+        let (view, copy) = (self.retrieval.copies.catalogue.view(), self.copy());
+        let Some(manifest) = copies::manifest(view, &copy)? else { return Ok(false) };
+        for report in manifest.objects.iter().filter(|it| is_report(it.sop_class.as_str())) {
+            if copies::object(view, &copy, report.series_uid.as_str(), report.sop_instance.as_str())?.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns once the copy is complete. It can be viewed from the holder's offer on.

@@ -102,7 +102,7 @@ impl Retrieval {
     }
 
     /// Fetches only a study's reports, under the same decision as its images. Nothing is authorised for later: the
-    /// caller reads them from the copy while it holds the lock, and the holder decides again at the next reading.
+    /// caller reads them from the copy at once, and the holder decides again at the next reading.
     pub async fn fetch_reports(&self, caller: &Caller, request: &FetchStudy, lock: &StudyGuard) -> Result<Fetched> {
         self.prepare_and_download(caller, request, &Fetching::by_reader(Arc::new(drop), lock), true).await
     }

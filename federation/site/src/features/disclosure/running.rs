@@ -94,10 +94,20 @@ impl Retrieval {
     /// Takes a study's lock for a reader's fetch, and hurries the transfer that holds it. A caller who may not view that
     /// transfer's copy gets a [joining](StudyGuard::is_joining) guard at once, so that the holder can decide meanwhile.
     pub async fn lock_for_reader(&self, caller: &Caller, study: &str, purpose: Purpose) -> StudyGuard {
+        let reader = format!("{}\0{}\0{purpose}", caller.site, caller.user);
+        self.lock_or_join(study, &reader, |copy| !self.may_view(caller, copy, Some(purpose))).await
+    }
+
+    /// The same for [`Self::fetch_reports`], which joins any running transfer.
+    pub async fn lock_for_reports(&self, caller: &Caller, study: &str) -> StudyGuard {
+        self.lock_or_join(study, &format!("{}\0{}", caller.site, caller.user), |_| true).await
+    }
+
+    async fn lock_or_join(&self, study: &str, reader: &str, is_joined: impl Fn(&CopyId) -> bool) -> StudyGuard {
         let catalogue = &self.copies.catalogue;
-        let join = async {
-            self.hurry_until(study, |copy| !self.may_view(caller, copy, Some(purpose))).await;
-            catalogue.join_study(study, &format!("{}\0{}\0{purpose}", caller.site, caller.user)).await
+        let join = async move {
+            self.hurry_until(study, is_joined).await;
+            catalogue.join_study(study, reader).await
         };
         future::select(pin!(catalogue.lock_study(study)), pin!(join)).await.factor_first().0
     }
@@ -106,6 +116,11 @@ impl Retrieval {
     pub(crate) async fn lock_hurrying(&self, study: &str) -> StudyGuard {
         let hurry = self.hurry_until(study, |_| false).then(|()| future::pending());
         future::select(pin!(self.copies.catalogue.lock_study(study)), pin!(hurry)).await.factor_first().0
+    }
+
+    /// The same, or `None` if the transfer that holds the lock does not end soon.
+    pub(crate) async fn lock_soon(&self, study: &str) -> Option<StudyGuard> {
+        self.runtime.timeout(COMPLETION_WAIT, self.lock_hurrying(study)).await
     }
 
     /// Refuses a step that rests on all images while the caller views an incomplete copy of them.
@@ -118,7 +133,7 @@ impl Retrieval {
         if self.copies.incomplete(caller, study, &is_meant)?.is_none() {
             return Ok(());
         }
-        drop(self.runtime.timeout(COMPLETION_WAIT, self.lock_hurrying(study)).await);
+        drop(self.lock_soon(study).await);
         match self.copies.incomplete(caller, study, &is_meant)? {
             Some(it) => Err(DisclosureError::CopyIncomplete { here: it.objects_here, total: it.objects_total }.into()),
             None => Ok(()),

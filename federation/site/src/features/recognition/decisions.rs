@@ -114,11 +114,14 @@ impl Decisions {
         }
         // The copy must not be evicted while it becomes evidence. Without a complete one, nothing waits for a transfer.
         let is_kept = choice.is_acceptance && prompt.decision.is_none() && self.open_copy(caller, &study)?.is_some();
-        let _study = match is_kept {
+        let lock = match is_kept {
+            true if choice.is_reported => self.retrieval.lock_soon(study.uid.as_str()).await,
             true => Some(self.retrieval.lock_hurrying(study.uid.as_str()).await),
             false => None,
         };
-        let Some((prompt, ticket)) = self.store_decision(caller, id, &choice, study, statistics)? else {
+        let keeps_evidence = lock.is_some() || !choice.is_reported;
+        let Some((prompt, ticket)) = self.store_decision(caller, id, &choice, study, statistics, keeps_evidence)?
+        else {
             self.book.store.sync().await?;
             return self.book.find(caller, id);
         };
@@ -161,6 +164,7 @@ impl Decisions {
         choice: &Choice,
         study: PriorStudy,
         statistics: DecisionStatistics,
+        keeps_evidence: bool,
     ) -> Result<Option<(Prompt, Ticket)>> {
         let (_updating, mut batch) = (self.book.lock(), Batch::new());
         let mut prompt = self.book.find(caller, id)?;
@@ -175,7 +179,7 @@ impl Decisions {
         }
         let (mut steps, mut kept) = (Vec::new(), None);
         if choice.is_acceptance {
-            let copy = self.open_copy(caller, &study)?;
+            let copy = self.open_copy(caller, &study)?.filter(|_| keeps_evidence);
             if !choice.is_reported {
                 self.require_current(&prompt, &study)?;
                 copy.as_ref().ok_or(RecognitionError::NotViewed)?;

@@ -4,6 +4,7 @@ use super::*;
 use crate::features::consultation::wire::Event;
 use crate::features::consultation::{Counts, Draft, Filing, NoticeKind, Phase};
 use crate::tests::harness::{REGULATOR, error_code};
+use crate::tests::previews::{after_waiting, paused};
 
 fn signed_case(alliance: &Alliance) -> String {
     let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
@@ -65,6 +66,21 @@ fn a_report_is_drafted_checked_audited_and_received() {
     assert_eq!(alliance.seen_by("auditor", &id).state.received, 2);
     assert_eq!([CLINIC, B].map(|node| alliance.at(node).book.active().len()), [0, 0]);
     assert_eq!(totals(&alliance, |it| [it.requested, it.reported_in_time, it.readings]), [1, 1, 2]);
+}
+
+#[test]
+fn a_report_is_not_signed_until_all_images_have_arrived() {
+    let alliance = Alliance::new();
+    let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
+    let (service, caller) = alliance.user("resident");
+    let sign = || service.submit(&caller, &id, Submission { is_confirmed: true, ..report("右肺上叶结节。") });
+    let (fetch, ending) = paused(&alliance, service.fetch(&caller, &id, CHEST, Arc::new(drop)));
+    assert_eq!(error_code(after_waiting(&alliance, sign())), Some("disclosure.copy_incomplete"));
+    drop(ending);
+    assert!(ready(fetch).is_err());
+    assert_eq!(error_code(ready(sign())), Some("disclosure.copy_incomplete"), "after an interruption");
+    alliance.read("resident", &id);
+    assert_eq!(alliance.seen_by("doctor", &id).state.phase(), Phase::Auditing);
 }
 
 #[test]
