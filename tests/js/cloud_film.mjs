@@ -125,6 +125,8 @@ async function viewImages(page, { url }) {
   await shows(page, '10 / 12', [disc(10), disc(10)]);
   await touch(page, [75, 0, -75, 0]);
   await shows(page, '10 / 12', [BODY, LUNG]);
+  // The tap straight after a quick swipe must count.
+  await touch(page, [-120, 0, 120, 0]);
   await button(page, '复位').tap();
   await button(page, '肺窗').tap();
   await shows(page, '10 / 12', [disc(10), LUNG], [-600, 1500]);

@@ -6,6 +6,8 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 
 const TOUCH_TARGET_PX = 44;
+/** A gesture's events are stamped this far apart, so it is equally quick on a busy machine. */
+const TOUCH_STEP_SECONDS = 0.016;
 const PHONE = { viewport: { width: 360, height: 640 }, isMobile: true, hasTouch: true, locale: 'zh-CN' };
 export const WECHAT = { userAgent: 'Mozilla/5.0 (Linux; Android 12) AppleWebKit/537.36 Chrome/116.0 Mobile Safari/537.36 MicroMessenger/8.0.47' };
 
@@ -47,8 +49,11 @@ export async function touch(page, ...fingers) {
   const device = await page.context().newCDPSession(page);
   const pointsAt = part => fingers.map(([x, y, toX, toY], id) =>
     ({ id, x: box.x + box.width / 2 + x + (toX - x) * part, y: box.y + box.height / 2 + y + (toY - y) * part }));
-  for (const part of [0, 0.5, 1]) await device.send('Input.dispatchTouchEvent', { type: part ? 'touchMove' : 'touchStart', touchPoints: pointsAt(part) });
-  await device.send('Input.dispatchTouchEvent', { type: 'touchEnd', touchPoints: [] });
+  const events = [['touchStart', pointsAt(0)], ['touchMove', pointsAt(0.5)], ['touchMove', pointsAt(1)], ['touchEnd', []]];
+  const start = Date.now() / 1000;
+  for (const [step, [type, touchPoints]] of events.entries()) {
+    await device.send('Input.dispatchTouchEvent', { type, touchPoints, timestamp: start + step * TOUCH_STEP_SECONDS });
+  }
   await device.detach();
 }
 

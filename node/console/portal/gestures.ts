@@ -54,6 +54,8 @@ export function watchGestures(stage: HTMLElement, { isZoomed, scroll, move }: Ge
     else if (!hasPinched) swipe(to.x - from.x, to.y - from.y);
   });
   for (const name of ['pointerup', 'pointercancel'] as const) stage.addEventListener(name, event => pointers.delete(event.pointerId));
+  // Despite `touch-action: none`, Chromium takes a quick swipe for a fling, and drops the next tap to stop it.
+  stage.addEventListener('touchmove', event => event.preventDefault(), { passive: false });
   stage.addEventListener('wheel', event => {
     event.preventDefault();
     // A touchpad reports a pinch as the wheel with Ctrl.
