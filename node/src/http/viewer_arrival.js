@@ -4,7 +4,7 @@ function tesseraArrivalBanner() {
   const banner = document.createElement('div');
   banner.id = 'tessera-arrival';
   banner.setAttribute('role', 'status');
-  banner.style.cssText = `position: fixed; bottom: 40px; left: 50%; transform: translateX(-50%); z-index: 9998;
+  banner.style.cssText = `position: fixed; bottom: 40px; left: 50%; transform: translateX(-50%); z-index: 2147483647;
     width: max-content; max-width: 90vw; padding: 6px 14px; border-radius: 6px; pointer-events: none;
     text-align: center; white-space: pre-line; font: 600 14px/1.4 sans-serif`;
   /** @type {Record<string, (count: string) => string>} */
