@@ -157,7 +157,8 @@ export async function startDriver(shots, patients) {
       } catch (error) {
         faults.push(`${walk.name}: ${error.stack}`);
         for (const [index, context] of browser.contexts().entries()) {
-          await context.pages().at(-1)?.screenshot({ path: join(shots, `failed-${walk.name}-${index}.png`) });
+          const path = join(shots, `failed-${walk.name}-${index}.png`);
+          await context.pages().at(-1)?.screenshot({ path }).catch(failure => faults.push(failure.message));
         }
       }
       for (const context of browser.contexts()) await context.close();
