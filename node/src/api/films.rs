@@ -93,7 +93,7 @@ impl From<PortalError> for Problem {
             PortalError::Site(error) => return error.into(),
             PortalError::Invalid { field, message } => return Self::invalid(field, message),
             PortalError::Disabled => (StatusCode::CONFLICT, "portal.disabled"),
-            PortalError::NotFound => (StatusCode::NOT_FOUND, "portal.not_found"),
+            PortalError::NotFound | PortalError::UnknownId => (StatusCode::NOT_FOUND, "portal.not_found"),
             PortalError::StudyNotFound => (StatusCode::NOT_FOUND, "portal.study_not_found"),
             PortalError::StudyUnavailable => (StatusCode::CONFLICT, "portal.study_unavailable"),
             PortalError::Sensitive => (StatusCode::CONFLICT, "portal.sensitive"),

@@ -125,7 +125,7 @@ impl Desk {
         let days = checked_days(new.days, self.config()?.consent_days)?;
         let note = match (checked_note("note", new.note)?, new.identity_check) {
             (None, IdentityCheck::Guardian | IdentityCheck::Other) => {
-                return Err(PortalError::invalid("note", "state who was identified, and how"));
+                return Err(PortalError::invalid("note", "this check needs a note on who was identified, and how"));
             }
             (None, check) => check.name(),
             (Some(note), check) => format!("{}: {note}", check.name()),
@@ -194,12 +194,12 @@ impl Desk {
 
     /// A link of the caller's site, and of `kind` if one is given.
     fn managed(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<Link> {
-        let link = self.links.get(id.trim())?;
+        let link = self.links.get(id.trim()).map_err(PortalError::at_desk)?;
         let is_found = caller.may_see(link.site.as_str()) && kind.is_none_or(|kind| kind == link.kind());
         if is_found && (link.kind() == LinkKind::Film || is_registrar(caller)) {
             Ok(link)
         } else {
-            Err(PortalError::NotFound)
+            Err(PortalError::UnknownId)
         }
     }
 
@@ -210,7 +210,7 @@ impl Desk {
             link.is_revoked |= link.id == id;
             if link.id == id { Ok(()) } else { experts::revoke(link, id) }
         };
-        let link = self.links.update(&link.id, revoke).await?;
+        let link = self.links.update(&link.id, revoke).await.map_err(PortalError::at_desk)?;
         self.record(caller, &link, format!("revoked {id}")).await;
         self.shown(&link)
     }

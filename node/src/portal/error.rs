@@ -14,6 +14,9 @@ pub enum PortalError {
     /// On the portal, an unknown, expired, revoked or closed link, and whatever a session does not open.
     #[error("no such link or item; check it, or ask the hospital's desk for a new one")]
     NotFound,
+    /// At the desk.
+    #[error("no film, expert link or credential has that ID; see `tessera film list` or `tessera film credentials`")]
+    UnknownId,
     #[error("this hospital has no such study; a film is issued only for its own examinations")]
     StudyNotFound,
     #[error("the study is withdrawn, erased or under identity review; see `tessera identity list`")]
@@ -46,6 +49,11 @@ pub enum PortalError {
 impl PortalError {
     pub(super) fn invalid(field: &'static str, message: impl ToString) -> Self {
         Self::Invalid { field, message: message.to_string() }
+    }
+
+    /// Replaces the patient's wording for a missing link by the desk's.
+    pub(super) fn at_desk(self) -> Self {
+        if matches!(self, Self::NotFound) { Self::UnknownId } else { self }
     }
 
     pub(super) fn internal(cause: impl ToString) -> Self {

@@ -67,6 +67,8 @@ fn a_credential_grants_and_withdraws_consent_for_another_hospital() {
     let issue =
         |check: &str| desk.post("/api/v1/consent-credentials", &json!({"patient": "A-100", "identity_check": check}));
     assert_eq!(issue("guardian").code(), "request.invalid_field");
+    let unexplained = holder.run(&["film", "issue-credential", "--id", PATIENT, "--identity-check", "guardian"]);
+    unexplained.exits_with(1).says("needs a note");
     let lost = holder.ask(&["film", "issue-credential", "--id", PATIENT, "--identity-check", "passport"]);
     let (credential, film) = (issue("id-card").json(), holder.ask(&["film", "issue", STUDY]));
     portal.assert_unknown("consent-session", &lost);

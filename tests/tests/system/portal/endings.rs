@@ -35,6 +35,11 @@ pub fn a_revocation_ends_a_download(hospital: &Hospital) {
     assert_eq!(frame_shape(hospital, &patient, &frame), [200, 200, 1]);
     let downloads = [(); 3].map(|()| stalled_download(hospital, &patient, study));
     assert_eq!(downloads.each_ref().map(|(_, status)| status.as_str()), ["200", "200", "429"]);
+    for (verb, unknown) in
+        [("revoke", "nope"), ("revoke", &format!("{}-0", id(&film))), ("unlock", ""), ("reissue", "无")]
+    {
+        hospital.node.run(&["film", verb, unknown]).exits_with(1).says("tessera film list");
+    }
     assert_eq!(hospital.node.ask(&["film", "revoke", id(&film)])["state"], "revoked");
     for (mut stream, _) in downloads.into_iter().take(2) {
         let mut rest = Vec::new();
