@@ -8,6 +8,7 @@ mod bench_gateway;
 mod browser;
 mod cds_hooks;
 mod charset;
+mod ci_checkout;
 mod clients;
 mod clocks;
 mod compatibility;
