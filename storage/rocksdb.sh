@@ -6,13 +6,17 @@
 # one file that includes the others (`make unity.a` in its Makefile); a few such files serve all processors. The source
 # is the very one of the crate librocksdb-sys, and the folder is named after its version and these flags. Elsewhere
 # than on Linux nothing is printed, and the crate compiles it as it always does.
+#
+# With TESSERA_PROFILE=dev, for the demo and the tests, it is optimised less and compiles in half the time.
 set -eu
 cd "$(dirname "$0")/.."
 [ "$(uname -s)" = Linux ] || exit 0
 
 # As the crate's build.rs has them, with RocksDB's own -O2, and with the instructions for checksums that every
 # processor has had since 2010.
-flags="-std=c++20 -O2 -fPIC -ffunction-sections -fdata-sections -w -include cstdint -DNDEBUG -DLZ4=1
+level=-O2
+[ "${TESSERA_PROFILE:-}" != dev ] || level=-Og
+flags="-std=c++20 $level -fPIC -ffunction-sections -fdata-sections -w -include cstdint -DNDEBUG -DLZ4=1
     -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
     -DROCKSDB_RANGESYNC_PRESENT"
