@@ -44,6 +44,8 @@ mkdir -p "$work"
 { grep -v build_version "$rocksdb/rocksdb_lib_sources.txt"; echo ../build_version.cc; } |
     sed 's/.*/#include "&"/' >"$work/all"
 (cd "$work" && split --number=l/12 --numeric-suffixes --additional-suffix=.cc all part)
+# xxHash forces inlining that GCC refuses at -Og.
+[ "$level" != -Og ] || sed -i '/util\/xxhash\.cc/i #define XXH_NO_INLINE_HINTS 1' "$work"/part*.cc
 # shellcheck disable=SC2086 # The flags are many.
 printf '%s\n' "$work"/part*.cc | xargs -P "$(nproc)" -I{} \
     g++ $flags -I "$rocksdb/rocksdb/include" -I "$rocksdb/rocksdb" -I "$rocksdb" -I "$lz4" -c {} -o {}.o
