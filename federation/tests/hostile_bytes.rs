@@ -136,7 +136,7 @@ fn unhex(digits: &str) -> Vec<u8> {
 
 /// Every golden value of both crates.
 fn golden() -> Vec<Vec<u8>> {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let here = Path::new(".");
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let folder = std::fs::read_dir(here.join("tests/golden")).expect("a folder");
     let mut paths: Vec<_> = folder.map(|entry| entry.expect("an entry").path()).collect();
@@ -295,7 +295,7 @@ fn amplifiers() -> Vec<(&'static str, Vec<u8>)> {
 
 /// The golden manifest up to its objects.
 fn manifest_head() -> Vec<u8> {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/manifest.hex");
+    let here = Path::new("tests/golden/manifest.hex");
     let bytes = unhex(&std::fs::read_to_string(here).expect("golden"));
     let manifest = formats::Manifest::from_bytes(&bytes).expect("a manifest");
     let empty = formats::Manifest { objects: Vec::new(), ..manifest }.to_bytes();

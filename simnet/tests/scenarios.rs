@@ -74,8 +74,7 @@ fn quickened(plan: Plan, times: u64) -> Plan {
 }
 
 fn library() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
-    let entries = std::fs::read_dir(&folder).expect("the library");
+    let entries = std::fs::read_dir("scenarios").expect("the library");
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
     files.sort();
     files

@@ -5,6 +5,7 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use crate::program::{Outcome, run};
 
@@ -94,8 +95,14 @@ pub fn python_program() -> PathBuf {
 }
 
 /// The folder of this crate, for programs and files that tests bring along.
+///
+/// It is looked up at run time, because clones share compiled tests. The Makefile runs examples in the clone's root.
 pub fn tests_folder() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
+        let folder = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| "tests".into());
+        std::path::absolute(folder).expect("a working directory")
+    });
+    &FOLDER
 }
 
 /// Where bootstrap puts what it installs.

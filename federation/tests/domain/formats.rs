@@ -94,11 +94,11 @@ fn the_ledgers_formats_stand_still() {
     }
     state("in use", &replica, &mut lines);
     let text = lines.join("\n") + "\n";
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/ledger_v1.txt");
+    let path = Path::new("tests/golden/ledger_v1.txt");
     if std::env::var_os("GOLDEN_WRITE").is_some() && !path.exists() {
-        std::fs::write(&path, &text).expect("a writable folder");
+        std::fs::write(path, &text).expect("a writable folder");
     }
-    let golden = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    let golden = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     for (line, golden) in text.lines().zip(golden.lines()) {
         assert_eq!(line, golden, "a released format never changes: add a version instead");
     }

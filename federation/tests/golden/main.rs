@@ -25,7 +25,7 @@ fn check<T: Format + PartialEq + Debug>(name: &str, value: &T) {
 }
 
 fn check_bytes(name: &str, bytes: &[u8]) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(format!("{name}.hex"));
+    let path = Path::new("tests/golden").join(format!("{name}.hex"));
     let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let lines: Vec<&str> =
         digits.as_bytes().chunks(96).map(|line| std::str::from_utf8(line).expect("digits")).collect();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use tessera_policy::*;
 
-const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/decision_matrix.txt");
+const GOLDEN: &str = "tests/golden/decision_matrix.txt";
 
 type Change = fn(&mut Request);
 type StudyChange = fn(&mut StudyFacts);

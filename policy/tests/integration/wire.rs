@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use tessera_policy::*;
 
-const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/vocabulary.txt");
+const GOLDEN: &str = "tests/golden/vocabulary.txt";
 
 macro_rules! list {
     ($text:ident, $($name:ident),+) => {$(

@@ -26,7 +26,7 @@ pub struct Tree {
 
 impl Tree {
     pub fn workspace() -> Tree {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the workspace").to_path_buf();
+        let root = tessera_tests::tests_folder().parent().expect("tests/ lies in the workspace").to_path_buf();
         let mut files = BTreeMap::new();
         for folder in CODE {
             read_folder(&root, &root.join(folder), &mut files);
