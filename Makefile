@@ -10,11 +10,19 @@ SHELL := /bin/bash
 export TESSERA_CACHE ?= $(HOME)/.cache/tessera
 export CARGO_TARGET_DIR ?= $(TESSERA_CACHE)/target
 # RocksDB is compiled separately, in minutes. Where that is not possible its crate compiles it, in half an hour.
-ROCKSDB := $(shell storage/rocksdb.sh path)
-ifneq ($(ROCKSDB),)
-export ROCKSDB_LIB_DIR := $(ROCKSDB)
+# Only `release` and what depends on it use the optimised library.
+rocksdb = $(shell TESSERA_CACHE="$(TESSERA_CACHE)" TESSERA_PROFILE=$(1) storage/rocksdb.sh path)
+export TESSERA_PROFILE := dev
+release test-git-install: TESSERA_PROFILE := release
+test-package: TESSERA_PROFILE = $(PROFILE)
+ifneq ($(call rocksdb,dev),)
+export ROCKSDB_LIB_DIR := $(call rocksdb,dev)
 export ROCKSDB_STATIC := 1
+release test-git-install: ROCKSDB_LIB_DIR = $(call rocksdb,release)
 endif
+export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc.sh
+# For every command that compiles.
+CARGO_FRESH := tests/freshness.sh cargo
 
 TESSERA := $(CARGO_TARGET_DIR)/debug/tessera
 RELEASE := $(CARGO_TARGET_DIR)/release/tessera
@@ -35,19 +43,19 @@ DATA ?=
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan test-upgrade package test-package test-git-install fuzz \
-	lint style clippy clippy-fuzz doc simnet-alone fmt deny bootstrap
+	test-long cargo lint style clippy clippy-fuzz doc simnet-alone all-targets campaign suite fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 build: ## Build the tessera program for development
 	@tests/bootstrap.sh build
-	cargo build --locked --workspace --bins
+	$(CARGO_FRESH) build --locked --workspace --bins
 	@echo "The program is $(TESSERA)"
 
 release: ## Build the optimised tessera program
 	@tests/bootstrap.sh build
-	cargo build --locked --release --workspace --bin tessera
+	$(CARGO_FRESH) build --locked --release --workspace --bin tessera
 	@echo "The program is $(RELEASE)"
 
 install: $(if $(filter dev,$(PROFILE)),build,release) ## Install the program and the viewer (PREFIX=DIR, PROFILE=dev)
@@ -77,23 +85,33 @@ test-git-install: ## Install the committed program with cargo, run the demo with
 
 demo: ## Run three hospitals and a regulator on this machine (ARGS=--once, DATA=DIR)
 	@tests/bootstrap.sh demo
-	cargo build --locked --workspace --bins
+	$(CARGO_FRESH) build --locked --workspace --bins
 	@if [ -d "$(VIEWER)" ]; then export TESSERA_VIEWER_DIR="$(VIEWER)"; fi; \
 	exec $(TESSERA) demo $(if $(DATA),--data "$(DATA)") $(ARGS)
 
 check: ## Before each commit: formatting, linters and the quick tests
 	@tests/bootstrap.sh lint
-	@$(MAKE) --no-print-directory style clippy
-	cargo build --locked --workspace --all-targets
+	@$(MAKE) --no-print-directory style clippy all-targets
 	@tests/run.sh quick
 
 # Cheap checks come first.
 test: ## Everything that continuous integration checks
-	@tests/bootstrap.sh test
-	@$(MAKE) --no-print-directory style clippy clippy-fuzz doc simnet-alone
-	cargo build --locked --workspace --all-targets
-	@$(call campaign,$(SIMNET) --seeds 20 --twice)
+	@tests/stages.sh bootstrap clippy+style clippy-fuzz doc simnet-alone all-targets suite+campaign
+
+test-long: ## The tests with their repetitions: every language, window size and seed
+	@TESSERA_LONG=1 tests/stages.sh bootstrap all-targets suite
+
+cargo: ## Run cargo with this file's settings (ARGS="nextest run --workspace crosswalk")
+	$(CARGO_FRESH) $(ARGS)
+
+all-targets:
+	$(CARGO_FRESH) build --locked --workspace --all-targets
+
+suite:
 	@tests/run.sh workspace
+
+campaign:
+	@$(call campaign,$(SIMNET) --seeds 20 --twice)
 
 # Runs a campaign of the simulator, and prints its summary or, if it fails, its whole output.
 campaign = log="$(TESSERA_CACHE)/campaign.txt"; echo "$(1) > $$log"; \
@@ -103,30 +121,30 @@ test-browser: ## Only the browser tests (Chromium and Playwright)
 test-network: ## Only the network fault tests (network namespaces)
 test-browser test-network:
 	@tests/bootstrap.sh $(@:test-%=%)
-	cargo build --locked --workspace --bins
+	$(CARGO_FRESH) build --locked --workspace --bins
 	@tests/run.sh $(@:test-%=%)
 
 test-release: release ## Check the release build: compatibility, the demo, and that it ignores test switches
 	@tests/bootstrap.sh test
-	TESSERA_BIN="$(RELEASE)" TESSERA_BIN_IS_RELEASE=1 cargo test --locked --workspace --test system -- \
+	TESSERA_BIN="$(RELEASE)" TESSERA_BIN_IS_RELEASE=1 $(CARGO_FRESH) test --locked --workspace --test system -- \
 		test_switches:: compatibility:: quick_start::
 	$(RELEASE) demo --once
 
 test-upgrade: ## Build release 8905e2b, upgrade a running federation of it node by node, and activate protocol 2
 	@tests/bootstrap.sh test
-	cargo build --locked --workspace --all-targets
+	$(CARGO_FRESH) build --locked --workspace --all-targets
 	released=$$(tests/build-released.sh 8905e2b); \
 	TESSERA_BIN=$$released $(CARGO_TARGET_DIR)/debug/examples/upgrade $(CARGO_TARGET_DIR)/debug/tessera
 
 compat-fixture: ## Build release 8905e2b and rewrite the stored federation of the compatibility test
 	@tests/bootstrap.sh test
 	released=$$(tests/build-released.sh 8905e2b); \
-	TESSERA_BIN=$$released TESSERA_COMPAT=write cargo test --locked --workspace --test system a_federation_of_release
+	TESSERA_BIN=$$released TESSERA_COMPAT=write $(CARGO_FRESH) test --locked --workspace --test system a_federation_of_release
 
 # The 200 seeds must replay exactly and, together, reach every fault and recovery path that the simulator counts.
 soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --core 7 --sites 50")
 	@tests/bootstrap.sh compilers
-	cargo build --locked --profile soak -p tessera-simnet
+	$(CARGO_FRESH) build --locked --profile soak -p tessera-simnet
 	$(CARGO_TARGET_DIR)/soak/tessera-simnet --busy-day 1
 	$(CARGO_TARGET_DIR)/soak/tessera-simnet --backfill 100
 	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
@@ -150,27 +168,23 @@ bench-backup: ## Full and incremental backups, compared with cp
 bench-recognition: ## Order check among a million records, quality check of a 500-slice CT, statistics of a million decisions
 bench-consultation: ## Request to worklist, routing among 5,000 experts, worklist pages and memory with 100,000 cases
 bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk \
-	bench-recognition bench-consultation bench-backup:
+	bench-recognition bench-consultation bench-backup: release
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
-	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
-bench-access: ## Policy decision, a history of 200 studies at 20 sites, and time until a policy is in force
+bench-access: release ## Policy decision, a history of 200 studies at 20 sites, and time until a policy is in force
 	@tests/bootstrap.sh test
-	cargo build --locked --release --workspace --bin tessera
-	cargo build --locked --workspace --all-targets
+	$(CARGO_FRESH) build --locked --workspace --all-targets
 	$(RELEASE) bench decision
 	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_access
 
-bench-gateway: ## C-STORE, C-MOVE, queries and DICOMweb, compared with Orthanc (ARGS="--only store,query --rounds 3")
+bench-gateway: release ## C-STORE, C-MOVE, queries and DICOMweb, compared with Orthanc (ARGS="--only store,query --rounds 3")
 	@tests/bootstrap.sh bench-gateway
-	cargo build --locked --release --workspace --bin tessera
 	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc" $(ARGS)
 
-bench-wan: ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
+bench-wan: release ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
 	@tests/bootstrap.sh network
-	cargo build --locked --release --workspace --bin tessera
-	cargo build --locked --workspace --example bench_wan
+	$(CARGO_FRESH) build --locked --workspace --example bench_wan
 	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_wan $(ARGS)
 
 bench: bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
@@ -178,7 +192,7 @@ bench: bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint
 	@$(MAKE) --no-print-directory style clippy clippy-fuzz doc simnet-alone
-	cargo test --locked --quiet --workspace --test tidy
+	$(CARGO_FRESH) test --locked --quiet --workspace --test tidy
 
 style:
 	cargo fmt --all --check
@@ -188,17 +202,17 @@ style:
 	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
 
 clippy:
-	cargo clippy --locked --workspace --all-targets -- -D warnings
+	$(CARGO_FRESH) clippy --locked --workspace --all-targets -- -D warnings
 
 clippy-fuzz:
 	fuzz/run.sh --lint
 
 doc:
-	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items --quiet
+	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" $(CARGO_FRESH) doc --locked --workspace --no-deps --document-private-items --quiet
 
 # The simulator must build without the network and disk features.
 simnet-alone:
-	cargo check --locked -p tessera-simnet
+	$(CARGO_FRESH) check --locked -p tessera-simnet
 
 fmt: ## Format the code
 	cargo fmt --all

@@ -68,26 +68,20 @@ toolchain() {
         fail "missing to compile: ${missing[*]}. Install with: $advice"
 }
 
-# The toolchain, and RocksDB compiled with it.
-compilers() {
-    toolchain
-    claim_build_directory
-    local rocksdb
-    rocksdb=$("$here/../storage/rocksdb.sh" path)
-    [ -z "$rocksdb" ] || [ -f "$rocksdb/librocksdb.a" ] && return 0
+# For development or for release, as TESSERA_PROFILE says.
+rocksdb() {
+    local folder
+    folder=$("$here/../storage/rocksdb.sh" path)
+    [ -z "$folder" ] || [ -f "$folder/librocksdb.a" ] && return 0
     say "compiling RocksDB, which takes several minutes (log: $cache/logs/rocksdb.log)"
-    logged rocksdb "$here/../storage/rocksdb.sh" || fail "RocksDB could not be compiled; see $cache/logs/rocksdb.log"
+    logged rocksdb nice "$here/../storage/rocksdb.sh" || fail "RocksDB could not be compiled; see $cache/logs/rocksdb.log"
 }
 
-# Cargo tells clones that share a build directory apart by nothing but the times of their files: what another clone
-# has built since would pass for this one's.
-claim_build_directory() {
-    local target=${CARGO_TARGET_DIR:-$cache/target} root
-    root=$(cd "$here/.." && pwd)
-    [ "$(cat "$target/last-clone" 2>/dev/null)" = "$root" ] && return 0
-    mkdir -p "$target"
-    find "$root" -name '*.rs' -not -path "$root/target/*" -exec touch {} +
-    printf '%s\n' "$root" >"$target/last-clone"
+# Everything to build the program. The console is built, and the given function is run, while RocksDB compiles.
+build_tools_and() { # function
+    toolchain
+    # A pipeline, because an interrupt does not reach a background job.
+    (set -o pipefail && { rocksdb >&3 | { console && "$1"; }; } 3>&1)
 }
 
 dcmtk() {
@@ -232,7 +226,7 @@ console() {
     logged console "$script" build || fail "cannot build the console; see $cache/logs/console.log"
 }
 
-# Installs shellcheck, ruff, ESLint and tsc, for tests/lint/run.sh. The stamp holds the versions that were installed.
+# Installs shellcheck, ruff, openapi-spec-validator, ESLint and tsc, for tests/lint/run.sh. The stamp holds the versions that were installed.
 linters() {
     have shellcheck || install_packages shellcheck || fail "the lint step needs shellcheck. Install with: $advice"
     local folder="$cache/linters" stamp
@@ -241,7 +235,7 @@ linters() {
     have_npm || fail "the lint step needs npm. Install with: $advice"
     python3 -c 'import venv, ensurepip' 2>/dev/null || install_packages python3-venv ||
         fail "the lint step needs Python with venv. Install with: $advice"
-    say "installing ruff, ESLint and TypeScript into $folder"
+    say "installing ruff, openapi-spec-validator, ESLint and TypeScript into $folder"
     rm -rf "$folder"
     mkdir -p "$folder"
     cp "$here/lint/package.json" "$folder/"
@@ -331,34 +325,42 @@ network() {
     return 1
 }
 
-case "${1:-}" in
-compilers) compilers ;;
-build) compilers && console ;;
-install) compilers && console && { viewer || true; } ;;
-web) console && viewer ;;
-package) console && viewer && debian_tools ;;
-lint) compilers && console && cargo_tools && linters ;;
-demo)
-    compilers && console && { viewer || true; }
+lint_tools() { cargo_tools && linters; }
+
+peers() { dcmtk && small_tools && python_clients && orthanc_server; }
+
+demo_tools() {
+    viewer
     { have storescu || install_packages dcmtk; } || say "the demo imports files instead of sending them: DCMTK is missing. Install with: $advice"
-    ;;
-fhir) fhir_validator ;;
-monitoring) monitoring_tools ;;
-orthanc) orthanc_server ;;
-# pydicom's sample files are seeds.
-fuzz) toolchain && python_clients ;;
-bench) compilers && console && dcmtk ;;
-bench-ledger) compilers && console && etcd_server ;;
-bench-gateway) compilers && console && orthanc_server ;;
-bench-followers) compilers && console && socket_statistics ;;
-# All other tests run without a browser or namespaces; what is asked for alone must not pass without them.
-test)
-    compilers && console && cargo_tools && linters && dcmtk && small_tools && python_clients && fhir_validator &&
-        monitoring_tools && orthanc_server || exit
+}
+
+# All other tests run without a browser or namespaces.
+test_tools() {
+    lint_tools && peers && fhir_validator && monitoring_tools || exit
     for group in browser network; do
         "$group" || say "without the $group tests: $why"
     done
-    ;;
-browser | network) compilers && console && dcmtk && small_tools && python_clients && orthanc_server && { "$1" || fail "the $1 tests cannot run: $why"; } ;;
+}
+
+# A group that is asked for alone must not pass without its tools.
+group_tools() { peers && { "$need" || fail "the $need tests cannot run: $why"; }; }
+
+need=${1:-}
+case $need in
+compilers) toolchain ;;
+build) build_tools_and true ;;
+lint | demo | test) build_tools_and "${need}_tools" ;;
+browser | network) build_tools_and group_tools ;;
+install) viewer || true ;;
+web) console && viewer ;;
+package) console && viewer && debian_tools ;;
+fhir) fhir_validator ;;
+monitoring) monitoring_tools ;;
+orthanc | bench-gateway) orthanc_server ;;
+# pydicom's sample files are seeds.
+fuzz) toolchain && python_clients ;;
+bench) dcmtk ;;
+bench-ledger) etcd_server ;;
+bench-followers) socket_statistics ;;
 *) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|browser|network|fhir|monitoring|orthanc" ;;
 esac

@@ -38,8 +38,11 @@ done
 # Last of all, where it is read.
 trap 'printf %s "$left_out" >&2' EXIT
 if cargo nextest --version >/dev/null 2>&1; then
-    cargo nextest run --locked --workspace --ignore-default-filter -E "$selected"
-    exit
+    status=0
+    cargo nextest run --locked --workspace --ignore-default-filter -E "$selected" || status=$?
+    # Every test's time. nextest writes it below the clone, whatever the build directory is.
+    [ ! -f target/nextest/default/junit.xml ] || mv target/nextest/default/junit.xml "$cache/"
+    exit "$status"
 fi
 echo "cargo-nextest is missing (cargo install --locked cargo-nextest): running the same tests with cargo test." >&2
 cargo test --locked --workspace --exclude tessera-tests

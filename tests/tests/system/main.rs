@@ -29,6 +29,7 @@ mod doctor;
 mod ending;
 mod fetch;
 mod fhir;
+mod freshness;
 mod harvest;
 mod hl7;
 mod hospital;
