@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the console and the patient's page into dist/, which node/build.rs embeds: `build.sh [build|check|is-current]`.
+# Builds the console and the patient's page into dist/, which the gateways crate embeds: `build.sh [build|check|is-current]`.
 #
 # `check` type-checks it. `is-current` succeeds if dist/ matches the sources, and needs no Node.js.
 # The work is done on a copy in the cache, so the clone holds no packages and no generated types.

@@ -1,10 +1,10 @@
-//! Embeds the built console and patient's page, and the descriptions of the configuration keys. Without the pages,
-//! empty files stand in, so that `cargo build` works without Node.js.
+//! Embeds the built console and patient's page. Without the pages, empty files stand in, so that
+//! `cargo build` works without Node.js.
 
 use std::io::{ErrorKind, Result};
 use std::path::{Path, PathBuf};
 
-const BUILT: &str = "console/dist";
+const BUILT: &str = "../console/dist";
 
 fn main() -> Result<()> {
     println!("cargo::rerun-if-changed={BUILT}");
@@ -16,21 +16,5 @@ fn main() -> Result<()> {
         };
         std::fs::write(out.join(name), content)?;
     }
-    std::fs::write(out.join("config_structs.txt"), config_structs()?)
-}
-
-/// The struct definitions of the configuration, with the doc comments of their fields.
-fn config_structs() -> Result<String> {
-    println!("cargo::rerun-if-changed=src/config.rs\ncargo::rerun-if-changed=src/config");
-    let sections = std::fs::read_dir("src/config")?.map(|entry| Ok(entry?.path()));
-    let mut files: Vec<PathBuf> = sections.chain([Ok("src/config.rs".into())]).collect::<Result<_>>()?;
-    files.retain(|file| file.extension().is_some_and(|extension| extension == "rs"));
-    files.sort();
-    let mut structs = String::new();
-    for file in files {
-        for rest in std::fs::read_to_string(file)?.split("\npub struct ").skip(1) {
-            structs += &format!("pub struct {}\n}}\n", rest.split("\n}").next().unwrap_or_default());
-        }
-    }
-    Ok(structs)
+    Ok(())
 }

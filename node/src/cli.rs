@@ -25,30 +25,29 @@ mod tools;
 mod transfers;
 mod users;
 
-use std::path::PathBuf;
-
-use clap::{Args, FromArgMatches, Parser, Subcommand};
+use clap::{FromArgMatches, Parser, Subcommand};
 
 pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
-pub use backup::{Backup, Move, ProtectKeys, Restore};
+pub use backup::{Backup, ProtectKeys, Restore};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
 pub use devices::{Ae, AeAdd, AeNamed, SendStudy};
-pub use federation::{Allowance, Approve, Found, Invite, Join, NodeNamed, Quota, RoleName, Ticket};
+pub use federation::{Allowance, Approve, NodeNamed, Quota};
 pub use film::{Film, FilmOutput, FilmSlip};
 pub use harvest::{Harvest, OfDevice};
 pub use help::command;
 pub use hl7::Hl7;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
-pub use ledger::{
-    Export, Promote, Protocol, Recovery, RecoveryBegin, RecoveryDecide, RecoveryStatement, RecoverySurvey, Verify,
-};
-pub use node::{Doctor, Init, LogFormat, Node, Status};
+pub use ledger::{Export, Promote, Protocol, Verify};
+pub use node::{Doctor, LogFormat, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
 pub use quality::{PeerReview, Quality, Report};
 pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
-pub use tools::{Bench, Completions, Demo, InstallWeb, Phantom};
+pub use tessera_member::arguments::{Dir, Found, Init, Invite, Join, Move, Recovery, Ticket};
+pub use tessera_tools::bench::Bench;
+pub use tessera_tools::demo::Demo;
+pub use tools::{Completions, InstallWeb, Phantom};
 pub use transfers::{OneTransfer, Transfer};
 pub use users::{Token, User};
 
@@ -98,14 +97,6 @@ const PATIENT: &str = "Patient identifier: a resident ID number or a patient ID 
                        foreign-resident or birth-certificate";
 const PURPOSE: &str = "Purpose of use: treatment, recognition, consultation, emergency, quality-review, research, \
                        insurance, patient-access or legal";
-
-/// The node's directory.
-#[derive(Args, Clone)]
-pub struct Dir {
-    /// The node's directory, as created by `tessera init`
-    #[arg(long, short, env = "TESSERA_DIR", default_value = "tessera-node", value_name = "DIR")]
-    pub dir: PathBuf,
-}
 
 #[derive(Subcommand)]
 pub enum Command {

@@ -28,19 +28,20 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
-
-use crate::cli::{self, Cli, Command, Contract, NodeNamed, Promote};
-use crate::config::Config;
-use crate::control::client::call;
-use crate::control::wire::{
+use tessera_api::client::call;
+use tessera_api::wire::{
     ContractCall, ContractShown, EraseCall, EraseDone, HistoryCall, HistoryDone, ImportCall, ImportDone, LookupsCall,
     LookupsDone, MembershipCall, Progress, ProposeCall, StatusDone,
 };
-use crate::home::Home;
-use crate::say::{self, say};
-use crate::{demo, doctor, founding, node, recovery};
+use tessera_base::config::Config;
+use tessera_base::home::Home;
+use tessera_base::say;
+use tessera_base::say::say;
+use tessera_member::{founding, recovery};
+use tessera_tools::demo;
 
-pub use users::random_password;
+use crate::cli::{self, Cli, Command, Contract, NodeNamed, Promote};
+use crate::{doctor, run};
 
 pub async fn run(cli: Cli) -> anyhow::Result<()> {
     match cli.command {
@@ -69,22 +70,22 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Export(options) => ledger::export(options).await,
         Command::Verify(options) => ledger::verify(options).await,
         Command::Recovery(command) => recovery::run(command).await,
-        Command::Node(options) => node::run(options).await,
+        Command::Node(options) => run::run(options).await,
         Command::Config(dir) => {
             say::lines(&Config::read(&Home::new(&dir.dir).config())?.to_toml());
             Ok(())
         }
         Command::Demo(options) => demo::run(options).await,
-        Command::InstallWeb(options) => crate::web_files::install(options),
+        Command::InstallWeb(options) => tessera_gateways::web_files::install(options.from),
         Command::Completions(options) => completions(options),
         Command::Phantom(options) => phantom::run(options),
-        Command::Bench(bench) => crate::bench::run(bench).await,
+        Command::Bench(bench) => tessera_tools::bench::run(bench).await,
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,
-        Command::RebuildArchive(dir) => crate::databases::rebuild_archive(&dir),
+        Command::RebuildArchive(dir) => tessera_member::databases::rebuild_archive(&dir),
         Command::Backup(options) => backup::backup(options).await,
         Command::Restore(options) => backup::restore(options).await,
-        Command::Move(command) => crate::moving::run(command),
+        Command::Move(command) => tessera_member::moving::run(command),
         Command::ProtectKeys(options) => key_file::run(&options),
         Command::User(command) => users::user(command).await,
         Command::Token(command) => users::token(command).await,
@@ -249,7 +250,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         count => say!("{}: {count} studies, as of {}", done.patient, done.as_of.as_deref().unwrap_or("never")),
     }
     if done.names_disagree {
-        say!("attention: {}", crate::control::wire::NAMES_DISAGREE);
+        say!("attention: {}", tessera_api::wire::NAMES_DISAGREE);
     }
     for study in &done.studies {
         if study.study_uid.is_empty() {
@@ -280,7 +281,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             say!("           {link}");
         }
         if study.collides {
-            say!("           {}", crate::archive::messages::COLLIDES);
+            say!("           {}", tessera_archive::messages::COLLIDES);
         }
         // Known where images are here; of what is elsewhere the ledger tells neither.
         if study.here || study.copy_here {

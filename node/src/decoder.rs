@@ -3,8 +3,7 @@
 use std::process::{Command, ExitCode};
 
 use rustix::process::{Resource, Rlimit, setrlimit};
-
-use crate::dicom::pixels::worker;
+use tessera_dicom::pixels::worker;
 
 const ARGUMENT: &str = "--decode-frames";
 /// Enough for the largest frame in JPEG 2000.

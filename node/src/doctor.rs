@@ -17,21 +17,22 @@ use std::time::{Duration, SystemTime};
 use anyhow::ensure;
 use futures::{StreamExt, stream};
 use serde::Serialize;
+use tessera_api::client::call;
+use tessera_api::wire::{PeerShown, RelayShown, StatusDone};
+use tessera_base::config::{Config, is_everywhere};
+use tessera_base::home::{Home, Secrets};
+use tessera_base::say;
+use tessera_base::say::say;
 use tessera_consensus::wire::v1::{Genesis, SignedJoin};
 use tessera_federation::blind::SealingKey;
 use tessera_federation::net::proxy::{self, Proxy};
+use tessera_member::databases;
+use tessera_member::founding::installed;
 use tessera_storage::rocks::EngineOptions;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use crate::cli;
-use crate::config::{Config, is_everywhere};
-use crate::control::client::call;
-use crate::control::wire::{PeerShown, RelayShown, StatusDone};
-use crate::databases;
-use crate::founding::installed;
-use crate::home::{Home, Secrets};
-use crate::say::{self, say};
 
 /// How long a name server, or another node, may take to answer.
 const ANSWER_TIME: Duration = Duration::from_secs(3);
@@ -106,7 +107,7 @@ async fn examine(home: &Home) -> Vec<Check> {
     };
     checks.push(room(home, config.archive.free_bytes_min.max(EngineOptions::default().reserve_bytes)));
     checks.push(clock(home));
-    let unusable = crate::monitoring::check_files(&config, home.root()).err();
+    let unusable = tessera_gateways::monitoring::check_files(&config, home.root()).err();
     checks.extend(unusable.map(|error| found("monitoring", Finding::Wrong, say::whole(&error))));
     checks.extend(hl7::check(&config));
     checks.extend(portal::check(&config, home.root()));

@@ -5,6 +5,8 @@ use std::io::IsTerminal;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
+use tessera_base::say;
+use tessera_base::time::{now_ms, rfc3339_ms};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
@@ -12,10 +14,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::rfc3339_ms;
-use crate::archive::ingest::now_ms;
 use crate::cli::LogFormat;
-use crate::say;
 
 /// openraft warns several times a second about a node that is away; the core's network logs its loss and its return.
 const FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error";

@@ -2,49 +2,13 @@
 //! Here lies only the entry; what a command does lies in its own module.
 //! Not for decisions: those belong to policy, consensus and federation, where the simulator can run them.
 
-mod accounts_marker;
-mod adapters;
 mod allocator;
-mod api;
-mod archive;
-mod backup;
-mod bench;
-mod cds;
 mod cli;
 mod commands;
-mod config;
-mod connections;
-mod control;
-mod crosswalk;
-mod databases;
 mod decoder;
-mod demo;
-mod devices;
-mod dicom;
 mod doctor;
-mod encryption;
-mod ending;
-mod fhir;
-mod founding;
-mod harvest;
-mod hl7;
-mod home;
-mod http;
-mod member;
-mod monitoring;
-mod moving;
-mod node;
-mod oidc;
-mod operations;
-mod portal;
-mod recovery;
-mod reporting;
-mod runtimes;
-mod say;
-mod sensitivity_copy;
-mod transfers;
-mod web_files;
-mod webhook;
+mod logs;
+mod run;
 
 use std::process::ExitCode;
 
@@ -59,12 +23,13 @@ fn main() -> ExitCode {
         allocator::restart_tuned();
     }
     let format = if let cli::Command::Node(node) = &cli.command { node.log_format } else { cli::LogFormat::Text };
-    monitoring::logs::init(format);
-    let ended = runtimes::run(commands::run(cli)).context("the runtime could not start").and_then(|ended| ended);
+    logs::init(format);
+    let ended =
+        tessera_base::runtimes::run(commands::run(cli)).context("the runtime could not start").and_then(|ended| ended);
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            monitoring::logs::fatal(format, &error);
+            logs::fatal(format, &error);
             ExitCode::FAILURE
         }
     }

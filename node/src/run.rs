@@ -13,31 +13,29 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use futures::FutureExt;
+use tessera_archive::{Archive, scrubbing, space};
+use tessera_base::config::Config;
+use tessera_base::ending::{self, Ending};
+use tessera_base::home::Home;
+use tessera_base::{accounts_marker, connections};
+use tessera_gateways::control::routes;
+use tessera_gateways::control::server::serve;
+use tessera_gateways::dicom::listeners;
+use tessera_gateways::monitoring::Endpoints;
+use tessera_gateways::{portal, web};
+use tessera_member::rotation::{self, BeginAnew};
+use tessera_member::{Member, core, databases, following, founding, membership, recovery, retention};
+use tessera_services::audit_export::Exporter;
+use tessera_services::harvest::Harvests;
+use tessera_services::webhook::Webhook;
+use tessera_services::{Node, operations};
 use tessera_storage::engine::Engine;
 use tessera_storage::pixels::SiteKey;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use crate::accounts_marker;
-use crate::archive::{Archive, scrubbing, space};
 use crate::cli;
-use crate::config::Config;
-use crate::connections;
-use crate::control::routes;
-use crate::control::server::serve;
-use crate::databases;
-use crate::dicom::listeners;
-use crate::ending::{self, Ending};
-use crate::founding;
-use crate::harvest::Harvests;
-use crate::home::Home;
-use crate::member::rotation::{self, BeginAnew};
-use crate::member::{self, Member, core, following, membership, retention};
-use crate::monitoring::{self, Endpoints};
-use crate::operations;
-use crate::recovery;
-use crate::webhook::Webhook;
 
 /// How often it is looked whether a write has failed.
 const DISK_CHECK: Duration = Duration::from_secs(1);
@@ -118,6 +116,10 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     };
     recovery::finish(&home, &secrets, &own, &genesis, &**archive.engine())?;
     let member = Member::open(home.clone(), config.clone(), secrets, &own, genesis, archive.clone())?;
+    let node = Node::open(member.clone())?;
+    let desk = Arc::new(portal::Desk::new(config.portal.clone(), node.site.clone()));
+    let links = desk.links.clone();
+    node.portal_warning.get_or_init(|| Box::new(move || links.warning()));
     member.advanced();
     let mut tasks = JoinSet::new();
     let part = core::settle(&member).await?;
@@ -125,7 +127,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(async move { core::keep(keeping, part).await.context("the core task failed") });
     let (inputs, receiver) = mpsc::channel(following::INPUTS_MAX);
     member.set_follower(inputs.clone());
-    let answering = member::peers::start(&member, inputs.clone()).await?;
+    let answering = tessera_member::peers::start(&member, inputs.clone()).await?;
     tasks.spawn(async move {
         answering.await;
         bail!("the peer network stopped")
@@ -138,49 +140,55 @@ async fn start(home: Home) -> anyhow::Result<Running> {
         async move { following::follow(following, inputs, receiver).await.context("ledger replication failed") },
     );
     tasks.spawn(watch_disks(member.clone()));
-    tasks.spawn(member::audit::audit(member.clone()));
+    tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
-    start_workers(&member, Webhook::new(&config, home.root())?, stop.clone());
-    monitoring::start_workers(&member)?;
-    let endpoints = Endpoints::start(&member, stop.clone()).await?;
+    start_workers(&node, stop.clone())?;
+    node.site.supervisor.spawn("portal links", &desk.links, portal::Links::sweep);
+    let endpoints = Endpoints::start(&node, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
-    let gateway = listeners::start(&member, stop.clone()).await?;
-    crate::hl7::start(&member, stop.clone()).await?;
-    accounts_marker::update(&member);
-    serve(&home.socket(), routes::router(member.clone())).with_context(|| home.socket().display().to_string())?;
-    crate::portal::start(&member).await?;
-    member::web::start(&member, &endpoints).await?;
+    let gateway = listeners::start(&node, endpoints.traffic.clone(), stop.clone()).await?;
+    tessera_services::hl7::start(&node.hl7, node.prefetcher.clone(), stop.clone()).await?;
+    accounts_marker::update(&home, &node.site);
+    serve(&home.socket(), routes::router(node.clone(), desk.clone()))
+        .with_context(|| home.socket().display().to_string())?;
+    portal::start(&node, &desk).await?;
+    web::start(&node, desk, &endpoints).await?;
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
     Ok(Running { member, tasks, gateway, stop })
 }
 
 /// Starts the tasks that are restarted if they panic. Those in [`Running::tasks`] end the process instead, because Raft
 /// and the follower cannot resume halfway.
-fn start_workers(member: &Arc<Member>, webhook: Option<Webhook>, stop: CancellationToken) {
-    let (supervisor, archive) = (&member.site.supervisor, &member.archive);
-    if let Some(webhook) = webhook {
+fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
+    let (supervisor, archive, member) = (&node.site.supervisor, &node.archive, &node.member);
+    if let Some(exporter) = Exporter::new(&node.config, node.home.root())? {
+        let progress = node.audit_export.clone();
+        supervisor.spawn("audit export", member, move |member| exporter.clone().run(member, progress.clone()));
+    }
+    if let Some(webhook) = Webhook::new(&node.config, node.home.root())? {
         member.site.exchange.consultations.writer.notices.enable();
-        supervisor.spawn("webhook", &member.operations, move |it| operations::send_notices(it, webhook.clone()));
+        supervisor.spawn("webhook", &node.operations, move |it| operations::send_notices(it, webhook.clone()));
     }
     member.site.start();
-    supervisor.spawn("transfer queue", &member.operations.queue, crate::transfers::Queue::run);
-    supervisor.spawn("report filing", &member.operations, operations::file_reports);
-    supervisor.spawn("device addresses", &member.registry, crate::devices::Registry::refresh_addresses);
-    supervisor.spawn("portal links", &member.portal.links, crate::portal::Links::sweep);
-    supervisor.spawn("harvest", &member.harvests, Harvests::run);
-    supervisor.spawn("pinning", &member.harvests, Harvests::run_pins);
-    supervisor.spawn("backup", member, crate::backup::schedule::run);
-    supervisor.spawn("database purge", member, member::purging::run);
+    supervisor.spawn("transfer queue", &node.operations.queue, tessera_services::transfers::Queue::run);
+    supervisor.spawn("report filing", &node.operations, operations::file_reports);
+    supervisor.spawn("device addresses", &node.registry, tessera_services::devices::Registry::refresh_addresses);
+    supervisor.spawn("core watch", member, tessera_member::voters::watch);
+    supervisor.spawn("harvest", &node.harvests, Harvests::run);
+    supervisor.spawn("pinning", &node.harvests, Harvests::run_pins);
+    supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
+    supervisor.spawn("database purge", member, tessera_member::purging::run);
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
-    supervisor.spawn("address announcement", member, member::addresses::publish);
-    supervisor.spawn("protocol activation", member, member::activation::run);
-    supervisor.spawn("search index", archive, |archive| crate::archive::query::build_index(archive).map(anyhow::Ok));
+    supervisor.spawn("address announcement", member, tessera_member::addresses::publish);
+    supervisor.spawn("protocol activation", member, tessera_member::activation::run);
+    supervisor.spawn("search index", archive, |archive| tessera_archive::query::build_index(archive).map(anyhow::Ok));
     supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));
     supervisor.spawn("damage report", archive, |archive| scrubbing::name_damages(archive).map(anyhow::Ok));
     supervisor
         .spawn("space reclamation", archive, move |archive| space::give_back(archive, stop.clone()).map(anyhow::Ok));
+    Ok(())
 }
 
 /// Ends with the first error of the archive's or the ledger's disk.

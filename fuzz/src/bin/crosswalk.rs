@@ -4,13 +4,10 @@
 //! xlsx file, and one that starts with `B` as the records of an xls file.
 #![no_main]
 
-#[path = "../../../node/src/crosswalk/mod.rs"]
-#[expect(dead_code, unused_imports, reason = "the command line's part of the module is not used here")]
-mod crosswalk;
-
 use std::collections::BTreeMap;
 use std::io::{Cursor, Write};
 use std::ops::ControlFlow;
+use tessera_table::crosswalk;
 
 use tessera_table::{COLUMNS_MAX, Table};
 use zip::write::SimpleFileOptions;

@@ -2,6 +2,9 @@
 //! added, never renamed.
 
 use serde::{Deserialize, Serialize};
+use tessera_base::time::rfc3339;
+use tessera_federation::wire::v2;
+use tessera_site::features::encounters;
 use utoipa::ToSchema;
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -139,4 +142,35 @@ pub struct NewReview {
     /// Required if the access was not justified.
     #[serde(default)]
     pub note: String,
+}
+
+impl From<v2::OfferedStudy> for OfferedStudy {
+    fn from(it: v2::OfferedStudy) -> Self {
+        Self {
+            study: it.study.study_uid.to_string(),
+            patient_name: it.patient_name,
+            sex: it.sex,
+            birth_date: it.birth_date,
+            study_date: it.study_date,
+            description: it.description,
+            modalities: it.modalities.iter().map(ToString::to_string).collect(),
+            objects: it.objects,
+        }
+    }
+}
+
+impl From<encounters::Encounter> for Encounter {
+    fn from(it: encounters::Encounter) -> Self {
+        Self {
+            id: it.id.to_string(),
+            patient: it.patient.reveal_command_form(),
+            site: it.site.to_string(),
+            clinician: it.clinician,
+            reference: it.reference,
+            opened: rfc3339(it.opened.0),
+            expires: rfc3339(it.expires.0),
+            opened_by: it.opened_by,
+            notice: it.notice.map(|time| rfc3339(time.0)),
+        }
+    }
 }

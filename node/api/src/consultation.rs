@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tessera_site::features::consultation::wire::Text;
 use utoipa::ToSchema;
 
 /// A request for a consultation. If it is incomplete, the error names every missing field.
@@ -499,4 +500,16 @@ pub struct ConsultationStatistics {
     pub federation: bool,
     pub site_names: BTreeMap<String, String>,
     pub rows: Vec<ConsultationFigures>,
+}
+
+impl From<ReportText> for Text {
+    fn from(ReportText { findings, impression, advice }: ReportText) -> Self {
+        Self { findings, impression, advice }
+    }
+}
+
+impl From<Text> for ReportText {
+    fn from(Text { findings, impression, advice }: Text) -> Self {
+        Self { findings, impression, advice }
+    }
 }

@@ -1,16 +1,9 @@
 //! Devices and sends, as the control socket, `--json` and the API show them. Fields are added, never renamed.
 
-use std::sync::Arc;
+use std::path::PathBuf;
 
-use axum::Router;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::server::{Reporter, route};
-use crate::archive::access::AccessError;
-use crate::devices::outgoing::ExportError;
-use crate::devices::{Device, SendError, Service, TlsFiles};
-use crate::member::{Member, web};
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -46,21 +39,6 @@ pub struct DeviceShown {
     pub callable: bool,
     /// It is a sender in the configuration file, and can be changed only there.
     pub configured: bool,
-}
-
-impl From<&Device> for DeviceShown {
-    fn from(device: &Device) -> Self {
-        Self {
-            title: device.title.to_string(),
-            address: device.address(),
-            allow: device.allow.iter().copied().collect(),
-            site: device.site.as_ref().map(ToString::to_string),
-            character_set: device.character_set.clone(),
-            tls: device.tls.clone(),
-            callable: device.port.is_some(),
-            configured: device.site.is_none(),
-        }
-    }
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -104,49 +82,50 @@ pub struct FailedObject {
     pub comment: String,
 }
 
-/// Each call is a pair: the operator's name, and the argument.
-pub fn router(member: Arc<Member>) -> Router {
-    type M = Arc<Member>;
-    type By<T> = (String, T);
-    Router::new()
-        .route(
-            "/ae/add",
-            route(|m: M, (by, new): By<_>, _| async move {
-                Ok(DeviceShown::from(&m.registry.add(&m.operations.caller(&by), new).await?))
-            }),
-        )
-        .route(
-            "/ae/list",
-            route(|m: M, (by, ()): By<()>, _| async move {
-                Ok(m.registry
-                    .list(&m.operations.caller(&by))
-                    .iter()
-                    .map(|it| DeviceShown::from(&**it))
-                    .collect::<Vec<_>>())
-            }),
-        )
-        .route(
-            "/ae/remove",
-            route(|m: M, (by, title): By<String>, _| async move {
-                Ok(m.registry.remove(&m.operations.caller(&by), &title).await?)
-            }),
-        )
-        .route(
-            "/ae/echo",
-            route(|m: M, (by, title): By<String>, _| async move {
-                Ok(m.registry.echo(&m.operations.caller(&by), &title).await?)
-            }),
-        )
-        .route("/send", route(send))
-        .with_state(member)
+/// What a device may ask of this node.
+// Stored with each registered device as postcard, so the order of the variants, and of the fields of `TlsFiles`, is frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = DeviceService)]
+pub enum Service {
+    /// Send images (C-STORE)
+    Store,
+    /// Query (C-FIND)
+    Find,
+    /// Have studies sent to a device (C-MOVE)
+    Move,
+    /// Retrieve studies (C-GET)
+    Get,
+    /// Query the modality worklist
+    Worklist,
+    /// Ask for storage commitment
+    Commit,
 }
 
-async fn send(member: Arc<Member>, (user, call): (String, SendCall), reporter: Reporter) -> anyhow::Result<SendDone> {
-    let (access, caller) = (web::access(&member), member.operations.caller(&user));
-    match member.sends.send(&member, &access, caller, call, reporter).await {
-        Err(SendError::Export(ExportError::Access(error @ (AccessError::NotHeld | AccessError::CopyClosed(_))))) => {
-            anyhow::bail!("{error}; to fetch it from another hospital, name the patient with --id")
+impl Service {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Store => "store",
+            Self::Find => "find",
+            Self::Move => "move",
+            Self::Get => "get",
+            Self::Worklist => "worklist",
+            Self::Commit => "commit",
         }
-        done => Ok(done?),
     }
+}
+
+/// PEM files on the node's machine. A relative path starts at the node's directory.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = DeviceTls)]
+pub struct TlsFiles {
+    /// The authorities that sign the device's certificate. Default: those that the system trusts.
+    #[schema(value_type = Option<String>)]
+    pub ca: Option<PathBuf>,
+    /// This node's client certificate, if the device asks for one.
+    #[schema(value_type = Option<String>)]
+    pub certificate: Option<PathBuf>,
+    #[schema(value_type = Option<String>)]
+    pub key: Option<PathBuf>,
 }

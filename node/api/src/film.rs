@@ -1,14 +1,8 @@
 //! Cloud films and consent credentials, as the control socket, `--json` and the API show them.
 
-use std::sync::Arc;
-
-use axum::Router;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::server::route;
-use crate::member::Member;
 
 #[derive(Serialize, ToSchema)]
 pub struct PortalStatus {
@@ -130,48 +124,4 @@ pub struct IssuedLink {
     pub study_date: String,
     pub description: String,
     pub accession: String,
-}
-
-/// Each call is a pair: the operator's name, and the argument.
-pub fn router(member: Arc<Member>) -> Router {
-    type M = Arc<Member>;
-    type By<T> = (String, T);
-    Router::new()
-        .route(
-            "/film/issue",
-            route(|m: M, (by, new): By<_>, _| async move { Ok(m.portal.issue_film(&m.operations.caller(&by), new).await?) }),
-        )
-        .route(
-            "/film/list",
-            route(|m: M, (by, study): By<String>, _| async move { Ok(m.portal.films(&m.operations.caller(&by), &study)?) }),
-        )
-        .route(
-            "/film/reissue",
-            route(|m: M, (by, id): By<String>, _| async move { Ok(m.portal.reissue(&m.operations.caller(&by), &id).await?) }),
-        )
-        .route(
-            "/film/revoke",
-            route(|m: M, (by, id): By<String>, _| async move {
-                Ok(m.portal.revoke(&m.operations.caller(&by), &id, None).await?)
-            }),
-        )
-        .route(
-            "/film/unlock",
-            route(|m: M, (by, id): By<String>, _| async move {
-                Ok(m.portal.unlock(&m.operations.caller(&by), &id, None).await?)
-            }),
-        )
-        .route(
-            "/film/issue-credential",
-            route(|m: M, (by, new): By<_>, _| async move {
-                Ok(m.portal.issue_credential(&m.operations.caller(&by), new).await?)
-            }),
-        )
-        .route(
-            "/film/credentials",
-            route(|m: M, (by, patient): By<String>, _| async move {
-                Ok(m.portal.credentials(&m.operations.caller(&by), &patient).await?)
-            }),
-        )
-        .with_state(member)
 }

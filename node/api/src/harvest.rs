@@ -1,13 +1,7 @@
 //! Harvests, as the control socket, `--json` and the API show them. Fields are added, never renamed.
 
-use std::sync::Arc;
-
-use axum::Router;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::server::route;
-use crate::member::Member;
 
 /// An absent setting keeps its value, or gets its default.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -96,17 +90,4 @@ pub struct Harvest {
     pub hours: Option<String>,
     pub poll_seconds: u32,
     pub rescan_hours: u32,
-}
-
-pub(super) fn router(member: Arc<Member>) -> Router {
-    type M = Arc<Member>;
-    let start = |m: M, (by, it): (String, _), _| async move { m.harvests.start(&m.operations.caller(&by), it).await };
-    let change = |m: M, (by, it): (String, ChangeHarvest), _| async move {
-        m.harvests.change(&m.operations.caller(&by), &it.device, it.change).await
-    };
-    Router::new()
-        .route("/harvest/list", route(|m: M, (): (), _| async move { Ok(m.harvests.list()?) }))
-        .route("/harvest/start", route(start))
-        .route("/harvest/change", route(change))
-        .with_state(member)
 }

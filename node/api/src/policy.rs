@@ -139,7 +139,7 @@ pub struct ExplanationQuery {
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct Explanation {
     pub study: String,
-    pub classification: super::sensitivity::Classification,
+    pub classification: crate::sensitivity::Classification,
     /// Whose the study is, is under review. Neither an encounter nor break-glass opens it.
     pub has_identity_conflict: bool,
     pub policies: Vec<PolicyUsed>,

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::recognition::ItemName;
+use crate::recognition::ItemName;
 
 pub const REPORT_BYTES_MAX: usize = 16 << 20;
 pub const TABLE_BYTES_MAX: usize = 4 << 20;

@@ -1,13 +1,7 @@
 //! Transfers, as the control socket, `--json` and the API show them. Fields are added, never renamed.
 
-use std::sync::Arc;
-
-use axum::Router;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-
-use super::server::route;
-use crate::operations::Operations;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -86,16 +80,4 @@ pub struct Transfer {
 pub struct Transfers {
     /// The unfinished ones first, and then the newest.
     pub transfers: Vec<Transfer>,
-}
-
-pub fn router(operations: Arc<Operations>) -> Router {
-    type O = Arc<Operations>;
-    type By = (String, String);
-    Router::new()
-        .route("/transfer/start", route(|o: O, call, _| async move { o.start_transfer(call).await }))
-        .route("/transfer/list", route(|o: O, (by, ()): (String, ()), _| async move { o.transfers(&by, false).await }))
-        .route("/transfer/show", route(|o: O, (by, id): By, _| async move { o.transfer(&by, &id).await }))
-        .route("/transfer/cancel", route(|o: O, (by, id): By, _| async move { o.cancel_transfer(&by, &id).await }))
-        .route("/transfer/retry", route(|o: O, (by, id): By, _| async move { o.retry_transfer(&by, &id).await }))
-        .with_state(operations)
 }

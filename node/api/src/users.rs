@@ -1,6 +1,12 @@
 //! Accounts and tokens, as the control socket, `--json` and the API show them. Fields are added, never renamed.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339;
+use tessera_policy::Role;
+use tessera_site::features::accounts::{Account, Token};
 use utoipa::ToSchema;
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -69,4 +75,38 @@ pub struct ApiToken {
     pub expires: String,
     /// Only in the answer that creates the token.
     pub secret: Option<String>,
+}
+
+fn role_names(roles: &BTreeSet<Role>) -> Vec<String> {
+    roles.iter().map(|role| role_name(*role).to_owned()).collect()
+}
+
+impl From<Account> for User {
+    fn from(Account { principal, display_name, is_disabled, is_locked, has_totp, is_external }: Account) -> Self {
+        Self {
+            roles: role_names(&principal.roles),
+            site: principal.site.to_string(),
+            title: principal.title.map(|title| title.to_string()),
+            name: principal.name,
+            display_name,
+            disabled: is_disabled,
+            locked: is_locked,
+            has_totp,
+            external: is_external,
+        }
+    }
+}
+
+impl From<Token> for ApiToken {
+    fn from(token: Token) -> Self {
+        Self {
+            id: token.id(),
+            site: token.site.to_string(),
+            roles: role_names(&token.roles),
+            created: rfc3339(token.created.0),
+            expires: rfc3339(token.expires.0),
+            name: token.name,
+            secret: None,
+        }
+    }
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use crate::crosswalk::wire::{CrosswalkDone, CrosswalkLine};
+pub use tessera_table::crosswalk::wire::{CrosswalkDone, CrosswalkLine};
 
 /// One line of an answer.
 #[derive(Debug, Serialize, Deserialize)]
@@ -133,10 +133,10 @@ pub struct HistoryDone {
     pub encounter_access: bool,
     /// The signed-in caller's open encounter with the patient.
     #[serde(default)]
-    pub encounter: Option<super::access::Encounter>,
+    pub encounter: Option<crate::access::Encounter>,
     /// Decisions to accept one of these studies or to repeat it, at all sites, newest first.
     #[serde(default)]
-    pub decisions: Vec<super::recognition::RecognitionDecision>,
+    pub decisions: Vec<crate::recognition::RecognitionDecision>,
 }
 
 /// What people are told when names disagree.
@@ -165,7 +165,7 @@ pub struct HistoryStudy {
     #[serde(default)]
     pub collides: bool,
     #[serde(default)]
-    pub assessment: Option<super::recognition::StudyAssessment>,
+    pub assessment: Option<crate::recognition::StudyAssessment>,
     pub certified: bool,
     pub record: String,
     /// As the images that are here have them; empty when none are: the ledger holds neither.
@@ -494,7 +494,7 @@ pub struct StatusDone {
     #[serde(default)]
     pub lookup_budget: Option<LookupBudgetShown>,
     #[serde(default)]
-    pub harvests: Vec<super::harvest::Harvest>,
+    pub harvests: Vec<crate::harvest::Harvest>,
     /// Entries of the ledger by kind.
     pub entries: Vec<(String, u64)>,
     /// On an observer: what the sites hold, by month, newest first.

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use tessera_base::locked;
 pub use tessera_federation::net::Interrupted;
 use tessera_federation::net::TransferControl;
 use tessera_federation::retrieve::wire::v1::Reading;
 use tessera_federation::wire::v1::Manifest;
 use tessera_site::catalogue::copies::CopyId;
-
-use super::locked;
 
 #[derive(Default)]
 pub struct Arrivals(Mutex<BTreeMap<CopyId, Arc<Arrival>>>);

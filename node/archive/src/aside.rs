@@ -10,12 +10,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tessera_base::config::DicomConfig;
 use tessera_site::catalogue::{self, CatalogueError};
 use tessera_storage::engine::View;
 
-use super::ingest::{IngestError, Origin};
-use super::{Archive, ArchiveError};
-use crate::config::DicomConfig;
+use crate::ingest::{IngestError, Origin};
+use crate::{Archive, ArchiveError};
 
 /// Room for one object on its way in.
 pub struct Room {

@@ -4,20 +4,20 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::FutureExt;
+use tessera_base::time::now_ms;
+use tessera_dicom::identifiers::{AeTitle, Uid};
+use tessera_dicom::sink::{Incoming, Sender, StoreOutcome, StoreSink};
+use tessera_dicom::syntax::EXPLICIT_LITTLE;
 use tessera_site::catalogue::{
     self, Description, Disposition, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, StudyRecord, quarantine,
 };
 use tessera_storage::engine::{Batch, EngineError, Pairs, Table, View};
 
-use super::ingest::now_ms;
-use super::messages::reason_sentence;
-use super::releasing::Action;
-use super::sink::ArchiveSink;
-use super::testing::{Bench, config, data_set, engine, open_with};
-use super::{Archive, aside};
-use crate::dicom::identifiers::{AeTitle, Uid};
-use crate::dicom::sink::{Incoming, Sender, StoreOutcome, StoreSink};
-use crate::dicom::syntax::EXPLICIT_LITTLE;
+use crate::messages::reason_sentence;
+use crate::releasing::Action;
+use crate::sink::ArchiveSink;
+use crate::testing::{Bench, config, data_set, engine, open_with};
+use crate::{Archive, aside};
 
 const SECOND_MS: u64 = 1_000;
 const DAY_MS: u64 = 86_400 * SECOND_MS;

@@ -4,16 +4,13 @@
 //! and other sites' working copies then repeat it. Catalogue key: `b<AE title>\0<address>`.
 
 use serde::{Deserialize, Serialize};
+use tessera_dicom::charset::{CharacterSet, CharacterSets, CharsetPolicy, Observation, SenderHistory};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::IMPLICIT_LITTLE;
 use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, Receipt};
 use tessera_storage::engine::{Batch, View};
 
-use super::ingest::IngestError;
-use super::{Archive, ArchiveError};
-use crate::dicom::charset::{CharacterSet, CharacterSets, CharsetPolicy, CharsetVerdict, Observation, SenderHistory};
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::Source;
-use crate::dicom::syntax::{IMPLICIT_LITTLE, TransferSyntax};
+use crate::{Archive, ArchiveError};
 
 const HISTORY: u8 = b'b';
 /// Senders whose history is kept. The one whose history changed longest ago is evicted first.
@@ -21,7 +18,7 @@ pub(super) const SENDERS_MAX: usize = 1000;
 
 /// Marks a receipt's character set as assumed, not configured. Earlier versions ignore punctuation in the name of a
 /// set, so they read such an object in the same set when they fetch it.
-const ASSUMED: char = '~';
+pub(super) const ASSUMED: char = '~';
 
 #[derive(Default, Serialize, Deserialize)]
 struct SenderRecord {
@@ -53,20 +50,6 @@ fn history(view: &dyn View, receipt: &Receipt) -> Result<SenderHistory, Catalogu
 }
 
 impl Archive {
-    /// Reads the facts of one of this site's objects. If its text is ambiguous, records the choice in `receipt`.
-    pub(super) fn read_facts(
-        &self,
-        source: Box<dyn Source + '_>,
-        syntax: &TransferSyntax,
-        receipt: &mut Receipt,
-    ) -> Result<ObjectFacts, IngestError> {
-        let facts = ObjectFacts::read(source, syntax, &self.policy_for(receipt).map_err(ArchiveError::from)?)?;
-        if let CharsetVerdict::Assumed { used, .. } = &facts.charset {
-            receipt.character_set = Some(format!("{ASSUMED}{used}"));
-        }
-        Ok(facts)
-    }
-
     /// The policy for the query answers of a device with this `setting`, which is that for its objects.
     pub fn charset_policy_of(
         &self,
@@ -78,7 +61,7 @@ impl Archive {
         self.policy_for(&Receipt { calling_ae: title.into(), address: address.into(), character_set: setting, ..blank })
     }
 
-    fn policy_for(&self, receipt: &Receipt) -> Result<CharsetPolicy, CatalogueError> {
+    pub(super) fn policy_for(&self, receipt: &Receipt) -> Result<CharsetPolicy, CatalogueError> {
         if receipt.character_set.is_some() {
             return Ok(charset_policy(receipt.character_set.as_deref()));
         }

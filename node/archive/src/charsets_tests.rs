@@ -1,11 +1,13 @@
 //! Tests that the choice for ambiguous text follows the sender, survives a crash and is bounded.
 
-use super::super::ingest::Origin;
-use super::super::testing::{Bench, config, engine, open_with};
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, Encoding, TransferSyntax};
+use tessera_dicom::testing::DataSetBuilder;
+
 use super::*;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::{EXPLICIT_LITTLE, Encoding};
-use crate::dicom::testing::DataSetBuilder;
+use crate::ingest::Origin;
+use crate::testing::{Bench, config, engine, open_with};
 
 /// `X线` in GBK, `XÏß` in Latin-1.
 const AMBIGUOUS: &[u8] = b"X\xCF\xDF";

@@ -12,21 +12,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc;
 
 use anyhow::Context;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_consensus::wire::encode;
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::dataset::DataSetError;
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::{in_file, in_memory};
+use tessera_dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, TransferSyntax};
 use tessera_federation::wire::v1::{Manifest, ManifestObject, ObjectContent};
 use tessera_site::catalogue::copies::{self, CopyId, CopyState, ManifestMismatch};
 use tessera_site::catalogue::{self, CatalogueError, Description, ObjectRecord, Receipt};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{ObjectHash, ReceiptId, StoreError};
 
-use super::ingest::{charset_policy, now_ms};
-use super::{Archive, describe, locked, missed};
-use crate::dicom::charset::CharsetPolicy;
-use crate::dicom::dataset::DataSetError;
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::{in_file, in_memory};
-use crate::dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, TransferSyntax};
+use crate::ingest::charset_policy;
+use crate::{Archive, describe, missed};
 
 /// Objects that are given up in one step; ingest waits meanwhile.
 const FORGOTTEN_AT_ONCE: usize = 64;

@@ -1,14 +1,14 @@
 //! Working copies in the archive: apart from own studies and from one another, whole or not shown, given up without
 //! harm to what else is here, and the same after a crash.
 
+use tessera_base::time::now_ms;
 use tessera_policy::{Purpose, Uid as PolicyUid};
 use tessera_site::catalogue;
 use tessera_site::catalogue::copies::{self, Authorisation, CopyRecord, CopyState};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::ObjectHash;
 
-use super::ingest::now_ms;
-use super::testing::{Bench, HOUR_MS, arrive, authorisation, copy_id, data_set, engine, manifest, whole};
+use crate::testing::{Bench, HOUR_MS, arrive, authorisation, copy_id, data_set, engine, manifest, whole};
 
 const STUDY: &str = "1.2.3";
 

@@ -7,20 +7,21 @@
 use std::io::{self, Write};
 
 use anyhow::{Context, ensure};
+use tessera_base::time::now_ms;
 use tessera_consensus::wire::encode;
+use tessera_dicom::correction::{Correction, correct};
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::in_file;
+use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::quarantine::{Justification, Outcome};
 use tessera_site::catalogue::{self, Description, ObjectRecord, Receipt, StudyRecord, holds};
 use tessera_storage::pixels::{LargeWriter, ObjectHash, ReceiptId};
 
-use super::Archive;
-use super::ingest::{charset_policy, now_ms};
-use super::releasing::Action;
-use crate::dicom::correction::{Correction, correct};
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::in_file;
-use crate::dicom::syntax::TransferSyntax;
+use crate::Archive;
+use crate::ingest::charset_policy;
+use crate::releasing::Action;
 
 pub(super) struct PackWriter(pub LargeWriter);
 

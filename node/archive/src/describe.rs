@@ -3,10 +3,9 @@
 //! The issuer of a patient number is the data set's own (0010,0021), or the site's where the device says none: a
 //! number without an issuer means nothing in a federation.
 
+use tessera_dicom::charset::CharsetVerdict;
+use tessera_dicom::facts::{Damage, DicomDate, ObjectFacts};
 use tessera_site::catalogue::Description;
-
-use crate::dicom::charset::CharsetVerdict;
-use crate::dicom::facts::{Damage, DicomDate, ObjectFacts};
 
 /// How the note on an object with ambiguous text ends.
 pub const ASSUMED_NOTE: &str = "by assumption";
@@ -81,7 +80,7 @@ pub fn from_facts(facts: &ObjectFacts, default_issuer: &str) -> Description {
 /// In words for the operator; empty when the declaration fits.
 fn note(verdict: &CharsetVerdict) -> String {
     let used =
-        |sets: &crate::dicom::charset::CharacterSets| sets.iter().map(|set| set.term()).collect::<Vec<_>>().join("\\");
+        |sets: &tessera_dicom::charset::CharacterSets| sets.iter().map(|set| set.term()).collect::<Vec<_>>().join("\\");
     match verdict {
         CharsetVerdict::Declared { .. } => String::new(),
         CharsetVerdict::Overridden { declared, used: sets } => {

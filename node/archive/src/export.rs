@@ -8,11 +8,11 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use tessera_dicom::identifiers::Uid;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_site::catalogue::copies::{self, CopyId};
 
-use crate::archive::Archive;
-use crate::dicom::identifiers::Uid;
+use crate::Archive;
 
 /// Writes a copy's objects as DICOM files, one for each SOP instance. Blocks for the disk.
 pub fn export(archive: &Archive, copy: &CopyId, directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
@@ -38,10 +38,11 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
     use std::sync::Arc;
 
+    use tessera_base::tables::TABLES;
     use tessera_storage::MemoryEngine;
 
     use super::*;
-    use crate::archive::{TABLES, testing};
+    use crate::testing;
 
     #[test]
     fn files_are_private_and_nothing_is_written_over() {

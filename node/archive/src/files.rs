@@ -15,12 +15,12 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use rustix::fs::{CWD, FlockOperation, RenameFlags, flock, renameat_with};
 use rustix::io::Errno;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::file_head;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::{ObjectHash, StoreError};
 
-use super::Archive;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::file_head;
+use crate::Archive;
 
 impl Archive {
     /// Writes a fresh head, and the data set byte for byte. Its name is durable when the caller has synced the directory.

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord};
 use tessera_storage::engine::{Batch, View};
 
-use super::charsets;
-use super::describe::ASSUMED_NOTE;
+use crate::charsets;
+use crate::describe::ASSUMED_NOTE;
 use crate::devices::Device;
 
 /// Lines that are shown.
@@ -95,13 +95,13 @@ fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tessera_base::config::SenderConfig;
+    use tessera_base::tables::TABLES;
     use tessera_site::catalogue::{Description, Receipt};
     use tessera_storage::MemoryEngine;
     use tessera_storage::engine::Engine;
 
-    use super::super::TABLES;
     use super::*;
-    use crate::config::SenderConfig;
 
     const WRONG: &str = "declared \"ISO_IR 100\", is GB18030";
 

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use bytes::Bytes;
+use tessera_base::locked;
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::TransferSyntax;
 use tessera_federation::wire::v1::{ManifestObject, ObjectContent};
 use tessera_site::catalogue::ObjectRecord;
 use tessera_site::catalogue::copies::{self, CopyId};
 
-use super::ingest::charset_policy;
-use super::{Archive, describe, locked, pixel_layout};
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::TransferSyntax;
+use crate::ingest::charset_policy;
+use crate::{Archive, describe, pixel_layout};
 
 const UNDEFINED_LENGTH: [u8; 4] = [0xFF; 4];
 const SEQUENCE_DELIMITER: [u8; 8] = [0xFE, 0xFF, 0xDD, 0xE0, 0, 0, 0, 0];
@@ -65,7 +66,7 @@ impl Header {
     fn new(transfer_syntax: &str, first_bytes: &Bytes) -> Option<Self> {
         let start = usize::try_from(pixel_layout::find(transfer_syntax, first_bytes)?.start).ok()?;
         let bytes = first_bytes.slice_ref(first_bytes.get(..start)?);
-        Some(Self { bytes, is_big_endian: transfer_syntax == crate::dicom::syntax::EXPLICIT_BIG })
+        Some(Self { bytes, is_big_endian: transfer_syntax == tessera_dicom::syntax::EXPLICIT_BIG })
     }
 
     /// A well-formed data set with the same attributes, whose Pixel Data is a placeholder.

@@ -17,16 +17,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::{Stream, StreamExt};
+use input::{Input, Object};
+use tessera_api::progress::Reporter;
+use tessera_api::wire::{ImportCall, ImportDone, Progress};
 use tessera_site::catalogue::Disposition;
 use tokio::task::spawn_blocking;
 use tokio_stream::wrappers::ReceiverStream;
-
-use super::Archive;
-use super::ingest::{Filed, IngestError, Origin};
-use crate::control::server::Reporter;
-use crate::control::wire::{ImportCall, ImportDone, Progress};
-use input::{Input, Object};
 use unzip::{ZIP_LIMITS, Zip};
+
+use crate::Archive;
+use crate::ingest::{Filed, IngestError, Origin};
 
 /// Files that are read and written at once.
 const FILES_AT_ONCE: usize = 16;

@@ -3,25 +3,30 @@
 //! Order: the data set and its receipt go to the packs (one group-committed sync); when they are durable, the
 //! catalogue is changed without waiting for its own sync, and the sender hears success. After a crash the packs hand
 //! over every record whose filing may have been lost (`Archive::open`), so an answered object is always found
-//! again (P1): [`super::missed`]. What is not a data set is refused before anything is kept.
+//! again (P1): [`crate::missed`]. What is not a data set is refused before anything is kept.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use tessera_base::time::now_ms;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
+use tessera_dicom::charset::CharsetVerdict;
+use tessera_dicom::source::Source;
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Receipt, outside};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Receipt as PackReceipt, ReceiptId, StoreError};
 
-pub use super::charsets::charset_policy;
-use super::{Archive, ArchiveError, describe, flags};
-use crate::dicom::charset::Observation;
-use crate::dicom::dataset::DataSetError;
-use crate::dicom::facts::{Damage, ObjectFacts};
-use crate::dicom::identifiers::{ReceivedUid, Uid};
-use crate::dicom::source::{in_file, in_memory};
-use crate::dicom::syntax::TransferSyntax;
+use crate::charsets::ASSUMED;
+
+pub use crate::charsets::charset_policy;
+use tessera_dicom::charset::Observation;
+use tessera_dicom::dataset::DataSetError;
+use tessera_dicom::facts::{Damage, ObjectFacts};
+use tessera_dicom::identifiers::{ReceivedUid, Uid};
+use tessera_dicom::source::{in_file, in_memory};
+use tessera_dicom::syntax::TransferSyntax;
+
+use crate::{Archive, ArchiveError, describe, flags};
 
 /// Version of the receipts in the packs.
 const RECEIPT_VERSION: u8 = 1;
@@ -89,11 +94,21 @@ pub struct Filed {
     pub bytes: u64,
 }
 
-pub fn now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |elapsed| elapsed.as_millis() as u64)
-}
-
 impl Archive {
+    /// Reads the facts of one of this site's objects. If its text is ambiguous, records the choice in `receipt`.
+    pub(super) fn read_facts(
+        &self,
+        source: Box<dyn Source + '_>,
+        syntax: &TransferSyntax,
+        receipt: &mut Receipt,
+    ) -> Result<ObjectFacts, IngestError> {
+        let facts = ObjectFacts::read(source, syntax, &self.policy_for(receipt).map_err(ArchiveError::from)?)?;
+        if let CharsetVerdict::Assumed { used, .. } = &facts.charset {
+            receipt.character_set = Some(format!("{ASSUMED}{used}"));
+        }
+        Ok(facts)
+    }
+
     /// Takes a data set that is in memory. `announced` is what the association said it would be. Goes on whether or not the
     /// caller looks at it: a sender that reads no answers holds up nobody else.
     pub async fn take(

@@ -3,14 +3,14 @@
 use std::io;
 
 use tessera_clinical::facts::ImageFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::inspection::inspect;
+use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::{ObjectHash, StoreError};
 
-use super::Archive;
-use super::charsets::charset_policy;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::inspection::inspect;
-use crate::dicom::syntax::TransferSyntax;
+use crate::Archive;
+use crate::charsets::charset_policy;
 
 impl Archive {
     /// `None` if the object is lost or damaged. An error may pass, so it says nothing about the object. Blocks for the

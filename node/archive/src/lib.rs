@@ -1,7 +1,7 @@
 //! This hospital's own archive: what was received, what it is, and when a study is whole.
 //!
 //! The packs of the pixel store are the truth about what was received: each record carries its receipt, and the
-//! catalogue is derived from them. A study is registered in the ledger by [`crate::member`], from the catalogue.
+//! catalogue is derived from them. A study is registered in the ledger by the site, from the catalogue.
 //!
 //! The catalogue itself is [`tessera_site::catalogue`]. This module holds what touches pixels, files and DICOM.
 //!
@@ -34,6 +34,7 @@ pub mod copying;
 mod copying_tests;
 pub mod correction;
 pub mod describe;
+pub mod devices;
 pub mod export;
 mod files;
 pub mod flags;
@@ -46,6 +47,7 @@ pub mod missed;
 #[cfg(test)]
 mod missed_tests;
 mod outside;
+pub mod pin;
 pub mod pixel_layout;
 #[cfg(test)]
 mod quarantine_tests;
@@ -56,7 +58,6 @@ pub mod review;
 pub mod scrubbing;
 pub mod sink;
 pub mod space;
-#[cfg(test)]
 pub mod testing;
 mod transcoding;
 pub mod upload;
@@ -64,21 +65,15 @@ pub mod upload;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
-use tessera_site::catalogue::{CATALOGUE, Catalogue, CatalogueError, copies};
-use tessera_site::store::VAULT;
-use tessera_storage::engine::{Batch, Engine, EngineError, Table, Ticket, wait_durable};
+use tessera_base::config::Config;
+use tessera_site::catalogue::{CATALOGUE, Catalogue, CatalogueError};
+use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, wait_durable};
 use tessera_storage::pixels::{PixelStore, Recovered, SiteKey, StoreError, StoreOptions};
 use tokio::sync::RwLock;
 
-use crate::config::Config;
 use crate::devices::Devices;
-
-/// Commands on their way to the ledger; in the archive's database, so that a change and its command are one write.
-pub const OUTBOX: Table = "outbox";
-/// Tables of the archive's database, the outbox's and the member's among them.
-pub const TABLES: [Table; 5] = [CATALOGUE, copies::COPIES, tessera_storage::pixels::OBJECTS, OUTBOX, VAULT];
 
 /// Why the archive could not do what was asked.
 #[derive(Debug, thiserror::Error)]
@@ -133,10 +128,6 @@ pub struct Archive {
     devices: Arc<Devices>,
     config: Config,
     condition: scrubbing::Condition,
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Archive {

@@ -16,16 +16,16 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::decode;
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::in_file;
+use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Receipt};
 use tessera_storage::engine::{Batch, View};
 use tessera_storage::pixels::{ObjectHash, RecordKind, Recovered, StoreError};
 
-use super::ingest::{IngestError, announced_in, check_announced};
-use super::{Archive, ArchiveError, describe};
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::in_file;
-use crate::dicom::syntax::TransferSyntax;
+use crate::ingest::{IngestError, announced_in, check_announced};
+use crate::{Archive, ArchiveError, describe};
 
 const RECEIPT_BYTES_MAX: usize = 8 * 1024;
 /// Notes read at one time.

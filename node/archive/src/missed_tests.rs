@@ -1,21 +1,22 @@
 //! Starts of the node: whatever single object the packs hand over, the start goes on, and nothing that was refused or
 //! given up comes back by it.
 
+use tessera_base::time::now_ms;
 use tessera_consensus::Hash;
 use tessera_consensus::ids::HashAlgorithm;
 use tessera_consensus::wire::encode;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{DEFLATED, EXPLICIT_LITTLE};
+use tessera_dicom::testing::DataSetBuilder;
 use tessera_federation::wire::v1::{Manifest, ObjectContent};
 use tessera_policy::Uid as PolicyUid;
 use tessera_site::catalogue::{self, copies};
 use tessera_storage::engine::{Batch, wait_durable};
 use tessera_storage::pixels::ObjectHash;
 
-use super::ingest::{IngestError, Origin, now_ms};
-use super::missed;
-use super::testing::{Bench, HOUR_MS, arrive, copy_id, data_set, engine, manifest, whole};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::{DEFLATED, EXPLICIT_LITTLE};
-use crate::dicom::testing::DataSetBuilder;
+use crate::ingest::{IngestError, Origin};
+use crate::missed;
+use crate::testing::{Bench, HOUR_MS, arrive, copy_id, data_set, engine, manifest, whole};
 
 const STUDY: &str = "1.2.3";
 const LARGE_BYTES: usize = 9 << 20;
@@ -33,7 +34,7 @@ fn large(bench: &Bench, bytes: &[u8], syntax: &str, instance: &str) -> Result<()
 }
 
 fn large_data_set(instance: &str) -> Vec<u8> {
-    let syntax = crate::dicom::syntax::TransferSyntax::of(&uid(EXPLICIT_LITTLE));
+    let syntax = tessera_dicom::syntax::TransferSyntax::of(&uid(EXPLICIT_LITTLE));
     let mut pixels = DataSetBuilder::new(syntax.encoding());
     pixels.text(0x7FE0, 0x0010, "OB", &vec![7; LARGE_BYTES]);
     [data_set(STUDY, instance, "large"), pixels.into_bytes()].concat()

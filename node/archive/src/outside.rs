@@ -2,18 +2,18 @@
 
 use std::io::{self, BufReader, Read, Write};
 
+use tessera_dicom::correction::{Correction, correct};
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::in_file;
+use tessera_dicom::syntax::TransferSyntax;
+use tessera_dicom::transcode::Target;
 use tessera_site::catalogue::{CatalogueError, ObjectRecord, outside};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::ObjectHash;
 
-use super::ingest::charset_policy;
-use super::{Archive, ArchiveError};
-use crate::dicom::correction::{Correction, correct};
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::in_file;
-use crate::dicom::syntax::TransferSyntax;
-use crate::dicom::transcode::Target;
+use crate::ingest::charset_policy;
+use crate::{Archive, ArchiveError};
 
 const COPY_BYTES: usize = 64 << 10;
 

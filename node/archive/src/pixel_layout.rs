@@ -5,12 +5,11 @@ use std::num::NonZeroU16;
 
 use dicom_dictionary_std::tags;
 use tessera_codec::{PixelLayout, Raster, SampleFormat};
-
-use crate::dicom::elements::is_pixel_data;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::in_file;
-use crate::dicom::syntax::{ByteOrder, TransferSyntax};
-use crate::dicom::walk::{Token, Walker};
+use tessera_dicom::elements::is_pixel_data;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::in_file;
+use tessera_dicom::syntax::{ByteOrder, TransferSyntax};
+use tessera_dicom::walk::{Token, Walker};
 
 /// The longest value that is read: a code string.
 const VALUE_BYTES_MAX: usize = 16;
@@ -78,10 +77,10 @@ impl ImagePixel {
 
 #[cfg(test)]
 mod tests {
+    use tessera_dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, RLE_LOSSLESS};
     use tessera_dicom::testing::{DataSetBuilder, deflate};
 
     use super::*;
-    use crate::dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, RLE_LOSSLESS};
 
     const PIXEL_BYTES: u32 = 5 << 20;
 

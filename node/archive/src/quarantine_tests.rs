@@ -3,16 +3,18 @@
 
 use std::sync::Arc;
 
+use tessera_base::tables::TABLES;
+use tessera_base::time::now_ms;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::EXPLICIT_LITTLE;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
 use tessera_site::catalogue::{self, Phase, Quarantine};
 use tessera_storage::MemoryEngine;
 
-use super::ingest::{Origin, now_ms};
-use super::releasing::{Action, Undecided};
-use super::testing::{data_set, open};
-use super::{Archive, TABLES};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::EXPLICIT_LITTLE;
+use crate::Archive;
+use crate::ingest::Origin;
+use crate::releasing::{Action, Undecided};
+use crate::testing::{data_set, open};
 
 const STUDY: &str = "1.2.3";
 const INSTANCE: &str = "1.2.3.1.1";

@@ -10,14 +10,14 @@
 //! Each item is decided alone, in one write under the writer's lock; one that can't be is told, and stays. The caller is
 //! answered when all of it is durable.
 
+use tessera_base::time::now_ms;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, Justification, Outcome, Reason};
 use tessera_site::catalogue::{self, CatalogueError, Disposition, ObjectRecord, Quarantine, summary};
 use tessera_storage::engine::{Batch, Ticket};
 use tessera_storage::pixels::ObjectHash;
 
-use super::ingest::now_ms;
-use super::messages::quarantine_sentence;
-use super::{Archive, flags};
+use crate::messages::quarantine_sentence;
+use crate::{Archive, flags};
 
 /// What is to be done with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

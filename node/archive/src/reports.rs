@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use tessera_clinical::facts::is_report;
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::{Part10, file_head};
+use tessera_dicom::report::{self, Content, Document, Signed, Subject};
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
 use tessera_federation::ConsultationId;
 use tessera_site::catalogue::{self, Disposition, ObjectRecord, StudyRecord, summary};
 use tessera_storage::pixels::ObjectHash;
 
-use super::charsets::charset_policy;
-use super::ingest::Origin;
-use super::{Archive, describe};
-use crate::dicom::charset::CharsetPolicy;
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::{Part10, file_head};
-use crate::dicom::report::{self, Content, Document, Signed, Subject};
-use crate::dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
+use crate::charsets::charset_policy;
+use crate::ingest::Origin;
+use crate::{Archive, describe};
 
 /// The reports of one study that are read for one answer, together.
 const READ_BYTES_MAX: u64 = 32 << 20;

@@ -1,26 +1,26 @@
 //! What the command line asks about what was put aside: a list, one item, decisions made and to be made.
 //! Names and numbers of patients are shown: the control socket is for people of this site.
-//! Not here: what a decision does, which is [`super::releasing`]'s.
+//! Not here: what a decision does, which is [`crate::releasing`]'s.
 
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::sync::Arc;
 
 use anyhow::Context;
-use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
-use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
-use tessera_storage::pixels::ObjectHash;
-
-use super::Archive;
-use super::messages::{quarantine_sentence, reason_sentence};
-use super::releasing::Action;
-use crate::control::server::Reporter;
-use crate::control::wire::{
+use tessera_api::progress::Reporter;
+use tessera_api::wire::{
     DecisionShown, Progress, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall,
     QuarantineDecisionsDone, QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone,
     QuarantineShown,
 };
-use crate::member::rfc3339;
+use tessera_base::time::rfc3339;
+use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
+use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
+use tessera_storage::pixels::ObjectHash;
+
+use crate::Archive;
+use crate::messages::{quarantine_sentence, reason_sentence};
+use crate::releasing::Action;
 
 /// Items that one call shows, or decides about.
 pub const ITEMS_MAX: usize = 10_000;

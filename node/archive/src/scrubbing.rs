@@ -10,10 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tessera_base::locked;
+use tessera_base::tables::TABLES;
 use tessera_site::catalogue::{self, ObjectRecord, copies};
 use tessera_storage::pixels::{Damage, ObjectHash, ScrubCursor, ScrubReport};
 
-use super::{Archive, TABLES, locked};
+use crate::Archive;
 
 /// What looking after the disk may take of its bandwidth.
 pub const PACE_BYTES_PER_S: u64 = 8 * 1024 * 1024;

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tessera_dicom::sink::{Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
 use tessera_site::catalogue::{Disposition, Quarantine};
 use tessera_storage::pixels::LargeWriter;
 
-use super::Archive;
-use super::aside::Room;
-use super::ingest::{Filed, IngestError, Origin};
-use super::messages::{TOO_DEEP, quarantine_sentence};
-use crate::dicom::sink::{Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
+use crate::Archive;
+use crate::aside::Room;
+use crate::ingest::{Filed, IngestError, Origin};
+use crate::messages::{TOO_DEEP, quarantine_sentence};
 
 /// The archive as the receiver sees it.
 pub struct ArchiveSink(pub Arc<Archive>);

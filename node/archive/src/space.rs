@@ -1,13 +1,14 @@
 //! Space that comes back to the file system: bytes that were discarded are given up, and packs of which most is dead are
 //! compacted. In the background, one pack at a time and slower than a disk, so that nobody waits for it.
 //!
-//! Nothing here decides what may go: working copies are given up by [`super::copying`], items by people
-//! ([`super::releasing`]). A crash at any moment leaves copies, never gaps: see the pixel store's `reclaim`.
+//! Nothing here decides what may go: working copies are given up by [`crate::copying`], items by people
+//! ([`crate::releasing`]). A crash at any moment leaves copies, never gaps: see the pixel store's `reclaim`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::locked;
 use tessera_site::catalogue::{CATALOGUE, quarantine};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::StoreError;
@@ -15,8 +16,8 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{Archive, locked};
-use crate::backup::source::Pin;
+use crate::Archive;
+use crate::pin::Pin;
 
 /// Bytes that are read, or copied, in a second: a fraction of what the slowest disk does.
 const PASSED_BYTES_PER_S: u64 = 64 << 20;
@@ -138,20 +139,21 @@ impl Archive {
 
 #[cfg(test)]
 mod tests {
+    use tessera_dicom::identifiers::Uid;
+    use tessera_dicom::syntax::EXPLICIT_LITTLE;
     use tessera_site::catalogue::quarantine::{Justification, Selection};
     use tessera_storage::pixels::ObjectHash;
 
     use super::super::releasing::Action;
     use super::super::testing::{data_set, open};
     use super::*;
-    use crate::archive::ingest::Origin;
-    use crate::dicom::identifiers::Uid;
-    use crate::dicom::syntax::EXPLICIT_LITTLE;
+    use crate::ingest::Origin;
 
     #[tokio::test]
     async fn what_was_discarded_is_forgotten_unless_it_is_needed() {
         let folder = tempfile::tempdir().expect("a folder");
-        let engine = tessera_storage::MemoryEngine::open(&super::super::TABLES).expect("an engine").auto_flush(true);
+        let engine =
+            tessera_storage::MemoryEngine::open(&tessera_base::tables::TABLES).expect("an engine").auto_flush(true);
         let archive = open(Arc::new(engine), folder.path());
         let address = "10.0.0.9".parse().expect("an address");
         let stranger = Origin::Association { calling_ae: "CT9".into(), called_ae: "TESSERA".into(), address };

@@ -5,8 +5,16 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use tessera_base::config::Config;
+use tessera_base::tables::TABLES;
+use tessera_base::time::now_ms;
 use tessera_consensus::ids::HashAlgorithm;
 use tessera_consensus::{Hash, UnixMillis};
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
+use tessera_dicom::testing::DataSetBuilder;
 use tessera_federation::wire::v1::{self, Manifest, ManifestObject, ObjectContent};
 use tessera_federation::{DisclosureId, RecordId};
 use tessera_policy::{Purpose, Uid as PolicyUid};
@@ -15,14 +23,8 @@ use tessera_storage::MemoryEngine;
 use tessera_storage::engine::Engine;
 use tessera_storage::pixels::{ObjectHash, SiteKey};
 
-use super::ingest::{Origin, now_ms};
-use super::{Archive, TABLES, describe};
-use crate::config::Config;
-use crate::dicom::charset::CharsetPolicy;
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
-use crate::dicom::testing::DataSetBuilder;
+use crate::ingest::Origin;
+use crate::{Archive, describe};
 
 const CONFIG: &str =
     "name = 'a'\n[[site]]\nid = 'county-a'\nlegal_name = '甲县医院'\nissuer = 'CA'\n[dicom]\nae_title = 'TESSERA_A'\n";

@@ -3,14 +3,14 @@
 use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::{Source, in_file};
+use tessera_dicom::syntax::TransferSyntax;
+use tessera_dicom::transcode::{Target, TranscodeError, Transcoded};
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::{ObjectHash, PixelStore};
 
-use super::Archive;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::{Source, in_file};
-use crate::dicom::syntax::TransferSyntax;
-use crate::dicom::transcode::{Target, TranscodeError, Transcoded};
+use crate::Archive;
 
 /// The unit in which the store decrypts. Most objects' attributes fit into one.
 const SEGMENT_BYTES: u64 = 64 << 10;

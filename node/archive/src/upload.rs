@@ -9,20 +9,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tessera_consensus::SiteId;
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::correction::{Correction, CorrectionError, correct};
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::{Part10, Part10Error};
+use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::{self, CatalogueError, Description, Disposition, LocalPatient, outside, summary};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::pixels::{LargeWriter, StoreError};
 
-use super::access::{Access, AccessError};
-use super::correction::PackWriter;
-use super::ingest::{Filed, IngestError, Origin};
-use super::{Archive, ArchiveError, describe};
-use crate::dicom::charset::CharsetPolicy;
-use crate::dicom::correction::{Correction, CorrectionError, correct};
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::{Part10, Part10Error};
-use crate::dicom::syntax::TransferSyntax;
+use crate::access::{Access, AccessError};
+use crate::correction::PackWriter;
+use crate::ingest::{Filed, IngestError, Origin};
+use crate::{Archive, ArchiveError, describe};
 
 /// Studies of one patient ID that a new one is compared with.
 const COMPARED_STUDIES_MAX: usize = 64;

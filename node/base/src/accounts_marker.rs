@@ -1,7 +1,8 @@
 //! A file that records that the node has had accounts, so that losing them with the archive database does not open it.
 
+use tessera_site::Site;
+
 use crate::home::{Home, replace};
-use crate::member::Member;
 
 pub const ACCOUNTS_LOST: &str = "this node's accounts were lost when its archive database was rebuilt or restored; \
                                  HTTP refuses all requests for data until `tessera user add` creates an account";
@@ -12,9 +13,9 @@ pub fn exists(home: &Home) -> bool {
 }
 
 /// Writes the marker if there is an account. It runs at every start too, which retries a failed write.
-pub fn update(member: &Member) {
-    let path = member.home.accounts_marker();
-    if member.site.users.accounts.exist()
+pub fn update(home: &Home, site: &Site) {
+    let path = home.accounts_marker();
+    if site.users.accounts.exist()
         && !path.exists()
         && let Err(error) = replace(&path, b"", 0o600)
     {
@@ -22,6 +23,6 @@ pub fn update(member: &Member) {
     }
 }
 
-pub fn warning(member: &Member) -> Option<String> {
-    (!member.site.users.accounts.exist() && exists(&member.home)).then(|| ACCOUNTS_LOST.to_owned())
+pub fn warning(home: &Home, site: &Site) -> Option<String> {
+    (!site.users.accounts.exist() && exists(home)).then(|| ACCOUNTS_LOST.to_owned())
 }

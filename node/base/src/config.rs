@@ -16,6 +16,7 @@ pub mod keys;
 mod monitoring;
 mod oidc;
 mod portal;
+mod role_map;
 mod text;
 mod transfers;
 
@@ -35,10 +36,11 @@ pub use self::cds::{CdsClientConfig, CdsConfig};
 pub use self::consultation::ConsultationConfig;
 pub use self::hl7::{Hl7Config, Hl7SenderConfig};
 pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
-pub use self::oidc::{MappingConfig, OidcConfig};
+pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
 pub use self::portal::PortalConfig;
+pub use self::role_map::RoleMap;
 pub use self::transfers::TransfersConfig;
-use crate::dicom::charset::{CharacterSet, CharacterSets};
+use tessera_dicom::charset::{CharacterSet, CharacterSets};
 
 /// Why a configuration was not accepted.
 #[derive(Debug, thiserror::Error)]

@@ -13,10 +13,12 @@ use std::process;
 const CLOSED_PIPE: i32 = 141;
 
 /// Like [`println!`], by [`line()`].
-macro_rules! say {
+#[doc(hidden)]
+#[macro_export]
+macro_rules! say_line {
     ($($text:tt)*) => { $crate::say::line(format_args!($($text)*)) };
 }
-pub(crate) use say;
+pub use say_line as say;
 
 /// Writes one line, which it stays whatever it is made of. Ends the program when nobody reads any more, or when the
 /// output can't take it (a full disk).

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use crate::member::locked;
+use crate::locked;
 
 /// A worker that has run this long since it crashed has recovered.
 pub const CRASH_SHOWN_MS: u64 = 10 * 60_000;

@@ -6,9 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
-
-use crate::cli;
-use crate::say::say;
+use tessera_base::say::say;
 
 const SHARE: &str = "share/tessera";
 const CONSOLE: &str = "console";
@@ -24,6 +22,9 @@ fn installed(name: &str) -> Option<PathBuf> {
     share().map(|share| share.join(name)).filter(|folder| folder.join("index.html").is_file())
 }
 
+/// A test keeps this file equal to what the API generates.
+pub const API_DESCRIPTION: &str = include_str!("../../../docs/reference/openapi.json");
+
 pub fn console() -> Option<PathBuf> {
     installed(CONSOLE)
 }
@@ -35,12 +36,12 @@ pub fn viewer() -> Option<PathBuf> {
 /// Whether a console was built against this program's API. It carries the description that it was built with.
 pub fn console_fits(folder: &Path) -> bool {
     let built_with = fs::read_to_string(folder.join("openapi.json")).unwrap_or_default();
-    crate::api::description_json().is_ok_and(|own| own == built_with.trim_end())
+    API_DESCRIPTION.trim_end() == built_with.trim_end()
 }
 
-pub fn install(options: cli::InstallWeb) -> anyhow::Result<()> {
+pub fn install(from: Option<PathBuf>) -> anyhow::Result<()> {
     let share = share().context("cannot find where this program is installed")?;
-    let from = options.from.map_or_else(own_checkout, Ok)?;
+    let from = from.map_or_else(own_checkout, Ok)?;
     install_into(&share, &from)?;
     say!("Installed the console and the viewer in {}. Restart running nodes to serve them.", share.display());
     Ok(())
@@ -48,7 +49,7 @@ pub fn install(options: cli::InstallWeb) -> anyhow::Result<()> {
 
 /// The sources of this program, which `cargo install` keeps. On another machine, anybody may have created that path.
 fn own_checkout() -> anyhow::Result<PathBuf> {
-    let checkout = Path::new(env!("CARGO_MANIFEST_DIR")).parent().context("the crate is in a workspace")?;
+    let checkout = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).context("the crate is in a workspace")?;
     let user = rustix::process::geteuid().as_raw();
     let is_trusted = |path: &Path| path.symlink_metadata().is_ok_and(|found| [0, user].contains(&found.uid()));
     ensure!(
@@ -120,7 +121,7 @@ mod tests {
     #[test]
     fn only_a_complete_tarball_of_this_version_replaces_the_installed_files() {
         let folder = tempfile::tempdir().expect("a directory");
-        let (share, own) = (folder.path().join("installed"), crate::api::description_json().expect("JSON"));
+        let (share, own) = (folder.path().join("installed"), API_DESCRIPTION.trim_end().to_owned());
         for (version, description, names, expected, installed) in [
             ("1", own.as_str(), &[CONSOLE, VIEWER][..], "", "1"),
             ("2", "{}", &[CONSOLE, VIEWER][..], "another version", "1"),

@@ -7,6 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
+use tessera_base::encryption::{Cipher, Encrypted, migration};
+use tessera_base::home::{Home, remove_if_there, replace, sync_entry_of};
+use tessera_base::say::say;
+use tessera_base::tables::TABLES;
+use tessera_base::{accounts_marker, sensitivity_copy};
 use tessera_consensus::wire::v1::Genesis;
 use tessera_consensus::{Epoch, FederationId, NodeId};
 use tessera_site::store::Vault;
@@ -14,13 +19,11 @@ use tessera_storage::engine::{Engine, EngineError};
 use tessera_storage::pixels::{PixelStore, SiteKey};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
-use crate::encryption::{Cipher, Encrypted, migration};
+use crate::arguments;
 use crate::founding::installed;
-use crate::home::{Home, remove_if_there, replace, sync_entry_of};
+use crate::member::audit::{self, raft_log_error};
 use crate::member::seat::{GUARD, forfeit_seat};
-use crate::member::{audit, open_ledger};
-use crate::say::say;
-use crate::{accounts_marker, archive, cli, recovery, sensitivity_copy};
+use crate::member::{epochs, open_ledger};
 
 /// What the image packs cannot restore.
 const LOST_IN_REBUILD: &str = "the crosswalk, the lookup log, issued consent codes, disclosure evidence, working \
@@ -54,7 +57,7 @@ fn open_or_create_archive(home: &Home, site_key: &[u8; 32]) -> anyhow::Result<En
 }
 
 fn open_archive_files(home: &Home) -> anyhow::Result<RocksEngine> {
-    let engine = RocksEngine::open(&home.database(), &archive::TABLES, EngineOptions::default());
+    let engine = RocksEngine::open(&home.database(), &TABLES, EngineOptions::default());
     let engine = engine.map_err(|error| archive_error(home, error))?;
     // A power failure must not keep the evidence of a first start and lose the database.
     sync_entry_of(&home.database())?;
@@ -96,19 +99,6 @@ fn archive_error(home: &Home, error: EngineError) -> anyhow::Error {
     anyhow::Error::new(error).context(context)
 }
 
-/// Adds the directory to an error of the Raft log, and the remedy if it is damage.
-pub fn raft_log_error(directory: &Path, error: EngineError) -> anyhow::Error {
-    let context = match error.is_damage() {
-        true => format!(
-            "this core node's Raft log is corrupt. Stop the node, check the disk, delete the directory {} and restart: \
-             without its log the node stops being a voter and runs as a member",
-            directory.display()
-        ),
-        false => format!("cannot open the Raft log {}", directory.display()),
-    };
-    anyhow::Error::new(error).context(context)
-}
-
 /// Checks a stopped node's databases without changing them, and returns their faults with remedies.
 pub fn faults(home: &Home, federation: FederationId) -> Vec<anyhow::Error> {
     // A node that is just starting checks its databases itself.
@@ -124,16 +114,16 @@ pub fn faults(home: &Home, federation: FederationId) -> Vec<anyhow::Error> {
 }
 
 fn newest_raft_log(home: &Home, federation: FederationId) -> Option<PathBuf> {
-    let epochs = recovery::epochs_on_disk(home, federation).ok()?;
+    let epochs = epochs::epochs_on_disk(home, federation).ok()?;
     epochs
         .into_iter()
         .rev()
-        .map(|epoch| recovery::directory(home, federation, epoch).join("raft"))
+        .map(|epoch| epochs::directory(home, federation, epoch).join("raft"))
         .find(|log| log.exists())
 }
 
 /// `tessera rebuild-archive`: creates an empty archive database, which the next start fills from the image packs.
-pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
+pub fn rebuild_archive(options: &arguments::Dir) -> anyhow::Result<()> {
     let home = Home::new(&options.dir);
     let secrets = home.load_secrets()?;
     let (own, genesis) = installed(&home)?;
@@ -143,7 +133,7 @@ pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
          node and move that directory elsewhere first",
         home.database().display()
     );
-    let vault = Vault::new(&secrets.site, genesis.federation_id(), crate::founding::rng());
+    let vault = Vault::new(&secrets.site, genesis.federation_id(), tessera_base::rng());
     let seats = seats_to_forfeit(&home, genesis, own.node_id()).context("cannot rebuild the archive database")?;
     replace(&home.rebuilding(), b"", 0o600)?;
     let engine = open_or_create_archive(&home, &secrets.site)?;
@@ -171,8 +161,8 @@ fn seats_to_forfeit(home: &Home, genesis: Genesis, node: NodeId) -> anyhow::Resu
     let federation = genesis.federation_id();
     let core = open_ledger(home, genesis)?.core()?;
     let is_alone = core.members().len() == 1 && core.member(&node).is_some();
-    let mut epochs = recovery::epochs_on_disk(home, federation)?;
-    epochs.retain(|epoch| recovery::directory(home, federation, *epoch).join(GUARD).exists());
+    let mut epochs = epochs::epochs_on_disk(home, federation)?;
+    epochs.retain(|epoch| epochs::directory(home, federation, *epoch).join(GUARD).exists());
     epochs.retain(|epoch| !is_alone || *epoch > core.epoch());
     Ok(epochs)
 }

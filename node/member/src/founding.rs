@@ -12,33 +12,28 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use rand::{RngCore, SeedableRng};
+use tessera_base::config::address::Endpoint;
+use tessera_base::config::{
+    ArchiveConfig, Config, CoreConfig, DicomConfig, HttpConfig, LedgerConfig, PeerConfig, PeopleConfig, PolicyConfig,
+    SiteConfig,
+};
+use tessera_base::home::{Home, Secrets, hand_out, replace, write_new};
+use tessera_base::rng;
+use tessera_base::say::say;
+use tessera_base::time::now_ms;
 use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::v1::{Genesis, JoinCommand, NodeKeys, Role, SignedJoin, SiteDeclaration, VERSION};
 use tessera_federation::blind::{SealingKey, YearSeeds, found_oprf};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{DomainGenesis, FRESHNESS_LIMIT_MS, OprfBudget, RECORDS_KEPT_MS, YEAR_MS};
-
-use crate::archive::ingest::now_ms;
 use tessera_site::clock::year_of;
 
-use crate::cli;
-use crate::config::address::Endpoint;
-use crate::config::{
-    ArchiveConfig, Config, CoreConfig, DicomConfig, HttpConfig, LedgerConfig, PeerConfig, PeopleConfig, PolicyConfig,
-    SiteConfig,
-};
-use crate::home::{Home, Secrets, hand_out, replace, write_new};
-use crate::say::say;
+use crate::arguments;
 
 /// On Linux (unix(7)).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
 
-/// A source of randomness for founding and sealing, seeded by the operating system.
-pub fn rng() -> rand_chacha::ChaCha20Rng {
-    rand_chacha::ChaCha20Rng::from_os_rng()
-}
-
-pub fn init(options: cli::Init) -> anyhow::Result<()> {
+pub fn init(options: arguments::Init) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     let socket = std::path::absolute(home.socket())?;
     ensure!(
@@ -66,7 +61,7 @@ pub fn init(options: cli::Init) -> anyhow::Result<()> {
 }
 
 /// The `--announce` host with the ports of `--peer`, and with that of `--core`.
-fn announced(options: &cli::Init) -> anyhow::Result<(Vec<String>, Option<String>)> {
+fn announced(options: &arguments::Init) -> anyhow::Result<(Vec<String>, Option<String>)> {
     let peers = options.peer.iter().map(|text| Endpoint::parse(text).map(|endpoint| endpoint.port));
     let ports: BTreeSet<u16> = peers.collect::<Result<_, _>>().map_err(anyhow::Error::msg).context("--peer")?;
     let Some(host) = &options.announce else { return Ok((Vec::new(), None)) };
@@ -79,7 +74,7 @@ fn announced(options: &cli::Init) -> anyhow::Result<(Vec<String>, Option<String>
     Ok((peers, options.core.map(|core| at(core.port())).transpose()?))
 }
 
-fn configuration(options: &cli::Init) -> anyhow::Result<Config> {
+fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
     let site = SiteConfig {
         id: options.site.parse().context("--site")?,
         legal_name: options.legal_name.clone(),
@@ -143,14 +138,14 @@ pub fn ticket_of(config: &Config, secrets: &Secrets, role: Role) -> anyhow::Resu
     Ok(signed)
 }
 
-pub fn ticket(options: cli::Ticket) -> anyhow::Result<()> {
+pub fn ticket(options: arguments::Ticket) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     home.check_finished()?;
     let config = Config::read(&home.config())?;
     let role = match options.role {
-        cli::RoleName::Core => Role::Core,
-        cli::RoleName::Member => Role::Member,
-        cli::RoleName::Observer => Role::Observer,
+        arguments::RoleName::Core => Role::Core,
+        arguments::RoleName::Member => Role::Member,
+        arguments::RoleName::Observer => Role::Observer,
     };
     ensure!(
         role != Role::Core || config.core.listen.is_some(),
@@ -181,7 +176,7 @@ fn print_addresses(join: &JoinCommand, home: &Home) {
     }
 }
 
-pub fn found(options: cli::Found) -> anyhow::Result<()> {
+pub fn found(options: arguments::Found) -> anyhow::Result<()> {
     let mut tickets = Vec::new();
     for path in &options.tickets {
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
@@ -263,7 +258,7 @@ fn print_members(genesis: &Genesis) {
 }
 
 /// The year of a time, for identifier keys (UTC).
-pub fn join(options: cli::Join) -> anyhow::Result<()> {
+pub fn join(options: arguments::Join) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     let secrets = home.load_secrets()?;
     let bytes = std::fs::read(&options.genesis).with_context(|| options.genesis.display().to_string())?;
@@ -314,7 +309,7 @@ fn invited(home: &Home, secrets: &Secrets, genesis: &Genesis, role: Role, anew: 
 }
 
 /// Another hospital needs nothing but the genesis: the core that it names, or what followed that, proves all the rest.
-pub fn invite(options: cli::Invite) -> anyhow::Result<()> {
+pub fn invite(options: arguments::Invite) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     let (_, genesis) = installed(&home)?;
     ensure!(

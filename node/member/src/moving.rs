@@ -7,18 +7,19 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
+use tessera_base::home::{Home, remove_if_there, replace};
+use tessera_base::rng;
+use tessera_base::say::say;
 use tessera_consensus::Epoch;
 use tessera_site::store::Vault;
 
+use crate::arguments;
 use crate::backup::source;
-use crate::cli;
 use crate::databases::open_archive;
-use crate::founding::{installed, rng};
-use crate::home::{Home, remove_if_there, replace};
+use crate::founding::installed;
+use crate::member::epochs::{directory, epochs_on_disk};
 use crate::member::open_ledger;
 use crate::member::seat::{bind_seat, release_seat};
-use crate::recovery::{directory, epochs_on_disk};
-use crate::say::say;
 
 /// The parts of the directory whose files must arrive unchanged.
 const CHECKED: [&str; 3] = ["archive", "core", "federation"];
@@ -44,10 +45,10 @@ fn hash_code(code: &str) -> String {
     blake3::hash(digits.to_ascii_lowercase().as_bytes()).to_string()
 }
 
-pub fn run(command: cli::Move) -> anyhow::Result<()> {
+pub fn run(command: arguments::Move) -> anyhow::Result<()> {
     match command {
-        cli::Move::Prepare(dir) => prepare(&Home::new(dir.dir)),
-        cli::Move::Finish { dir, code, .. } => finish(&Home::new(dir.dir), code.as_deref()),
+        arguments::Move::Prepare(dir) => prepare(&Home::new(dir.dir)),
+        arguments::Move::Finish { dir, code, .. } => finish(&Home::new(dir.dir), code.as_deref()),
     }
 }
 

@@ -10,13 +10,15 @@
 
 pub mod survey;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
+use tessera_base::home::{Home, Secrets, hand_out, replace};
+use tessera_base::say::say;
+use tessera_base::time::now_ms;
 use tessera_consensus::certify::Identity;
 use tessera_consensus::checkpoint::{Certificate, Core, SigningGuard};
-use tessera_consensus::kernel;
 use tessera_consensus::merkle::Frontier;
 use tessera_consensus::raft::state_machine::begin_epoch;
 use tessera_consensus::recovery::{
@@ -25,67 +27,22 @@ use tessera_consensus::recovery::{
 use tessera_consensus::replica::recovering::BeginError;
 use tessera_consensus::replica::{LedgerEntry, Replica};
 use tessera_consensus::wire::v1::{Genesis, SignedJoin};
-use tessera_consensus::{Epoch, FederationId, LedgerSize, UnixMillis};
+use tessera_consensus::{LedgerSize, UnixMillis, kernel};
 use tessera_site::store::Vault;
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
-use crate::archive::ingest::now_ms;
-use crate::cli;
+use crate::arguments;
 use crate::databases::open_archive;
 use crate::founding::installed;
-use crate::home::{Home, Secrets, hand_out, replace};
+use crate::member::epochs::{directory, keep, waiting};
 use crate::member::open_ledger;
 use crate::member::seat::{GUARD, admit_to_recovery, forgotten, give_up_seat};
-use crate::say::say;
 
 /// The guard record as it was before the epoch was ended: it says what was signed last, should a statement be made again.
 const ENDED: &str = "guard.ended";
-/// A decision that waits for the next start.
-const DECISION: &str = "decision";
-
 /// Where the record of what this node signed last is: who has no seat in the present epoch signed nothing in it.
 fn signed_in<'p>(of_present: &'p Path, of_ended: &'p Path) -> anyhow::Result<&'p Path> {
     Ok(if of_present.join(GUARD).try_exists()? { of_present } else { of_ended })
-}
-
-/// Where a core node has its part of an epoch.
-pub fn directory(home: &Home, federation: FederationId, epoch: Epoch) -> PathBuf {
-    let core = home.core().join(federation.short());
-    if epoch == Epoch(0) { core } else { core.join(format!("epoch-{}", epoch.0)) }
-}
-
-/// The epochs for which the core directory has files, in ascending order.
-pub fn epochs_on_disk(home: &Home, federation: FederationId) -> anyhow::Result<Vec<Epoch>> {
-    let first = directory(home, federation, Epoch(0));
-    if !first.try_exists()? {
-        return Ok(Vec::new());
-    }
-    let mut epochs = vec![Epoch(0)];
-    for entry in std::fs::read_dir(first)? {
-        let name = entry?.file_name();
-        let number = name.to_str().and_then(|name| name.strip_prefix("epoch-")?.parse().ok());
-        epochs.extend(number.map(Epoch));
-    }
-    epochs.sort_unstable();
-    Ok(epochs)
-}
-
-/// Removes the Raft logs of all epochs but the present one and the one before.
-pub fn forget_logs(home: &Home, federation: FederationId, present: Epoch) -> anyhow::Result<()> {
-    let mut over = epochs_on_disk(home, federation)?;
-    over.retain(|epoch| *epoch < present);
-    over.pop();
-    for epoch in over {
-        let log = directory(home, federation, epoch).join("raft");
-        if log.try_exists()? {
-            std::fs::remove_dir_all(&log).with_context(|| log.display().to_string())?;
-        }
-    }
-    Ok(())
-}
-
-fn waiting(home: &Home, federation: FederationId) -> PathBuf {
-    home.core().join(federation.short()).join(DECISION)
 }
 
 /// A stopped core node.
@@ -109,13 +66,13 @@ impl Stopped {
     }
 }
 
-pub async fn run(command: cli::Recovery) -> anyhow::Result<()> {
+pub async fn run(command: arguments::Recovery) -> anyhow::Result<()> {
     use tokio::task::spawn_blocking;
     match command {
-        cli::Recovery::Survey(options) => survey::run(&options).await,
-        cli::Recovery::Statement(options) => spawn_blocking(move || statement(options)).await?,
-        cli::Recovery::Decide(options) => spawn_blocking(move || decide(options)).await?,
-        cli::Recovery::Begin(options) => spawn_blocking(move || begin(options)).await?,
+        arguments::Recovery::Survey(options) => survey::run(&options).await,
+        arguments::Recovery::Statement(options) => spawn_blocking(move || statement(options)).await?,
+        arguments::Recovery::Decide(options) => spawn_blocking(move || decide(options)).await?,
+        arguments::Recovery::Begin(options) => spawn_blocking(move || begin(options)).await?,
     }
 }
 
@@ -123,7 +80,7 @@ fn names(core: &Core) -> String {
     core.members().iter().map(|member| member.name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
+fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
     let Stopped { home, secrets, own, replica, archive } = Stopped::open(&options.dir.dir)?;
     let (node, federation) = (own.node_id(), replica.federation());
     let certified = replica
@@ -135,7 +92,7 @@ fn statement(options: cli::RecoveryStatement) -> anyhow::Result<()> {
     let core = replica.core_of(ends)?;
     let member = core.member(&node).context("this node is not in the core")?;
     let (of_present, of_ended) = (directory(&home, federation, present), directory(&home, federation, ends));
-    let vault = Vault::new(&secrets.site, federation, crate::founding::rng());
+    let vault = Vault::new(&secrets.site, federation, tessera_base::rng());
     let mut unknown = Vec::new();
     for (epoch, directory) in [(ends, &of_ended), (present, &of_present)] {
         let Some(why) = forgotten(&*archive, &vault, epoch, directory)? else { continue };
@@ -196,7 +153,7 @@ fn read_guard(path: &Path) -> anyhow::Result<SigningGuard> {
     SigningGuard::from_bytes(&bytes).with_context(|| path.display().to_string())
 }
 
-fn decide(options: cli::RecoveryDecide) -> anyhow::Result<()> {
+fn decide(options: arguments::RecoveryDecide) -> anyhow::Result<()> {
     let Stopped { replica, .. } = Stopped::open(&options.dir.dir)?;
     let statements = options.statements.iter().map(|path| {
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
@@ -284,7 +241,7 @@ fn tell(replica: &Replica, decision: &Decision, core: &Core, decided: &Decided) 
     Ok(())
 }
 
-fn begin(options: cli::RecoveryBegin) -> anyhow::Result<()> {
+fn begin(options: arguments::RecoveryBegin) -> anyhow::Result<()> {
     let Stopped { home, secrets, own, replica, archive } = Stopped::open(&options.dir.dir)?;
     let path = &options.decision;
     let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
@@ -299,11 +256,6 @@ fn begin(options: cli::RecoveryBegin) -> anyhow::Result<()> {
         Some(why) => say!("This node is no longer a voter in the core: {why}. Start it; it continues as a member."),
     }
     Ok(())
-}
-
-/// Keeps a decision for [`carry_out`].
-pub fn keep(home: &Home, federation: FederationId, decision: &Decision) -> anyhow::Result<()> {
-    Ok(replace(&waiting(home, federation), &decision.to_bytes(), 0o600)?)
 }
 
 /// At a start: what peers told this core node, or what a crash cut off.
@@ -324,22 +276,6 @@ pub fn finish(
     Ok(())
 }
 
-/// What this node took by Raft is not what the core certified: it was sent other entries than the rest, or its software was
-/// wrong. What was not certified is taken back, and the node goes on as a member; `false` when that is not where it differs.
-pub fn give_in(replica: &Replica, archive: &dyn Engine, vault: &Vault) -> anyhow::Result<bool> {
-    if !replica.has_uncertified()? {
-        return Ok(false);
-    }
-    let why = "it was given other entries than those that the core certified";
-    tracing::error!(why, "rolling back this core node's uncertified entries");
-    // Nobody may start it as a core node again once its ledger is shorter than its Raft log says.
-    let certified = replica.certificate().map(|certificate| certificate.checkpoint().epoch);
-    for epoch in [Some(replica.core()?.epoch()), certified].into_iter().flatten() {
-        give_up_seat(archive, vault, epoch, why)?;
-    }
-    Ok(replica.take_back_uncertified()?)
-}
-
 /// Brings a core node into the epoch of the decision that it keeps. Who was too far behind goes on as a member: why.
 fn carry_out(
     home: &Home,
@@ -352,7 +288,7 @@ fn carry_out(
     let waits = waiting(home, federation);
     let decision =
         Decision::from_bytes(&std::fs::read(&waits)?).context("cannot parse the pending recovery decision")?;
-    let (present, vault) = (replica.core()?.epoch(), Vault::new(&secrets.site, federation, crate::founding::rng()));
+    let (present, vault) = (replica.core()?.epoch(), Vault::new(&secrets.site, federation, tessera_base::rng()));
     let drop_it = || std::fs::remove_file(&waits).with_context(|| waits.display().to_string());
     // Where the ledger was removed it comes again from the others, who tell of the decision as well.
     let Ok(core) = ended_core(replica, &decision.recovery) else {
@@ -414,26 +350,4 @@ fn carry_out(
     wait_durable(engine, engine.submit(Batch::new())?)?;
     drop_it()?;
     Ok(lost)
-}
-
-#[cfg(test)]
-mod tests {
-    use tessera_consensus::Hash;
-
-    use super::*;
-
-    #[test]
-    fn of_epochs_that_are_over_the_last_ones_log_stays() {
-        let scratch = tempfile::tempdir().expect("a directory");
-        let (home, federation) = (Home::new(scratch.path()), FederationId::new(Hash::blake3(&[b"federation"])));
-        let log = |epoch| directory(&home, federation, Epoch(epoch)).join("raft");
-        for epoch in [0, 1, 4, 6] {
-            std::fs::create_dir_all(log(epoch)).expect("a directory");
-        }
-        for (present, left) in [(0, vec![0, 1, 4, 6]), (4, vec![1, 4, 6]), (6, vec![4, 6]), (6, vec![4, 6])] {
-            forget_logs(&home, federation, Epoch(present)).expect("removed");
-            let here: Vec<u32> = (0..8).filter(|epoch| log(*epoch).exists()).collect();
-            assert_eq!(here, left, "in epoch {present}");
-        }
-    }
 }

@@ -8,6 +8,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 
+use tessera_archive::Archive;
+use tessera_base::config::Config;
+use tessera_base::home::Home;
+use tessera_base::tables::TABLES;
+use tessera_base::time::now_ms;
 use tessera_consensus::checkpoint::{SignedCheckpoint, cosign};
 use tessera_consensus::wire::v1::{Batch, Kind, Role, VERSION};
 use tessera_consensus::{Lane, UnixMillis};
@@ -17,14 +22,8 @@ use tessera_storage::engine::Batch as EngineBatch;
 use tessera_storage::pixels::SiteKey;
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
-use super::Member;
-use crate::archive::ingest::now_ms;
-use crate::archive::{self, Archive};
-use crate::cli;
-use crate::config::Config;
-use crate::control::wire::ConsentGrantCall;
-use crate::founding;
-use crate::home::Home;
+use crate::member::Member;
+use crate::{arguments, founding};
 
 pub const A: usize = 0;
 pub const B: usize = 1;
@@ -39,10 +38,10 @@ pub struct World {
     pub folder: tempfile::TempDir,
 }
 
-fn init(dir: &Path, name: &str) -> cli::Init {
+fn init(dir: &Path, name: &str) -> arguments::Init {
     let nowhere = "127.0.0.1:0".parse().expect("an address");
-    cli::Init {
-        dir: cli::Dir { dir: dir.to_owned() },
+    arguments::Init {
+        dir: arguments::Dir { dir: dir.to_owned() },
         site: name.into(),
         legal_name: name.to_uppercase(),
         issuer: None,
@@ -68,7 +67,7 @@ fn open(dir: &Path) -> anyhow::Result<Arc<Member>> {
     let secrets = home.load_secrets().expect("keys");
     let (own, genesis) = founding::installed(&home).expect("a federation");
     std::fs::create_dir_all(home.database()).expect("a writable folder");
-    let engine = RocksEngine::open(&home.database(), &archive::TABLES, EngineOptions::default()).expect("a database");
+    let engine = RocksEngine::open(&home.database(), &TABLES, EngineOptions::default()).expect("a database");
     let key = SiteKey::new(*secrets.site);
     let archive = Archive::open(Arc::new(engine), &home.pixels(), key, config.clone()).expect("an archive");
     let member = Member::open(home, config, secrets, &own, genesis, archive)?;
@@ -81,13 +80,6 @@ fn report_outcomes(member: &Member) {
         && !settled.is_empty()
     {
         settled.iter().for_each(|command| member.site.submitter.report(command).expect("reported"));
-    }
-}
-
-impl Member {
-    /// The status warnings about other nodes: a diverging ledger first, then their faults.
-    pub fn accusations(&self) -> Vec<String> {
-        self.divergence.get().cloned().into_iter().chain(self.network.fault_warnings()).collect()
     }
 }
 
@@ -123,8 +115,8 @@ impl World {
         let founded = founding::genesis("Trial".into(), tickets, 600_000, RECORDS_KEPT_MS).expect("a federation");
         std::fs::write(&genesis, founded.to_bytes()).expect("a writable folder");
         for name in NAMES {
-            let (dir, genesis) = (cli::Dir { dir: dir(name) }, genesis.clone());
-            let join = cli::Join { dir, genesis, observer: false, anew: false, ticket: None };
+            let (dir, genesis) = (arguments::Dir { dir: dir(name) }, genesis.clone());
+            let join = arguments::Join { dir, genesis, observer: false, anew: false, ticket: None };
             founding::join(join).expect("it joins");
         }
         let members = NAMES.iter().map(|name| open(&dir(name)).expect("a member")).collect();
@@ -198,13 +190,6 @@ impl World {
         }
     }
 
-    /// Has a grant certified, and returns its consent ID.
-    pub async fn grant(&self, recorder: usize, call: ConsentGrantCall) -> String {
-        let done = self.while_committing(self.members[recorder].operations.grant(call)).await.expect("granted");
-        assert!(done.certified, "{done:?}");
-        done.consent
-    }
-
     /// Queues `count` copies of a command that no service has built.
     pub fn enqueue(&self, at: usize, count: u64, lane: Lane, kind: Kind, public: Vec<u8>, sealed: Option<Vec<u8>>) {
         let drafts = vec![CommandContext::None.draft(lane, kind, public, sealed); count as usize];
@@ -215,10 +200,4 @@ impl World {
 /// A patient ID that means the same person at every hospital.
 pub fn patient(number: u32) -> String {
     format!("hospital:TRIAL/{number}")
-}
-
-/// A 30-day grant to hospital B for treatment, without a code.
-pub fn grant_call(number: u32) -> ConsentGrantCall {
-    let (to_site, purpose) = (NAMES[B].into(), "treatment".into());
-    ConsentGrantCall { form: None, id: patient(number), to_site, purpose, study: None, patient_code: None, days: 30 }
 }

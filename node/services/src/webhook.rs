@@ -13,16 +13,15 @@ use hyper_util::rt::TokioIo;
 use openidconnect::url::{Position, Url};
 use ring::hmac;
 use serde_json::Value;
+use tessera_base::config::Config;
+use tessera_base::time::clocks;
+use tessera_base::tls;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 use zeroize::Zeroizing;
-
-use crate::adapters::clocks;
-use crate::config::Config;
-use crate::http::tls;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const SECRET_BYTES_MIN: usize = 24;
@@ -137,12 +136,12 @@ fn connector(ca_file: Option<&Path>) -> anyhow::Result<TlsConnector> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use tessera_base::config::HttpConfig;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
     use super::*;
-    use crate::config::HttpConfig;
 
     const NODE: &str = "name = 'a'\n[[site]]\nid = 'county-a'\nlegal_name = 'County A'\nissuer = 'CA'\n";
     /// The secret of the specification's example.

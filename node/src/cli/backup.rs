@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::Args;
 
 use super::Dir;
 
@@ -63,23 +63,6 @@ pub struct Restore {
     /// Restore even if parts of the image files are damaged, and list the studies to send again
     #[arg(long, group = "mode")]
     pub skip_damaged_images: bool,
-}
-
-#[derive(Subcommand)]
-pub enum Move {
-    /// Step 1, on the stopped node: make the directory ready to be copied, and print a code
-    Prepare(Dir),
-    /// Step 2, in the new place: check the copy and let it start, with its seat in the core
-    Finish {
-        #[command(flatten)]
-        dir: Dir,
-        /// The code that `tessera move prepare` printed. Use it only once
-        #[arg(long, required_unless_present = "without_code")]
-        code: Option<String>,
-        /// The code is lost; a core node then has to be promoted again
-        #[arg(long, conflicts_with = "code")]
-        without_code: bool,
-    },
 }
 
 #[derive(Args)]

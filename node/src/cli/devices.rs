@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use tessera_api::devices::Service;
 
 use super::{Dir, PATIENT};
-use crate::devices::Service;
 
 #[derive(Subcommand)]
 pub enum Ae {

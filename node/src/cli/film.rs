@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use tessera_api::film::IdentityCheck;
 
 use super::{Dir, PATIENT};
-use crate::control::film::IdentityCheck;
 
 #[derive(Subcommand)]
 pub enum Film {

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use clap::{Arg, ArgAction, Command};
 use serde_json::Value;
+use tessera_base::config::Config;
+use tessera_base::config::keys::{Field, fields};
 
 use super::help::GROUPS;
-use crate::config::Config;
-use crate::config::keys::{Field, fields};
 
 /// Sets only the required keys, with one element in each array of tables, so that all other values are defaults.
 const CONFIG_EXAMPLE: &str = r#"name = "county-a"
@@ -39,7 +39,7 @@ fn configuration_reference_is_up_to_date() {
 }
 
 fn check(name: &str, page: &str) {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference");
+    let directory = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("../docs/reference");
     let page = format!("{page}\n<!-- Generated; do not edit. To update: {REGENERATE} -->\n");
     if std::env::var("TESSERA_GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::create_dir_all(&directory).expect("the reference directory");

@@ -1,15 +1,15 @@
 //! `tessera sensitive`, `tessera encounter` and `tessera break-glass`: call the running node and print its answers.
 
 use serde::Serialize;
+use tessera_api::access::{BreakGlassCase, Encounter, EncounterQuery, NewEncounter, NewReview};
+use tessera_api::client::call;
+use tessera_api::sensitivity::{
+    Classification, ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules,
+};
+use tessera_base::say::say;
 
 use super::{call_as_operator, ignore, json, socket};
 use crate::cli::{self, BreakGlass, Class, Listing, NewRule, Overriding, Sensitive};
-use crate::control::access::{BreakGlassCase, Encounter, EncounterQuery, NewEncounter, NewReview};
-use crate::control::client::call;
-use crate::control::sensitivity::{
-    Classification, ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules,
-};
-use crate::say::say;
 
 pub(super) fn print_all<T: Serialize>(
     listing: &Listing,

@@ -1,16 +1,16 @@
 //! `tessera allowance`: proposes a change to the document `lookup-allowances`.
 
 use anyhow::{anyhow, ensure};
+use tessera_api::client::call;
+use tessera_api::policy::PolicyQuery;
+use tessera_api::wire::{LookupBudgetShown, PoolShown, StatusDone};
+use tessera_base::time::now_ms;
 use tessera_clinical::Day;
 use tessera_site::features::policy::PolicyDocument;
 use tessera_site::patient_keys::{ExtraAllowance, LookupAllowances};
 
 use super::{ignore, policy, socket};
-use crate::archive::ingest::now_ms;
 use crate::cli::Allowance;
-use crate::control::client::call;
-use crate::control::policy::PolicyQuery;
-use crate::control::wire::{LookupBudgetShown, PoolShown, StatusDone};
 
 pub async fn run(Allowance { draft, node, live, backfill, days }: Allowance) -> anyhow::Result<()> {
     let (live, backfill) = (live.unwrap_or(0), backfill.unwrap_or(0));

@@ -2,21 +2,21 @@
 
 use anyhow::{Context, bail, ensure};
 use indicatif::{HumanBytes, ProgressBar, ProgressFinish, ProgressStyle};
+use tessera_api::client::call;
+use tessera_base::config::Config;
+use tessera_base::home::Home;
+use tessera_base::say;
+use tessera_base::say::say;
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_member::backup::create::{self, Created, Target};
+use tessera_member::backup::repository::{Passphrase, Repository};
+use tessera_member::backup::restore::{Backup, Restored};
+use tessera_member::backup::source::{Checkpointing, lock_stopped};
+use tessera_member::backup::{drill, schedule};
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
-use crate::archive::ingest::now_ms;
-use crate::backup::create::{self, Created, Target};
-use crate::backup::repository::{Passphrase, Repository};
-use crate::backup::restore::{Backup, Restored};
-use crate::backup::source::{Checkpointing, lock_stopped};
-use crate::backup::{drill, schedule};
 use crate::cli;
-use crate::config::Config;
-use crate::control::client::call;
-use crate::home::Home;
-use crate::member::rfc3339;
-use crate::say::{self, say};
 
 fn progress() -> ProgressBar {
     let style = ProgressStyle::with_template("{bar:32} {bytes}/{total_bytes}  {bytes_per_sec}  {eta}");
@@ -28,7 +28,7 @@ fn progress() -> ProgressBar {
 fn target(options: &cli::Backup, config: &Config) -> anyhow::Result<Target> {
     let asked = options.to.as_ref().map(std::path::absolute).transpose()?;
     let configured = config.backup.as_ref().filter(|it| asked.as_ref().is_none_or(|to| *to == it.to));
-    let target = configured.map(|it| it.target());
+    let target = configured.map(|it| Target::from(it));
     let target = target.or(asked.map(|directory| Target { directory, passphrase_file: None, keep: None }));
     let target = target.context("no backup directory: add --to DIR, or a [backup] section to the configuration")?;
     Ok(Target {

@@ -1,15 +1,15 @@
 //! `tessera consent`: calls the running node and prints its answers.
 
 use anyhow::ensure;
+use tessera_api::access::OptOut;
+use tessera_api::client::call;
+use tessera_api::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
+use tessera_base::say::say;
 
 use super::{call_as_operator, ignore, json, own_name, socket};
 use crate::cli::Consent;
-use crate::control::access::OptOut;
-use crate::control::client::call;
-use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
-};
-use crate::say::say;
 
 pub async fn run(options: Consent) -> anyhow::Result<()> {
     match options {

@@ -8,6 +8,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use data_encoding::BASE64;
+use tessera_api::consultation::{
+    CaseAction, CaseList, CaseSummary, Consultation, ConsultationFigures, ConsultationStatistics, Exclusion,
+    HostingEntry, NewAttachment, NewConsultation, NewMaterial, Participant, RosterImport, SiteRoster,
+};
+use tessera_api::quality::TABLE_BYTES_MAX;
+use tessera_base::say::say;
+use tessera_services::operations::settlement_table;
 use tessera_site::features::consultation::ATTACHMENT_BYTES_MAX;
 
 use super::access::print_all;
@@ -15,13 +22,6 @@ use super::call_as_operator;
 use super::policy::print_outcome;
 use super::recognition::{call_as, print_one, read_base64};
 use crate::cli::{Acting, Consult, Material, OnCase, Requesting, TableFile};
-use crate::control::consultation::{
-    CaseAction, CaseList, CaseSummary, Consultation, ConsultationFigures, ConsultationStatistics, Exclusion,
-    HostingEntry, NewAttachment, NewConsultation, NewMaterial, Participant, RosterImport, SiteRoster,
-};
-use crate::control::quality::TABLE_BYTES_MAX;
-use crate::operations::settlement_table;
-use crate::say::say;
 
 pub async fn run(options: Consult) -> anyhow::Result<()> {
     match options {
@@ -78,7 +78,7 @@ pub async fn run(options: Consult) -> anyhow::Result<()> {
         Consult::Settlement { dir, month } => {
             let (head, rows) =
                 settlement_table(&call_as_operator(&dir, "/consult/statistics", ()).await?, month.as_deref())?;
-            Ok(std::io::stdout().write_all(&crate::api::csv::encode(&head, rows.iter())?)?)
+            Ok(std::io::stdout().write_all(&tessera_gateways::api::csv::encode(&head, rows.iter())?)?)
         }
     }
 }

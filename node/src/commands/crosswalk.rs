@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use tessera_api::client::call;
+use tessera_api::wire::{CrosswalkCall, CrosswalkDone};
+use tessera_base::say;
+use tessera_base::say::say;
+use tessera_table::crosswalk::{self, Export, Options, Report};
 
 use super::{ignore, socket};
 use crate::cli;
-use crate::control::client::call;
-use crate::control::wire::{CrosswalkCall, CrosswalkDone};
-use crate::crosswalk::{self, Export, Options, Report};
-use crate::say::{self, say};
 
 impl From<&cli::Crosswalk> for Options {
     fn from(options: &cli::Crosswalk) -> Self {

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
+use tessera_api::client::call;
+use tessera_api::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone, TlsFiles};
+use tessera_base::say;
+use tessera_base::say::say;
+
 use super::{bar, call_as_operator, json, own_name, socket};
 use crate::cli::{self, Ae, AeNamed};
-use crate::control::client::call;
-use crate::control::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone};
-use crate::devices::TlsFiles;
-use crate::say::{self, say};
 
 pub async fn ae(command: Ae) -> anyhow::Result<()> {
     match command {

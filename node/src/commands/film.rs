@@ -5,11 +5,11 @@ use std::os::unix::fs::OpenOptionsExt;
 
 use anyhow::Context;
 use serde::Serialize;
+use tessera_api::film::{IssuedLink, NewConsentCredential, NewFilm, PortalLink};
+use tessera_base::say::say;
 
 use super::{call_as_operator, json};
 use crate::cli::{Film, FilmOutput, FilmSlip};
-use crate::control::film::{IssuedLink, NewConsentCredential, NewFilm, PortalLink};
-use crate::say::say;
 
 pub async fn run(command: Film) -> anyhow::Result<()> {
     match command {

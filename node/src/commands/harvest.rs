@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use tessera_api::client::call;
+use tessera_api::harvest::{ChangeHarvest, Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
+use tessera_base::say::say;
 
 use super::{call_as_operator, ignore, json, socket};
 use crate::cli::{self, Dir, OfDevice};
-use crate::control::client::call;
-use crate::control::harvest::{ChangeHarvest, Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
-use crate::say::say;
 
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 

@@ -1,12 +1,13 @@
 //! `tessera hl7`: calls the running node and prints its answers.
 
 use anyhow::ensure;
+use tessera_base::say;
+use tessera_base::say::say;
+use tessera_services::hl7::review::{Hl7Message, Hl7Retry, ImagingOrder};
 
 use super::access::print_all;
 use super::{call_as_operator, json};
 use crate::cli::{Dir, Hl7};
-use crate::hl7::review::{Hl7Message, Hl7Retry, ImagingOrder};
-use crate::say::{self, say};
 
 pub async fn run(command: Hl7) -> anyhow::Result<()> {
     match command {

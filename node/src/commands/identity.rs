@@ -1,12 +1,13 @@
 //! `tessera identity`: lists patient identities that need review, and sends the operator's decisions to the node.
 
-use super::{bar, ignore, json, own_name, socket};
-use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
-use crate::control::client::call;
-use crate::control::identity::{
+use tessera_api::client::call;
+use tessera_api::identity::{
     Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityListCall, IdentityListDone, IssueKind,
 };
-use crate::say::say;
+use tessera_base::say::say;
+
+use super::{bar, ignore, json, own_name, socket};
+use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
 
 pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
     let wire = |PatientAttributes { name, sex, birth_date }| Attributes { name, sex, birth_date };

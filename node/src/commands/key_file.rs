@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use tessera_base::home::{Home, KeyFile};
+use tessera_base::say::say;
+use tessera_member::backup::source::{lock_stopped, resolve};
 
-use crate::backup::source::{lock_stopped, resolve};
 use crate::cli;
-use crate::home::{Home, KeyFile};
-use crate::say::say;
 
 pub fn run(options: &cli::ProtectKeys) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);

@@ -17,6 +17,11 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use data_encoding::BASE64;
+use tessera_api::client::call;
+use tessera_api::wire::WitnessesDone;
+use tessera_base::home;
+use tessera_base::say::say;
+use tessera_base::time::rfc3339;
 use tessera_consensus::LedgerSize;
 use tessera_consensus::checkpoint::{Core, SignedCheckpoint};
 use tessera_consensus::kernel::{self, NodeRecord, epochs};
@@ -29,11 +34,7 @@ use tessera_storage::engine::View;
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
 use super::{ignore, socket};
-use crate::control::client::call;
-use crate::control::wire::WitnessesDone;
-use crate::member::rfc3339;
-use crate::say::say;
-use crate::{cli, home};
+use crate::cli;
 
 const CHECKPOINT: &str = "checkpoint";
 const GENESIS: &str = "genesis";

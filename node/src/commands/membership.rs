@@ -5,12 +5,12 @@
 use std::path::Path;
 
 use anyhow::Context;
+use tessera_api::client::call;
+use tessera_api::wire::{ChangeDone, MembersDone, MembershipCall, ProposalShown};
+use tessera_base::say::say;
 
 use super::{ignore, json, socket};
 use crate::cli;
-use crate::control::client::call;
-use crate::control::wire::{ChangeDone, MembersDone, MembershipCall, ProposalShown};
-use crate::say::say;
 
 pub async fn members(options: cli::Status) -> anyhow::Result<()> {
     let done: MembersDone = call(&socket(&options.dir), "/members", &(), ignore).await?;

@@ -3,9 +3,9 @@
 use std::io::Write;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use tessera_dicom::phantom::{PhantomSpec, PhantomSummary, count, shared_patient, write};
 
 use crate::cli;
-use crate::dicom::phantom::{PhantomSpec, PhantomSummary, count, shared_patient, write};
 
 pub fn run(options: cli::Phantom) -> anyhow::Result<()> {
     let cli::Phantom { out, seed, issuer, patients, slices } = options;

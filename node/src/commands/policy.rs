@@ -4,16 +4,17 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail, ensure};
+use tessera_api::client::call;
+use tessera_api::policy::{
+    Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText, Ruling,
+};
+use tessera_base::say;
+use tessera_base::say::say;
 use tessera_policy::RULE_BASE_BYTES_MAX;
 use tessera_site::features::policy::AccessSettings;
 
 use super::{call_as_operator, ignore, json, socket};
 use crate::cli::{Dir, Drafting, Listing, Policy, Proposal};
-use crate::control::client::call;
-use crate::control::policy::{
-    Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText, Ruling,
-};
-use crate::say::{self, say};
 
 const SETTINGS: &str = "access-settings";
 /// UTF-16 doubles a file's size.

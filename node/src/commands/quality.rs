@@ -7,15 +7,15 @@ use std::path::Path;
 
 use anyhow::Context;
 use data_encoding::BASE64;
+use tessera_api::quality::{
+    Assignment, AttachedReport, Draw, NewDraw, NewGrade, NewReport, REPORT_BYTES_MAX, Report, ReportQuery, StudyQuality,
+};
+use tessera_base::say::say;
 use tessera_policy::Uid;
 
 use super::access::print_all;
 use super::recognition::{call_as, grade_text, items_text, print_one, read_base64};
 use crate::cli::{self, PeerReview, Quality};
-use crate::control::quality::{
-    Assignment, AttachedReport, Draw, NewDraw, NewGrade, NewReport, REPORT_BYTES_MAX, Report, ReportQuery, StudyQuality,
-};
-use crate::say::say;
 
 pub async fn quality(options: Quality) -> anyhow::Result<()> {
     let (study, acting) = match options {

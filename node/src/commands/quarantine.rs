@@ -5,14 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{IsTerminal, Write};
 
-use super::{bar, ignore, json, own_name, socket};
-use crate::cli::{self, Decide, QuarantineCommand, QuarantineList};
-use crate::control::client::call;
-use crate::control::wire::{
+use tessera_api::client::call;
+use tessera_api::wire::{
     DecisionShown, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall, QuarantineDecisionsDone,
     QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone, QuarantineShown,
 };
-use crate::say::{self, say};
+use tessera_base::say;
+use tessera_base::say::say;
+
+use super::{bar, ignore, json, own_name, socket};
+use crate::cli::{self, Decide, QuarantineCommand, QuarantineList};
 
 /// Items that one call decides about.
 const DECIDED_AT_ONCE: u32 = 10_000;

@@ -7,20 +7,20 @@ use anyhow::{Context, bail, ensure};
 use data_encoding::BASE64;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tessera_api::client::call;
+use tessera_api::quality::TABLE_BYTES_MAX;
+use tessera_api::recognition::{
+    Candidate, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery, Prompt,
+    RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment, TableImport,
+};
+use tessera_base::say::say;
 use tessera_clinical::Grade;
+use tessera_services::operations::{quality_table, recognition_table};
 
 use super::access::print_all;
 use super::policy::print_outcome;
 use super::{call_as_operator, ignore, json, own_name, socket};
 use crate::cli::{Acting, Deciding, Listing, Mapping, Recognition, TableFile};
-use crate::control::client::call;
-use crate::control::quality::TABLE_BYTES_MAX;
-use crate::control::recognition::{
-    Candidate, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery, Prompt,
-    RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment, TableImport,
-};
-use crate::operations::{quality_table, recognition_table};
-use crate::say::say;
 
 pub(super) async fn call_as<R: DeserializeOwned>(
     acting: &Acting,
@@ -260,7 +260,7 @@ async fn statistics(listing: &Listing, csv: Option<&str>) -> anyhow::Result<()> 
         Some("quality") => quality_table(&figures),
         Some(other) => bail!("there is no table {other}; use recognition or quality"),
     };
-    Ok(std::io::Write::write_all(&mut std::io::stdout(), &crate::api::csv::encode(&head, rows.iter())?)?)
+    Ok(std::io::Write::write_all(&mut std::io::stdout(), &tessera_gateways::api::csv::encode(&head, rows.iter())?)?)
 }
 
 fn print_statistics(figures: &RecognitionStatistics) {

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use anyhow::bail;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use tessera_api::client::call;
+use tessera_api::transfers::{Transfer, TransferPriority, TransferState, Transfers};
+use tessera_api::wire::{FetchCall, FetchDone, Progress};
+use tessera_base::say;
+use tessera_base::say::say;
 
 use super::{call_as_operator, ignore, json, own_name, socket};
 use crate::cli::{self, OneTransfer};
-use crate::control::client::call;
-use crate::control::transfers::{Transfer, TransferPriority, TransferState, Transfers};
-use crate::control::wire::{FetchCall, FetchDone, Progress};
-use crate::say::{self, say};
 
 const POLL_PAUSE: Duration = Duration::from_millis(250);
 

@@ -4,21 +4,16 @@ use std::io::{BufRead, IsTerminal, Read};
 
 use anyhow::{Context, ensure};
 use rand::seq::IndexedRandom;
+use tessera_api::client::call;
+use tessera_api::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
+use tessera_base::password::random_password;
+use tessera_base::say;
+use tessera_base::say::say;
 
 use super::{ignore, json, socket};
 use crate::cli;
-use crate::control::client::call;
-use crate::control::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
-use crate::say::{self, say};
 
 const LINE_BYTES_MAX: u64 = 4096;
-
-/// 80 bits, in characters that are not mistaken for each other.
-pub fn random_password() -> String {
-    const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
-    let group = || (0..4).filter_map(|_| ALPHABET.choose(&mut rand::rng())).map(|byte| char::from(*byte)).collect();
-    std::array::from_fn::<String, 4, _>(|_| group()).join("-")
-}
 
 /// The first line, without its line end or a byte order mark. Blanks belong to the password.
 fn first_line(input: impl Read) -> anyhow::Result<String> {

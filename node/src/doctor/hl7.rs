@@ -1,7 +1,8 @@
 //! Checks for `[hl7]` settings with which the node runs but gets no messages.
 
+use tessera_base::config::Config;
+
 use super::{Check, Finding, found};
-use crate::config::Config;
 
 pub fn check(config: &Config) -> Option<Check> {
     let hl7 = config.hl7.as_ref()?;

@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
+use tessera_base::config::Config;
+use tessera_base::say;
+use tessera_gateways::portal;
+
 use super::{Check, Finding, found};
-use crate::config::Config;
-use crate::{portal, say};
 
 pub fn check(config: &Config, directory: &Path) -> Option<Check> {
     let config = config.portal.as_ref()?;

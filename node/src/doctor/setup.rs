@@ -4,6 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use tessera_api::wire::PeerShown;
+use tessera_base::config::Config;
+use tessera_base::config::address::{Endpoint, known, multiaddress, overlap};
 use tessera_federation::net::HANDSHAKE_TIMEOUT_MS;
 use tessera_federation::net::proxy::Proxy;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -11,9 +14,6 @@ use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use super::{ANSWER_TIME, Check, Finding, found};
-use crate::config::Config;
-use crate::config::address::{Endpoint, known, multiaddress, overlap};
-use crate::control::wire::PeerShown;
 
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(HANDSHAKE_TIMEOUT_MS);
 /// What both ends of a libp2p connection send first (multistream-select).

@@ -4,6 +4,7 @@
 //! columns mean is the caller's business.
 
 mod cell;
+pub mod crosswalk;
 mod date;
 mod encoding;
 mod error;

@@ -5,7 +5,7 @@
 
 use std::process::Command;
 
-use crate::tree::{NESTED, Tree};
+use crate::tree::{LAYERS, NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
 const MAY_KNOW: [(&str, &[&str]); 13] = [
@@ -18,7 +18,7 @@ const MAY_KNOW: [(&str, &[&str]); 13] = [
     ("site", &["policy", "clinical", "storage", "consensus", "federation"]),
     ("simnet", &["policy", "clinical", "storage", "consensus", "federation", "site"]),
     ("dicom", &["policy", "clinical"]),
-    ("table", &[]),
+    ("table", &["policy"]),
     ("hl7", &[]),
     ("node", &["policy", "clinical", "storage", "consensus", "codec", "federation", "site", "dicom", "table", "hl7"]),
     ("tests", &[]),
@@ -37,7 +37,7 @@ const SECTIONS: [&str; 3] = ["dependencies", "dev-dependencies", "build-dependen
 pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
     let mut found = Vec::new();
     for (name, manifest) in tree.crates() {
-        let (_, allowed) = MAY_KNOW.iter().find(|(of, _)| *of == name).expect("every crate has a row");
+        let allowed = may_know(name);
         for (section, dependency, value) in dependencies(&manifest) {
             let Some(known) = dependency.strip_prefix(OURS) else { continue };
             if !allowed.contains(&known) {
@@ -50,6 +50,23 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
     }
     found.extend(defaults_left_on(&tree.manifest("Cargo.toml")));
     found
+}
+
+/// The node and its layers may also depend on the layers below them.
+fn may_know(name: &str) -> Vec<&'static str> {
+    let below = LAYERS.iter().position(|layer| *layer == name).or((name == "node").then_some(LAYERS.len()));
+    let row = below.map_or(name, |_| "node");
+    let (_, allowed) = MAY_KNOW.iter().find(|(of, _)| *of == row).expect("every crate has a row");
+    [allowed, &LAYERS[..below.unwrap_or(0)]].concat()
+}
+
+#[test]
+fn a_layer_knows_only_those_below_it() {
+    let table =
+        [("member", "archive", true), ("archive", "member", false), ("node", "tools", true), ("site", "base", false)];
+    for (name, other, expected) in table {
+        assert_eq!(may_know(name).contains(&other), expected, "{name} {other}");
+    }
 }
 
 /// All dependencies of a manifest, those for one platform included.

@@ -5,6 +5,7 @@
 //! and line, so that one run names everything that is wrong. Where the rules come from: ARCHITECTURE.md.
 
 mod crates;
+mod cycles;
 mod documents;
 mod files;
 mod purity;
@@ -20,6 +21,11 @@ fn none(violations: Vec<String>) {
 #[test]
 fn crates_know_only_whom_they_may() {
     none(crates::forbidden_dependencies(&Tree::workspace()));
+}
+
+#[test]
+fn modules_of_the_node_import_one_way() {
+    none(cycles::cycles(&Tree::workspace()));
 }
 
 #[test]

@@ -9,14 +9,24 @@ use std::path::{Path, PathBuf};
 const CODE: [&str; 7] = ["policy", "storage", "consensus", "federation", "simnet", "node", "tests"];
 
 /// Crates inside another crate's folder: name, and folder.
-pub const NESTED: [(&str, &str); 6] = [
+pub const NESTED: [(&str, &str); 13] = [
     ("clinical", "policy/clinical"),
     ("codec", "federation/codec"),
     ("site", "federation/site"),
     ("dicom", "node/dicom"),
     ("table", "node/table"),
     ("hl7", "node/hl7"),
+    ("base", "node/base"),
+    ("api", "node/api"),
+    ("archive", "node/archive"),
+    ("member", "node/member"),
+    ("services", "node/services"),
+    ("gateways", "node/gateways"),
+    ("tools", "node/tools"),
 ];
+
+/// The crates of the node, from the bottom up. Each may depend on those before it.
+pub const LAYERS: [&str; 7] = ["base", "api", "archive", "member", "services", "gateways", "tools"];
 
 pub struct Tree {
     pub root: PathBuf,

@@ -4,7 +4,7 @@ use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::copies::Closed;
 
 use super::HolderRefused;
-use crate::archive::messages::COLLIDES;
+use crate::messages::COLLIDES;
 
 /// Why a working copy cannot be shown.
 #[derive(Clone, Debug, thiserror::Error)]

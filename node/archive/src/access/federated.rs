@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tessera_api::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 use tessera_consensus::SiteId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
@@ -12,7 +13,6 @@ use tessera_site::catalogue::{Catalogue, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::RequestContext;
-use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 
 /// What the gateways need from this node as a member of the federation. The synchronous methods block for the disk.
 pub trait Federated: Send + Sync + 'static {

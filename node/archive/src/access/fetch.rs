@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
+use tessera_api::wire::{FetchCall, FetchDone};
 use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::audit::Action;
 
 use super::patient_match::lists_copy;
 use super::presence::{Extent, Presence};
 use super::{Access, AccessError, CopyUnavailable, HolderRefused, RequestContext, StudyAccess};
-use crate::control::wire::{FetchCall, FetchDone};
 
 impl Access {
     /// Returns the proof that a study is complete here and may be shown. If it is not, and the request states patient,

@@ -21,18 +21,19 @@ mod preview;
 mod priors;
 mod proof;
 mod sharing;
+pub mod testing;
 
 use std::sync::Arc;
 
+use tessera_api::wire::{HistoryCall, HistoryDone, StatusDone};
 use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::StudyRecord;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::engine::View;
 
-use super::Archive;
-use super::headers::HeaderCache;
-use crate::control::wire::{HistoryCall, HistoryDone, StatusDone};
+use crate::Archive;
+use crate::headers::HeaderCache;
 
 pub use error::{AccessError, CopyUnavailable};
 pub use federated::{Federated, HolderRefused};

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use tessera_api::wire::{HistoryCall, HistoryDone, HistoryStudy};
 use tessera_site::catalogue::copies::{self, CopyId, OfPatient};
 use tessera_site::catalogue::{CatalogueError, StudyRecord};
 use tokio::sync::OnceCell;
 
 use super::{Access, AccessError, RequestContext};
-use crate::control::wire::{HistoryCall, HistoryDone, HistoryStudy};
 
 /// The timeout of a history lookup. A viewer gives up soon after.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -89,11 +89,7 @@ impl Access {
     }
 
     /// Looks up a patient's history, without the cache. An error is a text for the user.
-    pub(in crate::archive) async fn history_with_timeout(
-        &self,
-        id: String,
-        user: String,
-    ) -> Result<HistoryDone, String> {
+    pub(crate) async fn history_with_timeout(&self, id: String, user: String) -> Result<HistoryDone, String> {
         match tokio::time::timeout(HISTORY_TIMEOUT, self.history(HistoryCall { id, user })).await {
             Ok(Ok(history)) => Ok(history),
             Ok(Err(error)) => Err(format!("{error:#}")),
@@ -103,7 +99,7 @@ impl Access {
 
     /// Finds what may be shown of a patient's study, given the patient's `records` of it. `is_local` says whether the
     /// catalogue has the study under the patient's own ID. Blocks for the disk.
-    pub(in crate::archive) fn study_of_patient(
+    pub(crate) fn study_of_patient(
         &self,
         study: &str,
         is_local: bool,

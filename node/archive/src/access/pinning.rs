@@ -6,7 +6,7 @@ use tessera_site::catalogue::{self, SeriesRecord, StudyRecord, declared};
 use tessera_site::features::disclosure::PinStage;
 
 use super::{Access, AccessError, HolderRefused, StudyAccess};
-use crate::archive::Archive;
+use crate::Archive;
 
 impl Archive {
     /// Waits until a declared study is pinned.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_api::wire::HistoryStudy;
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{self, Closed, CopyRecord, CopyState};
@@ -9,7 +10,6 @@ use tessera_site::catalogue::{self, StudyRecord};
 
 use super::patient_match::lists_copy;
 use super::{Access, AccessError, CopyUnavailable, Federated, RequestContext, StudyAccess};
-use crate::control::wire::HistoryStudy;
 
 /// What this archive holds of a study for one request.
 pub(super) enum Presence {

@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::presence::{Extent, Presence};
 use super::{Access, AccessError, CopyUnavailable, RequestContext, StudyAccess};
-use crate::archive::arrivals::{Arrival, Interrupted};
-use crate::archive::headers::{Header, Received};
+use crate::arrivals::{Arrival, Interrupted};
+use crate::headers::{Header, Received};
 
 /// How long a request for missing objects waits for an interrupted transfer to resume.
 const RESUME_WAIT: Duration = Duration::from_secs(10);
@@ -123,7 +123,7 @@ impl Access {
     }
 
     /// Describes an incomplete copy's study and series in its proof, from one object of each series.
-    pub(in crate::archive) async fn outline(self: &Arc<Self>, proof: StudyAccess) -> Result<StudyAccess, AccessError> {
+    pub(crate) async fn outline(self: &Arc<Self>, proof: StudyAccess) -> Result<StudyAccess, AccessError> {
         let Some(reading) = Reading::of(self, &proof).await? else { return Ok(proof) };
         let copy = reading.copy.clone();
         let stored = self.blocking(move |access| Ok(copies::series(access.view(), &copy)?)).await?;

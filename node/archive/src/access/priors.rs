@@ -34,7 +34,7 @@ struct OpenStudy {
 
 impl Access {
     /// Returns those of the open studies that may be shown, then the priors that all of them share, newest first.
-    pub(in crate::archive) async fn with_priors(
+    pub(crate) async fn with_priors(
         self: &Arc<Self>,
         open_uids: &BTreeSet<String>,
         context: &RequestContext,

@@ -62,7 +62,7 @@ impl StudyAccess {
     }
 
     /// The series of an incomplete copy.
-    pub(in crate::archive) fn outline(&self) -> Option<&[SeriesRecord]> {
+    pub(crate) fn outline(&self) -> Option<&[SeriesRecord]> {
         self.preview.as_ref().map(|it| &it.series[..])
     }
 

@@ -1,11 +1,10 @@
 //! The sharing mark that a working copy carries when it leaves the node.
 
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_dicom::correction::Correction;
 use tessera_site::catalogue::ObjectRecord;
 
 use super::{Access, AccessError, CopyUnavailable, StudyAccess};
-use crate::archive::ingest::now_ms;
-use crate::dicom::correction::Correction;
-use crate::member::rfc3339;
 
 impl Access {
     /// The rewriting that marks a working copy's objects, or `None` for an own study. It first notes them durably, so

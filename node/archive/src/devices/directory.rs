@@ -5,12 +5,11 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
+use tessera_api::devices::Service;
+use tessera_base::config::Config;
 use tessera_consensus::SiteId;
 
-use super::{Device, DeviceError, Service, tls};
-use crate::config::Config;
-use crate::dicom::identifiers::AeTitle;
-use crate::dicom::scu::{Peer, RESPONSE_TIMEOUT};
+use super::Device;
 
 type ByTitle = BTreeMap<String, Arc<Device>>;
 
@@ -29,14 +28,14 @@ impl Devices {
         Arc::new(Self { config: config.clone(), configured, registered: RwLock::default(), home: OnceLock::new() })
     }
 
-    pub(super) fn load(&self, home: &Path, stored: Vec<Device>) {
+    pub fn load(&self, home: &Path, stored: Vec<Device>) {
         self.home.get_or_init(|| home.to_owned());
         for device in stored {
             self.set(&device.title.to_string(), Some(device));
         }
     }
 
-    pub(super) fn set(&self, title: &str, device: Option<Device>) {
+    pub fn set(&self, title: &str, device: Option<Device>) {
         let mut registered = self.registered.write().unwrap_or_else(PoisonError::into_inner);
         match device {
             Some(device) => registered.insert(title.to_owned(), Arc::new(device)),
@@ -44,7 +43,7 @@ impl Devices {
         };
     }
 
-    pub(super) fn registered(&self) -> RwLockReadGuard<'_, ByTitle> {
+    pub fn registered(&self) -> RwLockReadGuard<'_, ByTitle> {
         self.registered.read().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -79,22 +78,13 @@ impl Devices {
         device.site.clone().unwrap_or_else(|| self.config.site_for(called_ae).id.clone())
     }
 
-    /// How to call a registered device. Reads its TLS files, so renewed ones apply at once.
-    pub fn peer(&self, title: &str) -> Result<Peer, DeviceError> {
-        let device = self.named(title).ok_or_else(|| DeviceError::Unknown(title.to_owned()))?;
+    /// The AE title under which this node calls a device.
+    pub fn own_title(&self, device: &Device) -> &str {
         let site = self.config.site.iter().find(|site| device.site.as_ref() == Some(&site.id));
-        let own = site.map(|site| &site.ae_title).filter(|it| !it.is_empty()).unwrap_or(&self.config.dicom.ae_title);
-        Ok(Peer {
-            calling: AeTitle::parse(own).map_err(|error| DeviceError::invalid("ae_title", error))?,
-            called: device.title.clone(),
-            host: device.host.clone(),
-            port: device.port.ok_or_else(|| DeviceError::NoPort(title.to_owned()))?,
-            tls: device.tls.as_ref().map(|files| tls::connector(files, self.home())).transpose()?,
-            response_timeout: RESPONSE_TIMEOUT,
-        })
+        site.map(|site| &site.ae_title).filter(|it| !it.is_empty()).unwrap_or(&self.config.dicom.ae_title)
     }
 
-    pub(super) fn home(&self) -> &Path {
+    pub fn home(&self) -> &Path {
         self.home.get().map_or(Path::new(""), PathBuf::as_path)
     }
 }

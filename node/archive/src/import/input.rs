@@ -3,15 +3,15 @@
 use std::io::{Chain, Cursor, Read};
 
 use anyhow::{Context, ensure};
+use tessera_dicom::dicomdir::{self, FileId};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::{HEAD_BYTES, Part10, Part10Error};
+use tessera_dicom::source::in_memory;
+use tessera_dicom::syntax::TransferSyntax;
 use tessera_storage::pixels::LargeWriter;
 
-use crate::archive::Archive;
-use crate::archive::ingest::IngestError;
-use crate::dicom::dicomdir::{self, FileId};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::{HEAD_BYTES, Part10, Part10Error};
-use crate::dicom::source::in_memory;
-use crate::dicom::syntax::TransferSyntax;
+use crate::Archive;
+use crate::ingest::IngestError;
 
 /// Objects up to this size are read into memory; larger ones are encrypted to disk in pieces.
 const WHOLE_BYTES_MAX: u64 = 8 << 20;

@@ -11,10 +11,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use tessera_dicom::dicomdir::{FileId, comparable_name};
 
 use super::input::Input;
 use super::{REFUSALS_MAX, Refusals};
-use crate::dicom::dicomdir::{FileId, comparable_name};
 
 pub const MISSING: &str = "the DICOMDIR lists this file, but it is missing; ask for a complete copy";
 

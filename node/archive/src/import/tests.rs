@@ -2,16 +2,16 @@
 
 use std::io::{Cursor, Write};
 
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::file_head;
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, Encoding};
+use tessera_dicom::testing::DataSetBuilder;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
 
 use super::unzip::Limits;
 use super::*;
-use crate::archive::testing::{Bench, data_set};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::file_head;
-use crate::dicom::syntax::{EXPLICIT_LITTLE, Encoding};
-use crate::dicom::testing::DataSetBuilder;
+use crate::testing::{Bench, data_set};
 
 fn file(class: &str, data_set: &[u8]) -> Vec<u8> {
     let syntax = Uid::parse(EXPLICIT_LITTLE).expect("a UID");

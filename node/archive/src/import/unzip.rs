@@ -10,6 +10,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, bail, ensure};
+use tessera_dicom::charset::{CharacterSet, CharacterSets, TextKind};
+use tessera_dicom::dicomdir::{FileId, comparable_name};
+use tessera_dicom::part10::Part10Error;
 use tokio::sync::mpsc::Sender;
 use zip::CompressionMethod;
 use zip::read::{Config, ZipFileEntry, ZipReadOptions};
@@ -17,10 +20,7 @@ use zip::unstable::read::ZipIterable;
 
 use super::input::{Input, Object};
 use super::{REFUSALS_MAX, Refusals, fingerprint, media};
-use crate::archive::Archive;
-use crate::dicom::charset::{CharacterSet, CharacterSets, TextKind};
-use crate::dicom::dicomdir::{FileId, comparable_name};
-use crate::dicom::part10::Part10Error;
+use crate::Archive;
 
 pub const ZIP_LIMITS: Limits = Limits { entries: 100_000, unpacked_gib: 16 };
 

@@ -12,7 +12,7 @@ use super::attributes::{Level, SOP_INSTANCE_UID, STUDY_INSTANCE_UID};
 use super::cancellation::Cancellation;
 use super::index::Filter;
 use super::{Query, QueryError};
-use crate::archive::Archive;
+use crate::Archive;
 
 /// The UIDs of a patient's studies that are read at a time.
 const PATIENT_PAGE: usize = 64;

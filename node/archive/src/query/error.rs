@@ -3,7 +3,7 @@
 use tessera_site::catalogue::CatalogueError;
 
 use super::conditions::OPEN_STUDIES_MAX;
-use crate::archive::access::AccessError;
+use crate::access::AccessError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {

@@ -30,7 +30,7 @@ use tessera_site::features::audit::{Action, Concerning};
 use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
 use self::patient_studies::QueriedPatient;
 use self::search::{Hit, Search};
-use super::access::{Access, AccessError, RequestContext, StudyAccess};
+use crate::access::{Access, AccessError, RequestContext, StudyAccess};
 
 pub use conditions::Query;
 pub use error::QueryError;

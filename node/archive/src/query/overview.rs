@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tessera_site::catalogue::copies::CopyState;
-use tessera_site::catalogue::{self, StudyRecord, copies};
+use tessera_api::wire::HistoryDone;
+use tessera_site::catalogue::copies::{self, CopyState};
+use tessera_site::catalogue::{self, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::{QueryError, cancellation};
-use crate::archive::Archive;
-use crate::archive::access::Access;
-use crate::control::wire::HistoryDone;
+use crate::Archive;
+use crate::access::Access;
 
 /// Returns those of the archive's `limit` newest studies that the caller may see.
 pub async fn latest_studies(access: &Arc<Access>, limit: usize) -> Result<Vec<StudyRecord>, QueryError> {

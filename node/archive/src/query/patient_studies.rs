@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tessera_api::wire::{HistoryDone, HistoryStudy};
 use tessera_policy::IdentifierKind;
 use tessera_site::catalogue::copies::{CopyRecord, OfPatient, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
@@ -16,8 +17,7 @@ use super::search::has_report;
 use super::{
     Coverage, Found, LocalStudy, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning, candidates, paging,
 };
-use crate::archive::access::Access;
-use crate::control::wire::{HistoryDone, HistoryStudy};
+use crate::access::Access;
 
 /// The study-level attributes that are known for a remote study, besides its modalities.
 const KNOWN_REMOTELY: [TagNumber; 4] = [STUDY_INSTANCE_UID, STUDY_DATE, PATIENT_ID, ISSUER_OF_PATIENT_ID];

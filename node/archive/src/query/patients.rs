@@ -4,7 +4,7 @@ use tessera_site::catalogue::{self, Description, StudyRecord};
 
 use super::cancellation::Cancellation;
 use super::{Query, QueryError, candidates};
-use crate::archive::access::Access;
+use crate::access::Access;
 
 /// A patient of this site, with counts of all of the patient's studies that the caller may see.
 pub struct PatientMatch {

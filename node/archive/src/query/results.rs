@@ -5,9 +5,9 @@ use std::fmt;
 
 use tessera_site::catalogue::{Description, StudyRecord};
 
-use crate::archive::Archive;
-use crate::archive::access::{PRIORS_MAX, PriorsGap};
-use crate::archive::messages::COLLIDES;
+use crate::Archive;
+use crate::access::{PRIORS_MAX, PriorsGap};
+use crate::messages::COLLIDES;
 
 /// One page of results.
 pub struct Found<T> {

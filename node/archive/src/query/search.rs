@@ -15,7 +15,7 @@ use super::paging::Page;
 use super::{
     Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, Warning, patients,
 };
-use crate::archive::access::{Access, StudyAccess};
+use crate::access::{Access, StudyAccess};
 
 /// A study, with its copy's ID if it is a working copy.
 pub(super) struct Hit {

@@ -8,8 +8,8 @@ use tessera_site::catalogue::{self, CATALOGUE, Description, Phase, StudyRecord, 
 use tessera_storage::engine::{Batch, Engine};
 
 use super::*;
-use crate::archive::testing;
-use crate::http::testing::Told;
+use crate::access::testing::Told;
+use crate::testing;
 
 /// Few characters, so that patterns often match, and all that the index treats specially.
 const ALPHABET: [&str; 14] = ["a", "A", "Ａ", "b", "1", "王", "东", "İ", "^", " ", "=", "-", "\n", "＊"];

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::ConfigError;
-use crate::backup::create::Target;
 
 const DAY_MINUTES: u32 = 24 * 60;
 const CHINA_OFFSET_MINUTES: i64 = 8 * 60;
@@ -53,10 +52,6 @@ impl BackupConfig {
         let (hour, minute) = self.at.trim().split_once([':', '：'])?;
         let (hour, minute): (u8, u8) = (hour.parse().ok()?, minute.parse().ok()?);
         (hour < 24 && minute < 60).then(|| i64::from(hour) * 60 + i64::from(minute))
-    }
-
-    pub fn target(&self) -> Target {
-        Target { directory: self.to.clone(), passphrase_file: self.passphrase_file.clone(), keep: Some(self.keep) }
     }
 
     /// Whether `now` lies in another interval than the last backup. Both are Unix seconds.

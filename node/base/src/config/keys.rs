@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn every_key_is_explained_and_no_value_is_lost() {
         let minimal = "name = 'a'\n[[site]]\nid = 'aa'\nlegal_name = '测试 \"A\"'\nissuer = 'A'\n";
-        for text in [minimal, include_str!("../../../tests/compat/every-key.toml")] {
+        for text in [minimal, include_str!("../../../../tests/compat/every-key.toml")] {
             let config: Config = toml::from_str(text).expect("a configuration");
             let explained = config.to_explained_toml();
             assert_eq!(toml::from_str::<Config>(&explained).expect(&explained).to_toml(), config.to_toml());

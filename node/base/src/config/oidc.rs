@@ -2,11 +2,13 @@
 
 use std::path::PathBuf;
 
-use openidconnect::url::Url;
+use openidconnect::url::{Host, Url};
 use serde::{Deserialize, Serialize};
 
-use super::{Config, ConfigError};
-use crate::oidc::{CALLBACK_PATH, RoleMap, is_protected};
+use super::{Config, ConfigError, RoleMap};
+
+/// Where the identity provider sends a browser back to.
+pub const CALLBACK_PATH: &str = "/api/v1/session/oidc/callback";
 
 const LABEL_CHARS_MAX: usize = 40;
 
@@ -129,6 +131,16 @@ impl OidcConfig {
             return invalid("oidc.scopes", r#"list each scope by itself, as in ["profile", "groups"]"#);
         }
         RoleMap::parse(self, &node.site).map(drop)
+    }
+}
+
+/// Whether traffic to this URL is encrypted or stays on this machine.
+pub fn is_protected(url: &Url) -> bool {
+    match (url.scheme(), url.host()) {
+        ("https", Some(_)) | ("http", Some(Host::Domain("localhost"))) => true,
+        ("http", Some(Host::Ipv4(address))) => address.is_loopback(),
+        ("http", Some(Host::Ipv6(address))) => address.is_loopback(),
+        _ => false,
     }
 }
 

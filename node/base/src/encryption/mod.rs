@@ -16,7 +16,7 @@ use tessera_site::catalogue::{CATALOGUE, copies};
 use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View};
 
 pub use self::cipher::{Cipher, one_time_key};
-use crate::archive::OUTBOX;
+use crate::tables::OUTBOX;
 
 const ENCRYPTED: [Table; 3] = [CATALOGUE, copies::COPIES, OUTBOX];
 

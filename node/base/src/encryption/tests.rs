@@ -4,7 +4,7 @@ use tessera_site::catalogue::{self, LocalPatient};
 use tessera_storage::MemoryEngine;
 
 use super::*;
-use crate::archive::TABLES;
+use crate::tables::TABLES;
 
 const IDS: [&str; 5] = ["000123456", "0078901", "x-ray-4711", "住院-2026", "a-patient-id-of-more-than-sixteen-bytes"];
 const NAME: &str = "CESHI^HUANZHE";

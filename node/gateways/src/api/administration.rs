@@ -2,35 +2,35 @@
 
 use axum::Json;
 use serde::Deserialize;
+use tessera_api::progress::Reporter;
+use tessera_api::wire::{
+    ChangeDone, MembersDone, MembershipCall, QuarantineDecideCall, QuarantineDecideDone, QuarantineListCall,
+    QuarantineShown, StatusDone,
+};
 use tessera_site::features::audit::{Action, Concerning};
 use utoipa::ToSchema;
 
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
 use super::paging::{Page, PageParameters, Paging};
-use crate::control::server::Reporter;
-use crate::control::wire::{
-    ChangeDone, MembersDone, MembershipCall, QuarantineDecideCall, QuarantineDecideDone, QuarantineListCall,
-    QuarantineShown, StatusDone,
-};
 
 /// The node's health, as `tessera status` shows it.
 #[utoipa::path(get, path = "/status", responses((status = OK, body = StatusDone)))]
 pub async fn status(context: Context) -> Result<Json<StatusDone>> {
-    blocking(move || context.member.status()).await.map(Json)
+    blocking(move || context.node.status()).await.map(Json)
 }
 
 /// The federation's nodes, and the changes that await approval.
 #[utoipa::path(get, path = "/members", responses((status = OK, body = MembersDone)))]
 pub async fn members(context: Context) -> Result<Json<MembersDone>> {
-    blocking(move || context.member.members_shown()).await.map(Json)
+    blocking(move || context.node.member.members_shown()).await.map(Json)
 }
 
 /// Approve a proposed change in the name of this core node.
 #[utoipa::path(post, path = "/proposals/{id}/approval", params(("id" = String, Path)), responses((status = OK, body = ChangeDone)))]
 pub async fn approve(context: Context, PathText(id): PathText) -> Result<Json<ChangeDone>> {
     context.require_single_site()?;
-    let done = context.member.change_membership(MembershipCall::Approve { proposal: id }).await?;
+    let done = context.node.member.change_membership(MembershipCall::Approve { proposal: id }).await?;
     context.operations.record("", Action::MembershipChanged, Concerning::Nobody, done.what.clone()).await;
     Ok(Json(done))
 }
@@ -41,7 +41,7 @@ pub async fn quarantine(context: Context, paging: Paging) -> Result<Json<Page<Qu
     context.require_single_site()?;
     context.record(Action::Search, Concerning::Nobody, "quarantine").await?;
     let call = QuarantineListCall { limit: paging.items_needed(), ..QuarantineListCall::default() };
-    let list = context.member.archive.aside(call).await?;
+    let list = context.node.archive.aside(call).await?;
     let has_more = list.count > list.items.len() as u64;
     Ok(Json(paging.page(list.items, has_more)))
 }

@@ -4,17 +4,18 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
+use tessera_api::policy::PolicyUsed;
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
+use tessera_services::operations::policies_used;
 use tessera_site::features::audit::{Action, AuditFilter, AuditRecord, Concerning};
 use utoipa::ToSchema;
 
 use super::context::{Body, Context};
 use super::paging::{Page, PageParameters, Paging};
 use super::{Result, csv};
-use crate::control::policy::PolicyUsed;
 use crate::http::problem::Problem;
-use crate::member::rfc3339;
-use crate::operations::{policies_used, role_name};
 
 const EXPORTED_MAX: usize = 200_000;
 

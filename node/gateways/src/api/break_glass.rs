@@ -5,14 +5,14 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use serde::Deserialize;
+use tessera_api::access::{BreakGlassCase, NewBreakGlass, NewReview};
+use tessera_archive::access::RequestContext;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
 use super::paging::{Page, PageParameters, Paging};
 use super::transfers::Wait;
-use crate::archive::access::RequestContext;
-use crate::control::access::{BreakGlassCase, NewBreakGlass, NewReview};
 use crate::http::problem::Problem;
 
 /// Record an emergency, and ask one holder for the patient's studies. This needs no connection to the core.

@@ -2,6 +2,10 @@
 
 use axum::Json;
 use serde::Deserialize;
+use tessera_api::access::OptOut;
+use tessera_api::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use utoipa::ToSchema;
@@ -9,10 +13,6 @@ use utoipa::ToSchema;
 use super::Result;
 use super::context::{Body, Context, PathText};
 use super::patients::PatientRequest;
-use crate::control::access::OptOut;
-use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
-};
 use crate::http::problem::Problem;
 
 /// What a patient agrees to.

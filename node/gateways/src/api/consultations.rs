@@ -6,20 +6,20 @@ use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
+use tessera_api::consultation::{
+    CaseAction, CaseChanges, CaseList, Consultation, ConsultationSettings, ConsultationStatistics, HostingEntry,
+    NewConsultation, NewMaterial, ReportDraft, ReportSubmission, RosterImport, SiteRoster, SubmissionOutcome,
+};
+use tessera_api::policy::PolicyOutcome;
+use tessera_archive::access::RequestContext;
+use tessera_services::operations::settlement_table;
+use tessera_services::reporting::PAGE_POLICY;
 use utoipa::{IntoParams, ToSchema};
 
 use super::context::{Body, Context, FileBody, PathText, blocking};
 use super::transfers::Wait;
 use super::{Result, csv};
-use crate::archive::access::RequestContext;
-use crate::control::consultation::{
-    CaseAction, CaseChanges, CaseList, Consultation, ConsultationSettings, ConsultationStatistics, HostingEntry,
-    NewConsultation, NewMaterial, ReportDraft, ReportSubmission, RosterImport, SiteRoster, SubmissionOutcome,
-};
-use crate::control::policy::PolicyOutcome;
 use crate::http::problem::Problem;
-use crate::operations::settlement_table;
-use crate::reporting::PAGE_POLICY;
 
 type Parameters<T> = std::result::Result<Query<T>, QueryRejection>;
 type Pair<T> = std::result::Result<Path<(String, T)>, PathRejection>;

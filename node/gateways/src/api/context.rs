@@ -9,24 +9,25 @@ use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use serde::de::DeserializeOwned;
+use tessera_api::quality::FILE_BODY_BYTES_MAX;
+use tessera_archive::access::Access;
+use tessera_services::Node;
+use tessera_services::operations::Operations;
 use tessera_site::features::accounts::SignedIn;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::{Caller, Site};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{Backend, Result};
-use crate::archive::access::Access;
-use crate::control::quality::FILE_BODY_BYTES_MAX;
 use crate::http::auth::{AuthError, Visitor};
 use crate::http::problem::Problem;
-use crate::member::Member;
-use crate::operations::Operations;
 
 const FILE_BODY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The node, as an admitted request may use it.
 pub struct Context {
-    pub member: Arc<Member>,
+    pub node: Arc<Node>,
+    pub portal: Arc<crate::portal::Desk>,
     pub operations: Arc<Operations>,
     pub access: Arc<Access>,
     /// On a node without accounts, the user that the `Tessera-User` header names.
@@ -39,18 +40,24 @@ impl FromRequestParts<Backend> for Context {
 
     async fn from_request_parts(parts: &mut Parts, backend: &Backend) -> Result<Self> {
         let Visitor { identity, caller, access } = parts.extensions.remove().ok_or(AuthError::Forbidden)?;
-        let member = backend.member.clone();
-        let operations =
-            caller.as_ref().map_or_else(|| member.operations.clone(), |it| member.operations.for_caller(it));
+        let node = backend.node.clone();
+        let operations = caller.as_ref().map_or_else(|| node.operations.clone(), |it| node.operations.for_caller(it));
         let claimed = parts.headers.get("tessera-user").map(|name| String::from_utf8_lossy(name.as_bytes()));
         let caller = operations.caller(claimed.unwrap_or_default().trim());
-        Ok(Self { member, operations, access, caller, session: identity.and_then(|identity| identity.session) })
+        Ok(Self {
+            node,
+            portal: backend.portal.clone(),
+            operations,
+            access,
+            caller,
+            session: identity.and_then(|identity| identity.session),
+        })
     }
 }
 
 impl Context {
     pub fn site(&self) -> &Site {
-        &self.member.site
+        &self.node.site
     }
 
     pub fn session(&self) -> Result<&SignedIn> {

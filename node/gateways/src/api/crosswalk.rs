@@ -8,14 +8,14 @@ use axum::extract::{Query, Request};
 use axum::http::StatusCode;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
+use tessera_api::wire::{CrosswalkDone, CrosswalkLine};
+use tessera_table::crosswalk::upload::{self, FILE_BYTES_MAX, Upload};
+use tessera_table::crosswalk::{Cause, Class, Finding, Options, Outline, Report};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Result;
 use super::context::{Context, blocking};
-use crate::control::wire::{CrosswalkDone, CrosswalkLine};
-use crate::crosswalk::upload::{self, FILE_BYTES_MAX, Upload};
-use crate::crosswalk::{Cause, Class, Finding, Options, Outline, Report};
 use crate::http::problem::Problem;
 
 /// Uploads that are being received, read or applied.

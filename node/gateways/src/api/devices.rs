@@ -3,50 +3,50 @@
 use axum::Json;
 use axum::http::StatusCode;
 use serde::Deserialize;
+use tessera_api::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone};
+use tessera_api::progress::Reporter;
+use tessera_api::wire::Progress;
+use tessera_services::devices::outgoing::ExportError;
+use tessera_services::devices::{DeviceError, SendError};
+use tessera_services::dimse::scu::ScuError;
 use utoipa::ToSchema;
 
 use super::Result;
 use super::context::{Body, Context, PathText};
 use super::paging::{Page, PageParameters, Paging};
-use crate::control::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone};
-use crate::control::server::Reporter;
-use crate::control::wire::Progress;
-use crate::devices::outgoing::ExportError;
-use crate::devices::{DeviceError, SendError};
-use crate::dicom::scu::ScuError;
 use crate::http::problem::Problem;
 
 /// List the devices, including the senders in the configuration file.
 #[utoipa::path(get, path = "/devices", params(PageParameters), responses((status = OK, body = Page<DeviceShown>)))]
 pub async fn list_devices(context: Context, paging: Paging) -> Json<Page<DeviceShown>> {
-    let devices = context.member.registry.list(&context.caller);
+    let devices = context.node.registry.list(&context.caller);
     Json(paging.page(devices.iter().map(|device| DeviceShown::from(&**device)).collect(), false))
 }
 
 /// Register or replace a device. It applies at once, also to open associations.
 #[utoipa::path(post, path = "/devices", request_body = NewDevice, responses((status = OK, body = DeviceShown)))]
 pub async fn add_device(context: Context, Body(new): Body<NewDevice>) -> Result<Json<DeviceShown>> {
-    let added = to_completion(async move { context.member.registry.add(&context.caller, new).await }).await??;
+    let added = to_completion(async move { context.node.registry.add(&context.caller, new).await }).await??;
     Ok(Json(DeviceShown::from(&added)))
 }
 
 /// Remove a device.
 #[utoipa::path(delete, path = "/devices/{title}", params(("title" = String, Path)), responses((status = NO_CONTENT)))]
 pub async fn remove_device(context: Context, PathText(title): PathText) -> Result<StatusCode> {
-    to_completion(async move { context.member.registry.remove(&context.caller, &title).await }).await??;
+    to_completion(async move { context.node.registry.remove(&context.caller, &title).await }).await??;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Test the connection to a device with C-ECHO.
 #[utoipa::path(post, path = "/devices/{title}/echo", params(("title" = String, Path)), responses((status = OK, body = EchoDone)))]
 pub async fn echo_device(context: Context, PathText(title): PathText) -> Result<Json<EchoDone>> {
-    Ok(Json(context.member.registry.echo(&context.caller, &title).await?))
+    Ok(Json(context.node.registry.echo(&context.caller, &title).await?))
 }
 
 /// The AE titles that a study can be sent to.
 #[utoipa::path(get, path = "/destinations", responses((status = OK, body = Vec<String>)))]
 pub async fn destinations(context: Context) -> Json<Vec<String>> {
-    let devices = context.member.registry.list(&context.caller).into_iter();
+    let devices = context.node.registry.list(&context.caller).into_iter();
     Json(devices.filter(|device| device.port.is_some()).map(|device| device.title.to_string()).collect())
 }
 
@@ -72,16 +72,16 @@ pub struct SendRequest {
 #[utoipa::path(post, path = "/sends", request_body = SendRequest, responses((status = OK, body = SendDone)))]
 pub async fn send_study(context: Context, Body(request): Body<SendRequest>) -> Result<Json<SendDone>> {
     let SendRequest { study, device, patient, purpose, holder, encounter } = request;
-    let Context { member, access, caller, .. } = context.acting_in(encounter.as_deref(), &patient).await?;
+    let Context { node, access, caller, .. } = context.acting_in(encounter.as_deref(), &patient).await?;
     let call = SendCall { study, device, patient, purpose, holder };
-    let sending = async move { member.sends.send(&member, &access, caller, call, Reporter::silent()).await };
+    let sending = async move { node.sends.send(&access, caller, call, Reporter::silent()).await };
     Ok(Json(to_completion(sending).await??))
 }
 
 /// How far the caller's send of a study has come; null if none is running.
 #[utoipa::path(get, path = "/sends/{study}", params(("study" = String, Path)), responses((status = OK, body = Option<Progress>)))]
 pub async fn send_progress(context: Context, PathText(study): PathText) -> Json<Option<Progress>> {
-    Json(context.member.sends.progress(&context.caller, &study))
+    Json(context.node.sends.progress(&context.caller, &study))
 }
 
 /// A client that disconnects must not leave half a change, or half a study.

@@ -2,11 +2,11 @@
 
 use axum::Json;
 use axum::http::StatusCode;
+use tessera_api::access::{Encounter, EncounterQuery, NewEncounter};
 
 use super::Result;
 use super::context::{Body, Context, PathText};
 use super::paging::{Page, PageParameters, Paging};
-use crate::control::access::{Encounter, EncounterQuery, NewEncounter};
 
 /// Open an encounter. Repeating the request renews it, and keeps its ID.
 #[utoipa::path(post, path = "/encounters", request_body = NewEncounter, responses((status = OK, body = Encounter)))]

@@ -3,13 +3,13 @@
 use axum::Json;
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
+use tessera_api::film::{IssuedLink, LinkKind, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
 use tessera_policy::Role;
 use tessera_site::Caller;
 
 use super::Result;
 use super::context::{Body, Context, PathText};
 use super::patients::PatientRequest;
-use crate::control::film::{IssuedLink, LinkKind, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
 use crate::http::HttpError;
 use crate::http::problem::Problem;
 use crate::portal::PortalError;
@@ -23,13 +23,13 @@ fn issuer(context: &Context) -> Caller {
 /// Whether the patient portal is on, and its address.
 #[utoipa::path(get, path = "/portal", responses((status = OK, body = PortalStatus)))]
 pub async fn portal_status(context: Context) -> Json<PortalStatus> {
-    Json(context.member.portal.status())
+    Json(context.portal.status())
 }
 
 /// Issue a QR code and an access code for one of this site's studies.
 #[utoipa::path(post, path = "/films", request_body = NewFilm, responses((status = OK, body = IssuedLink)))]
 pub async fn issue_film(context: Context, Body(new): Body<NewFilm>) -> Result<Json<IssuedLink>> {
-    Ok(Json(context.member.portal.issue_film(&issuer(&context), new).await?))
+    Ok(Json(context.portal.issue_film(&issuer(&context), new).await?))
 }
 
 /// List a study's films, newest first.
@@ -38,52 +38,52 @@ pub async fn list_films(context: Context, RawQuery(query): RawQuery) -> Result<J
     let query = query.unwrap_or_default();
     let study = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "study");
     let (_, study) = study.ok_or_else(|| Problem::invalid("study", "give the Study Instance UID"))?;
-    Ok(Json(context.member.portal.films(&context.caller, &study)?))
+    Ok(Json(context.portal.films(&context.caller, &study)?))
 }
 
 /// Revoke a film, or one of its expert links. Running sessions and downloads end.
 #[utoipa::path(post, path = "/films/{id}/revoke", params(("id" = String, Path)), responses((status = OK, body = PortalLink)))]
 pub async fn revoke_film(context: Context, PathText(id): PathText) -> Result<Json<PortalLink>> {
-    Ok(Json(context.member.portal.revoke(&context.caller, &id, Some(LinkKind::Film)).await?))
+    Ok(Json(context.portal.revoke(&context.caller, &id, Some(LinkKind::Film)).await?))
 }
 
 /// Unlock a film after wrong codes.
 #[utoipa::path(post, path = "/films/{id}/unlock", params(("id" = String, Path)), responses((status = OK, body = PortalLink)))]
 pub async fn unlock_film(context: Context, PathText(id): PathText) -> Result<Json<PortalLink>> {
-    Ok(Json(context.member.portal.unlock(&context.caller, &id, Some(LinkKind::Film)).await?))
+    Ok(Json(context.portal.unlock(&context.caller, &id, Some(LinkKind::Film)).await?))
 }
 
 /// Revoke a film, and issue another with a new QR code and access code.
 #[utoipa::path(post, path = "/films/{id}/reissue", params(("id" = String, Path)), responses((status = OK, body = IssuedLink)))]
 pub async fn reissue_film(context: Context, PathText(id): PathText) -> Result<Json<IssuedLink>> {
-    Ok(Json(context.member.portal.reissue(&issuer(&context), &id).await?))
+    Ok(Json(context.portal.reissue(&issuer(&context), &id).await?))
 }
 
 /// After an identity check, issue the credential with which a patient manages consents. It revokes earlier ones.
 #[utoipa::path(post, path = "/consent-credentials", request_body = NewConsentCredential, responses((status = OK, body = IssuedLink)))]
 pub async fn issue_credential(context: Context, Body(new): Body<NewConsentCredential>) -> Result<Json<IssuedLink>> {
-    Ok(Json(context.member.portal.issue_credential(&context.caller, new).await?))
+    Ok(Json(context.portal.issue_credential(&context.caller, new).await?))
 }
 
 /// List a patient's consent credentials, newest first.
 #[utoipa::path(post, path = "/consent-credentials/search", request_body = PatientRequest,
     responses((status = OK, body = Vec<PortalLink>)))]
 pub async fn list_credentials(context: Context, Body(request): Body<PatientRequest>) -> Result<Json<Vec<PortalLink>>> {
-    Ok(Json(context.member.portal.credentials(&context.caller, &request.patient).await?))
+    Ok(Json(context.portal.credentials(&context.caller, &request.patient).await?))
 }
 
 /// Revoke a consent credential. Consents that were granted with it stay in force.
 #[utoipa::path(post, path = "/consent-credentials/{id}/revoke", params(("id" = String, Path)),
     responses((status = OK, body = PortalLink)))]
 pub async fn revoke_credential(context: Context, PathText(id): PathText) -> Result<Json<PortalLink>> {
-    Ok(Json(context.member.portal.revoke(&context.caller, &id, Some(LinkKind::Consent)).await?))
+    Ok(Json(context.portal.revoke(&context.caller, &id, Some(LinkKind::Consent)).await?))
 }
 
 /// Unlock a consent credential after wrong codes.
 #[utoipa::path(post, path = "/consent-credentials/{id}/unlock", params(("id" = String, Path)),
     responses((status = OK, body = PortalLink)))]
 pub async fn unlock_credential(context: Context, PathText(id): PathText) -> Result<Json<PortalLink>> {
-    Ok(Json(context.member.portal.unlock(&context.caller, &id, Some(LinkKind::Consent)).await?))
+    Ok(Json(context.portal.unlock(&context.caller, &id, Some(LinkKind::Consent)).await?))
 }
 
 impl From<PortalError> for Problem {

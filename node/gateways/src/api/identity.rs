@@ -2,17 +2,17 @@
 
 use axum::Json;
 use serde::Deserialize;
+use tessera_api::identity::{
+    IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue, IdentityListCall,
+    IdentityListDone,
+};
+use tessera_api::progress::Reporter;
 use tessera_site::features::audit::{Action, Concerning};
 use utoipa::ToSchema;
 
 use super::Result;
 use super::context::{Body, Context};
 use super::paging::{Page, PageParameters, Paging};
-use crate::control::identity::{
-    IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue, IdentityListCall,
-    IdentityListDone,
-};
-use crate::control::server::Reporter;
 
 async fn list(context: &Context, paging: Paging, decided: bool) -> Result<IdentityListDone> {
     context.require_single_site()?;

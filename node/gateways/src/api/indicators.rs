@@ -2,11 +2,11 @@
 
 use axum::Json;
 use axum::response::Response;
+use tessera_api::recognition::RecognitionStatistics;
+use tessera_services::operations::{quality_table, recognition_table};
 
 use super::context::{Context, blocking};
 use super::{Result, csv};
-use crate::control::recognition::RecognitionStatistics;
-use crate::operations::{quality_table, recognition_table};
 
 /// This hospital's figures, or the federation's on a regulator's node.
 #[utoipa::path(get, path = "/recognition/statistics", responses((status = OK, body = RecognitionStatistics)))]

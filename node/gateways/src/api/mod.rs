@@ -35,12 +35,12 @@ use std::sync::Arc;
 use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::routing::{any, get};
+use tessera_services::Node;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use utoipa_axum::routes;
 
 use crate::http::auth::{Authenticator, Gate, Permission};
 use crate::http::problem::Problem;
-use crate::member::Member;
 use crate::oidc::Oidc;
 
 const ROOT: &str = "/api/v1";
@@ -49,7 +49,8 @@ type Result<T> = std::result::Result<T, Problem>;
 
 #[derive(Clone)]
 pub struct Backend {
-    pub member: Arc<Member>,
+    pub node: Arc<Node>,
+    pub portal: Arc<crate::portal::Desk>,
     pub authenticator: Arc<Authenticator>,
     pub oidc: Option<Arc<Oidc>>,
 }
@@ -252,7 +253,8 @@ mod tests {
     #[test]
     fn the_api_reference_is_current() {
         let generated = super::description_json().expect("JSON") + "\n";
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/openapi.json");
+        let path = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it"))
+            .join("../../docs/reference/openapi.json");
         if std::env::var("TESSERA_GOLDEN").as_deref() == Ok("write") {
             std::fs::write(&path, &generated).expect("a writable checkout");
         }

@@ -7,11 +7,11 @@ use axum::response::{IntoResponse, Redirect, Response};
 use openidconnect::url::form_urlencoded;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tessera_base::accounts_marker;
 use tessera_site::features::accounts::SignedIn;
 use utoipa::IntoParams;
 
 use super::{Backend, Result};
-use crate::accounts_marker;
 use crate::http::ClientAddress;
 use crate::http::auth::AuthError;
 use crate::http::problem::Problem;
@@ -100,7 +100,7 @@ pub async fn finish_oidc(
             Err(OidcError::Denied(error.into_iter().chain(error_description).collect::<Vec<_>>().join(": ")))
         }
     };
-    let (service, address) = (&backend.member.site.users.sign_in, address.to_string());
+    let (service, address) = (&backend.node.site.users.sign_in, address.to_string());
     let user = match user {
         Ok(user) => user,
         Err(error) => {
@@ -109,10 +109,10 @@ pub async fn finish_oidc(
         }
     };
     // A browser that disconnects must not stop an account's creation before its audit record.
-    let member = backend.member.clone();
+    let node = backend.node.clone();
     let session = tokio::spawn(async move {
-        let session = member.site.users.sign_in.sign_in_external(&user, &address).await;
-        accounts_marker::update(&member);
+        let session = node.site.users.sign_in.sign_in_external(&user, &address).await;
+        accounts_marker::update(&node.home, &node.site);
         session
     });
     Ok(match session.await.map_err(anyhow::Error::from)? {
@@ -123,7 +123,7 @@ pub async fn finish_oidc(
 
 async fn enter(backend: &Backend, headers: &HeaderMap, session: &SignedIn, login: &Login) -> Response {
     if let Some(replaced) = backend.authenticator.session(headers) {
-        backend.member.site.users.sign_in.sign_out(&replaced).await;
+        backend.node.site.users.sign_in.sign_out(&replaced).await;
     }
     let cookie = backend.authenticator.cookie(Some(&session.key), headers);
     ([(header::SET_COOKIE, cookie)], Redirect::to(&format!("{CONSOLE}{}", login.route))).into_response()

@@ -1,10 +1,10 @@
 //! Access rules and settings: reading, proposing and approving them.
 
 use axum::Json;
+use tessera_api::policy::{PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText};
 
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
-use crate::control::policy::{PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText};
 
 /// The documents in force, and the proposals that await approval.
 #[utoipa::path(get, path = "/policies", responses((status = OK, body = PolicyOverview)))]

@@ -5,14 +5,14 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use serde::Deserialize;
+use tessera_api::quality::{
+    Assignment, AttachedReport, Draw, NewDraw, NewFinding, NewGrade, NewRectification, NewReport, Report, ReportQuery,
+    StudyQuality,
+};
 use utoipa::IntoParams;
 
 use super::Result;
 use super::context::{Body, Context, FileBody, PathText, blocking};
-use crate::control::quality::{
-    Assignment, AttachedReport, Draw, NewDraw, NewFinding, NewGrade, NewRectification, NewReport, Report, ReportQuery,
-    StudyQuality,
-};
 use crate::http::problem::Problem;
 
 #[derive(Deserialize, IntoParams)]

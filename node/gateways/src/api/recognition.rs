@@ -3,15 +3,15 @@
 use axum::Json;
 use axum::http::StatusCode;
 use serde::Deserialize;
+use tessera_api::policy::PolicyOutcome;
+use tessera_api::recognition::{
+    MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery, Prompt, RecognitionCatalogue,
+    TableImport,
+};
 use utoipa::ToSchema;
 
 use super::Result;
 use super::context::{Body, Context, FileBody, PathText, blocking};
-use crate::control::policy::PolicyOutcome;
-use crate::control::recognition::{
-    MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery, Prompt, RecognitionCatalogue,
-    TableImport,
-};
 
 /// The catalogue, the accreditation list and the reasons for repeating, as they are in force.
 #[utoipa::path(get, path = "/recognition/catalogue", responses((status = OK, body = RecognitionCatalogue)))]

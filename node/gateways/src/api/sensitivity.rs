@@ -1,12 +1,12 @@
 //! This site's sensitive studies, and who may see a study.
 
 use axum::Json;
+use tessera_api::policy::{Explanation, ExplanationQuery};
+use tessera_api::sensitivity::{ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules};
 
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
 use super::patients::PatientRequest;
-use crate::control::policy::{Explanation, ExplanationQuery};
-use crate::control::sensitivity::{ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules};
 
 /// The rules that classify this site's studies.
 #[utoipa::path(get, path = "/sensitivity-rules", responses((status = OK, body = SensitivityRules)))]

@@ -5,12 +5,12 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
+use tessera_api::users::User;
 use tessera_site::features::accounts::{Credentials, SignedIn};
 use utoipa::ToSchema;
 
 use super::context::{Body, Context};
 use super::{Backend, Result};
-use crate::control::users::User;
 use crate::http::ClientAddress;
 use crate::http::auth::Permission;
 
@@ -49,7 +49,7 @@ struct Session {
 }
 
 fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
-    let base = &backend.member.site.base;
+    let base = &backend.node.site.base;
     let site = session.as_ref().map_or("", |session| session.account.principal.site.as_str());
     let site_name = base.config.site_or_default(site).legal_name.clone();
     let session = session.map(|SignedIn { key, account, remaining_ms }| Session {
@@ -92,7 +92,7 @@ pub async fn sign_in(
     headers: HeaderMap,
     Body(SignInRequest { name, password, code }): Body<SignInRequest>,
 ) -> Result<impl IntoResponse> {
-    let service = &backend.member.site.users.sign_in;
+    let service = &backend.node.site.users.sign_in;
     let session =
         service.sign_in(Credentials { name, password: password.into(), code, address: address.to_string() }).await?;
     if let Some(replaced) = backend.authenticator.session(&headers) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use serde::Serialize;
+use tessera_api::wire::VolumeShown;
 use tessera_policy::{BasisKind, Purpose};
 use tessera_site::features::activity::{CaseCounts, DisclosureGroup, Flow};
 use utoipa::ToSchema;
@@ -11,7 +12,6 @@ use utoipa::ToSchema;
 use super::Result;
 use super::context::{Context, blocking};
 use super::patients::{SiteName, hospitals};
-use crate::control::wire::VolumeShown;
 
 #[derive(Serialize, ToSchema)]
 pub struct Statistics {
@@ -76,7 +76,7 @@ fn break_glass_count((flow, CaseCounts { cases, reviewed, unjustified }): (Flow,
 #[utoipa::path(get, path = "/statistics", responses((status = OK, body = Statistics)))]
 pub async fn statistics(context: Context) -> Result<Json<Statistics>> {
     blocking(move || {
-        let (status, sites) = (context.member.status()?, hospitals(&context)?);
+        let (status, sites) = (context.node.status()?, hospitals(&context)?);
         let totals = status.entries.into_iter().collect();
         let activity = context.site().activity.totals();
         Ok(Json(Statistics {

@@ -7,13 +7,13 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use serde::Deserialize;
+use tessera_api::transfers::{Transfer, Transfers};
+use tessera_api::wire::FetchCall;
+use tessera_archive::access::RequestContext;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Result;
 use super::context::{Body, Context, PathText};
-use crate::archive::access::RequestContext;
-use crate::control::transfers::{Transfer, Transfers};
-use crate::control::wire::FetchCall;
 use crate::http::problem::Problem;
 
 const VIEWABLE_POLL: Duration = Duration::from_millis(50);

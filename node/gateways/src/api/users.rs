@@ -2,11 +2,11 @@
 
 use axum::Json;
 use axum::http::StatusCode;
+use tessera_api::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
 
 use super::Result;
 use super::context::{Body, Context, PathText, blocking};
 use super::paging::{Page, PageParameters, Paging};
-use crate::control::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
 
 /// List the accounts.
 #[utoipa::path(get, path = "/users", params(PageParameters), responses((status = OK, body = Page<User>)))]

@@ -7,16 +7,16 @@ use anyhow::Context;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, header};
+use tessera_base::config::{CdsClientConfig, CdsConfig};
 use tessera_policy::Role;
+use tessera_services::Node;
+use tessera_services::operations::Operations;
 use tessera_site::{Caller, Site};
 
 use super::jwt::{Issuer, JwtError, Moment, Verifier};
 use super::{Gateway, Result, jwks};
-use crate::config::{CdsClientConfig, CdsConfig};
 use crate::http::auth::{AuthError, Gate, Permission, bearer_token};
 use crate::http::problem::Problem;
-use crate::member::Member;
-use crate::operations::Operations;
 
 /// An admitted program.
 pub struct Client {
@@ -33,11 +33,11 @@ pub struct Admission {
     started: Instant,
 }
 
-fn issuer(member: &Member, client: &CdsClientConfig) -> anyhow::Result<Issuer> {
-    let file = member.home.root().join(&client.jwks_file);
+fn issuer(node: &Node, client: &CdsClientConfig) -> anyhow::Result<Issuer> {
+    let file = node.home.root().join(&client.jwks_file);
     let keys = std::fs::read_to_string(&file).map_err(anyhow::Error::from).and_then(|text| jwks::parse(&text));
     let keys = keys.with_context(|| format!("[[cds.client]] jwks_file {}", file.display()))?;
-    let site = client.site.as_ref().unwrap_or(&member.config.default_site().id).clone();
+    let site = client.site.as_ref().unwrap_or(&node.config.default_site().id).clone();
     let caller = Caller { site, user: client.user_name(), role: Role::Service, title: None, is_confined: true };
     Ok(Issuer::new(client.issuer.clone(), keys, caller))
 }
@@ -52,11 +52,11 @@ impl From<JwtError> for Problem {
 }
 
 impl Admission {
-    pub fn open(member: &Member, config: &CdsConfig, gate: Gate) -> anyhow::Result<Self> {
-        let issuers = config.client.iter().map(|client| issuer(member, client)).collect::<anyhow::Result<Vec<_>>>()?;
+    pub fn open(node: &Node, config: &CdsConfig, gate: Gate) -> anyhow::Result<Self> {
+        let issuers = config.client.iter().map(|client| issuer(node, client)).collect::<anyhow::Result<Vec<_>>>()?;
         Ok(Self {
             gate,
-            site: member.site.clone(),
+            site: node.site.clone(),
             verifier: (!issuers.is_empty()).then(|| Verifier::new(issuers)),
             origin: config.origin().unwrap_or_default().to_owned(),
             started: Instant::now(),
@@ -99,7 +99,7 @@ impl FromRequestParts<Arc<Gateway>> for Client {
     type Rejection = Problem;
 
     async fn from_request_parts(request: &mut Parts, gateway: &Arc<Gateway>) -> Result<Self> {
-        let (node, caller) = (&gateway.member.operations, gateway.admission.caller(request)?);
+        let (node, caller) = (&gateway.node.operations, gateway.admission.caller(request)?);
         let operations = caller.map_or_else(|| node.clone(), |caller| node.for_caller(&caller));
         let claimed = request.headers.get("tessera-user").map(|name| String::from_utf8_lossy(name.as_bytes()));
         Ok(Self { caller: operations.caller(claimed.unwrap_or_default().trim()), operations })

@@ -1,11 +1,11 @@
 //! Words the answers of order checks as cards. Only an open prompt's card has a UUID, so only that gets feedback.
 
 use serde_json::{Value, json};
+use tessera_api::recognition::{Candidate, ItemName, OrderCheck, Prompt, RecognitionDecision, RepeatReason};
 
 use super::checks::{Answer, ORDERS_MAX};
 use super::language::Language;
 use super::orders::Order;
-use crate::control::recognition::{Candidate, ItemName, OrderCheck, Prompt, RecognitionDecision, RepeatReason};
 
 pub const REASON_SYSTEM: &str = "urn:tessera:repeat-reason";
 const SUMMARY_CHARS_MAX: usize = 139;

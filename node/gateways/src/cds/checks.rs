@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionCatalogue, RepeatReason};
+use tessera_services::operations::{Failure, InvalidField};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 use super::admission::Client;
 use super::orders::{Order, Query};
 use super::side::Side;
-use crate::control::recognition::{OrderCheck, OrderQuery, RecognitionCatalogue, RepeatReason};
-use crate::operations::{Failure, InvalidField};
 
 /// Imaging orders that are checked per request.
 pub const ORDERS_MAX: usize = 20;

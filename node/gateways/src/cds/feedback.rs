@@ -3,13 +3,13 @@
 use axum::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tessera_api::recognition::{NewDecision, RepeatReason};
 
 use super::admission::Client;
 use super::cards::REASON_SYSTEM;
 use super::checks::error_code;
 use super::fhir::text;
 use super::{Result, malformed};
-use crate::control::recognition::{NewDecision, RepeatReason};
 use crate::http::problem::Problem;
 
 const ENTRIES_MAX: usize = 100;

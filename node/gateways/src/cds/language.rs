@@ -1,8 +1,7 @@
 //! Chooses the language of cards, and words the reasons why a study cannot be recognised.
 
 use axum::http::{HeaderMap, header};
-
-use crate::config::CdsConfig;
+use tessera_base::config::CdsConfig;
 
 const OBSTACLES: [(&str, &str, &str); 16] = [
     ("same-node", "同一节点上其他医院的检查，请向该院调阅", "held by another hospital on this node"),

@@ -23,45 +23,45 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::{Value, json};
+use tessera_api::recognition::RecognitionCatalogue;
+use tessera_base::config::CdsConfig;
+use tessera_services::Node;
 
 use self::admission::{Admission, Client};
 use self::cards::Cards;
 use self::checks::Checks;
 use self::language::Language;
 use self::request::{Hook, HookRequest};
-use crate::config::CdsConfig;
-use crate::control::recognition::RecognitionCatalogue;
 use crate::http::auth::Gate;
 use crate::http::origin;
 use crate::http::problem::Problem;
-use crate::member::Member;
-
-pub const ROOT: &str = "/cds-services";
+use crate::paths::CDS_ROOT;
 
 type Result<T> = std::result::Result<T, Problem>;
 type Body<T> = std::result::Result<Json<T>, JsonRejection>;
 
 struct Gateway {
-    member: Arc<Member>,
+    node: Arc<Node>,
     config: CdsConfig,
     admission: Admission,
     checks: Checks,
 }
 
 /// Fails if a client's key file is unusable.
-pub fn router(member: &Arc<Member>, gate: &Gate) -> anyhow::Result<Router> {
-    let config = member.config.cds.clone().unwrap_or_default();
-    let admission = Admission::open(member, &config, gate.clone())?;
-    let gateway = Gateway { member: member.clone(), config, admission, checks: Checks::default() };
+pub fn router(node: &Arc<Node>, gate: &Gate) -> anyhow::Result<Router> {
+    let config = node.config.cds.clone().unwrap_or_default();
+    let admission = Admission::open(node, &config, gate.clone())?;
+    let gateway = Gateway { node: node.clone(), config, admission, checks: Checks::default() };
     Ok(Router::new()
-        .route(ROOT, get(discover))
-        .route(&format!("{ROOT}/{{id}}"), post(call))
-        .route(&format!("{ROOT}/{{id}}/feedback"), post(receive_feedback))
+        .route(CDS_ROOT, get(discover))
+        .route(&format!("{CDS_ROOT}/{{id}}"), post(call))
+        .route(&format!("{CDS_ROOT}/{{id}}/feedback"), post(receive_feedback))
         .with_state(Arc::new(gateway)))
 }
 
 fn hook_of(service: &str) -> Result<Hook> {
-    let unknown = || Problem::new(StatusCode::NOT_FOUND, "cds.unknown_service", format!("no such service; see {ROOT}"));
+    let unknown =
+        || Problem::new(StatusCode::NOT_FOUND, "cds.unknown_service", format!("no such service; see {CDS_ROOT}"));
     Hook::ALL.into_iter().find(|hook| hook.service_id() == service).ok_or_else(unknown)
 }
 
@@ -111,7 +111,7 @@ async fn call(
     if orders.is_empty() {
         return Ok(Json(json!({"cards": []})));
     }
-    let site = gateway.member.site.base.config.site_or_default(client.caller.site.as_str());
+    let site = gateway.node.site.base.config.site_or_default(client.caller.site.as_str());
     let patient = patient::identify(request.patient(), request.patient_id(), &gateway.config, &site.issuer)?;
     let clinician = request.clinician().ok_or_else(|| {
         let message = "context.userId must be Practitioner/ID, or a PractitionerRole that is sent as prefetch.user";

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use axum::http::StatusCode;
 use serde_json::Value;
+use tessera_base::config::CdsConfig;
 use tessera_policy::{Identifier, IdentifierKind, Issuer};
 
 use super::fhir::{codes, descriptions, list, text};
-use crate::config::CdsConfig;
 use crate::http::problem::Problem;
 
 /// The number of a patient's identity document, in China's national OID tree.

@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
+use tessera_api::quality::FILE_BODY_BYTES_MAX;
+use tessera_archive::access::AccessError;
+use tessera_services::Node;
+use tessera_services::operations::Operations;
 use tokio::task::spawn_blocking;
 
-use super::quality::FILE_BODY_BYTES_MAX;
 use super::server::route;
-use crate::archive::access::AccessError;
-use crate::member::{Member, web};
-use crate::operations::Operations;
 
 type O = Arc<Operations>;
 type By<T> = (String, T);
 /// An argument for the prompt, study or assignment with an ID.
 type On<T> = By<(String, T)>;
 
-pub fn router(member: &Arc<Member>) -> Router {
-    let access = web::access(member);
+pub fn router(node: &Arc<Node>) -> Router {
+    let access = node.access.clone();
     let show_reports = move |o: O, (by, it): By<_>, _| {
         let access = access.clone();
         async move {
@@ -59,7 +59,7 @@ pub fn router(member: &Arc<Member>) -> Router {
             route(|o: O, (by, (id, it)): On<String>, _| async move { o.rectify(&by, &id, &it).await }),
         )
         .layer(DefaultBodyLimit::max(FILE_BODY_BYTES_MAX))
-        .with_state(member.operations.clone())
+        .with_state(node.operations.clone())
 }
 
 fn recognition_routes() -> Router<O> {

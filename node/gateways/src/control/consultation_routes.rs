@@ -5,11 +5,11 @@ use std::sync::Arc;
 use anyhow::bail;
 use axum::Router;
 use data_encoding::BASE64;
+use tessera_services::operations::Operations;
 use tessera_site::features::consultation::List;
 use tokio::task::spawn_blocking;
 
 use super::server::route;
-use crate::operations::Operations;
 
 type O = Arc<Operations>;
 type By<T> = (String, T);

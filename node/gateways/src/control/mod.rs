@@ -2,24 +2,14 @@
 //!
 //! HTTP/1.1 over a Unix socket of mode 0600 in the node's directory; who may open the socket is the node's owner.
 //! Each call is a POST with JSON and answers JSON lines: any number of `{"progress": ...}`, then one
-//! `{"done": ...}` or `{"error": "what to do"}`. Values that the program itself shows are in [`wire`].
+//! `{"done": ...}` or `{"error": "what to do"}`. Values that the program itself shows are in [`tessera_api`].
 
-pub mod access;
-pub mod client;
 mod clinical_routes;
-pub mod consultation;
 mod consultation_routes;
-pub mod devices;
-pub mod film;
-pub mod harvest;
+mod devices;
+mod film;
+mod harvest;
 mod hl7_routes;
-pub mod identity;
-pub mod policy;
-pub mod quality;
-pub mod recognition;
 pub mod routes;
-pub mod sensitivity;
 pub mod server;
-pub mod transfers;
-pub mod users;
-pub mod wire;
+mod transfers;

@@ -4,27 +4,28 @@ use std::sync::Arc;
 
 use axum::Router;
 use data_encoding::BASE64;
+use tessera_archive::Archive;
+use tessera_base::accounts_marker;
 use tessera_consensus::replica::tiles::Tile;
+use tessera_services::Node;
+use tessera_services::operations::Operations;
 use tessera_site::features::audit::{Action, Concerning};
 use tokio::task::spawn_blocking;
 
 use super::server::route;
-use crate::accounts_marker;
-use crate::archive::Archive;
-use crate::member::Member;
-use crate::operations::Operations;
+use crate::portal::Desk;
 
-pub fn router(member: Arc<Member>) -> Router {
-    site_routes(member.operations.clone())
-        .merge(access_routes(member.operations.clone()))
-        .merge(super::clinical_routes::router(&member))
-        .merge(super::hl7_routes::router(member.clone()))
-        .merge(super::devices::router(member.clone()))
-        .merge(super::film::router(member.clone()))
-        .merge(super::harvest::router(member.clone()))
-        .merge(super::transfers::router(member.operations.clone()))
-        .merge(archive_routes(member.archive.clone()))
-        .merge(member_routes(member))
+pub fn router(node: Arc<Node>, desk: Arc<Desk>) -> Router {
+    site_routes(node.operations.clone())
+        .merge(access_routes(node.operations.clone()))
+        .merge(super::clinical_routes::router(&node))
+        .merge(super::hl7_routes::router(node.clone()))
+        .merge(super::devices::router(node.clone()))
+        .merge(super::film::router(node.operations.clone(), desk))
+        .merge(super::harvest::router(node.clone()))
+        .merge(super::transfers::router(node.operations.clone()))
+        .merge(archive_routes(node.archive.clone()))
+        .merge(member_routes(node))
 }
 
 fn site_routes(operations: Arc<Operations>) -> Router {
@@ -125,8 +126,8 @@ fn archive_routes(archive: Arc<Archive>) -> Router {
         .with_state(archive)
 }
 
-fn member_routes(member: Arc<Member>) -> Router {
-    type M = Arc<Member>;
+fn member_routes(node: Arc<Node>) -> Router {
+    type M = Arc<Node>;
     Router::new()
         .route(
             "/status",
@@ -135,23 +136,28 @@ fn member_routes(member: Arc<Member>) -> Router {
         .route(
             "/user/add",
             route(|m: M, call, _| async move {
-                m.operations.add_user(call).await.inspect(|_| accounts_marker::update(&m))
+                m.operations.add_user(call).await.inspect(|_| accounts_marker::update(&m.home, &m.site))
             }),
         )
         .route(
             "/backup/checkpoints",
-            route(|m: M, (): (), _| async { spawn_blocking(move || crate::backup::source::write_checkpoints(&m)).await? }),
+            route(|m: M, (): (), _| async {
+                spawn_blocking(move || tessera_member::backup::source::write_checkpoints(&m.member)).await?
+            }),
         )
-        .route("/recovery/survey", route(|m: M, it, _| async move { crate::recovery::survey::ask_peers(&m, it).await }))
-        .route("/certified", route(|m: M, beyond, _| async move { m.await_certified(beyond).await }))
-        .route("/checkpoint", route(|m: M, (): (), _| async move { m.certified_note() }))
-        .route("/tile", route(|m: M, tile: Tile, _| async move { Ok(BASE64.encode(&m.replica.tile(&tile)?)) }))
-        .route("/witnesses", route(|m: M, note, _| async move { m.gather_witnesses(note).await }))
-        .route("/members", route(|m: M, (): (), _| async move { m.members_shown() }))
+        .route(
+            "/recovery/survey",
+            route(|m: M, it, _| async move { tessera_member::recovery::survey::ask_peers(&m.member, it).await }),
+        )
+        .route("/certified", route(|m: M, beyond, _| async move { m.member.await_certified(beyond).await }))
+        .route("/checkpoint", route(|m: M, (): (), _| async move { m.member.certified_note() }))
+        .route("/tile", route(|m: M, tile: Tile, _| async move { Ok(BASE64.encode(&m.member.replica.tile(&tile)?)) }))
+        .route("/witnesses", route(|m: M, note, _| async move { m.member.clone().gather_witnesses(note).await }))
+        .route("/members", route(|m: M, (): (), _| async move { m.member.members_shown() }))
         .route(
             "/rotate-keys",
             route(|m: M, (): (), _| async move {
-                let done = m.rotate_keys().await?;
+                let done = m.member.rotate_keys().await?;
                 m.operations.record("", Action::MembershipChanged, Concerning::Nobody, "key rotation".into()).await;
                 Ok(done)
             }),
@@ -159,10 +165,10 @@ fn member_routes(member: Arc<Member>) -> Router {
         .route(
             "/membership",
             route(|m: M, call, _| async move {
-                let done = m.change_membership(call).await?;
+                let done = m.member.change_membership(call).await?;
                 m.operations.record("", Action::MembershipChanged, Concerning::Nobody, done.what.clone()).await;
                 Ok(done)
             }),
         )
-        .with_state(member)
+        .with_state(node)
 }

@@ -8,42 +8,23 @@ use std::os::unix::fs::PermissionsExt;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
 
-use axum::Json;
-use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use axum::{Json, Router};
 use futures::FutureExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tessera_api::progress::Reporter;
+use tessera_api::wire::Line;
+use tessera_base::say;
 use tokio::net::UnixListener;
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::wire::{Line, Progress};
-use crate::say;
-
 /// Lines that wait for a slow reader; a call goes on only as fast as its caller reads.
 const LINES_WAITING_MAX: usize = 64;
-
-/// Where a long call tells how far it is. Dropping steps is harmless, so a slow reader never holds up the work.
-#[derive(Clone)]
-pub struct Reporter(Option<mpsc::Sender<Line>>);
-
-impl Reporter {
-    /// For callers who do not want to hear of it.
-    pub fn silent() -> Self {
-        Self(None)
-    }
-
-    pub fn step(&self, progress: Progress) {
-        if let Some(sender) = &self.0 {
-            let full = sender.try_send(Line::Progress(progress)).is_err();
-            tracing::trace!(full, "progress");
-        }
-    }
-}
 
 /// A route that runs `work` and answers in JSON lines.
 pub fn route<S, A, R, F, W>(work: W) -> axum::routing::MethodRouter<S>
@@ -66,7 +47,7 @@ where
     F: Future<Output = anyhow::Result<R>> + Send + 'static,
 {
     let (sender, receiver) = mpsc::channel(LINES_WAITING_MAX);
-    let future = work(Reporter(Some(sender.clone())));
+    let future = work(Reporter::new(sender.clone()));
     tokio::spawn(async move {
         let answer = AssertUnwindSafe(future).catch_unwind().await;
         let answer = answer.unwrap_or_else(|_| Err(anyhow::anyhow!("internal error; see the node's log")));

@@ -6,6 +6,12 @@ use std::sync::Arc;
 use anyhow::Context;
 use futures::FutureExt;
 use futures::future::join_all;
+use tessera_archive::sink::ArchiveSink;
+use tessera_base::config::DicomConfig;
+use tessera_base::tls::{certificates, private_key};
+use tessera_dicom::identifiers::AeTitle;
+use tessera_dicom::sink::StoreSink;
+use tessera_services::Node;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
@@ -14,33 +20,31 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
-use super::identifiers::AeTitle;
 use super::scp::{self, ScpConfig};
 use super::services::Services;
-use super::sink::StoreSink;
-use crate::archive::sink::ArchiveSink;
-use crate::config::DicomConfig;
-use crate::http::tls::{certificates, private_key};
-use crate::member::Member;
-use crate::monitoring::CountingSink;
+use crate::monitoring::{CountingSink, Traffic};
 
 /// The task ends after `stop`, once all associations have.
-pub async fn start(member: &Arc<Member>, stop: CancellationToken) -> anyhow::Result<Option<JoinHandle<()>>> {
-    let config = &member.config.dicom;
+pub async fn start(
+    node: &Arc<Node>,
+    traffic: Arc<Traffic>,
+    stop: CancellationToken,
+) -> anyhow::Result<Option<JoinHandle<()>>> {
+    let config = &node.config.dicom;
     if config.listen.is_none() && config.tls_listen.is_none() {
         return Ok(None);
     }
-    let own = member.config.site.iter().map(|site| site.ae_title.as_str()).filter(|title| !title.is_empty());
+    let own = node.config.site.iter().map(|site| site.ae_title.as_str()).filter(|title| !title.is_empty());
     let plain = ScpConfig {
         associations_max: config.associations_max,
         associations_per_address_max: config.associations_per_address_max,
         called_ae_titles: own.chain([config.ae_title.as_str()]).map(AeTitle::parse).collect::<Result<_, _>>()?,
-        services: Some(Services::start(member)?),
+        services: Some(Services::start(node)?),
         ..ScpConfig::default()
     };
-    let tls = config.tls_listen.map(|_| acceptor(config, member.home.root())).transpose()?;
+    let tls = config.tls_listen.map(|_| acceptor(config, node.home.root())).transpose()?;
     let secure = ScpConfig { tls, ..plain.clone() };
-    let sink = CountingSink(ArchiveSink(member.archive.clone()), member.monitoring.traffic.clone());
+    let sink = CountingSink(ArchiveSink(node.archive.clone()), traffic);
     let (sink, mut serving): (Arc<dyn StoreSink>, _) = (Arc::new(sink), Vec::new());
     for (key, address, scp) in [("listen", config.listen, plain), ("tls_listen", config.tls_listen, secure)] {
         let Some(address) = address else { continue };

@@ -1,9 +1,5 @@
-//! The DIMSE gateway, beside the data set handling of [`tessera_dicom`].
+//! The DIMSE gateway: the associations that devices open.
 
 pub mod listeners;
 pub mod scp;
-pub mod scu;
 pub mod services;
-pub mod wire;
-
-pub use tessera_dicom::*;

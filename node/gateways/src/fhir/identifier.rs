@@ -1,6 +1,6 @@
 //! Converts between FHIR's identifier systems and the issuers of patient IDs.
 
-use crate::config::Config;
+use tessera_base::config::Config;
 
 /// Followed by an issuer as in DICOMweb's IssuerOfPatientID, percent-encoded.
 const ISSUER_SYSTEM: &str = "urn:tessera:issuer:";
@@ -40,8 +40,9 @@ pub fn parse(token: &str, config: &Config) -> Result<(String, String), String> {
 
 #[cfg(test)]
 mod tests {
+    use tessera_archive::testing;
+
     use super::*;
-    use crate::archive::testing;
 
     #[test]
     fn systems_name_issuers() {

@@ -17,20 +17,20 @@ use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::Value;
+use tessera_api::quality::ReportQuery;
+use tessera_archive::access::{Access, RequestContext};
+use tessera_archive::query::{self, Query};
+use tessera_dicom::identifiers::Uid;
+use tessera_services::Node;
+use tessera_services::operations::Operations;
+use tessera_services::reporting::fhir::pruned;
 
 use self::resources::Study;
-use crate::archive::access::{Access, RequestContext};
-use crate::archive::query::{self, Query};
-use crate::control::quality::ReportQuery;
-use crate::dicom::identifiers::Uid;
 use crate::http::auth::{AuthError, Gate, Permission, Visitor};
 use crate::http::origin;
 use crate::http::problem::Problem;
-use crate::member::Member;
-use crate::operations::Operations;
-use crate::reporting::fhir::pruned;
+use crate::paths::FHIR_ROOT;
 
-pub const ROOT: &str = "/fhir";
 const MEDIA_TYPE: &str = "application/fhir+json; charset=utf-8";
 /// A larger study is described without its instances.
 const INSTANCES_MAX: u32 = 10_000;
@@ -71,22 +71,22 @@ impl IntoResponse for Resource {
 
 /// An admitted request that accepts JSON.
 struct Request {
-    member: Arc<Member>,
+    node: Arc<Node>,
     operations: Arc<Operations>,
     access: Arc<Access>,
     headers: HeaderMap,
     parameters: Vec<(String, String)>,
 }
 
-impl FromRequestParts<Arc<Member>> for Request {
+impl FromRequestParts<Arc<Node>> for Request {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, member: &Arc<Member>) -> Result<Self> {
+    async fn from_request_parts(parts: &mut Parts, node: &Arc<Node>) -> Result<Self> {
         let Visitor { caller, access, .. } = parts.extensions.remove().ok_or(AuthError::Forbidden)?;
-        let operations = caller.map_or_else(|| member.operations.clone(), |it| member.operations.for_caller(&it));
+        let operations = caller.map_or_else(|| node.operations.clone(), |it| node.operations.for_caller(&it));
         let parameters =
             form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-        let request = Self { member: member.clone(), operations, access, headers: parts.headers.clone(), parameters };
+        let request = Self { node: node.clone(), operations, access, headers: parts.headers.clone(), parameters };
         let format = request.parameters.iter().find(|(name, _)| name == "_format");
         let accepted = format.map_or_else(|| request.header("accept"), |(_, format)| format.clone());
         if !(accepted.is_empty() || accepted.contains("json") || accepted.contains("/*")) {
@@ -105,7 +105,7 @@ impl Request {
 
     /// `http://host/fhir`.
     fn base(&self) -> String {
-        format!("{}{ROOT}", origin::of(&self.headers))
+        format!("{}{FHIR_ROOT}", origin::of(&self.headers))
     }
 
     /// From the same headers as in DICOMweb.
@@ -119,7 +119,7 @@ impl Request {
     }
 }
 
-pub fn router(member: &Arc<Member>, gate: &Gate) -> Router {
+pub fn router(node: &Arc<Node>, gate: &Gate) -> Router {
     let (public, images) = (|it| gate.require(Permission::Public, it), |it| gate.require(Permission::Images, it));
     let mut routes = Router::new()
         .route("/metadata", public(get(capability::statement)))
@@ -136,7 +136,7 @@ pub fn router(member: &Arc<Member>, gate: &Gate) -> Router {
             .route(&format!("/{}/_search", kind.name()), images(post(by_form)));
     }
     let routes = routes.fallback(async || not_found("unknown resource; /fhir/metadata lists what is supported"));
-    Router::new().nest(ROOT, routes.layer(map_response(outcome::of_error)).with_state(member.clone()))
+    Router::new().nest(FHIR_ROOT, routes.layer(map_response(outcome::of_error)).with_state(node.clone()))
 }
 
 fn not_found(message: &str) -> Problem {

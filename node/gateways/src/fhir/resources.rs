@@ -2,15 +2,15 @@
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
+use tessera_api::quality::Report;
+use tessera_archive::query::{LocalStudy, StudyMatch};
 use tessera_dicom::charset::display_name;
+use tessera_services::reporting::fhir::{IDENTIFIER_TYPES, SERVICE_SECTIONS};
+use tessera_services::reporting::iso_date;
 use tessera_site::catalogue::{Description, SeriesRecord};
 
 use super::capability::ENDPOINT;
 use super::identifier::system_of;
-use crate::archive::query::{LocalStudy, StudyMatch};
-use crate::control::quality::Report;
-use crate::reporting::fhir::{IDENTIFIER_TYPES, SERVICE_SECTIONS};
-use crate::reporting::iso_date;
 
 const DICOM_CODES: &str = "http://dicom.nema.org/resources/ontology/DCM";
 const OBSERVATION_VALUES: &str = "http://terminology.hl7.org/CodeSystem/v3-ObservationValue";

@@ -2,18 +2,18 @@
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
+use tessera_archive::access::{AccessError, RequestContext};
+use tessera_archive::query::attributes::{
+    ISSUER_OF_PATIENT_ID, MODALITIES_IN_STUDY, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID,
+};
+use tessera_archive::query::{self, Query, Warning};
+use tessera_services::operations::Operations;
 use time::Date;
 use time::macros::format_description;
 
 use super::resources::{self, Study};
 use super::{Kind, Request, Resource, Result, identifier, outcome};
-use crate::archive::access::{AccessError, RequestContext};
-use crate::archive::query::attributes::{
-    ISSUER_OF_PATIENT_ID, MODALITIES_IN_STUDY, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID,
-};
-use crate::archive::query::{self, Query, Warning};
 use crate::http::problem::Problem;
-use crate::operations::Operations;
 
 const COUNT_DEFAULT: usize = 50;
 const COUNT_MAX: usize = 200;
@@ -76,7 +76,7 @@ impl Search {
                 }
                 _ if names_patient(name) && query.exact(PATIENT_ID).is_none() => {
                     let (issuer, id) =
-                        identifier::parse(value, &request.member.config).map_err(|problem| invalid(name, &problem))?;
+                        identifier::parse(value, &request.node.config).map_err(|problem| invalid(name, &problem))?;
                     query.add_tag(PATIENT_ID, &id)?;
                     query.add_tag(ISSUER_OF_PATIENT_ID, &issuer)?;
                 }

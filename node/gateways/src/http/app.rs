@@ -108,7 +108,7 @@ mod tests {
         for name in ["index.html", "app.js.gz", "app.css.gz"] {
             std::fs::write(folder.path().join(name), name).expect("written");
         }
-        let own = crate::api::description_json().expect("JSON");
+        let own = web_files::API_DESCRIPTION.trim_end().to_owned();
         for (description, path, status, expected) in [
             (own.as_str(), HOME, StatusCode::OK, "index.html"),
             (own.as_str(), "/console/app.js", StatusCode::OK, "app.js.gz"),

@@ -5,13 +5,12 @@
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use tessera_archive::ArchiveError;
+use tessera_archive::access::{AccessError, HolderRefused};
+use tessera_archive::query::QueryError;
+use tessera_dicom::pixels::PixelError;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_storage::pixels::StoreError;
-
-use crate::archive::ArchiveError;
-use crate::archive::access::{AccessError, HolderRefused};
-use crate::archive::query::QueryError;
-use crate::dicom::pixels::PixelError;
 
 /// When a transfer is likely to have ended.
 const BUSY_SECONDS: u32 = 5;

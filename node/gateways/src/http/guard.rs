@@ -14,10 +14,9 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use tessera_base::config::{CALLBACK_PATH, HttpConfig};
 
-use crate::cds;
-use crate::config::HttpConfig;
-use crate::oidc::{CALLBACK_PATH, START_PATH};
+use crate::paths::OIDC_START;
 
 const COMMON: [(HeaderName, &str); 4] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -90,15 +89,17 @@ fn is_misdirected(hosts: &Hosts, request: &Request) -> bool {
 
 /// Sent on behalf of another origin's page, and more than the opening of one of our pages.
 fn is_foreign(request: &Request) -> bool {
-    let is_data = ["/dicom-web", crate::fhir::ROOT].iter().any(|root| request.uri().path().starts_with(root));
+    let is_data = ["/dicom-web", crate::paths::FHIR_ROOT].iter().any(|root| request.uri().path().starts_with(root));
     let is_page = request.method() == Method::GET && !is_data;
     match text(request, "sec-fetch-site") {
         Some("cross-site" | "same-site") => !(is_page && text(request, "sec-fetch-mode") == Some("navigate")),
         Some(_) => false,
         // The identity provider sends the browser here, and the sign-in's state protects the request.
-        None if is_page && [START_PATH, CALLBACK_PATH].contains(&request.uri().path()) => false,
+        None if is_page && [OIDC_START, CALLBACK_PATH].contains(&request.uri().path()) => false,
         // Some HTTP libraries call themselves Mozilla. A browser that posts names its origin, and discovery has no data.
-        None if request.uri().path().starts_with(cds::ROOT) && text(request, header::ORIGIN.as_str()).is_none() => {
+        None if request.uri().path().starts_with(crate::paths::CDS_ROOT)
+            && text(request, header::ORIGIN.as_str()).is_none() =>
+        {
             false
         }
         // A patient's page costs a lookup, so the bare browser opens only pages without a question.

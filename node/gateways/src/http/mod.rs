@@ -1,6 +1,6 @@
 //! Everything that this node says over HTTP: DICOMweb, the console's pages, and the viewer's files.
 //!
-//! This module only translates: [`crate::archive::query`] searches, and [`crate::archive::access`] decides what may
+//! This module only translates: [`tessera_archive::query`] searches, and [`tessera_archive::access`] decides what may
 //! be shown.
 //!
 //! Invariants: every answer has a bound in bytes or is a stream with a bounded queue; calls that block for the
@@ -20,7 +20,6 @@ mod server;
 mod stream;
 #[cfg(test)]
 pub mod testing;
-pub mod tls;
 mod viewer;
 
 use std::path::PathBuf;
@@ -29,12 +28,12 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::middleware::from_fn_with_state;
+use tessera_archive::Archive;
+use tessera_archive::access::{Access, StudyAccess};
 use tessera_site::Caller;
 use tokio::sync::OwnedSemaphorePermit;
 
 use self::auth::Gate;
-use crate::archive::Archive;
-use crate::archive::access::{Access, StudyAccess};
 
 pub use dicomweb::{FrameTables, Object, write_stored_zip};
 pub use error::HttpError;

@@ -4,16 +4,16 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use tessera_archive::access::{AccessError, HolderRefused};
+use tessera_archive::query::QueryError;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_services::operations::{Continues, Failure, InvalidField};
+use tessera_services::transfers::TransferError;
 use tessera_site::SiteError;
 use tessera_site::features::consultation::ConsultationError;
 use utoipa::ToSchema;
 
 use super::error::HttpError;
-use crate::archive::access::{AccessError, HolderRefused};
-use crate::archive::query::QueryError;
-use crate::operations::{Continues, Failure, InvalidField};
-use crate::transfers::TransferError;
 
 /// Why a request failed.
 #[derive(Debug, Serialize, ToSchema)]

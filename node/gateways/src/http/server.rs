@@ -20,12 +20,12 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use tessera_base::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
 use super::origin;
-use crate::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
 
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;

@@ -13,16 +13,16 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures::future::ready;
 use futures::stream::{self, StreamExt};
+use tessera_archive::access::CopyUnavailable;
+use tessera_dicom::frames::FrameReadError;
+use tessera_dicom::pixels::PixelError;
+use tessera_dicom::source::SourceError;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::{SendTimeoutError, TrySendError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
 use super::error::HttpError;
-use crate::archive::access::CopyUnavailable;
-use crate::dicom::frames::FrameReadError;
-use crate::dicom::pixels::PixelError;
-use crate::dicom::source::SourceError;
 
 /// Transfers at one time; each holds a blocking thread and about three chunks.
 const STREAMS_MAX: usize = 96;

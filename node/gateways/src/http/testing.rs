@@ -2,30 +2,26 @@
 //! written by hand, and a federation that says what a test told it to say.
 //! Not for tests of the archive or of the member's side: those have their own.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, Request, StatusCode};
 use bytes::Bytes;
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use tessera_api::wire::HistoryStudy;
+use tessera_archive::access::testing::Told;
+use tessera_archive::access::{Access, Federated, HolderRefused};
+use tessera_archive::ingest::Origin;
+use tessera_archive::{Archive, testing as copied};
+use tessera_base::tables::TABLES;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::TransferSyntax;
+use tessera_dicom::testing::DataSetBuilder;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
-use tessera_policy::Purpose;
-use tessera_site::Caller;
-use tessera_site::catalogue::copies::{Closed, CopyRecord};
-use tessera_site::catalogue::{StudyGuard, StudyRecord};
-use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::MemoryEngine;
 use tower::ServiceExt;
 
 use super::auth::Gate;
-use crate::archive::access::{Access, Federated, HolderRefused};
-use crate::archive::ingest::{Origin, now_ms};
-use crate::archive::{Archive, TABLES, testing as copied};
-use crate::control::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, StatusDone};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::TransferSyntax;
-use crate::dicom::testing::DataSetBuilder;
 
 const BODY_BYTES_MAX: usize = 16 << 20;
 
@@ -68,80 +64,6 @@ pub fn record_at(holder: &str, record: u8) -> HistoryStudy {
 fn refused(code: RefusalCode, why: &str, reasons: &[&str]) -> anyhow::Error {
     let reasons = reasons.iter().map(|reason| (*reason).to_owned()).collect();
     HolderRefused { code, by: "乙县医院".into(), why: why.into(), reasons }.into()
-}
-
-/// The data sets that arrive, and the archive that takes them.
-type Arrival = (Arc<Archive>, Vec<Vec<u8>>);
-
-/// Answers what it was told, and remembers what it was asked.
-#[derive(Default)]
-pub struct Told {
-    pub history: Mutex<HistoryDone>,
-    /// No core node can be reached, and no key is kept here.
-    pub keyless: Mutex<bool>,
-    pub asked: Mutex<Vec<String>>,
-    /// The refusal or failure of every fetch; `None`: the objects below arrive, as a copy from county-b.
-    pub fetch_error: Mutex<Option<fn() -> anyhow::Error>>,
-    pub arrives: Mutex<Option<Arrival>>,
-    /// Why no copy may be shown.
-    pub closed: Mutex<Option<Closed>>,
-    /// Copies are each another patient's.
-    pub strangers: Mutex<bool>,
-}
-
-impl Federated for Told {
-    fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>> {
-        self.asked.lock().expect("a lock").push(call.id);
-        let history = self.history.lock().expect("a lock").clone();
-        let keyless = *self.keyless.lock().expect("a lock");
-        async move { if keyless { Err(anyhow::anyhow!("no core node answered")) } else { Ok(history) } }.boxed()
-    }
-
-    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
-        assert_eq!(guard.uid(), call.study);
-        self.asked.lock().expect("a lock").push(format!("{} {} {} {}", call.study, call.id, call.purpose, call.user));
-        let error = *self.fetch_error.lock().expect("a lock");
-        let arrives = self.arrives.lock().expect("a lock").clone();
-        async move {
-            let _guard = guard;
-            if let Some(error) = error {
-                return Err(error());
-            }
-            if let Some((archive, data_sets)) = arrives {
-                copied::whole(&archive, &copied::copy_id("county-b", 1, 1), &data_sets);
-            }
-            Ok(FetchDone { objects: 1, ..Default::default() })
-        }
-        .boxed()
-    }
-
-    fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
-        copy.closed(purpose, now_ms(), |_| Ok(*self.closed.lock().expect("a lock")))
-    }
-
-    fn are_one_patients(&self, _: &CopyRecord, _: &CopyRecord) -> bool {
-        !*self.strangers.lock().expect("a lock")
-    }
-
-    fn may_be_own_patients(&self, _: &CopyRecord, _: &StudyRecord) -> bool {
-        !*self.strangers.lock().expect("a lock")
-    }
-
-    fn is_known_as(&self, own: &StudyRecord, patient: &str) -> bool {
-        patient == format!("hospital:CA/{}", own.patient.patient_id)
-    }
-
-    fn for_caller(self: Arc<Self>, _: &Caller) -> Arc<dyn Federated> {
-        self
-    }
-
-    fn record(&self, action: Action, _: Concerning, _: String) -> BoxFuture<'_, anyhow::Result<()>> {
-        unreachable!("nobody has signed in, so {action:?} is not audited")
-    }
-
-    fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {
-        async { Ok(StatusDone { federation: "county-trial".into(), ..Default::default() }) }.boxed()
-    }
 }
 
 /// A node's web side.
@@ -198,7 +120,7 @@ impl Web {
         Self::with_config(copied::config())
     }
 
-    pub fn with_config(config: crate::config::Config) -> Self {
+    pub fn with_config(config: tessera_base::config::Config) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let engine = Arc::new(MemoryEngine::open(&TABLES).expect("an engine").auto_flush(true));
         let archive = copied::open_with(engine, folder.path(), config);
@@ -260,7 +182,7 @@ pub struct Sample<'a> {
 impl Default for Sample<'_> {
     fn default() -> Self {
         Self {
-            syntax: crate::dicom::syntax::EXPLICIT_LITTLE,
+            syntax: tessera_dicom::syntax::EXPLICIT_LITTLE,
             study: "1.2.3",
             series: "1.2.3.1",
             instance: "1.2.3.1.1",

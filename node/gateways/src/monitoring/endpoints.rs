@@ -9,16 +9,17 @@ use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use tessera_base::config::Config;
+use tessera_base::exposition;
+use tessera_base::time::now_ms;
+use tessera_services::Node;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::{exposition, health, metrics};
-use crate::archive::ingest::now_ms;
-use crate::config::Config;
+use super::{Traffic, health, metrics};
 use crate::http::auth::{Authenticator, bearer_token};
 use crate::http::{Limits, serve};
-use crate::member::Member;
 
 const TOKEN_CHARS_MIN: usize = 16;
 const CONNECTIONS_MAX: usize = 64;
@@ -28,7 +29,8 @@ const NO_TOKEN: &str = "this node requires sign-in, so its metrics are closed he
 
 #[derive(Clone)]
 pub struct Endpoints {
-    member: Arc<Member>,
+    node: Arc<Node>,
+    pub traffic: Arc<Traffic>,
     stop: CancellationToken,
     /// Hashes compare in constant time.
     token: Option<blake3::Hash>,
@@ -53,10 +55,17 @@ pub(super) fn read_token(config: &Config, directory: &Path) -> anyhow::Result<Op
 
 impl Endpoints {
     /// Listens on `[monitoring] listen`, if that is set.
-    pub async fn start(member: &Arc<Member>, stop: CancellationToken) -> anyhow::Result<Self> {
-        let token = read_token(&member.config, member.home.root())?;
-        let this = Self { member: member.clone(), stop, token, started_ms: now_ms(), scraping: Arc::default() };
-        if let Some(listen) = member.config.monitoring.as_ref().and_then(|it| it.listen) {
+    pub async fn start(node: &Arc<Node>, stop: CancellationToken) -> anyhow::Result<Self> {
+        let token = read_token(&node.config, node.home.root())?;
+        let this = Self {
+            node: node.clone(),
+            traffic: Arc::default(),
+            stop,
+            token,
+            started_ms: now_ms(),
+            scraping: Arc::default(),
+        };
+        if let Some(listen) = node.config.monitoring.as_ref().and_then(|it| it.listen) {
             let listener = tokio::net::TcpListener::bind(listen).await;
             let listener = listener.with_context(|| format!("cannot bind [monitoring] listen {listen}"))?;
             let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
@@ -91,7 +100,7 @@ impl Endpoints {
         let turn = self.scraping.clone().lock_owned().await;
         let collected = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            metrics::collect(&self.member, self.started_ms, self.stop.is_cancelled())
+            metrics::collect(&self.node, &self.traffic, self.started_ms, self.stop.is_cancelled())
         });
         match collected.await.unwrap_or_else(|panic| Err(panic.into())) {
             Ok(text) => ([(header::CONTENT_TYPE, exposition::MEDIA_TYPE)], text).into_response(),
@@ -109,7 +118,7 @@ async fn ready(State(endpoints): State<Endpoints>, RawQuery(query): RawQuery) ->
         Some("federation") => true,
         Some(_) => return (StatusCode::BAD_REQUEST, "scope must be local or federation\n").into_response(),
     };
-    let checks = health::checks(&endpoints.member, endpoints.stop.is_cancelled());
+    let checks = health::checks(&endpoints.node.member, endpoints.stop.is_cancelled());
     let checks = || checks.iter().filter(|check| needs_federation || !check.is_federated);
     let (status, mut text) = match checks().all(|check| check.passes) {
         true => (StatusCode::OK, "ready\n".to_owned()),

@@ -1,22 +1,15 @@
 //! The readiness checks. They read no records, so a load balancer may ask as often as it likes.
 
-use tessera_consensus::clock::ClockError;
 use tessera_consensus::kernel;
-
-use crate::member::Member;
-use crate::member::status::CERTIFICATE_LATE_MS;
+use tessera_member::Member;
+use tessera_member::status::CERTIFICATE_LATE_MS;
+use tessera_member::voters::is_clock_trusted;
 
 pub struct Check {
     pub name: &'static str,
     /// Only work with other hospitals depends on it.
     pub is_federated: bool,
     pub passes: bool,
-}
-
-/// A node that has not heard from the core yet has nothing against its clock.
-pub fn is_clock_trusted(member: &Member) -> bool {
-    let clock = &member.site.base.clock;
-    matches!(clock.trusted(), Ok(_) | Err(ClockError::Unconfirmed)) && clock.ahead_ms().is_none()
 }
 
 pub fn checks(member: &Member, is_stopping: bool) -> [Check; 6] {

@@ -1,17 +1,19 @@
 //! Collects the metrics. A label holds a word of this program or a node's name, never anything from a patient, a user
 //! or a request.
 
+use tessera_api::wire::{LookupBudgetShown, StatusDone};
+use tessera_base::exposition::Exposition;
+use tessera_member::Member;
+use tessera_member::backup::schedule::{self, BackupState};
+use tessera_services::Node;
 use tessera_storage::rocks::EngineOptions;
 
-use super::exposition::Exposition;
-use super::health;
-use crate::backup::schedule::{self, BackupState};
-use crate::control::wire::{LookupBudgetShown, StatusDone};
-use crate::member::Member;
+use super::{Traffic, health};
 
 /// Blocks for the disk.
-pub fn collect(member: &Member, started_ms: u64, is_stopping: bool) -> anyhow::Result<String> {
-    let ((status, warnings), mut out) = (member.status_and_warning_counts()?, Exposition::default());
+pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: bool) -> anyhow::Result<String> {
+    let member = &*node.member;
+    let ((status, warnings), mut out) = (node.status_and_warning_counts()?, Exposition::default());
     out.family("gauge", "node_info", "The node's name, its role and the program's version.");
     let info = [("name", status.name.as_str()), ("role", &status.role), ("version", env!("CARGO_PKG_VERSION"))];
     out.sample("node_info", &info, 1);
@@ -28,11 +30,11 @@ pub fn collect(member: &Member, started_ms: u64, is_stopping: bool) -> anyhow::R
     archive(&mut out, &status);
     disks(&mut out, member);
     backups(&mut out, member);
-    member.monitoring.voters.write(member, &mut out)?;
-    member.monitoring.audit_export.write(member, &mut out)?;
-    member.monitoring.traffic.write(&mut out);
-    member.operations.queue.write_metrics(&mut out);
-    member.hl7.write_metrics(member.site.orders.open_count(), &mut out);
+    member.voters.write(member, &mut out)?;
+    node.audit_export.write(member, &mut out)?;
+    traffic.write(&mut out);
+    node.operations.queue.write_metrics(&mut out);
+    node.hl7.write_metrics(member.site.orders.open_count(), &mut out);
     Ok(out.0)
 }
 

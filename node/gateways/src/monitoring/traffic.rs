@@ -1,7 +1,8 @@
 //! Counts DICOM objects and HTTP requests. Labels come from fixed lists, never from a request.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
@@ -10,17 +11,16 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-
-use super::exposition::Exposition;
-use crate::dicom::sink::{Incoming, LargeObject, StoreOutcome, StoreSink};
+use tessera_base::exposition::Exposition;
+use tessera_dicom::sink::{Incoming, LargeObject, StoreOutcome, StoreSink};
 
 const OUTCOMES: [&str; 5] = ["stored", "quarantined", "rejected", "out_of_resources", "failed"];
 /// Each service's name and path prefix. The last one takes all other paths.
 const SERVICES: [(&str, &str); 5] = [
     ("dicomweb", "/dicom-web"),
     ("api", "/api/"),
-    ("cds", crate::cds::ROOT),
-    ("fhir", crate::fhir::ROOT),
+    ("cds", crate::paths::CDS_ROOT),
+    ("fhir", crate::paths::FHIR_ROOT),
     ("pages", ""),
 ];
 const STATUS_CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];

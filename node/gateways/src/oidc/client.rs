@@ -11,8 +11,10 @@ use futures::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::{self, HeaderValue};
 use hyper_util::rt::TokioIo;
-use openidconnect::url::{Host, Position, Url};
+use openidconnect::url::{Position, Url};
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
+use tessera_base::config::is_protected;
+use tessera_base::{say, tls};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -22,22 +24,10 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::OidcError;
-use crate::http::tls;
-use crate::say;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const REQUESTS_MAX: usize = 16;
-
-/// Whether traffic to this URL is encrypted or stays on this machine.
-pub fn is_protected(url: &Url) -> bool {
-    match (url.scheme(), url.host()) {
-        ("https", Some(_)) | ("http", Some(Host::Domain("localhost"))) => true,
-        ("http", Some(Host::Ipv4(address))) => address.is_loopback(),
-        ("http", Some(Host::Ipv6(address))) => address.is_loopback(),
-        _ => false,
-    }
-}
 
 pub struct HttpClient {
     tls: TlsConnector,

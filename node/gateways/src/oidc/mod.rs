@@ -2,7 +2,8 @@
 
 mod claims;
 mod client;
-mod mapping;
+#[cfg(test)]
+mod mapping_tests;
 mod pending;
 mod provider;
 
@@ -10,21 +11,18 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use openidconnect::url::Url;
+use tessera_base::config::RoleMap;
 use tessera_site::features::accounts::ExternalUser;
 
-pub use client::is_protected;
-pub use mapping::RoleMap;
 pub use pending::{LIFETIME_S, Login};
+
+use tessera_base::config::{OidcConfig, SiteConfig};
+use tessera_base::locked;
+use tessera_base::time::{clocks, monotonic};
 
 use self::claims::Claims;
 use self::pending::PendingLogins;
 use self::provider::{Provider, Verified};
-use crate::adapters::{clocks, monotonic};
-use crate::config::{OidcConfig, SiteConfig};
-use crate::member::locked;
-
-pub const START_PATH: &str = "/api/v1/session/oidc";
-pub const CALLBACK_PATH: &str = "/api/v1/session/oidc/callback";
 
 /// The causes are for the node's log. Browsers get only the code.
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +68,7 @@ impl Oidc {
 
     /// It is on the callback's host, which must get back the cookie that the start sets.
     pub fn start_url(&self) -> String {
-        format!("{}{START_PATH}", self.provider.redirect.url().origin().ascii_serialization())
+        format!("{}{}", self.provider.redirect.url().origin().ascii_serialization(), crate::paths::OIDC_START)
     }
 
     /// Where to send the browser that holds the secret `browser`.
@@ -90,7 +88,7 @@ impl Oidc {
     pub async fn finish(&self, login: &Login, code: String) -> Result<ExternalUser, OidcError> {
         let verified = self.provider.redeem(login, code).await?;
         let claims = self.claims(&verified).await?;
-        let grant = self.roles.grant(&claims);
+        let grant = self.roles.grant(|claim| claims.values(claim));
         if grant.is_none() {
             let found: Vec<_> = self.roles.claims().into_iter().map(|path| (path, claims.values(path))).collect();
             tracing::warn!(subject = ?verified.subject, claims = ?found, "[[oidc.mapping]] grants a user no role");

@@ -16,12 +16,12 @@ use openidconnect::{
     Scope, TokenResponse, UserInfoUrl,
 };
 use serde_json::Value;
+use tessera_base::config::{OidcConfig, is_protected};
+use tessera_base::say;
 use tessera_consensus::UnixMillis;
 
-use super::client::{HttpClient, is_protected};
+use super::client::HttpClient;
 use super::{Login, OidcError};
-use crate::config::OidcConfig;
-use crate::say;
 
 /// The oldest session that the provider may reuse. Any limit also obliges it to state the time of authentication.
 const MAX_AGE: Duration = Duration::from_secs(12 * 3_600);

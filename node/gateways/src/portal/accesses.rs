@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use serde::Serialize;
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339;
 use tessera_policy::Role;
 use tessera_site::Site;
 use tessera_site::features::audit::{Action, StudyAccessRecord};
@@ -10,8 +12,6 @@ use tessera_site::store::Prefix;
 
 use super::admission::{EXPERT_USER, Visit};
 use super::{MINUTE_MS, Portal, PortalError, Result};
-use crate::member::rfc3339;
-use crate::operations::role_name;
 
 /// Within this time, one entry stands for a user's consecutive accesses of one kind.
 const MERGED_MS: u64 = 5 * MINUTE_MS;

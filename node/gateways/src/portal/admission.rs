@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use tessera_api::film::LinkKind;
 use tessera_policy::Role;
 use tessera_site::Caller;
 use tessera_site::features::audit::Action;
@@ -9,7 +10,6 @@ use tessera_site::features::audit::Action;
 use super::record::{Link, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
 use super::{MINUTE_MS, Portal, PortalError, Result};
-use crate::control::film::LinkKind;
 
 /// How the audit trail's name for an expert begins.
 pub const EXPERT_USER: &str = "expert:";

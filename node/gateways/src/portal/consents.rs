@@ -1,6 +1,7 @@
 //! What the holder of a consent credential does: list, grant and withdraw consents for other hospitals.
 
 use serde::{Deserialize, Serialize};
+use tessera_base::time::rfc3339;
 use tessera_policy::{ConsentDecision, Grantee, Identifier, Purpose, PurposeScope, StudyScope};
 use tessera_site::Caller;
 use tessera_site::features::audit::Action;
@@ -11,7 +12,6 @@ use tessera_site::features::consent::{
 use super::admission::Visit;
 use super::record::Subject;
 use super::{Portal, PortalError, Result};
-use crate::member::rfc3339;
 
 const DAYS_MAX: u32 = 365;
 const PURPOSES: [Purpose; 3] = [Purpose::Treatment, Purpose::Recognition, Purpose::Consultation];

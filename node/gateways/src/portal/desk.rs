@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
+use tessera_api::film::{IdentityCheck, IssuedLink, LinkKind, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
+use tessera_base::config::PortalConfig;
+use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
+use tessera_dicom::charset::display_name;
 use tessera_policy::{Identifier, Role};
 use tessera_site::catalogue::StudyRecord;
 use tessera_site::features::audit::{Action, Concerning};
@@ -11,12 +15,6 @@ use tessera_site::{Caller, Site};
 
 use super::record::{Link, Subject, Token, new_code};
 use super::{DAY_MS, Links, PortalError, Result, accesses, experts};
-use crate::config::PortalConfig;
-use crate::control::film::{
-    IdentityCheck, IssuedLink, LinkKind, NewConsentCredential, NewFilm, PortalLink, PortalStatus,
-};
-use crate::dicom::charset::display_name;
-use crate::member::rfc3339;
 
 const NOTE_CHARS_MAX: usize = 500;
 

@@ -1,8 +1,8 @@
 //! Why the desk or the portal refuses a request.
 
+use tessera_archive::access::AccessError;
 use tessera_site::SiteError;
 
-use crate::archive::access::AccessError;
 use crate::http::HttpError;
 
 #[derive(Debug, thiserror::Error)]

@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 
 use serde::Serialize;
+use tessera_api::film::{ExpertLink, ExpertState, LinkKind};
+use tessera_base::time::rfc3339;
 use tessera_site::features::audit::Action;
 
 use super::admission::Visit;
 use super::record::{Expert, Link, Token};
 use super::sessions::Session;
 use super::{MINUTE_MS, Portal, PortalError, Result};
-use crate::control::film::{ExpertLink, ExpertState, LinkKind};
-use crate::member::rfc3339;
 
 /// Expert links that are kept with a film. Those that have ended make room.
 const EXPERTS_MAX: usize = 10;

@@ -3,6 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tessera_api::film::LinkState;
+use tessera_base::locked;
+use tessera_base::warnings::Recurring;
 use tessera_site::catalogue::{self, StudyRecord, holds};
 use tessera_site::features::audit::Action;
 use tessera_site::store::{Prefix, Store};
@@ -11,9 +14,6 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::record::{Link, Subject};
 use super::{DAY_MS, PortalError, Result};
-use crate::control::film::LinkState;
-use crate::member::locked;
-use crate::monitoring::warnings::Recurring;
 
 /// Links that are kept for one study or patient. Those that have ended make room.
 const PER_SUBJECT_MAX: usize = 32;

@@ -11,16 +11,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use serde_json::json;
+use tessera_base::config::PortalConfig;
+use tessera_base::tls;
+use tessera_services::Node;
 use tokio_rustls::TlsAcceptor;
 
 use super::rates::client_address;
-use super::routes::Client;
+use super::routes::{self, Client};
 use super::sessions::Sessions;
 use super::workload::Workload;
-use super::{Portal, PortalError, page, routes};
-use crate::config::PortalConfig;
-use crate::http::{ClientAddress, Limits, serve, tls};
-use crate::member::{Member, web};
+use super::{Portal, PortalError, page};
+use crate::http::{ClientAddress, Limits, serve};
 
 /// One address, and so a proxy, can use half of them.
 const CONNECTIONS_MAX: usize = 512;
@@ -48,12 +49,12 @@ pub fn acceptor(config: &PortalConfig, directory: &Path) -> anyhow::Result<Optio
 }
 
 /// Serves the portal, if the configuration says so.
-pub async fn start(member: &Arc<Member>) -> anyhow::Result<()> {
-    let Some(config) = member.config.portal.clone() else { return Ok(()) };
-    let (listen, url, tls) = (config.listen, config.url()?, acceptor(&config, member.home.root())?);
+pub async fn start(node: &Node, desk: &super::Desk) -> anyhow::Result<()> {
+    let Some(config) = node.config.portal.clone() else { return Ok(()) };
+    let (listen, url, tls) = (config.listen, config.url()?, acceptor(&config, node.home.root())?);
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[portal] listen {listen}"))?;
     tracing::info!(%listen, %url, "the patient portal is listening");
-    let (site, access, links) = (member.site.clone(), web::access(member), member.portal.links.clone());
+    let (site, access, links) = (node.site.clone(), node.access.clone(), desk.links.clone());
     let (sessions, workload) = (Sessions::default(), Workload::new(links.clone()));
     let routes = router(Arc::new(Portal { config, url, site, access, links, sessions, workload }));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));

@@ -31,8 +31,8 @@ pub use self::desk::Desk;
 pub use self::error::PortalError;
 pub use self::links::Links;
 pub use self::listener::{acceptor, start};
-use crate::archive::access::Access;
-use crate::config::PortalConfig;
+use tessera_archive::access::Access;
+use tessera_base::config::PortalConfig;
 
 type Result<T> = std::result::Result<T, PortalError>;
 

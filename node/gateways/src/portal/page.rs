@@ -72,7 +72,7 @@ mod tests {
         for name in ["portal.html", "portal.js.gz", "portal.css.gz", "index.html", "app.js.gz"] {
             std::fs::write(folder.path().join(name), name).expect("written");
         }
-        let own = crate::api::description_json().expect("JSON");
+        let own = web_files::API_DESCRIPTION.trim_end().to_owned();
         for (description, path, status, expected) in [
             (own.as_str(), "/", StatusCode::OK, "portal.html"),
             (own.as_str(), "/portal.js", StatusCode::OK, "portal.js.gz"),

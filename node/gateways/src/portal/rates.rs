@@ -7,9 +7,9 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use axum::http::HeaderMap;
+use tessera_base::locked;
 
 use super::{PortalError, Result};
-use crate::member::locked;
 
 /// Keys that are remembered. A flood of new ones must not lock everybody out, so a full table starts again.
 const KEYS_MAX: usize = 20_000;

@@ -5,6 +5,7 @@ use openidconnect::url::Url;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serde::{Deserialize, Serialize};
+use tessera_api::film::LinkKind;
 use tessera_consensus::SiteId;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::LocalPatient;
@@ -12,7 +13,6 @@ use tessera_site::features::audit::Concerning;
 use tessera_site::features::sensitivity::Class;
 
 use super::{PortalError, Result};
-use crate::control::film::LinkKind;
 
 /// Consecutive wrong codes that lock a link.
 pub const WRONG_CODES_MAX: u8 = 5;

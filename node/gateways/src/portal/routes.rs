@@ -13,15 +13,15 @@ use axum::routing::{delete, get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
+use tessera_api::film::LinkKind;
+use tessera_base::time::rfc3339;
+use tessera_dicom::render::Window;
 
 use super::admission::Visit;
 use super::consents::NewGrant;
 use super::record::Token;
 use super::study::FrameRequest;
 use super::{Portal, PortalError, Result};
-use crate::control::film::LinkKind;
-use crate::dicom::render::Window;
-use crate::member::rfc3339;
 
 const SIZES: RangeInclusive<u32> = 64..=2048;
 const DEFAULT_SIZE: u32 = 1024;

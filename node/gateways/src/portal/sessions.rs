@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::Mutex;
 
 use data_encoding::BASE64URL_NOPAD;
+use tessera_base::locked;
 
 use super::{PortalError, Result};
-use crate::member::locked;
 
 const SESSIONS_MAX: usize = 10_000;
 /// Sessions that were opened with one link's code. A further one replaces the least recently used.

@@ -5,20 +5,20 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use serde::Serialize;
+use tessera_archive::Archive;
+use tessera_archive::access::RequestContext;
+use tessera_archive::reports::StoredReport;
+use tessera_base::time::rfc3339;
 use tessera_clinical::facts::is_report;
+use tessera_dicom::charset::display_name;
+use tessera_dicom::correction::{Correction, age_at};
+use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
+use tessera_dicom::report::{self, Content};
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 
 use super::admission::Visit;
 use super::{Portal, PortalError, Result};
-use crate::archive::Archive;
-use crate::archive::access::RequestContext;
-use crate::archive::reports::StoredReport;
-use crate::dicom::charset::display_name;
-use crate::dicom::correction::{Correction, age_at};
-use crate::dicom::render::{Format, Options, Renderer, Viewport, Window};
-use crate::dicom::report::{self, Content};
 use crate::http::{HttpError, Object, Sink, StreamError, write_stored_zip};
-use crate::member::rfc3339;
 
 const JPEG_QUALITY: u8 = 85;
 

@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
+use tessera_archive::Archive;
+use tessera_base::locked;
 use tessera_site::catalogue::StudyRecord;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::rates::{Rate, subscriber};
 use super::{Links, PortalError, Result};
-use crate::archive::Archive;
 use crate::http::{FrameTables, Streams};
-use crate::member::locked;
 
 /// Threads that render and read: a quarter of the machine's, and at most this many.
 const THREADS_MAX: usize = 4;

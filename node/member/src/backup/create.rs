@@ -9,15 +9,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use anyhow::{Context, ensure};
 use indicatif::ProgressBar;
 use serde::{Deserialize, Serialize};
+use tessera_archive::pin::Pin;
+use tessera_base::config::{BackupConfig, Config};
+use tessera_base::home::Home;
+use tessera_base::time::now_ms;
 
 use super::repository::{Passphrase, Repository};
 use super::snapshot::{CHUNK_BYTES_MAX, Chunk, ChunkId, File, Snapshot};
-use super::source::{self, Checkpointing, Pin, SourceFile};
+use super::source::{self, Checkpointing, SourceFile};
 use super::workers;
-use crate::archive::ingest::now_ms;
-use crate::config::Config;
 use crate::founding::installed;
-use crate::home::Home;
 
 const TAIL_BYTES: u64 = 64 * 1024;
 /// The ID of a chunk that has yet to be read.
@@ -74,7 +75,7 @@ pub fn run(
     drop(snapshot);
     let pruned = target.keep.map_or(Ok(0), |keep| repository.prune(keep));
     let pruned = pruned.context("the backup is complete, but older ones could not be deleted");
-    let (prune_failure, pruned) = (pruned.as_ref().err().map(crate::say::whole), pruned.unwrap_or(0));
+    let (prune_failure, pruned) = (pruned.as_ref().err().map(tessera_base::say::whole), pruned.unwrap_or(0));
     Ok(Created { name, encrypted: repository.is_encrypted(), files, bytes, written_bytes, pruned, prune_failure })
 }
 
@@ -172,4 +173,10 @@ fn check_room(repository: &Repository, reserve_bytes: u64) -> anyhow::Result<()>
         repository.root().display()
     );
     Ok(())
+}
+
+impl From<&BackupConfig> for Target {
+    fn from(config: &BackupConfig) -> Self {
+        Self { directory: config.to.clone(), passphrase_file: config.passphrase_file.clone(), keep: Some(config.keep) }
+    }
 }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use serde::Serialize;
+use tessera_archive::Archive;
+use tessera_base::config::Config;
+use tessera_base::home::Home;
 use tessera_consensus::LedgerIndex;
 use tessera_consensus::audit::{StatePass, leaves};
 use tessera_consensus::replica::Replica;
@@ -12,11 +15,8 @@ use tessera_site::catalogue::{self, ObjectRecord};
 use tessera_storage::pixels::{ObjectHash, SiteKey};
 
 use super::restore::{Backup, claim};
-use crate::archive::Archive;
-use crate::config::Config;
 use crate::databases::open_archive;
 use crate::founding::installed;
-use crate::home::Home;
 use crate::member::open_ledger;
 
 const PAGE_STUDIES: usize = 256;

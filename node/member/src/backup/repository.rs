@@ -15,13 +15,13 @@ use ring::aead::{Aad, MAX_TAG_LEN};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
+use tessera_base::encryption::one_time_key;
+use tessera_base::home::{replace, sync_entry_of};
+use tessera_base::time::rfc3339;
 use tessera_consensus::wire::{decode, encode};
 use zeroize::Zeroizing;
 
 use super::snapshot::{Chunk, ChunkId, Snapshot};
-use crate::encryption::one_time_key;
-use crate::home::{replace, sync_entry_of};
-use crate::member::rfc3339;
 
 const HEADER: &str = "tessera-backup.json";
 const LOCK: &str = "lock";
@@ -312,7 +312,7 @@ impl Repository {
             needed.extend(self.read_snapshot(name)?.files.iter().flat_map(|file| &file.chunks).map(|chunk| chunk.id));
         }
         for name in old {
-            crate::home::remove_if_there(&self.root.join(SNAPSHOTS).join(name))?;
+            tessera_base::home::remove_if_there(&self.root.join(SNAPSHOTS).join(name))?;
         }
         for group in names_in(&self.root.join(CHUNKS))? {
             let group = self.root.join(CHUNKS).join(group);

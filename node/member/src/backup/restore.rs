@@ -11,6 +11,8 @@ use anyhow::{Context, ensure};
 use indicatif::ProgressBar;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
+use tessera_base::home::{Home, remove_if_there, replace};
+use tessera_base::{locked, rng};
 use tessera_consensus::kernel;
 use tessera_site::store::Vault;
 
@@ -18,11 +20,9 @@ use super::repository::{Repository, create_directory, is_empty_but_for};
 use super::snapshot::{Chunk, File, Snapshot};
 use super::workers;
 use crate::databases::open_archive;
-use crate::founding::{installed, rng};
-use crate::home::{Home, remove_if_there, replace};
+use crate::founding::installed;
 use crate::member::seat::forfeit_seat;
-use crate::member::{locked, open_ledger};
-use crate::recovery;
+use crate::member::{epochs, open_ledger};
 
 pub struct Backup<'r> {
     pub repository: &'r Repository,
@@ -157,7 +157,7 @@ fn forfeit_seats(home: &Home) -> anyhow::Result<bool> {
         return Ok(false);
     }
     let is_in_core = core.member(&own.node_id()).is_some();
-    for epoch in recovery::epochs_on_disk(home, federation)?.into_iter().chain(is_in_core.then(|| core.epoch())) {
+    for epoch in epochs::epochs_on_disk(home, federation)?.into_iter().chain(is_in_core.then(|| core.epoch())) {
         forfeit_seat(&archive, &vault, epoch, "the node's directory was restored from backup")?;
     }
     Ok(is_in_core)

@@ -6,15 +6,16 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 use serde::{Deserialize, Serialize};
+use tessera_archive::pin::Pin;
+use tessera_base::config::{BackupConfig, Config};
+use tessera_base::home::{Home, replace};
+use tessera_base::say;
+use tessera_base::time::{now_ms, rfc3339};
 
 use super::create::{self, Created, Target};
 use super::repository::Repository;
-use super::source::{self, Pin};
-use crate::archive::ingest::now_ms;
-use crate::config::{BackupConfig, Config};
-use crate::home::{Home, replace};
-use crate::member::{Member, rfc3339};
-use crate::say;
+use super::source;
+use crate::member::Member;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_secs(15 * 60);
@@ -106,7 +107,7 @@ fn back_up(member: &Member, configured: &BackupConfig, was_used: bool) -> anyhow
         "the earlier backups in {} are gone. Check that its disk is mounted, or run `tessera backup` to start again",
         configured.to.display()
     );
-    let (target, checkpoints): (Target, _) = (configured.target(), || source::write_checkpoints(member));
+    let (target, checkpoints): (Target, _) = (configured.into(), || source::write_checkpoints(member));
     let Member { home, config, secrets, .. } = member;
     create::run(home, config, &secrets.site, &target, Some(&checkpoints), &ProgressBar::hidden())
 }

@@ -2,7 +2,7 @@
 //!
 //! A running node changes its files, so they are captured in an order in which nothing refers to anything later: the
 //! small files with the signing guard, then checkpoints of the archive database, the ledger and the Raft log, then the
-//! lengths of the packs. Packs are only appended to, and the [`Pin`] keeps them from being compacted meanwhile.
+//! lengths of the packs. Packs are only appended to, and the [`Pin`](tessera_archive::pin::Pin) keeps them from being compacted meanwhile.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -12,11 +12,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
+use tessera_base::home::Home;
 use tessera_consensus::{FederationId, kernel};
 
-use crate::home::Home;
-use crate::member::Member;
-use crate::recovery;
+use crate::member::{Member, epochs};
 
 pub(super) const PACKS: &str = "archive/pixels/packs";
 /// Transient files, and those that describe this directory and not its data.
@@ -86,31 +85,10 @@ pub fn lock_stopped(home: &Home) -> anyhow::Result<Option<fs::File>> {
     Ok(Some(database))
 }
 
-/// A lock on the pixel store's directory, held by a backup or by compaction. It ends with its process.
-pub struct Pin {
-    _directory: fs::File,
-}
-
-impl Pin {
-    pub fn wait(pixels: &Path) -> anyhow::Result<Self> {
-        let directory = fs::File::open(pixels).context("there is nothing to back up until the node has run once")?;
-        flock(&directory, FlockOperation::LockExclusive)
-            .with_context(|| format!("cannot lock {}", pixels.display()))?;
-        Ok(Self { _directory: directory })
-    }
-
-    /// `None` while a backup runs.
-    pub fn unless_backing_up(pixels: &Path) -> std::io::Result<Option<Self>> {
-        let directory = fs::File::open(pixels)?;
-        let is_held = flock(&directory, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK);
-        Ok((!is_held).then_some(Self { _directory: directory }))
-    }
-}
-
 /// The databases that a running node may have open, in the order in which they are captured.
 fn databases(home: &Home, federation: FederationId) -> anyhow::Result<Vec<PathBuf>> {
-    let epochs = recovery::epochs_on_disk(home, federation)?.into_iter();
-    let logs = epochs.map(|epoch| recovery::directory(home, federation, epoch).join("raft"));
+    let epochs = epochs::epochs_on_disk(home, federation)?.into_iter();
+    let logs = epochs.map(|epoch| epochs::directory(home, federation, epoch).join("raft"));
     Ok([home.database(), home.ledger(federation)].into_iter().chain(logs).collect())
 }
 
@@ -118,7 +96,7 @@ fn checkpoint_of(database: &Path) -> PathBuf {
     database.with_extension(CHECKPOINT_EXTENSIONS[0])
 }
 
-/// Removes the checkpoints, which hold on to old files. The caller has the [`Pin`].
+/// Removes the checkpoints, which hold on to old files. The caller has the [`Pin`](tessera_archive::pin::Pin).
 pub fn remove_checkpoints(home: &Home, federation: FederationId) -> anyhow::Result<()> {
     for database in databases(home, federation)? {
         for checkpoint in CHECKPOINT_EXTENSIONS.map(|it| database.with_extension(it)).iter().filter(|it| it.exists()) {
@@ -137,7 +115,7 @@ pub fn write_checkpoints(member: &Member) -> anyhow::Result<()> {
     if let Some(core) = member.core()
         && kernel::nodes(member.replica.view())?.len() == 1
     {
-        let log = recovery::directory(home, federation, member.replica.core()?.epoch()).join("raft");
+        let log = epochs::directory(home, federation, member.replica.core()?.epoch()).join("raft");
         core.log_engine().checkpoint(&checkpoint_of(&log))?;
     }
     Ok(())
@@ -146,7 +124,7 @@ pub fn write_checkpoints(member: &Member) -> anyhow::Result<()> {
 /// Has the running node call [`write_checkpoints`].
 pub type Checkpointing<'a> = &'a dyn Fn() -> anyhow::Result<()>;
 
-/// Lists the files to copy. Without `running`, the node must stay stopped. The caller has the [`Pin`].
+/// Lists the files to copy. Without `running`, the node must stay stopped. The caller has the [`Pin`](tessera_archive::pin::Pin).
 pub fn capture(
     home: &Home,
     federation: FederationId,

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::{bail, ensure};
+use tessera_base::config::address::Endpoint;
 use tessera_consensus::wire::v1::{JoinCommand, Role};
-
-use crate::config::address::Endpoint;
 
 const REMEDY: &str = "set listen and announce under [peer] in tessera.toml, and write the ticket again";
 

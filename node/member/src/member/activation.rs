@@ -6,14 +6,14 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use tessera_base::home::{Home, remove_if_there, replace};
 use tessera_consensus::kernel::KIND_MEMBERSHIP;
 use tessera_consensus::kernel::gates::{self, PROTOCOL_VERSION_AT_FOUNDING};
 use tessera_consensus::kernel::membership::{Change, Proposed, approved_at};
 use tessera_consensus::wire::v1::{Genesis, Role, SignedJoin};
 use tessera_federation::wire::v2;
 
-use super::Member;
-use crate::home::{Home, remove_if_there, replace};
+use crate::member::Member;
 
 fn marker(home: &Home) -> PathBuf {
     home.genesis().with_file_name("activate-protocol")

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
+use tessera_base::config::PeerConfig;
+use tessera_base::config::address::{Endpoint, known, multiaddress};
 use tessera_consensus::NodeId;
 use tessera_consensus::kernel::addresses::{self, Addresses};
 use tessera_consensus::kernel::{self, KIND_ADDRESSES, NodeRecord};
 use tessera_consensus::wire::v1::Role;
 
-use super::Member;
-use crate::config::PeerConfig;
-use crate::config::address::{Endpoint, known, multiaddress};
+use crate::member::Member;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
@@ -108,7 +108,7 @@ impl Member {
         Ok(Some(Change { from, to, obstacle: obstacle.err() }))
     }
 
-    pub(super) fn address_warning(&self) -> anyhow::Result<Option<String>> {
+    pub fn address_warning(&self) -> anyhow::Result<Option<String>> {
         let Some(change) = self.address_change()? else { return Ok(None) };
         let why = match change.obstacle {
             Some(obstacle) => obstacle.to_string(),

@@ -4,15 +4,17 @@
 //! would be applied to a wrong state. The message names the place and the way back, which loses nothing: all that is in
 //! the ledger comes again from peers, on a core node from its own Raft log.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_archive::scrubbing::pace;
+use tessera_base::home::Home;
 use tessera_consensus::audit::{AuditFault, StatePass, leaves};
 use tessera_consensus::{FederationId, LedgerIndex};
+use tessera_storage::engine::EngineError;
 
-use super::Member;
-use crate::archive::scrubbing::pace;
-use crate::home::Home;
+use crate::member::Member;
 
 /// Pause after a whole round.
 const REST: Duration = Duration::from_secs(24 * 3600);
@@ -73,4 +75,17 @@ async fn round(member: &Arc<Member>) -> anyhow::Result<Result<(), AuditFault>> {
             Err(fault) => return Ok(Err(fault)),
         }
     }
+}
+
+/// Adds the directory to an error of the Raft log, and the remedy if it is damage.
+pub fn raft_log_error(directory: &Path, error: EngineError) -> anyhow::Error {
+    let context = match error.is_damage() {
+        true => format!(
+            "this core node's Raft log is corrupt. Stop the node, check the disk, delete the directory {} and restart: \
+             without its log the node stops being a voter and runs as a member",
+            directory.display()
+        ),
+        false => format!("cannot open the Raft log {}", directory.display()),
+    };
+    anyhow::Error::new(error).context(context)
 }

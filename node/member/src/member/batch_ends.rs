@@ -8,10 +8,9 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use tessera_base::locked;
 use tessera_consensus::certify::{BATCH_ENDS_MAX, BatchEnd};
 use tokio::sync::Notify;
-
-use super::locked;
 
 /// A small part of the time between two certificates.
 const GATHERS: Duration = Duration::from_millis(5);

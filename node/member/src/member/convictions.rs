@@ -3,6 +3,7 @@
 //!
 //! Invalid data that is no such evidence is recorded in `adapters::peer_faults`.
 
+use tessera_base::time::now_ms;
 use tessera_consensus::NodeId;
 use tessera_consensus::evidence::{Breach, Evidence};
 use tessera_consensus::kernel::convictions::{Conviction, conviction, convictions};
@@ -11,8 +12,7 @@ use tessera_consensus::raft::intake::{SubmitError, SubmitResult};
 use tessera_consensus::wire::v1::{Command, Leaf, PUBLIC_BYTES_MAX, Role};
 use tessera_storage::engine::wait_durable;
 
-use super::Member;
-use crate::archive::ingest::now_ms;
+use crate::member::Member;
 
 /// How long the status tells of a conviction; `tessera members` always does.
 const SHOWN_MS: u64 = 30 * 24 * 3_600_000;

@@ -18,6 +18,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
+use tessera_base::connections::Places;
+use tessera_base::home::{replace, sync_entry_of};
+use tessera_base::time::{clocks, monotonic, now_ms};
+use tessera_base::{locked, runtimes};
 use tessera_consensus::certify::{Certifier, CosignResult, Identity, Input, Output, ReplyFault, View};
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SigningGuard};
 use tessera_consensus::follow::News;
@@ -28,13 +32,12 @@ use tessera_consensus::grpc::watermark::FileWatermark;
 use tessera_consensus::grpc::{self, Call, GrpcCore};
 use tessera_consensus::kernel::membership::changed_at;
 use tessera_consensus::kernel::{self, epochs};
-use tessera_consensus::raft::Dates;
 use tessera_consensus::raft::cluster::{CoreSetup, Timing, seats};
 use tessera_consensus::raft::intake::SubmitResult;
-use tessera_consensus::raft::log_store;
 use tessera_consensus::raft::shortening::Keeping;
 use tessera_consensus::raft::state_machine::{AppliedListener, begins_here, has_left, leave};
 use tessera_consensus::raft::types::CoreNode;
+use tessera_consensus::raft::{Dates, log_store};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::wire::{decode, encode};
@@ -50,16 +53,11 @@ use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::audit::raft_log_error;
 use super::batch_ends::BatchEnds;
+use super::epochs::{directory, forget_logs};
 use super::seat::GUARD;
-use super::{Member, locked};
-use crate::adapters::{clocks, monotonic};
-use crate::archive::ingest::now_ms;
-use crate::connections::Places;
-use crate::databases::raft_log_error;
-use crate::home::{replace, sync_entry_of};
-use crate::recovery::{directory, forget_logs};
-use crate::runtimes;
+use crate::member::Member;
 
 /// Inputs that wait for the certifier.
 const INPUTS_MAX: usize = 1024;
@@ -198,7 +196,7 @@ impl CoreService for Service {
 
     async fn status(&self, _: Peer) -> Result<Vec<u8>, ServiceError> {
         let (member, raft) = (self.member.clone(), self.raft.clone());
-        self.elsewhere(async move { crate::monitoring::own_report(&member, raft.status()) }).await
+        self.elsewhere(async move { crate::member::voters::own_report(&member, raft.status()) }).await
     }
 
     async fn blind_evaluate(&self, peer: Peer, request: Vec<u8>) -> Result<Vec<u8>, ServiceError> {

@@ -5,21 +5,20 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tessera_base::locked;
+use tessera_base::time::monotonic;
 use tessera_consensus::checkpoint::Certificate;
-use tessera_consensus::evidence;
 use tessera_consensus::follow::{BODIES_MAX, Follower, Input, Mode, Output};
-use tessera_consensus::kernel;
 use tessera_consensus::merkle::Frontier;
 use tessera_consensus::recovery::{Decision, Recovery};
 use tessera_consensus::replica::ReplicaError;
 use tessera_consensus::replica::arriving::Piece;
-use tessera_consensus::{LedgerSize, NodeId};
+use tessera_consensus::{LedgerSize, NodeId, evidence, kernel};
 use tessera_storage::engine::{EngineError, wait_durable};
 use tokio::sync::mpsc;
 
-use super::{Member, locked};
-use crate::adapters::monotonic;
-use crate::recovery;
+use super::epochs;
+use crate::member::Member;
 
 /// Inputs that wait for the follower.
 pub const INPUTS_MAX: usize = 256;
@@ -86,11 +85,8 @@ impl Member {
                 self.home.ledger(self.replica.federation()).display()
             );
         }
-        match recovery::keep(
-            &self.home,
-            self.replica.federation(),
-            &Decision::new(recovery, Frontier::new(), Vec::new()),
-        ) {
+        match epochs::keep(&self.home, self.replica.federation(), &Decision::new(recovery, Frontier::new(), Vec::new()))
+        {
             Ok(()) => anyhow::anyhow!(
                 "the core's operators began a new epoch after {size} certified entries: restart this node to join it"
             ),

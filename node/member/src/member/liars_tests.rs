@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
+use tessera_base::locked;
 use tessera_consensus::follow::{self, FollowReply, FollowRequest, Input};
 use tessera_consensus::keys::{KeyAlgorithm, Signature};
 use tessera_consensus::replica::LedgerEntry;
@@ -18,12 +19,15 @@ use tessera_consensus::wire::v1::Leaf;
 use tessera_consensus::{Hash, LedgerSize};
 use tessera_federation::net::{Net, NetConfig, NetEvent, NetHandle, Peer, PeerReply, PeerRequest};
 use tessera_federation::outbox::SubmitOutcome;
+use tessera_policy::Purpose;
+use tessera_site::Caller;
+use tessera_site::features::consent::{GrantConsent, GrantScope};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::following::{INPUTS_MAX, follow};
-use super::testing::{A, B, C, NAMES, REGULATOR, World, grant_call};
-use super::{Member, locked};
+use crate::member::Member;
+use crate::testing::{A, B, C, NAMES, REGULATOR, World, patient};
 
 /// Long enough for a busy machine; a test that waits so long has failed.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -102,7 +106,12 @@ impl Trial {
     /// Some consents, with sealed bodies, that all but the victim have.
     async fn grow(&self) {
         let (liar, first) = (&self.world.members[LIAR], self.patients.fetch_add(3, Ordering::SeqCst));
-        let grants = try_join_all((first..first + 3).map(|patient| liar.operations.grant(grant_call(patient))));
+        let caller = Caller::operator(liar.config.default_site().id.clone(), "", tessera_policy::Role::Physician);
+        let grants = try_join_all((first..first + 3).map(|number| {
+            let to_site = NAMES[B].parse().expect("a site");
+            let scope = GrantScope { to_site, purpose: Purpose::Treatment, study: None, days: 30 };
+            liar.site.consent.consents.grant(&caller, GrantConsent { patient: patient(number), scope, code: None })
+        }));
         let commit = async {
             until("the grants to be queued", || liar.site.base.commands.outbox().waiting() == 3).await;
             self.world.commit_among(&[A, C, REGULATOR]).await;

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use tessera_api::wire::{ChangeDone, MemberShown, MembersDone, MembershipCall, ProposalShown};
+use tessera_base::locked;
 use tessera_consensus::kernel::membership::{
     Change, NextCore, NextSeat, Proposal, Proposed, approved_at, changed_at, proposals,
 };
@@ -17,10 +19,9 @@ use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
 
-use super::Member;
+use super::epochs;
 use super::following::active_peers;
-use crate::control::wire::{ChangeDone, MemberShown, MembersDone, MembershipCall, ProposalShown};
-use crate::recovery;
+use crate::member::Member;
 
 /// How long a command waits for the certificate before it says how far things are.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
@@ -36,7 +37,7 @@ pub async fn admit(member: &Member) -> anyhow::Result<()> {
         anyhow::Ok((id, Peer { transport: record.keys.transport, earlier, addresses: member.peer_addresses(&record)? }))
     };
     let mut active: BTreeMap<_, _> = active_peers(member)?.into_iter().map(peer).collect::<anyhow::Result<_>>()?;
-    for ticket in recovery::survey::unknown_nodes(member)? {
+    for ticket in unknown_nodes(member)? {
         let (node, join) = (ticket.node_id(), ticket.join);
         active.insert(node, Peer { transport: join.keys.transport, earlier: None, addresses: join.peer_addresses });
     }
@@ -98,7 +99,7 @@ fn describe(join: &SignedJoin) -> String {
 
 impl Member {
     /// Why this node itself is not heard, in a sentence.
-    pub(super) fn standing_sentence(&self) -> anyhow::Result<Option<String>> {
+    pub fn standing_sentence(&self) -> anyhow::Result<Option<String>> {
         Ok(match kernel::node(self.replica.view(), &self.node)?.map(|record| record.standing) {
             Some(Standing::Active) => None,
             None => Some(
@@ -277,7 +278,7 @@ impl Member {
             self.ledger().progress().caught_up,
             "this node has not caught up with the federation yet; retry when it has"
         );
-        self.prepare_seat(next.epoch(), &recovery::directory(&self.home, self.replica.federation(), next.epoch()))
+        self.prepare_seat(next.epoch(), &epochs::directory(&self.home, self.replica.federation(), next.epoch()))
     }
 
     /// A node by its name; of several that had it, the one that belongs to the federation.
@@ -339,4 +340,14 @@ impl Member {
 fn number(proposed: &Proposed) -> String {
     let hash = Hash::blake3(&[b"tessera: a proposal's number", &proposed.to_bytes()]);
     data_encoding::HEXLOWER.encode(&hash.as_bytes()[..12])
+}
+
+/// The nodes named to the survey that the ledger has not admitted yet.
+pub fn unknown_nodes(member: &Member) -> anyhow::Result<Vec<SignedJoin>> {
+    let mut tickets = locked(&member.surveyed).clone();
+    if !tickets.is_empty() {
+        let known = kernel::nodes(member.replica.view())?;
+        tickets.retain(|ticket| known.iter().all(|node| node.join.node_id() != ticket.node_id()));
+    }
+    Ok(tickets)
 }

@@ -1,18 +1,20 @@
-//! The process's wiring as a member of its federation: Raft, following and peers. The workflows are in
+//! Raft, following and peers. The workflows are in
 //! [`tessera_site`].
 //!
 //! - [`core`], [`seat`]: Raft and certification on a core node, and whether it is a voter
 //! - [`following`], [`retention`], [`audit`]: receiving, pruning and verifying the ledger
 //! - [`peers`], [`relays`], [`witnesses`]: the peer network
 //! - [`membership`], [`addresses`], [`rotation`], [`convictions`]: commands about the federation's nodes
-//! - [`status`], [`web`]: what the node shows of all this
+//! - [`status`], [`voters`]: what the node shows of all this
 
 pub mod activation;
+pub mod adapters;
 pub mod addresses;
 pub mod audit;
 mod batch_ends;
 pub mod convictions;
 pub mod core;
+pub mod epochs;
 pub mod following;
 #[cfg(test)]
 mod liars_tests;
@@ -21,17 +23,13 @@ pub mod peers;
 pub mod purging;
 pub mod relays;
 pub mod retention;
-#[cfg(test)]
-mod retention_tests;
 pub mod rotation;
 #[cfg(test)]
 mod safety_tests;
 pub mod seat;
 mod site_setup;
 pub mod status;
-#[cfg(test)]
-pub mod testing;
-pub mod web;
+pub mod voters;
 pub mod witnesses;
 #[cfg(test)]
 mod witnesses_tests;
@@ -39,15 +37,20 @@ mod witnesses_tests;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context;
+use peers::Peers;
+use tessera_archive::Archive;
+use tessera_base::config::Config;
+use tessera_base::home::{Home, Secrets};
+use tessera_base::warnings::{Disagreement, Recurring};
+use tessera_base::{locked, rng};
 use tessera_consensus::follow::{self, Input, News};
-use tessera_consensus::kernel;
 use tessera_consensus::replica::{self, Replica};
 use tessera_consensus::wire::v1::{Genesis, Kind, Role, SignedJoin};
-use tessera_consensus::{Epoch, Lane, NodeId};
+use tessera_consensus::{Epoch, Lane, NodeId, kernel};
 use tessera_federation::machine::Machine;
 use tessera_federation::net::Downloads;
 use tessera_federation::retrieve::Identity;
@@ -60,25 +63,14 @@ use tessera_storage::engine::{Batch, Ticket};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::sync::{mpsc, watch};
 
-use crate::adapters::{NetTransfers, Network};
-use crate::archive::Archive;
-use crate::config::Config;
-use crate::devices::{Registry, Sends};
-use crate::founding::rng;
-use crate::harvest::Harvests;
-use crate::home::{Home, Secrets};
-use crate::monitoring::Monitoring;
-use crate::monitoring::warnings::{Disagreement, Recurring};
-use crate::operations::Operations;
-use crate::recovery;
-use peers::Peers;
+use crate::member::adapters::{NetTransfers, Network};
 
 /// How long a caller waits for something newer to be certified.
 const CERTIFIED_WAIT: Duration = Duration::from_secs(10);
 /// The ledger is synced less often than the archive, because what a crash loses comes again from Raft's log or from peers.
 const LEDGER_LAG_MAX: Duration = Duration::from_millis(200);
 
-/// Shared by all of the process's tasks.
+/// Shared by the tasks that replicate the ledger. They announce its progress to the site, and serve images from the archive.
 pub struct Member {
     pub config: Config,
     pub home: Home,
@@ -88,16 +80,7 @@ pub struct Member {
     pub archive: Arc<Archive>,
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
-    pub operations: Arc<Operations>,
-    pub prefetcher: Arc<dyn tessera_site::features::prefetch::PrefetchQueue>,
-    pub registry: Arc<Registry>,
-    pub sends: Sends,
-    pub harvests: Arc<Harvests>,
-    pub monitoring: Monitoring,
-    pub hl7: crate::hl7::Gateway,
-    pub portal: crate::portal::Desk,
-    /// Weak, because it holds this member.
-    access: Mutex<std::sync::Weak<crate::archive::access::Access>>,
+    pub voters: voters::Voters,
     network: Arc<Network>,
     transfers: Arc<NetTransfers>,
 
@@ -122,16 +105,6 @@ pub struct Member {
     /// Set if the core certified another ledger than this node's.
     divergence: OnceLock<String>,
     disagreement: Disagreement,
-}
-
-pub fn rfc3339(ms: u64) -> String {
-    let time = i64::try_from(ms / 1000).ok().and_then(|s| time::OffsetDateTime::from_unix_timestamp(s).ok());
-    let format = time::macros::format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
-    time.and_then(|time| time.format(&format).ok()).unwrap_or_else(|| "later than the year 9999".into())
-}
-
-pub fn locked<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Opens a federation's ledger in `home`, and creates it from the genesis if it is not there.
@@ -169,7 +142,7 @@ impl Member {
         let replica = Arc::new(open_ledger(&home, genesis)?);
         let store = Store::new(archive.engine().clone(), Vault::new(&secrets.site, federation, rng()));
         if replica.is_diverged() {
-            anyhow::ensure!(recovery::give_in(&replica, &**archive.engine(), store.vault())?, following::DIVERGED);
+            anyhow::ensure!(epochs::give_in(&replica, &**archive.engine(), store.vault())?, following::DIVERGED);
         }
         let role = kernel::node(replica.view(), &node)?.map_or(own.join.role, |record| record.role);
         let network = Arc::new(Network::new(replica.clone()));
@@ -183,17 +156,8 @@ impl Member {
             changes: watch::Sender::default(),
         });
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
-        let operations = Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?;
         Ok(Arc::new(Self {
-            prefetcher: crate::transfers::Prefetcher::attach(&operations.queue),
-            operations,
-            registry: Registry::open(archive.devices().clone(), &site, home.root())?,
-            sends: Sends::default(),
-            harvests: Harvests::new(archive.clone(), site.clone()),
-            monitoring: Monitoring::default(),
-            hl7: crate::hl7::Gateway::open(&config, &site.base.store)?,
-            portal: crate::portal::Desk::new(config.portal.clone(), site.clone()),
-            access: Mutex::default(),
+            voters: voters::Voters::default(),
             ledger_waits: Recurring::default(),
             certificates_fail: AtomicBool::new(false),
             arriving: Mutex::default(),

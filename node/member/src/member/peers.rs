@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::locked;
 use tessera_consensus::NodeId;
 use tessera_consensus::checkpoint::{Cosignature, SignedCheckpoint};
 use tessera_consensus::follow::{self, FollowError, FollowReply, FollowRequest, Input, News};
@@ -24,8 +25,8 @@ use tessera_federation::wire::v2::SiteReply;
 use tokio::sync::mpsc;
 
 use super::membership;
-use super::{Member, locked};
-use crate::adapters::Host;
+use crate::member::Member;
+use crate::member::adapters::Host;
 
 /// Handle to the network.
 pub struct Peers {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use tessera_base::home::replace;
+use tessera_base::time::now_ms;
 
-use super::Member;
-use crate::archive::ingest::now_ms;
-use crate::home::replace;
-use crate::recovery;
+use super::epochs;
+use crate::member::Member;
 
 const DAY_MS: u64 = 86_400_000;
 const DATABASES_EVERY_MS: u64 = 28 * DAY_MS;
@@ -60,8 +60,8 @@ fn purge_due(member: &Member) -> anyhow::Result<()> {
 fn remove_ended_logs(member: &Member) -> anyhow::Result<()> {
     let (home, federation, present) = (&member.home, member.replica.federation(), member.replica.core()?.epoch());
     let kept = Duration::from_millis(DATABASES_EVERY_MS - RAFT_LOG_EVERY_MS);
-    for epoch in recovery::epochs_on_disk(home, federation)?.into_iter().filter(|epoch| *epoch < present) {
-        let log = recovery::directory(home, federation, epoch).join("raft");
+    for epoch in epochs::epochs_on_disk(home, federation)?.into_iter().filter(|epoch| *epoch < present) {
+        let log = epochs::directory(home, federation, epoch).join("raft");
         let Ok(changed) = log.metadata().and_then(|metadata| metadata.modified()) else { continue };
         if SystemTime::now().duration_since(changed).is_ok_and(|age| age >= kept) {
             std::fs::remove_dir_all(log)?;

@@ -3,11 +3,11 @@
 //! The configuration names members; which nodes these are the ledger says, and may say later. Waiting there, and telling the
 //! others, is the network's matter (`federation/src/net/`).
 
+use tessera_api::wire::{CarriedShown, RelayShown};
 use tessera_consensus::{NodeId, kernel};
 use tessera_federation::net::Reservation;
 
-use super::Member;
-use crate::control::wire::{CarriedShown, RelayShown};
+use crate::member::Member;
 
 impl Member {
     /// The relays that the configuration names, with their nodes if they are active members.
@@ -55,7 +55,7 @@ impl Member {
     }
 
     /// Said when the operator named relays, and nobody can reach this node by any.
-    pub(super) fn relays_sentence(&self) -> anyhow::Result<Option<String>> {
+    pub fn relays_sentence(&self) -> anyhow::Result<Option<String>> {
         let relays = self.relays_shown()?;
         let is_cut_off = !relays.is_empty() && relays.iter().all(|relay| relay.state == "failed");
         Ok(is_cut_off.then(|| {

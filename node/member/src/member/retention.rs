@@ -10,7 +10,7 @@ use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{LedgerSize, kernel};
 use tessera_site::SiteError;
 
-use super::Member;
+use crate::member::Member;
 
 /// Without a certificate for this long, a node contacts the core instead of only its neighbours.
 const LAGGING_MS: u64 = 30_000;

@@ -14,7 +14,7 @@ use tessera_consensus::wire::v1::Role;
 use tessera_federation::blind::SealingKey;
 use tessera_storage::engine::{Batch, wait_durable};
 
-use super::Member;
+use crate::member::Member;
 
 /// So that who asked hears that it is done.
 const FAREWELL: Duration = Duration::from_millis(300);

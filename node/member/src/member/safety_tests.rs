@@ -1,5 +1,6 @@
 //! What stops a node or ends its role as a voter: a lost signing guard, a diverged ledger, equivocation.
 
+use tessera_base::time::now_ms;
 use tessera_consensus::checkpoint::{Checkpoint, SignedCheckpoint, cosign};
 use tessera_consensus::kernel::KIND_NOTHING;
 use tessera_consensus::raft::intake::SubmitError;
@@ -7,9 +8,9 @@ use tessera_consensus::wire::v1::{self, Command, CommandBody, Submission, VERSIO
 use tessera_consensus::{Hash, Incarnation, Lane, Sequence, Stream, UnixMillis};
 use tessera_storage::engine::Batch;
 
-use super::testing::{A, B, C, World};
-use super::{Member, following, seat};
-use crate::archive::ingest::now_ms;
+use super::{following, seat};
+use crate::member::Member;
+use crate::testing::{A, B, C, World};
 
 /// The first command of a stream that the author's outbox never uses.
 fn command(author: &Member, public: &[u8]) -> Command {
@@ -100,7 +101,7 @@ async fn a_node_that_signs_two_commands_with_one_sequence_number_is_named_everyw
     assert_eq!([queued_after(b"another"), queued_after(b"a third")], [1, 1], "one piece of evidence is enough");
     world.commit().await;
     for member in &world.members {
-        let warnings = member.status().expect("a status").warnings;
+        let warnings = member.peer_fault_warnings().expect("readable");
         assert!(warnings.iter().any(|warning| warning.contains("proves it")), "{warnings:#?}");
     }
     assert_eq!(queued_after(b"another"), 0, "the ledger has the evidence");

@@ -23,13 +23,14 @@ use std::time::UNIX_EPOCH;
 
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
+use tessera_base::home::replace;
+use tessera_base::locked;
 use tessera_consensus::checkpoint::SigningGuard;
 use tessera_consensus::{Epoch, kernel};
 use tessera_site::store::{Prefix, Vault};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
-use super::{Member, locked};
-use crate::home::replace;
+use crate::member::Member;
 
 /// The file that is never copied: a small one that lives as long as the seat.
 const ANCHOR: &str = "watermark";

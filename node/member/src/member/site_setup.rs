@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use anyhow::Context;
+use tessera_base::config::Config;
+use tessera_base::home::Secrets;
+use tessera_base::time::{boot_id, clocks};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::blind::SealingKey;
@@ -13,9 +16,7 @@ use tessera_policy::{Level, NEUTRAL_LEVEL, Rules};
 use tessera_site::store::Store;
 use tessera_site::{LocalSite, Ports, Site, SiteConfig, SiteSetup, clock};
 
-use crate::adapters::{ArchiveImages, NetTransfers, TokioRuntime, boot_id, clocks};
-use crate::config::Config;
-use crate::home::Secrets;
+use crate::member::adapters::{ArchiveImages, NetTransfers, TokioRuntime};
 
 const CONSENT_CODE_DAYS: u32 = 7;
 const IDLE_TIMEOUT_MINUTES: u32 = 15;

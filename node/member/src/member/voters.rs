@@ -6,17 +6,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::join_all;
+use tessera_base::exposition::Exposition;
+use tessera_base::locked;
+use tessera_base::time::monotonic;
 use tessera_consensus::NodeId;
+use tessera_consensus::clock::ClockError;
 use tessera_consensus::grpc::client::GrpcTransport;
 use tessera_consensus::grpc::tls::Identity;
 use tessera_consensus::raft::cluster::{CoreStatus, seats};
 use tessera_consensus::raft::types::CoreNode;
 use tessera_consensus::wire::{decode, encode};
 
-use super::exposition::Exposition;
-use super::health::is_clock_trusted;
-use crate::adapters::monotonic;
-use crate::member::{Member, core, locked};
+use crate::member::{Member, core};
 
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -129,7 +130,7 @@ impl Voters {
         Ok(locked(&self.0).values().filter_map(sentence).collect())
     }
 
-    pub(super) fn write(&self, member: &Member, out: &mut Exposition) -> anyhow::Result<()> {
+    pub fn write(&self, member: &Member, out: &mut Exposition) -> anyhow::Result<()> {
         let core = member.replica.core()?;
         let Some(own) = core.member(&member.node).map(|_| member.peer_name(&member.node)) else { return Ok(()) };
         out.gauge("core_nodes", "Nodes of the core.", core.members().len());
@@ -149,7 +150,7 @@ fn can_vote(member: &Member) -> bool {
     member.core().is_some() && member.ledger_pause().is_none() && is_clock_trusted(member)
 }
 
-pub(super) async fn watch(member: Arc<Member>) -> anyhow::Result<()> {
+pub async fn watch(member: Arc<Member>) -> anyhow::Result<()> {
     loop {
         if let Err(error) = watch_epoch(&member).await {
             tracing::error!(error = format!("{error:#}"), "failed to check the other core nodes; will retry");
@@ -171,7 +172,7 @@ async fn watch_epoch(member: &Member) -> anyhow::Result<()> {
         let located =
             |other: CoreNode| CoreNode { address: moved.get(&other.node).unwrap_or(&other.address).clone(), ..other };
         let round = join_all(others.map(|other| probe(member, &transport, located(other)))).await;
-        member.monitoring.voters.record(round, monotonic().0);
+        member.voters.record(round, monotonic().0);
         tokio::time::sleep(PROBE_PAUSE).await;
     }
     Ok(())
@@ -182,6 +183,12 @@ async fn probe(member: &Member, transport: &GrpcTransport, other: CoreNode) -> (
     let is_connected = report.is_none() && member.peers().is_ok_and(|peers| peers.connected().contains(&other.node));
     let is_leader_known = member.core().is_some_and(|core| core.leader().is_some());
     (other, Obstacle::of(report.as_ref(), is_connected, is_leader_known))
+}
+
+/// A node that has not heard from the core yet has nothing against its clock.
+pub fn is_clock_trusted(member: &Member) -> bool {
+    let clock = &member.site.base.clock;
+    matches!(clock.trusted(), Ok(_) | Err(ClockError::Unconfirmed)) && clock.ahead_ms().is_none()
 }
 
 #[cfg(test)]

@@ -10,16 +10,15 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::StreamExt;
-use tessera_consensus::NodeId;
+use tessera_api::wire::{NoWitness, WitnessesDone};
+use tessera_base::time::now_ms;
 use tessera_consensus::checkpoint::{CORE_MEMBERS_MAX, COSIGNATURES_MAX, Core, Cosignature, SignedCheckpoint};
 use tessera_consensus::witness::{self, WitnessFault, WitnessRefusal};
-use tessera_consensus::{evidence, kernel};
+use tessera_consensus::{NodeId, evidence, kernel};
 use tokio::time::Instant;
 
-use super::Member;
 use super::peers::AskError;
-use crate::archive::ingest::now_ms;
-use crate::control::wire::{NoWitness, WitnessesDone};
+use crate::member::Member;
 
 /// So many fit on a checkpoint beside the largest core.
 const WITNESSES_MAX: usize = COSIGNATURES_MAX - CORE_MEMBERS_MAX;

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use tessera_base::locked;
 use tessera_consensus::Hash;
 use tessera_consensus::checkpoint::{Checkpoint, SignedCheckpoint, cosign};
 use tessera_consensus::witness::WitnessRefusal;
@@ -10,8 +11,7 @@ use tessera_federation::net::{Net, NetConfig, NetEvent, Peer, PeerReply, PeerReq
 use tokio::sync::mpsc;
 
 use super::following::INPUTS_MAX;
-use super::locked;
-use super::testing::{A, B, C, NAMES, REGULATOR, World};
+use crate::testing::{A, B, C, NAMES, REGULATOR, World};
 
 /// Long enough for a busy machine; a test that waits so long has failed.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -112,13 +112,14 @@ async fn a_witness_that_is_shown_another_history_says_who_signed_it() {
     let other = with_other_root(honest.checkpoint());
     let signatures = [A, B, C].map(|who| {
         let name = NAMES[who].parse().expect("a name");
-        cosign(&other, &name, &world.members[who].secrets.checkpoint, crate::archive::ingest::now_ms() / 1000)
+        cosign(&other, &name, &world.members[who].secrets.checkpoint, tessera_base::time::now_ms() / 1000)
     });
     let other = SignedCheckpoint::new(other, signatures.to_vec()).expect("a note");
     assert_eq!(witness.cosign_as_witness(&other), Some(Err(WitnessRefusal::OtherHistory)));
     let said = witness.accusations();
     assert!(said[0].contains("diverges from the local one"), "{said:?}");
-    assert!(witness.status().expect("a status").warnings.ends_with(&said), "the status shows them: {said:?}");
+    let shown = [witness.divergence_warnings(), witness.peer_fault_warnings().expect("readable")].concat();
+    assert_eq!(shown, said, "the status shows them");
     for name in &NAMES[..REGULATOR] {
         assert!(
             said.iter().any(|one| one.starts_with(name) && one.contains("signed two conflicting ledger histories")),

@@ -8,18 +8,20 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
+use tessera_api::client::call;
+use tessera_base::home::{Home, replace};
+use tessera_base::locked;
+use tessera_base::say::say;
+use tessera_base::time::now_ms;
+use tessera_consensus::NodeId;
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SignedCheckpoint};
 use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::wire::v1::SignedJoin;
-use tessera_consensus::{NodeId, kernel};
 
-use crate::archive::ingest::now_ms;
-use crate::cli;
-use crate::control::client::call;
-use crate::home::{Home, replace};
+use crate::arguments;
+use crate::member::Member;
 use crate::member::following::active_peers;
-use crate::member::{Member, locked, membership};
-use crate::say::say;
+use crate::member::membership::{self, unknown_nodes};
 
 const PEERS_AT_ONCE: usize = 32;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -74,16 +76,6 @@ pub async fn ask_peers(member: &Member, tickets: Vec<Vec<u8>>) -> anyhow::Result
     })
 }
 
-/// The nodes named to the survey that the ledger has not admitted yet.
-pub fn unknown_nodes(member: &Member) -> anyhow::Result<Vec<SignedJoin>> {
-    let mut tickets = locked(&member.surveyed).clone();
-    if !tickets.is_empty() {
-        let known = kernel::nodes(member.replica.view())?;
-        tickets.retain(|ticket| known.iter().all(|node| node.join.node_id() != ticket.node_id()));
-    }
-    Ok(tickets)
-}
-
 async fn position_at(member: &Member, node: NodeId) -> Option<Position> {
     let reply = member.peers().ok()?.follow(node, FollowRequest::Checkpoint).await;
     let Ok(FollowReply::Checkpoint { note }) = reply else { return None };
@@ -91,7 +83,7 @@ async fn position_at(member: &Member, node: NodeId) -> Option<Position> {
     Some(Position::of(SignedCheckpoint::parse(&note).ok()?.checkpoint()))
 }
 
-pub async fn run(options: &cli::RecoverySurvey) -> anyhow::Result<()> {
+pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
     let read = |path: &std::path::PathBuf| {
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;

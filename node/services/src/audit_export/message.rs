@@ -1,11 +1,10 @@
 //! Writes an audit record as a DICOM audit message (PS3.15 A.5), on one line.
 
 use data_encoding::BASE64;
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339_ms;
 use tessera_policy::Identifier;
 use tessera_site::features::audit::{Action, AuditRecord};
-
-use crate::monitoring::rfc3339_ms;
-use crate::operations::role_name;
 
 /// The coding scheme of Tessera's own action and role names. Private schemes begin with 99.
 const PRIVATE: &str = "99TESSERA";

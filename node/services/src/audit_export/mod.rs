@@ -8,12 +8,13 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tessera_base::config::Config;
+use tessera_base::exposition::Exposition;
+use tessera_base::time::monotonic;
+use tessera_base::{locked, say};
+use tessera_member::Member;
+
 use self::syslog::Server;
-use super::exposition::Exposition;
-use crate::adapters::monotonic;
-use crate::config::Config;
-use crate::member::{Member, locked};
-use crate::say;
 
 const BATCH_RECORDS_MAX: usize = 500;
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
@@ -58,7 +59,7 @@ impl Progress {
         )))
     }
 
-    pub(super) fn write(&self, member: &Member, out: &mut Exposition) -> anyhow::Result<()> {
+    pub fn write(&self, member: &Member, out: &mut Exposition) -> anyhow::Result<()> {
         out.counter("audit_records_total", "Records in the audit trail.", member.site.users.audit.count()?);
         if member.config.audit_export.is_some() {
             let (backlog, is_failing) = (self.backlog(member)?, locked(&self.0).failure.is_some());
@@ -87,10 +88,10 @@ impl Exporter {
         config.audit_export.as_ref().map(|config| Server::new(config, directory).map(Self)).transpose()
     }
 
-    pub async fn run(self, member: Arc<Member>) -> anyhow::Result<()> {
-        let (progress, mut pause) = (&member.monitoring.audit_export, IDLE_PAUSE);
+    pub async fn run(self, member: Arc<Member>, progress: Arc<Progress>) -> anyhow::Result<()> {
+        let mut pause = IDLE_PAUSE;
         loop {
-            let sent = self.send_batch(&member).await;
+            let sent = self.send_batch(&member, &progress).await;
             progress.set_failure(sent.as_ref().err().map(say::whole));
             pause = match sent {
                 Ok(0) => IDLE_PAUSE,
@@ -102,8 +103,8 @@ impl Exporter {
     }
 
     /// Returns the number of records sent.
-    async fn send_batch(&self, member: &Member) -> anyhow::Result<usize> {
-        let (audit, progress) = (&member.site.users.audit, &member.monitoring.audit_export);
+    async fn send_batch(&self, member: &Member, progress: &Progress) -> anyhow::Result<usize> {
+        let audit = &member.site.users.audit;
         let records = audit.durable_records(progress.next(member)?, BATCH_RECORDS_MAX).await?;
         {
             let mut state = locked(&progress.0);

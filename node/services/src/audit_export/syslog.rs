@@ -9,6 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
+use tessera_base::config::AuditExportConfig;
+use tessera_base::time::rfc3339_ms;
+use tessera_base::tls;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -16,10 +19,6 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
-
-use crate::config::AuditExportConfig;
-use crate::http::tls;
-use crate::monitoring::rfc3339_ms;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// For one message, and for the server to read what is still in transit.

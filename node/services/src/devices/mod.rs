@@ -1,17 +1,15 @@
 //! The DICOM devices that this node knows: who may call it, how to call them, and sending studies to them.
 
-mod device;
-mod directory;
+mod address;
 pub mod outgoing;
 mod registry;
 mod send;
 mod tls;
 
-pub use self::device::{Device, Service, TlsFiles};
-pub use self::directory::Devices;
+pub use self::address::peer;
 pub use self::registry::Registry;
 pub use self::send::{SendError, Sends};
-use crate::dicom::scu::ScuError;
+use crate::dimse::scu::ScuError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DeviceError {

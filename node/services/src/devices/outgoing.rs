@@ -3,17 +3,16 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use tessera_archive::access::{Access, AccessError, StudyAccess};
 use tessera_consensus::SiteId;
-use tessera_site::SiteError;
+use tessera_dicom::correction::Correction;
+use tessera_dicom::syntax::DEFLATED;
+use tessera_dicom::transcode::{Target, can_transcode};
 use tessera_site::catalogue::ObjectRecord;
 use tessera_site::catalogue::copies::CopyRecord;
+use tessera_site::{Site, SiteError};
 
-use crate::archive::access::{Access, AccessError, StudyAccess};
-use crate::dicom::correction::Correction;
-use crate::dicom::scu::Outgoing;
-use crate::dicom::syntax::DEFLATED;
-use crate::dicom::transcode::{Target, can_transcode};
-use crate::member::Member;
+use crate::dimse::scu::Outgoing;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
@@ -39,18 +38,18 @@ pub struct LocalPatient {
 }
 
 /// The identity under which the devices of `site` get a working copy. Blocks for the disk.
-pub fn local_patient(member: &Member, copy: &CopyRecord, site: &SiteId) -> Result<LocalPatient, ExportError> {
-    choose_patient(member, copy, site, None)
+pub fn local_patient(services: &Site, copy: &CopyRecord, site: &SiteId) -> Result<LocalPatient, ExportError> {
+    choose_patient(services, copy, site, None)
 }
 
 /// `typed` is how the user named the patient. It decides among several patient IDs.
 fn choose_patient(
-    member: &Member,
+    services: &Site,
     copy: &CopyRecord,
     site: &SiteId,
     typed: Option<&str>,
 ) -> Result<LocalPatient, ExportError> {
-    match &member.site.disclosure.copies.local_patients(&member.site.identity.input, copy, site, typed)?[..] {
+    match &services.disclosure.copies.local_patients(&services.identity.input, copy, site, typed)?[..] {
         [] => Err(ExportError::NoLocalId),
         [only] => Ok(LocalPatient { id: only.patient_id.clone(), issuer: only.issuer.clone() }),
         several => Err(ExportError::SeveralLocalIds(several.len())),
@@ -59,14 +58,14 @@ fn choose_patient(
 
 /// The objects as a device of `site` gets them. The caller records the export.
 pub async fn prepare(
-    member: &Arc<Member>,
+    services: &Arc<Site>,
     access: &Arc<Access>,
     proof: &StudyAccess,
     site: &SiteId,
     objects: Vec<ObjectRecord>,
 ) -> Result<Vec<Arc<dyn Outgoing>>, ExportError> {
-    let (member, access, proof, site) = (member.clone(), access.clone(), proof.clone(), site.clone());
-    blocking(move || Ok(Export::new(&member, access, proof, &site, None, &objects)?.outgoing(objects))).await
+    let (services, access, proof, site) = (services.clone(), access.clone(), proof.clone(), site.clone());
+    blocking(move || Ok(Export::new(&services, access, proof, &site, None, &objects)?.outgoing(objects))).await
 }
 
 pub(super) async fn blocking<T: Send + 'static>(
@@ -86,7 +85,7 @@ pub(super) struct Export {
 impl Export {
     /// Blocks for the disk.
     pub fn new(
-        member: &Member,
+        services: &Site,
         access: Arc<Access>,
         proof: StudyAccess,
         site: &SiteId,
@@ -94,10 +93,10 @@ impl Export {
         objects: &[ObjectRecord],
     ) -> Result<Self, ExportError> {
         let Some(copy) = proof.copy() else { return Ok(Self { access, proof, rewriting: None }) };
-        if !member.site.disclosure.copies.may_export(copy, site)? {
+        if !services.disclosure.copies.may_export(copy, site)? {
             return Err(ExportError::NotForCare);
         }
-        let LocalPatient { id, issuer } = choose_patient(member, copy, site, typed)?;
+        let LocalPatient { id, issuer } = choose_patient(services, copy, site, typed)?;
         let mark = access.sharing_mark(&proof, objects)?;
         let rewriting = mark.map(|mark| Correction { patient_id: Some(id), issuer: Some(issuer), ..mark });
         Ok(Self { access, proof, rewriting })

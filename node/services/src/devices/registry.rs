@@ -6,16 +6,17 @@ use std::path::{Component, Path};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tessera_api::devices::{EchoDone, NewDevice, TlsFiles};
+use tessera_archive::devices::{Device, Devices};
+use tessera_dicom::identifiers::AeTitle;
 use tessera_site::features::audit::{Action, Audit, Concerning};
 use tessera_site::store::{Prefix, Store};
 use tessera_site::{Caller, Site, SiteConfig};
 use tokio::sync::Mutex;
 
-use super::device::parse_address;
-use super::{Device, DeviceError, Devices, TlsFiles, tls};
-use crate::control::devices::{EchoDone, NewDevice};
-use crate::dicom::identifiers::AeTitle;
-use crate::dicom::scu;
+use super::address::parse_address;
+use super::{DeviceError, tls};
+use crate::dimse::scu;
 
 const DEVICES_MAX: usize = 1_000;
 /// Of one host name.
@@ -81,14 +82,15 @@ impl Registry {
     async fn validate(&self, caller: &Caller, new: NewDevice) -> Result<Device, DeviceError> {
         let title = AeTitle::parse(&new.title).map_err(|error| DeviceError::invalid("title", error))?;
         let (host, port) = parse_address(&new.address)?;
-        if port.is_none() && (new.allow.is_empty() || new.allow.contains(&super::Service::Commit)) {
+        if port.is_none() && (new.allow.is_empty() || new.allow.contains(&tessera_api::devices::Service::Commit)) {
             return Err(DeviceError::invalid("address", "a destination and a device with `commit` need HOST:PORT"));
         }
         let site = new.site.as_deref().unwrap_or(caller.site.as_str());
         let site = self.config.sites.iter().find(|it| it.id.as_str() == site && caller.may_see(site));
         let site = site.ok_or_else(|| DeviceError::invalid("site", "not a site that you manage on this node"))?;
         if let Some(setting) = &new.character_set {
-            crate::config::character_set(setting).map_err(|error| DeviceError::invalid("character_set", error))?;
+            tessera_base::config::character_set(setting)
+                .map_err(|error| DeviceError::invalid("character_set", error))?;
         }
         if let Some(files) = &new.tls {
             if caller.is_confined && !is_in_home(files) {
@@ -132,7 +134,7 @@ impl Registry {
             DeviceError::Configured(title) => DeviceError::NoPort(title),
             error => error,
         })?;
-        let (peer, started) = (self.devices.peer(device.title.as_str())?, Instant::now());
+        let (peer, started) = (crate::devices::peer(&self.devices, device.title.as_str())?, Instant::now());
         scu::echo(&peer).await?;
         Ok(EchoDone { elapsed_ms: started.elapsed().as_millis() as u64 })
     }

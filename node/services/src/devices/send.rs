@@ -3,19 +3,20 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use tessera_api::devices::{FailedObject, SendCall, SendDone};
+use tessera_api::progress::Reporter;
+use tessera_api::wire::Progress;
+use tessera_archive::access::{Access, RequestContext};
+use tessera_archive::devices::Devices;
+use tessera_base::locked;
 use tessera_policy::{Purpose, Uid};
-use tessera_site::Caller;
 use tessera_site::features::audit::Action;
 use tessera_site::features::disclosure::EXPORT_PURPOSES;
+use tessera_site::{Caller, Site};
 
-use super::DeviceError;
 use super::outgoing::{Export, ExportError, blocking};
-use crate::archive::access::{Access, RequestContext};
-use crate::control::devices::{FailedObject, SendCall, SendDone};
-use crate::control::server::Reporter;
-use crate::control::wire::Progress;
-use crate::dicom::scu::{ScuError, Storer};
-use crate::member::{Member, locked};
+use super::{DeviceError, Registry};
+use crate::dimse::scu::{ScuError, Storer};
 
 const SENDS_MAX: usize = 8;
 /// Failed objects that a result names.
@@ -39,8 +40,12 @@ pub enum SendError {
 type Key = (String, String);
 
 /// The sends that are running.
-#[derive(Default)]
-pub struct Sends(Mutex<BTreeMap<Key, Progress>>);
+pub struct Sends {
+    site: Arc<Site>,
+    devices: Arc<Devices>,
+    registry: Arc<Registry>,
+    running: Mutex<BTreeMap<Key, Progress>>,
+}
 
 /// Lists a send's progress until it is dropped.
 struct Running<'a> {
@@ -53,24 +58,28 @@ impl Running<'_> {
     fn report(&self, done: &SendDone) {
         let (objects_done, objects_total) = (done.sent + done.failed, done.objects);
         let progress = Progress { stage: "sending".into(), objects_done, objects_total, ..Progress::default() };
-        locked(&self.sends.0).insert(self.key.clone(), progress.clone());
+        locked(&self.sends.running).insert(self.key.clone(), progress.clone());
         self.reporter.step(progress);
     }
 }
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        locked(&self.sends.0).remove(&self.key);
+        locked(&self.sends.running).remove(&self.key);
     }
 }
 
 impl Sends {
+    pub fn new(site: Arc<Site>, devices: Arc<Devices>, registry: Arc<Registry>) -> Self {
+        Self { site, devices, registry, running: Mutex::default() }
+    }
+
     pub fn progress(&self, caller: &Caller, study: &str) -> Option<Progress> {
-        locked(&self.0).get(&(caller.user.clone(), study.to_owned())).cloned()
+        locked(&self.running).get(&(caller.user.clone(), study.to_owned())).cloned()
     }
 
     fn begin(&self, key: Key, reporter: Reporter) -> Result<Running<'_>, SendError> {
-        let mut running = locked(&self.0);
+        let mut running = locked(&self.running);
         if running.contains_key(&key) {
             return Err(SendError::AlreadyRunning);
         }
@@ -84,7 +93,6 @@ impl Sends {
     /// Fetches the study if necessary. The node's operator acts for the device's site.
     pub async fn send(
         &self,
-        member: &Arc<Member>,
         access: &Access,
         caller: Caller,
         call: SendCall,
@@ -92,19 +100,19 @@ impl Sends {
     ) -> Result<SendDone, SendError> {
         validate(&call)?;
         let SendCall { study, device, patient, purpose, holder } = call;
-        let device = member.registry.get(&caller, &device)?;
-        let peer = member.archive.devices().peer(device.title.as_str())?;
-        let caller = Caller { site: member.archive.devices().site_of(&device, ""), ..caller };
+        let device = self.registry.get(&caller, &device)?;
+        let peer = crate::devices::peer(&self.devices, device.title.as_str())?;
+        let caller = Caller { site: self.devices.site_of(&device, ""), ..caller };
         let running = self.begin((caller.user.clone(), study.clone()), reporter)?;
 
-        let (access, typed) = (access.for_caller(&caller), member.site.identity.input.qualify(&caller, &patient));
+        let (access, typed) = (access.for_caller(&caller), self.site.identity.input.qualify(&caller, &patient));
         let context = RequestContext { patient, purpose, user: caller.user.clone(), holder };
         let proof = access.open(&study, &context).await.map_err(ExportError::from)?;
         let about = proof.concerning();
-        let (node, site) = (member.clone(), caller.site.clone());
+        let (services, site) = (self.site.clone(), caller.site.clone());
         let (export, objects) = blocking(move || {
             let objects = access.objects(&proof, None, None)?;
-            Ok((Export::new(&node, access, proof, &site, Some(&typed), &objects)?, objects))
+            Ok((Export::new(&services, access, proof, &site, Some(&typed), &objects)?, objects))
         })
         .await?;
 
@@ -117,7 +125,7 @@ impl Sends {
             sharing_id: rewriting.sharing_id,
             ..SendDone::default()
         };
-        let (audit, destination) = (&member.site.users.audit, format!("to {} at {}", device.title, device.address()));
+        let (audit, destination) = (&self.site.users.audit, format!("to {} at {}", device.title, device.address()));
         let detail = format!("{destination}: {} objects", done.objects);
         audit.record_export(&caller, &about, detail).await.map_err(ExportError::from)?;
         let transferred = transfer(Storer::new(peer, export.outgoing(objects), None), &mut done, &running).await;

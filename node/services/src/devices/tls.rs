@@ -4,11 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
+use tessera_api::devices::TlsFiles;
+use tessera_base::tls::{certificates, private_key};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 
-use super::{DeviceError, TlsFiles};
-use crate::http::tls::{certificates, private_key};
+use super::DeviceError;
 
 pub fn connector(files: &TlsFiles, home: &Path) -> Result<TlsConnector, DeviceError> {
     client(files, home).map(|client| Arc::new(client).into()).map_err(DeviceError::Tls)

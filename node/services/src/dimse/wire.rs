@@ -9,13 +9,12 @@ use std::io::{self, IoSlice};
 use std::time::Duration;
 
 use dicom_ul::pdu::{Pdu, UserVariableItem, write_pdu};
+use tessera_dicom::dimse::{Arrival, Assembler, Command, FramingError, Inbox, Message, frame, pdus};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use tokio_util::either::Either;
-
-use super::dimse::{Arrival, Assembler, Command, FramingError, Inbox, Message, frame, pdus};
 
 /// The longest PDU that peers are asked to send. DCMTK sends at most 128 KiB whatever is allowed.
 pub const PDU_BYTES_ADVERTISED: u32 = 256 << 10;

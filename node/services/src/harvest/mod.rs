@@ -15,6 +15,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::ensure;
+use tessera_api::harvest::{Harvest, HarvestChange, StartHarvest};
+use tessera_archive::Archive;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::{Caller, Site, SiteError};
@@ -23,12 +27,8 @@ use tokio::sync::Notify;
 
 use self::job::{HARVESTS_MAX, Settings};
 use self::pacs::Pacs;
-use crate::archive::Archive;
-use crate::archive::ingest::now_ms;
-use crate::control::harvest::{Harvest, HarvestChange, StartHarvest};
 use crate::devices::DeviceError;
-use crate::dicom::scu::ScuError;
-use crate::member::locked;
+use crate::dimse::scu::ScuError;
 use crate::operations::InvalidField;
 
 const DEFAULT_RATE: u32 = 10;
@@ -117,7 +117,8 @@ impl Harvests {
     pub async fn start(&self, caller: &Caller, request: StartHarvest) -> anyhow::Result<Harvest> {
         ensure!(!self.site.base.ledger.is_observer(), "an observer holds no studies, so it cannot harvest a PACS");
         let (view, devices) = (self.archive.catalogue().view(), self.archive.devices());
-        let peer = devices.peer(request.device.trim()).map_err(|error| InvalidField::new("device", error))?;
+        let peer =
+            crate::devices::peer(devices, request.device.trim()).map_err(|error| InvalidField::new("device", error))?;
         let device = peer.called.to_string();
         let site = devices.named(&device).map_or_else(|| caller.site.clone(), |it| devices.site_of(&it, ""));
         let hours = request.hours.as_deref().map(parse_hours).transpose()?;

@@ -5,7 +5,13 @@ use std::time::Duration;
 use dicom_core::Tag;
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
+use tessera_archive::{Archive, describe};
 use tessera_clinical::Day;
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::dataset::MatchFacts;
+use tessera_dicom::dimse::identifier::{self, TextEncoding, text_element};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{IMPLICIT_LITTLE, TransferSyntax};
 use tessera_site::catalogue::declared::Listing;
 use tessera_site::catalogue::{Description, SeriesRecord};
 use tokio::time::Instant;
@@ -13,13 +19,7 @@ use tokio::time::Instant;
 use super::HarvestError;
 use super::plan::End;
 use super::window::{ACCESSION, PATIENT_ID, Row, Window, parse_time};
-use crate::archive::{Archive, describe};
-use crate::dicom::charset::CharsetPolicy;
-use crate::dicom::dataset::MatchFacts;
-use crate::dicom::dimse::identifier::{self, TextEncoding, text_element};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::scu::{Finder, Found, Peer, ScuError};
-use crate::dicom::syntax::{IMPLICIT_LITTLE, TransferSyntax};
+use crate::dimse::scu::{Finder, Found, Peer, ScuError};
 
 /// A longer answer is cancelled, and its window split.
 const STUDIES_MAX: usize = 1_000;
@@ -86,7 +86,7 @@ pub struct Pacs {
 impl Pacs {
     /// Connects at the first query, and then sends one in each `interval`.
     pub fn new(archive: &Archive, title: &str, site: &str, interval: Duration) -> Result<Self, HarvestError> {
-        let (peer, device) = (archive.devices().peer(title)?, archive.devices().named(title));
+        let (peer, device) = (crate::devices::peer(archive.devices(), title)?, archive.devices().named(title));
         let setting = device.and_then(|device| device.character_set.clone());
         let charset = archive.charset_policy_of(title, &peer.host, setting)?;
         let (issuer, next_query) = (archive.issuer_of(site).to_owned(), Instant::now());

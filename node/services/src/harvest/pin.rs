@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use dicom_dictionary_std::tags;
 use futures::StreamExt;
+use tessera_api::devices::Service;
+use tessera_archive::sink::RetrievalSink;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_site::catalogue::declared::{self, Listing, State};
 use tessera_site::catalogue::pins::PinError;
 use tessera_site::catalogue::{self, holds, summary};
 
 use super::pacs::{Pacs, identifier};
 use super::{HarvestError, Harvests};
-use crate::archive::ingest::now_ms;
-use crate::archive::sink::RetrievalSink;
-use crate::devices::Service;
-use crate::dicom::scu::{self, Peer, Retrieved, ScuError};
-use crate::member::locked;
+use crate::dimse::scu::{self, Peer, Retrieved, ScuError};
 
 const RETRIEVALS_MAX: usize = 4;
 /// A PACS may have to read a study from tape, and need not report its progress.

@@ -1,14 +1,14 @@
 //! Shows the harvests' progress, and what needs an operator's attention.
 
+use tessera_api::harvest::{Harvest, HarvestGap, HarvestState};
+use tessera_base::locked;
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::warnings::FAULT_SHOWN_MS;
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::declared::{self, State};
 
 use super::Harvests;
 use super::job::{Progress, Scope, Settings};
-use crate::archive::ingest::now_ms;
-use crate::control::harvest::{Harvest, HarvestGap, HarvestState};
-use crate::member::{locked, rfc3339};
-use crate::monitoring::warnings::FAULT_SHOWN_MS;
 
 impl Harvests {
     pub fn list(&self) -> Result<Vec<Harvest>, CatalogueError> {

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_policy::Uid;
 use tessera_site::catalogue::declared::{self, Entry, Listing, State};
 use tessera_site::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, patient_of, study, summary};
@@ -11,8 +13,6 @@ use tessera_site::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, patient_of,
 use super::job::{Progress, Scope, Settings};
 use super::pacs::{Pacs, row};
 use super::{HarvestError, Harvests};
-use crate::archive::ingest::now_ms;
-use crate::member::locked;
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(300);

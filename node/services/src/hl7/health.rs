@@ -5,10 +5,11 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use tessera_base::exposition::Exposition;
+use tessera_base::locked;
+
 use super::Gateway;
 use super::kept::State;
-use crate::member::locked;
-use crate::monitoring::Exposition;
 
 /// How long the status names an unlisted address, and how often the log does.
 const UNLISTED_SHOWN: Duration = Duration::from_secs(600);

@@ -4,15 +4,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tessera_base::time::now_ms;
 use tessera_hl7::{Charset, Condition, Fault, Header, Message, Profile, Reading};
 use tokio::task::spawn_blocking;
 
-use super::Sender;
 use super::kept::{Kept, KeptId, State};
 use super::receipts::Digest;
 use super::translate::{Applied, Translation, fault_of};
-use crate::archive::ingest::now_ms;
-use crate::member::Member;
+use super::{Gateway, Sender};
 
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
@@ -69,7 +68,7 @@ fn internal(text: impl ToString) -> Fault {
 
 /// A message that is being handled.
 struct Intake<'a> {
-    member: &'a Member,
+    gateway: &'a Gateway,
     arrival: &'a Arrival,
     header: &'a Header,
     id: KeptId,
@@ -92,7 +91,7 @@ impl Intake<'_> {
             is_cut: *is_cut,
             subjects: applied.map(|it| it.waiting.clone()).unwrap_or_default(),
         };
-        match self.member.hl7.kept.put(kept, message).map_err(fault_of)? {
+        match self.gateway.kept.put(kept, message).map_err(fault_of)? {
             true => Ok(()),
             false => Err(internal("too many reports wait for their images; send this one again after its images")),
         }
@@ -104,12 +103,12 @@ impl Intake<'_> {
         content: &Digest,
         reading: Result<Reading, Fault>,
     ) -> Result<(Outcome, Vec<Fault>), Fault> {
-        let gateway = &self.member.hl7;
+        let gateway = self.gateway;
         let receipt = digest([sender.caller.site.as_str().as_bytes(), content]);
         if self.arrival.retried.is_none() && gateway.receipts.contains(&receipt).map_err(fault_of)? {
             return Ok((Outcome::Repeated, Vec::new()));
         }
-        let applied = Translation::apply(self.member, sender, self.header, reading?).await?;
+        let applied = Translation::apply(self.gateway, sender, self.header, reading?).await?;
         match &applied.dispute {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,
             None if applied.waiting.is_empty() => gateway.kept.remove(&self.id).map_err(fault_of)?,
@@ -121,7 +120,7 @@ impl Intake<'_> {
 
     /// Keeps the message if the disk allows. A report that was acknowledged goes on waiting through a passing failure.
     fn reject(&self, fault: Fault) -> (Outcome, Vec<Fault>) {
-        let is_waiting = self.member.hl7.kept.get(&self.id).is_some_and(|it| it.state == State::Waiting);
+        let is_waiting = self.gateway.kept.get(&self.id).is_some_and(|it| it.state == State::Waiting);
         let is_passing = fault.condition == Condition::Internal;
         let is_kept = (is_waiting && is_passing) || self.keep(State::Rejected, fault.to_string(), None).is_ok();
         let (id, address) = (hex::encode(self.id), self.arrival.address);
@@ -131,8 +130,8 @@ impl Intake<'_> {
 }
 
 /// Whatever this reports is durable.
-pub async fn receive(member: &Member, arrival: &Arrival) -> Received {
-    let sender = member.hl7.sender(arrival.address, &arrival.message);
+pub async fn receive(gateway: &Gateway, arrival: &Arrival) -> Received {
+    let sender = gateway.sender(arrival.address, &arrival.message);
     let (charset, profile) = sender.map(|it| (it.config.charset(), it.profile.clone())).unwrap_or_default();
     let message = arrival.message.clone();
     let Parsed { header, content, reading } =
@@ -142,7 +141,7 @@ pub async fn receive(member: &Member, arrival: &Arrival) -> Received {
         });
     let key = digest([arrival.address.to_string().as_bytes(), &content]);
     let id = arrival.retried.unwrap_or(std::array::from_fn(|at| key[at]));
-    let intake = Intake { member, arrival, header: &header, id };
+    let intake = Intake { gateway, arrival, header: &header, id };
     let result = match (sender, reading) {
         _ if arrival.is_cut => {
             let text = format!("the message exceeds {} MiB; send a smaller file", MESSAGE_BYTES_MAX >> 20);
@@ -163,16 +162,16 @@ pub async fn receive(member: &Member, arrival: &Arrival) -> Received {
     };
     let (mut outcome, mut faults) = result.unwrap_or_else(|fault| intake.reject(fault));
     // A repeat waits too: its original may not be durable yet.
-    if let Err(error) = member.site.base.store.sync().await {
+    if let Err(error) = gateway.site.base.store.sync().await {
         (outcome, faults) = (Outcome::Rejected, vec![fault_of(error)]);
     }
     Received { outcome, header, faults, has_original_acks: sender.is_some_and(|it| it.config.original_acks) }
 }
 
 /// Handles a kept message again, under the present configuration. `None` if it is no longer kept.
-pub async fn retry(member: &Member, kept: &Kept) -> tessera_site::Result<Option<Received>> {
-    let Some(message) = member.hl7.kept.message(&kept.id)? else { return Ok(None) };
+pub async fn retry(gateway: &Gateway, kept: &Kept) -> tessera_site::Result<Option<Received>> {
+    let Some(message) = gateway.kept.message(&kept.id)? else { return Ok(None) };
     let arrival =
         Arrival { address: kept.address, message: Arc::new(message), is_cut: kept.is_cut, retried: Some(kept.id) };
-    Ok(Some(receive(member, &arrival).await))
+    Ok(Some(receive(gateway, &arrival).await))
 }

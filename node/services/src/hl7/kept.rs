@@ -6,13 +6,12 @@ use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::{ByteBuf, Bytes};
+use tessera_base::locked;
 use tessera_site::Result;
 use tessera_site::features::orders::ReportSubject;
 use tessera_site::store::{Prefix, Store};
 use tessera_storage::engine::Batch;
 use tokio::sync::Notify;
-
-use crate::member::locked;
 
 /// Messages and bytes for review. Beyond either, the oldest are deleted.
 const REVIEW_MAX: (usize, u64) = (1_000, 128 << 20);

@@ -7,6 +7,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use socket2::{SockRef, TcpKeepalive};
+use tessera_base::connections::{ACCEPT_PAUSE, Places, TurnedAway};
+use tessera_base::time::{now_ms, rfc3339};
 use tessera_hl7::mllp::{Frame, Framer, frame};
 use tessera_hl7::{Answer, acknowledge};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -14,10 +16,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
+use super::Gateway;
 use super::intake::{self, Arrival, MESSAGE_BYTES_MAX};
-use crate::archive::ingest::now_ms;
-use crate::connections::{ACCEPT_PAUSE, Places, TurnedAway};
-use crate::member::{Member, rfc3339};
 
 /// From a message's first byte to its last, and for writing its acknowledgement.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,8 +25,8 @@ const MESSAGE_TIMEOUT: Duration = Duration::from_secs(120);
 const KEEPALIVE: Duration = Duration::from_secs(60);
 const READ_BYTES: usize = 64 << 10;
 
-pub async fn serve(listener: TcpListener, member: Arc<Member>, stop: CancellationToken) {
-    let (gateway, turned_away) = (&member.hl7, TurnedAway::from("hl7"));
+pub async fn serve(listener: TcpListener, gateway: Arc<Gateway>, stop: CancellationToken) {
+    let turned_away = TurnedAway::from("hl7");
     let slots: Arc<Places> = Places::new(gateway.config.connections_max, gateway.config.connections_max / 2);
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         let Ok((stream, peer)) = accepted else {
@@ -46,11 +46,11 @@ pub async fn serve(listener: TcpListener, member: Arc<Member>, stop: Cancellatio
                 continue;
             }
         };
-        let member = member.clone();
+        let gateway = gateway.clone();
         tokio::spawn(async move {
-            let (_slot, open) = (slot, &member.hl7.traffic.connections);
+            let (_slot, open) = (slot, &gateway.traffic.connections);
             open.fetch_add(1, Ordering::Relaxed);
-            if let Err(error) = converse(stream, address, &member).await {
+            if let Err(error) = converse(stream, address, &gateway).await {
                 tracing::info!(%peer, %error, "an HL7 connection ended");
             }
             open.fetch_sub(1, Ordering::Relaxed);
@@ -58,10 +58,10 @@ pub async fn serve(listener: TcpListener, member: Arc<Member>, stop: Cancellatio
     }
 }
 
-async fn converse(mut stream: TcpStream, address: IpAddr, member: &Member) -> io::Result<()> {
+async fn converse(mut stream: TcpStream, address: IpAddr, gateway: &Gateway) -> io::Result<()> {
     stream.set_nodelay(true)?;
     SockRef::from(&stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE / 9))?;
-    let idle = Duration::from_secs(member.hl7.config.idle_timeout_seconds);
+    let idle = Duration::from_secs(gateway.config.idle_timeout_seconds);
     let (mut framer, mut buffer) = (Framer::new(MESSAGE_BYTES_MAX), vec![0; READ_BYTES]);
     // The idle time counts from the last message, so that bytes outside frames do not hold a slot.
     let (mut idle_end, mut message_end) = (Instant::now() + idle, None);
@@ -75,7 +75,7 @@ async fn converse(mut stream: TcpStream, address: IpAddr, member: &Member) -> io
             tracing::warn!(%address, "an HL7 message without MLLP framing was ignored; set the sender to MLLP");
         }
         while let Some(found) = framer.next_frame(&mut input) {
-            let answer = answer(found, address, member).await;
+            let answer = answer(found, address, gateway).await;
             timeout(MESSAGE_TIMEOUT, stream.write_all(&answer)).await??;
             (idle_end, message_end) = (Instant::now() + idle, None);
         }
@@ -86,15 +86,15 @@ async fn converse(mut stream: TcpStream, address: IpAddr, member: &Member) -> io
 }
 
 /// The framed acknowledgements. An empty frame is a sender's keepalive, and gets none.
-async fn answer(found: Frame, address: IpAddr, member: &Member) -> Vec<u8> {
+async fn answer(found: Frame, address: IpAddr, gateway: &Gateway) -> Vec<u8> {
     let (message, is_cut) = match found {
         Frame::Whole(message) if message.trim_ascii().is_empty() => return Vec::new(),
         Frame::Whole(message) => (message, false),
         Frame::Oversized(head) => (head, true),
     };
     let received =
-        intake::receive(member, &Arrival { address, message: Arc::new(message), is_cut, retried: None }).await;
-    member.hl7.traffic.messages[received.outcome as usize].fetch_add(1, Ordering::Relaxed);
+        intake::receive(gateway, &Arrival { address, message: Arc::new(message), is_cut, retried: None }).await;
+    gateway.traffic.messages[received.outcome as usize].fetch_add(1, Ordering::Relaxed);
     let time = rfc3339(now_ms()).replace(|it: char| !it.is_ascii_digit(), "") + "+0000";
     let control_id = hex::encode_upper(rand::random::<[u8; 8]>());
     let answer = Answer {

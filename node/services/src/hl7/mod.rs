@@ -17,10 +17,12 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use anyhow::Context;
+use tessera_archive::Archive;
+use tessera_base::config::{Config, Hl7Config, Hl7SenderConfig};
 use tessera_hl7::{Header, Profile};
 use tessera_policy::Role;
-use tessera_site::Caller;
-use tessera_site::store::Store;
+use tessera_site::features::prefetch::PrefetchQueue;
+use tessera_site::{Caller, Site};
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -28,8 +30,6 @@ use tokio_util::sync::CancellationToken;
 use self::health::Traffic;
 use self::kept::KeptMessages;
 use self::receipts::Receipts;
-use crate::config::{Config, Hl7Config, Hl7SenderConfig};
-use crate::member::Member;
 
 struct Sender {
     config: Hl7SenderConfig,
@@ -42,6 +42,8 @@ struct Sender {
 }
 
 pub struct Gateway {
+    site: Arc<Site>,
+    archive: Arc<Archive>,
     config: Hl7Config,
     senders: Vec<Sender>,
     receipts: Receipts,
@@ -51,7 +53,7 @@ pub struct Gateway {
 
 impl Gateway {
     /// Without an `[hl7]` section it only gives access to the messages that were kept earlier.
-    pub fn open(node: &Config, store: &Arc<Store>) -> anyhow::Result<Self> {
+    pub fn open(node: &Config, site: Arc<Site>, archive: Arc<Archive>) -> anyhow::Result<Self> {
         let (config, mut senders) = (node.hl7.clone().unwrap_or_default(), Vec::new());
         for sender in &config.sender {
             let site = node.site.iter().find(|it| sender.site.as_ref().is_none_or(|id| *id == it.id));
@@ -66,8 +68,9 @@ impl Gateway {
                 last_message_ms: AtomicU64::default(),
             });
         }
+        let store = &site.base.store;
         let (receipts, kept) = (Receipts::open(store.clone())?, KeptMessages::open(store.clone())?);
-        Ok(Self { config, senders, receipts, kept, traffic: Traffic::default() })
+        Ok(Self { site, archive, config, senders, receipts, kept, traffic: Traffic::default() })
     }
 
     /// The sender of a message. Its name is read in the character set that is configured for it.
@@ -81,12 +84,16 @@ impl Gateway {
 }
 
 /// Starts the workers, which also expire what an earlier configuration left, and the listener if there is one.
-pub async fn start(member: &Arc<Member>, stop: CancellationToken) -> anyhow::Result<()> {
-    member.site.feeds.start(&member.site.supervisor, member.prefetcher.clone());
-    member.site.supervisor.spawn("waiting HL7 report", member, waiting::run);
-    if let Some(listen) = member.hl7.config.listen {
+pub async fn start(
+    gateway: &Arc<Gateway>,
+    prefetcher: Arc<dyn PrefetchQueue>,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    gateway.site.feeds.start(&gateway.site.supervisor, prefetcher);
+    gateway.site.supervisor.spawn("waiting HL7 report", gateway, waiting::run);
+    if let Some(listen) = gateway.config.listen {
         let listener = TcpListener::bind(listen).await.with_context(|| format!("cannot bind [hl7] listen {listen}"))?;
-        tokio::spawn(listener::serve(listener, member.clone(), stop));
+        tokio::spawn(listener::serve(listener, gateway.clone(), stop));
     }
     Ok(())
 }

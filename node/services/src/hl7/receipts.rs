@@ -2,11 +2,10 @@
 
 use std::sync::{Arc, Mutex};
 
+use tessera_base::locked;
 use tessera_site::Result;
 use tessera_site::store::{Prefix, Store};
 use tessera_storage::engine::Batch;
-
-use crate::member::locked;
 
 /// About a hundred days of a large hospital's feed.
 const RECEIPTS_MAX: u64 = 2_000_000;
@@ -58,7 +57,7 @@ pub(super) mod tests {
     use super::*;
 
     pub fn store() -> Arc<Store> {
-        let vault = Vault::new(&[7; 32], FederationId::new(Hash::blake3(&[b"test"])), crate::founding::rng());
+        let vault = Vault::new(&[7; 32], FederationId::new(Hash::blake3(&[b"test"])), tessera_base::rng());
         Store::new(Arc::new(MemoryEngine::open(&[VAULT]).expect("an engine")), vault)
     }
 

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tessera_base::time::rfc3339;
 use tessera_hl7::Message;
 use tessera_site::Caller;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders;
 use utoipa::ToSchema;
 
+use super::Gateway;
 use super::intake::{self, Outcome};
 use super::kept::{Kept, KeptId};
-use crate::member::{Member, rfc3339};
 
 /// A longer segment, such as one with a PDF file, is shortened for display.
 const LINE_CHARS_MAX: usize = 20_000;
@@ -112,24 +113,24 @@ impl From<&orders::Order> for ImagingOrder {
 }
 
 /// Finds a message, and records what is about to be done with it.
-async fn open(member: &Member, caller: &Caller, id: &str, action: Action, verb: &str) -> anyhow::Result<Arc<Kept>> {
+async fn open(gateway: &Gateway, caller: &Caller, id: &str, action: Action, verb: &str) -> anyhow::Result<Arc<Kept>> {
     let id: Option<KeptId> = hex::decode(id.trim()).ok().and_then(|bytes| bytes.try_into().ok());
-    let kept = id.and_then(|id| member.hl7.kept.get(&id)).ok_or(NotKept)?;
+    let kept = id.and_then(|id| gateway.kept.get(&id)).ok_or(NotKept)?;
     let detail = format!("{verb} HL7 message {} ({} {})", hex::encode(kept.id), kept.kind, kept.control_id);
-    member.site.users.audit.record_access(caller, action, Concerning::Nobody, detail).await?;
+    gateway.site.users.audit.record_access(caller, action, Concerning::Nobody, detail).await?;
     Ok(kept)
 }
 
 /// In the order of their arrival.
-pub async fn list(member: &Member, caller: &Caller) -> anyhow::Result<Vec<Hl7Message>> {
-    member.site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
-    Ok(member.hl7.kept.all().iter().map(|it| it.as_ref().into()).collect())
+pub async fn list(gateway: &Gateway, caller: &Caller) -> anyhow::Result<Vec<Hl7Message>> {
+    gateway.site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
+    Ok(gateway.kept.all().iter().map(|it| it.as_ref().into()).collect())
 }
 
-pub async fn show(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<Hl7Message> {
-    let kept = open(member, caller, id, Action::Search, "read").await?;
-    let message = member.hl7.kept.message(&kept.id)?.ok_or(NotKept)?;
-    let charset = member.hl7.sender(kept.address, &message).and_then(|it| it.config.charset());
+pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Result<Hl7Message> {
+    let kept = open(gateway, caller, id, Action::Search, "read").await?;
+    let message = gateway.kept.message(&kept.id)?.ok_or(NotKept)?;
+    let charset = gateway.sender(kept.address, &message).and_then(|it| it.config.charset());
     let shorten = |line: &str| match line.char_indices().nth(LINE_CHARS_MAX) {
         Some((at, _)) => format!("{}… ({} more bytes)\n", &line[..at], line.len() - at),
         None => format!("{line}\n"),
@@ -138,22 +139,22 @@ pub async fn show(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<
     Ok(Hl7Message { text: Some(text.await?), ..kept.as_ref().into() })
 }
 
-pub async fn retry(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<Hl7Retry> {
-    let kept = open(member, caller, id, Action::QuarantineDecided, "retried").await?;
-    let received = intake::retry(member, &kept).await?.ok_or(NotKept)?;
+pub async fn retry(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Result<Hl7Retry> {
+    let kept = open(gateway, caller, id, Action::QuarantineDecided, "retried").await?;
+    let received = intake::retry(gateway, &kept).await?.ok_or(NotKept)?;
     Ok(Hl7Retry {
         accepted: received.outcome != Outcome::Rejected,
         remarks: received.faults.iter().map(ToString::to_string).collect(),
-        kept: member.hl7.kept.get(&kept.id).map(|it| it.as_ref().into()),
+        kept: gateway.kept.get(&kept.id).map(|it| it.as_ref().into()),
     })
 }
 
-pub async fn discard(member: &Member, caller: &Caller, id: &str) -> anyhow::Result<()> {
-    member.hl7.kept.remove(&open(member, caller, id, Action::QuarantineDecided, "discarded").await?.id)?;
-    Ok(member.site.base.store.sync().await?)
+pub async fn discard(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Result<()> {
+    gateway.kept.remove(&open(gateway, caller, id, Action::QuarantineDecided, "discarded").await?.id)?;
+    Ok(gateway.site.base.store.sync().await?)
 }
 
 /// Newest first.
-pub async fn orders(member: &Member, caller: &Caller) -> anyhow::Result<Vec<ImagingOrder>> {
-    Ok(member.site.orders.list(caller).await?.iter().map(|it| it.as_ref().into()).collect())
+pub async fn orders(gateway: &Gateway, caller: &Caller) -> anyhow::Result<Vec<ImagingOrder>> {
+    Ok(gateway.site.orders.list(caller).await?.iter().map(|it| it.as_ref().into()).collect())
 }

@@ -1,5 +1,7 @@
 //! Translates an event into calls of the site's services, and their answers into errors and warnings.
 
+use tessera_base::say;
+use tessera_dicom::report::{Content, Document, ReportError};
 use tessera_hl7::{
     Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, Reading, Report, ReportContent, ReportStatus,
     VisitChange,
@@ -11,10 +13,7 @@ use tessera_site::features::encounters::{EncounterError, Visit};
 use tessera_site::features::identity::{Contradiction, FeedOutcome, IdentityError, PatientRecord};
 use tessera_site::features::orders::{OrderChange, OrderDetails, OrderError, OrderRequest, ReportSubject};
 
-use super::Sender;
-use crate::dicom::report::{Content, Document, ReportError};
-use crate::member::Member;
-use crate::say;
+use super::{Gateway, Sender};
 
 const TITLE: &str = "影像检查报告";
 
@@ -50,7 +49,7 @@ fn minute(time: &str) -> String {
 }
 
 pub struct Translation<'a> {
-    member: &'a Member,
+    gateway: &'a Gateway,
     sender: &'a Sender,
     header: &'a Header,
     applied: Applied,
@@ -58,13 +57,13 @@ pub struct Translation<'a> {
 
 impl<'a> Translation<'a> {
     pub async fn apply(
-        member: &'a Member,
+        gateway: &'a Gateway,
         sender: &'a Sender,
         header: &'a Header,
         reading: Reading,
     ) -> Result<Applied, Fault> {
         let mut this =
-            Self { member, sender, header, applied: Applied { warnings: reading.warnings, ..Applied::default() } };
+            Self { gateway, sender, header, applied: Applied { warnings: reading.warnings, ..Applied::default() } };
         match reading.event {
             Event::Ignored(why) => this.warn("", format!("the message was not used: {why}")),
             Event::Patient(patient, visit) => this.patient(&patient, visit).await.map_err(fault_of)?,
@@ -112,7 +111,7 @@ impl<'a> Translation<'a> {
     }
 
     async fn patient(&mut self, patient: &Patient, visit: Option<tessera_hl7::Visit>) -> tessera_site::Result<()> {
-        let (site, sender, record) = (&self.member.site, self.sender, self.record(patient));
+        let (site, sender, record) = (&self.gateway.site, self.sender, self.record(patient));
         let outcome = site.feeds.identity.update(&sender.caller, &record, &patient.documents).await?;
         self.note(outcome);
         site.orders.update_patient(&sender.caller, &patient.id, &record).await?;
@@ -143,7 +142,7 @@ impl<'a> Translation<'a> {
     }
 
     async fn merge(&mut self, Merge { survivor, prior_id, prior_documents }: &Merge) -> tessera_site::Result<()> {
-        let (site, caller, record) = (&self.member.site, &self.sender.caller, self.record(survivor));
+        let (site, caller, record) = (&self.gateway.site, &self.sender.caller, self.record(survivor));
         let prior = (prior_id.as_deref(), prior_documents.as_slice());
         let outcome = site.feeds.identity.merge(caller, (&record, &survivor.documents), prior).await?;
         self.note(outcome);
@@ -186,12 +185,12 @@ impl<'a> Translation<'a> {
             },
             study_uid: order.study_uid,
             sent: self.header.time.clone(),
-            prefetch_max: u8::try_from(self.member.hl7.config.prefetch_studies).unwrap_or(u8::MAX),
+            prefetch_max: u8::try_from(self.gateway.config.prefetch_studies).unwrap_or(u8::MAX),
         }
     }
 
     async fn orders(&mut self, patient: &Patient, orders: Vec<Order>) -> tessera_site::Result<()> {
-        let (site, caller, record) = (&self.member.site, &self.sender.caller, self.record(patient));
+        let (site, caller, record) = (&self.gateway.site, &self.sender.caller, self.record(patient));
         // First, since the order's check looks the patient up under these documents.
         let outcome = site.feeds.identity.update(caller, &record, &patient.documents).await?;
         self.note(outcome);
@@ -226,7 +225,7 @@ impl<'a> Translation<'a> {
                 procedure: report.procedure.clone(),
                 observed: report.observed.clone(),
             };
-            match self.member.site.orders.study_for_report(&subject).map_err(fault_of)? {
+            match self.gateway.site.orders.study_for_report(&subject).map_err(fault_of)? {
                 Some(study) => matched.push((study, report)),
                 None => {
                     self.warn("OBR", "the study has not arrived; the report will be attached when it does");
@@ -254,13 +253,13 @@ impl<'a> Translation<'a> {
             };
             let document =
                 Document { title: title.clone(), author: report.author.clone(), time: time.clone(), content };
-            let (sop, is_new) = self.member.archive.attach_document(study, &document).await.map_err(|error| {
+            let (sop, is_new) = self.gateway.archive.attach_document(study, &document).await.map_err(|error| {
                 let condition = if error.is::<ReportError>() { Condition::DataType } else { Condition::Internal };
                 Fault::new(condition, "OBX-5", say::whole(&error))
             })?;
             if is_new {
                 let about = Concerning::Study(study.description.study.clone());
-                self.member
+                self.gateway
                     .site
                     .users
                     .audit

@@ -7,9 +7,9 @@ use tessera_site::features::orders::ReportSubject;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use super::Gateway;
 use super::intake::{self, Outcome};
 use super::kept::{Kept, State};
-use crate::member::Member;
 
 /// How long a report waits, and how long a message is kept for review.
 const LIFETIME_DAYS: u64 = 30;
@@ -20,9 +20,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_FACTOR: u32 = 20;
 
 /// Expires what is due, and returns the reports that need not wait any longer.
-fn scan(member: &Member) -> tessera_site::Result<Vec<Arc<Kept>>> {
-    let (messages, now_ms, mut ready) = (&member.hl7.kept, member.site.base.clock.lower_bound().0, Vec::new());
-    let is_ready = |subject: &ReportSubject| !matches!(member.site.orders.study_for_report(subject), Ok(None));
+fn scan(gateway: &Gateway) -> tessera_site::Result<Vec<Arc<Kept>>> {
+    let (messages, now_ms, mut ready) = (&gateway.kept, gateway.site.base.clock.lower_bound().0, Vec::new());
+    let is_ready = |subject: &ReportSubject| !matches!(gateway.site.orders.study_for_report(subject), Ok(None));
     for kept in messages.all() {
         let is_expired = now_ms.saturating_sub(kept.since_ms) > LIFETIME_DAYS * 86_400_000;
         match kept.state {
@@ -40,22 +40,23 @@ fn scan(member: &Member) -> tessera_site::Result<Vec<Arc<Kept>>> {
 }
 
 /// Returns whether all went well.
-async fn attach(member: &Member, ready: &[Arc<Kept>]) -> bool {
+async fn attach(gateway: &Gateway, ready: &[Arc<Kept>]) -> bool {
     let mut is_done = true;
     for kept in ready {
         is_done &=
-            intake::retry(member, kept).await.is_ok_and(|it| it.is_none_or(|it| it.outcome != Outcome::Rejected));
+            intake::retry(gateway, kept).await.is_ok_and(|it| it.is_none_or(|it| it.outcome != Outcome::Rejected));
     }
     is_done
 }
 
-pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
+pub async fn run(gateway: Arc<Gateway>) -> anyhow::Result<()> {
     loop {
-        let (arrived, scanning, began) = (member.site.base.catalogue.on_study_opened(), member.clone(), Instant::now());
+        let (arrived, scanning, began) =
+            (gateway.site.base.catalogue.on_study_opened(), gateway.clone(), Instant::now());
         let scanned = spawn_blocking(move || scan(&scanning)).await?;
         let pause = PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR);
         let is_done = match scanned {
-            Ok(ready) => attach(&member, &ready).await,
+            Ok(ready) => attach(&gateway, &ready).await,
             Err(error) => {
                 tracing::warn!(code = error.code(), "failed to scan the kept HL7 messages; will retry");
                 false
@@ -64,7 +65,7 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
         sleep(pause).await;
         tokio::select! {
             () = arrived => {}
-            () = member.hl7.kept.added.notified() => {}
+            () = gateway.kept.added.notified() => {}
             () = sleep(if is_done { IDLE } else { RETRY }) => {}
         }
     }

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use tessera_api::wire::HistoryCall;
 use tessera_consensus::Lane;
 use tessera_consensus::follow::{Bundle, Coming, serve};
 use tessera_consensus::kernel::KIND_NOTHING;
@@ -13,38 +14,42 @@ use tessera_policy::Identifier;
 use tessera_site::patient_keys::Caching;
 
 use super::testing::{A, B, C, World, grant_call, patient};
-use crate::control::wire::HistoryCall;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_history_reports_pruned_records_until_they_are_restored() {
     let world = World::found().await;
-    let member = &world.members[A];
+    let node = &world.nodes[A];
     let missing = async || {
         let call = HistoryCall { id: patient(1), user: String::new() };
-        member.operations.history(call).await.expect("a history").missing.join(" ")
+        node.operations.history(call).await.expect("a history").missing.join(" ")
     };
     world.grant(A, grant_call(1)).await;
     world.grant(C, grant_call(1)).await;
     world.enqueue(B, 2 * BUNDLE, Lane::Bulk, KIND_NOTHING, Vec::new(), None);
-    while world.members[B].site.base.commands.outbox().waiting() > 0 {
+    while world.nodes[B].site.base.commands.outbox().waiting() > 0 {
         world.commit().await;
     }
     assert_eq!(missing().await, "");
 
-    while member.replica.thin_out(ReplicaRole::Light, &member.node, member.replica.size()).expect("a working disk") {}
+    while node
+        .member
+        .replica
+        .thin_out(ReplicaRole::Light, &node.member.node, node.member.replica.size())
+        .expect("a working disk")
+    {}
     let said = missing().await;
     assert!(said.contains("this node prunes old entries"), "{said}");
 
     // First the entry that names hospital C, then its record.
     let identifier = Identifier::parse(&patient(1)).expect("an identifier");
-    let keys = member.site.base.keys.for_reading(&identifier, Caching::Store).await.expect("keys");
-    let elsewhere = || history::look_up(&member.replica, &keys).expect("readable").elsewhere();
+    let keys = node.site.base.keys.for_reading(&identifier, Caching::Store).await.expect("keys");
+    let elsewhere = || history::look_up(&node.member.replica, &keys).expect("readable").elsewhere();
     for wanted in std::iter::repeat_with(elsewhere).take_while(|wanted| !wanted.is_empty()).take(2) {
         for number in wanted.iter().map(|index| Bundle::of(*index)).collect::<BTreeSet<_>>() {
             let mut bundle = Bundle::new(number);
-            let reply = serve(&world.members[B].replica, &bundle.request()).expect("readable");
-            assert_eq!(bundle.take(reply, &member.replica).expect("readable").expect("valid"), Coming::Whole);
-            let stored = member.replica.keep_entries(number, bundle.entries(), |index, _| wanted.contains(&index));
+            let reply = serve(&world.nodes[B].member.replica, &bundle.request()).expect("readable");
+            assert_eq!(bundle.take(reply, &node.member.replica).expect("readable").expect("valid"), Coming::Whole);
+            let stored = node.member.replica.keep_entries(number, bundle.entries(), |index, _| wanted.contains(&index));
             assert!(stored.expect("a working disk"));
         }
     }

@@ -1,12 +1,12 @@
 //! `tessera import` and `tessera quarantine`: the archive does the work, and these add the audit records.
 
+use tessera_api::progress::Reporter;
+use tessera_api::wire::{
+    ImportCall, ImportDone, QuarantineDecideCall, QuarantineDecideDone, QuarantineShowCall, QuarantineShowDone,
+};
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::{Operations, joined};
-use crate::control::server::Reporter;
-use crate::control::wire::{
-    ImportCall, ImportDone, QuarantineDecideCall, QuarantineDecideDone, QuarantineShowCall, QuarantineShowDone,
-};
 
 impl Operations {
     pub async fn import(&self, call: ImportCall, reporter: Reporter) -> anyhow::Result<ImportDone> {

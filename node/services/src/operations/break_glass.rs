@@ -1,28 +1,13 @@
 //! Break-glass cases, and `tessera break-glass`.
 
-use tessera_federation::wire::v2;
+use tessera_api::access::{BreakGlassCase, BreakGlassReview, NewBreakGlass, NewReview};
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339;
 use tessera_policy::{Confirmation, Identifier};
 use tessera_site::features::accounts::EmergencyProof;
 use tessera_site::features::break_glass::{Answer, Case, OpenCase};
 
-use super::{InvalidField, Operations, parse_field, role_name};
-use crate::control::access::{BreakGlassCase, BreakGlassReview, NewBreakGlass, NewReview, OfferedStudy};
-use crate::member::rfc3339;
-
-impl From<v2::OfferedStudy> for OfferedStudy {
-    fn from(it: v2::OfferedStudy) -> Self {
-        Self {
-            study: it.study.study_uid.to_string(),
-            patient_name: it.patient_name,
-            sex: it.sex,
-            birth_date: it.birth_date,
-            study_date: it.study_date,
-            description: it.description,
-            modalities: it.modalities.iter().map(ToString::to_string).collect(),
-            objects: it.objects,
-        }
-    }
-}
+use super::{InvalidField, Operations, parse_field};
 
 impl Operations {
     pub async fn break_glass(&self, call: NewBreakGlass) -> anyhow::Result<BreakGlassCase> {

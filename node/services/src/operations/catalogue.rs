@@ -5,6 +5,11 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use data_encoding::BASE64;
+use tessera_api::policy::{PolicyDraft, PolicyOutcome};
+use tessera_api::quality::TABLE_BYTES_MAX;
+use tessera_api::recognition::{
+    AccreditationRow, CatalogueItem, ItemName, RecognitionCatalogue, RepeatReason, StudyAssessment, TableImport,
+};
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::{Catalogue, Item};
 use tessera_clinical::recognition::Assessed;
@@ -15,11 +20,6 @@ use tessera_site::features::policy::PolicyDocument;
 use tessera_table::{CellKind, Options, Table};
 
 use super::{InvalidField, Operations};
-use crate::control::policy::{PolicyDraft, PolicyOutcome};
-use crate::control::quality::TABLE_BYTES_MAX;
-use crate::control::recognition::{
-    AccreditationRow, CatalogueItem, ItemName, RecognitionCatalogue, RepeatReason, StudyAssessment, TableImport,
-};
 
 const ROWS_MAX: usize = 25_000;
 const COLUMNS_MAX: usize = 100;
@@ -116,7 +116,7 @@ pub(super) fn read_rows(base64: &str, sheet: Option<&str>) -> anyhow::Result<Vec
 }
 
 pub(super) fn invalid_file(error: anyhow::Error) -> InvalidField {
-    InvalidField::new("file", crate::say::whole(&error))
+    InvalidField::new("file", tessera_base::say::whole(&error))
 }
 
 impl Operations {

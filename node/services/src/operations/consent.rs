@@ -1,6 +1,11 @@
 //! `tessera consent`.
 
 use anyhow::anyhow;
+use tessera_api::access::OptOut;
+use tessera_api::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
+use tessera_base::time::rfc3339;
 use tessera_federation::machine::rejections;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, Grantee, PurposeScope, StudyScope, Uid};
@@ -12,11 +17,6 @@ use tessera_site::features::consent::{
 
 use super::policy::site_named;
 use super::{Operations, joined, parse_purpose, time_text};
-use crate::control::access::OptOut;
-use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
-};
-use crate::member::rfc3339;
 
 fn scope(to_site: &str, purpose: &str, study: Option<&str>, days: u32) -> anyhow::Result<GrantScope> {
     let (to_site, purpose) = (to_site.parse()?, parse_purpose(purpose)?);

@@ -1,14 +1,14 @@
 //! `tessera contract`.
 
 use anyhow::{Context, anyhow};
+use tessera_api::wire::{ContractCall, ContractShown, ProposeCall};
+use tessera_base::time::rfc3339;
 use tessera_federation::ContractId;
 use tessera_policy::Purpose;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 
 use super::{Operations, joined};
-use crate::control::wire::{ContractCall, ContractShown, ProposeCall};
-use crate::member::rfc3339;
 
 const HOUR_MS: u64 = 3_600_000;
 

@@ -1,14 +1,14 @@
 //! Loads crosswalk rows for `tessera crosswalk` and for uploads.
 
+use tessera_api::wire::{CrosswalkCall, CrosswalkDone};
 use tessera_policy::{CrosswalkRowError, Defect};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::{Contradiction, CrosswalkReport, IdentityError, LoadCrosswalk, RowWarning};
 use tessera_site::{InputError, SiteError};
+use tessera_table::crosswalk::upload::Rows;
+use tessera_table::crosswalk::{Cause, Class, Report};
 
 use super::{Operations, joined};
-use crate::control::wire::{CrosswalkCall, CrosswalkDone};
-use crate::crosswalk::upload::Rows;
-use crate::crosswalk::{Cause, Class, Report};
 
 /// Texts or rows, each with its line number.
 type Lines<T> = Vec<(u64, T)>;

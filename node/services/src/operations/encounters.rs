@@ -1,26 +1,9 @@
 //! `tessera encounter`.
 
-use tessera_site::features::encounters::{self, OpenEncounter};
+use tessera_api::access::{Encounter, EncounterQuery, NewEncounter};
+use tessera_site::features::encounters::OpenEncounter;
 
-use super::{Operations, time_text};
-use crate::control::access::{Encounter, EncounterQuery, NewEncounter};
-use crate::member::rfc3339;
-
-impl From<encounters::Encounter> for Encounter {
-    fn from(it: encounters::Encounter) -> Self {
-        Self {
-            id: it.id.to_string(),
-            patient: it.patient.reveal_command_form(),
-            site: it.site.to_string(),
-            clinician: it.clinician,
-            reference: it.reference,
-            opened: rfc3339(it.opened.0),
-            expires: rfc3339(it.expires.0),
-            opened_by: it.opened_by,
-            notice: time_text(it.notice),
-        }
-    }
-}
+use super::Operations;
 
 impl Operations {
     pub async fn open_encounter(&self, user: &str, call: NewEncounter) -> anyhow::Result<Encounter> {

@@ -1,5 +1,7 @@
 //! Words the site's errors for people at the command line: with site names, and with the command that helps.
 
+use tessera_archive::access::HolderRefused;
+use tessera_base::time::rfc3339;
 use tessera_federation::retrieve::Absent;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Defect;
@@ -19,8 +21,6 @@ use tessera_site::{InputError, SiteError};
 
 use super::Operations;
 use super::warnings::CLOCK_REMEDY;
-use crate::archive::access::HolderRefused;
-use crate::member::rfc3339;
 
 /// Missing objects that are named.
 const NAMED_MAX: usize = 5;
@@ -31,20 +31,6 @@ const NAMED_MAX: usize = 5;
 pub struct Failure {
     text: String,
     pub error: SiteError,
-}
-
-/// A request's field has a value that cannot be parsed.
-#[derive(Debug, thiserror::Error)]
-#[error("{message}")]
-pub struct InvalidField {
-    pub field: &'static str,
-    pub message: String,
-}
-
-impl InvalidField {
-    pub fn new(field: &'static str, message: impl ToString) -> Self {
-        Self { field, message: message.to_string() }
-    }
 }
 
 /// What follows the error's own text.
@@ -121,7 +107,7 @@ fn incomplete(holder: &str, missing: &[Absent], received: u32) -> String {
 
 impl Operations {
     /// The error to answer with. A refusal keeps its type, from which the web gateway chooses a status.
-    pub(super) fn failed(&self, error: SiteError) -> anyhow::Error {
+    pub(crate) fn failed(&self, error: SiteError) -> anyhow::Error {
         self.refusal(&error).map_or_else(|| Failure { text: self.describe(&error), error }.into(), anyhow::Error::new)
     }
 

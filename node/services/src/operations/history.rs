@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use tessera_api::wire::{
+    HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
+};
+use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
 use tessera_site::features::identity::Hint;
@@ -9,10 +13,6 @@ use tessera_site::features::identity::Hint;
 use super::catalogue::ItemNames;
 use super::sensitivity::mark_names;
 use super::{Operations, joined, time_text};
-use crate::control::wire::{
-    HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
-};
-use crate::member::rfc3339;
 
 /// Days that a warning names.
 const DAYS_NAMED: usize = 5;

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use tessera_api::identity::{
+    Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
+    IdentityListCall, IdentityListDone, IssueKind, IssueStudy,
+};
+use tessera_api::progress::Reporter;
+use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::Description;
 use tessera_site::catalogue::corrections::{Corrected, LoggedDecision, patient_line};
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::identity::{self as site, Decided, IssueDetail};
+use tessera_site::features::identity as site;
+use tessera_site::features::identity::{Decided, IssueDetail};
 
 use super::{Operations, joined};
-use crate::control::identity::{
-    Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
-    IdentityListCall, IdentityListDone, IssueKind, IssueStudy,
-};
-use crate::control::server::Reporter;
-use crate::member::rfc3339;
 
 fn typed(action: IdentityAction) -> site::IdentityAction {
     let typed = |Attributes { name, sex, birth_date }| site::Attributes { name, sex, birth_date };

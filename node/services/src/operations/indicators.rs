@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use tessera_api::recognition::{QualityCounts, RecognitionCounts, RecognitionStatistics};
+
 use super::Operations;
 use super::catalogue::reasons_shown;
-use crate::control::recognition::{QualityCounts, RecognitionCounts, RecognitionStatistics};
 
 /// The column names and the rows.
 type Table = (Vec<String>, Vec<Vec<String>>);

@@ -1,11 +1,11 @@
 //! The lookup budget in `tessera status`.
 
+use tessera_api::wire::{LookupBudgetShown, PoolShown};
+use tessera_base::time::rfc3339;
 use tessera_site::features::registration::BackfillPause;
 use tessera_site::patient_keys::PoolUsage;
 
 use super::Operations;
-use crate::control::wire::{LookupBudgetShown, PoolShown};
-use crate::member::rfc3339;
 
 /// The status warns when less than this part of the live pool is left.
 const LOW_PERCENT: u64 = 10;

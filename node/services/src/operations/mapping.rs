@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use anyhow::bail;
+use tessera_api::recognition::{LocalMapping, MappingImport, MappingReview, NewMapping, Unmapped};
+use tessera_base::time::rfc3339;
 use tessera_clinical::LineError;
 use tessera_clinical::mapping::code_table;
 use tessera_site::features::assessment::{MappingChange, MappingTarget};
@@ -10,8 +12,6 @@ use tessera_site::features::assessment::{MappingChange, MappingTarget};
 use super::catalogue::{invalid_file, read_rows};
 use super::policy::site_named;
 use super::{InvalidField, Operations};
-use crate::control::recognition::{LocalMapping, MappingImport, MappingReview, NewMapping, Unmapped};
-use crate::member::rfc3339;
 
 impl Operations {
     /// It may block.

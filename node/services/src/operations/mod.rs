@@ -26,8 +26,6 @@ mod registration;
 mod reports;
 mod retrieval;
 mod sensitivity;
-#[cfg(test)]
-mod tests;
 mod transfers;
 mod users;
 mod warnings;
@@ -37,24 +35,24 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use anyhow::anyhow;
+use tessera_api::wire::Progress;
+use tessera_archive::Archive;
+use tessera_base::config::Config;
+use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Purpose, Role};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::ports::{OnProgress, Stage};
 use tessera_site::{Caller, Site};
 
-use crate::archive::Archive;
-use crate::config::Config;
-use crate::control::wire::Progress;
-use crate::member::rfc3339;
 use crate::transfers::Queue;
 
 pub use consultation::{file_reports, send_notices, settlement_table};
-pub use errors::{Failure, InvalidField};
+pub use errors::Failure;
 pub use indicators::{quality_table, recognition_table};
 pub use policy::policies_used;
 pub use retrieval::Continues;
-pub use users::{parse_roles, parse_title, role_name};
+pub use tessera_base::InvalidField;
 
 #[derive(Clone)]
 pub struct Operations {
@@ -68,7 +66,7 @@ pub struct Operations {
     pub queue: Arc<Queue>,
 }
 
-fn users_role(config: &Config) -> anyhow::Result<Role> {
+pub(crate) fn users_role(config: &Config) -> anyhow::Result<Role> {
     Ok(config.people.role.as_deref().map_or(Ok(Role::Service), str::parse)?)
 }
 

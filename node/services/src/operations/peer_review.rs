@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tessera_api::quality::{Assignment, Draw, NewDraw, NewFinding, PeerFinding, Rectification};
+use tessera_base::time::rfc3339;
 use tessera_clinical::{Day, Grade};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::UserId;
@@ -9,8 +11,6 @@ use tessera_site::features::peer_review::{self, DrawRequest};
 
 use super::quality::parse_day;
 use super::{InvalidField, Operations, parse_field};
-use crate::control::quality::{Assignment, Draw, NewDraw, NewFinding, PeerFinding, Rectification};
-use crate::member::rfc3339;
 
 const DEFAULT_DAYS: u32 = 30;
 

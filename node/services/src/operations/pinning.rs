@@ -1,10 +1,10 @@
 //! Retrieves a harvested study before an operation that needs its objects.
 
+use tessera_archive::access::AccessError;
 use tessera_site::Caller;
 use tessera_site::catalogue::{self, holds};
 
 use super::Operations;
-use crate::archive::access::AccessError;
 
 impl Operations {
     /// Does nothing unless the study is declared and the caller's site's.

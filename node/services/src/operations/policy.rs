@@ -1,6 +1,11 @@
 //! `tessera policy`.
 
 use similar::TextDiff;
+use tessera_api::policy::{
+    self, Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyProposal, PolicyQuery,
+    PolicyText, PolicyUsed, PolicyVersion, Ruling, RulingReason, SiteAccess,
+};
+use tessera_base::time::rfc3339;
 use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::{DocumentVersion, Scope};
@@ -11,11 +16,6 @@ use tessera_site::features::policy::{Change, Draft, PolicyDocument};
 
 use super::sensitivity::classification;
 use super::{InvalidField, Operations, joined, parse_field};
-use crate::control::policy::{
-    self, Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyProposal, PolicyQuery,
-    PolicyText, PolicyUsed, PolicyVersion, Ruling, RulingReason, SiteAccess,
-};
-use crate::member::rfc3339;
 
 /// Beyond this, the diff is correct but not minimal.
 const DIFF_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(200);

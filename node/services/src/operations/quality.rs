@@ -1,5 +1,7 @@
 //! `tessera quality`.
 
+use tessera_api::quality::{GivenGrade, NewGrade, QualityFinding, StudyQuality};
+use tessera_base::time::rfc3339;
 use tessera_clinical::Day;
 use tessera_clinical::mapping::Mapping;
 use tessera_site::catalogue::Phase;
@@ -7,8 +9,6 @@ use tessera_site::features::assessment::{Inspection, Reviewed};
 
 use super::catalogue::ItemNames;
 use super::{InvalidField, Operations, parse_field};
-use crate::control::quality::{GivenGrade, NewGrade, QualityFinding, StudyQuality};
-use crate::member::rfc3339;
 
 pub(super) fn parse_day(field: &'static str, text: &str) -> Result<Day, InvalidField> {
     Day::parse(text).ok_or_else(|| InvalidField::new(field, format!("{field}: write the date as YYYY-MM-DD")))

@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 
+use tessera_api::recognition::{
+    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionAlert, RecognitionDecision,
+};
+use tessera_archive::export::export_objects;
+use tessera_base::time::rfc3339;
 use tessera_clinical::recognition::Obstacle;
 use tessera_site::Caller;
 use tessera_site::features::recognition::{self, CheckGap, Choice, OrderedItem, PriorStudy, RecordedDecision};
 
 use super::catalogue::{ItemNames, item_name};
 use super::{Operations, joined, time_text};
-use crate::archive::export::export_objects;
-use crate::control::recognition::{
-    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionAlert, RecognitionDecision,
-};
-use crate::member::rfc3339;
 
 fn ordered_name(item: &OrderedItem) -> ItemName {
     item_name(&item.code, &item.name, &item.name_en)

@@ -1,12 +1,12 @@
 //! `tessera erase`, `tessera import --wait`, and a regulator's totals of registered studies.
 
+use tessera_api::wire::{EraseCall, EraseDone, VolumeShown};
 use tessera_site::catalogue::{self, RECEIVING_MAX};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::registration::{EraseStudy, Erased};
 use tessera_site::features::statistics::MonthlyVolume;
 
 use super::Operations;
-use crate::control::wire::{EraseCall, EraseDone, VolumeShown};
 
 impl Operations {
     pub async fn erase(&self, call: EraseCall) -> anyhow::Result<EraseDone> {

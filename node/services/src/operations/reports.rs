@@ -4,7 +4,12 @@ use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use data_encoding::BASE64;
+use tessera_api::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportQuery};
+use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
+use tessera_archive::reports::StoredReport;
+use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::is_report;
+use tessera_dicom::report::{Content, Document};
 use tessera_policy::Uid;
 use tessera_site::catalogue::{self, StudyRecord, copies};
 use tessera_site::features::audit::{Action, Concerning};
@@ -13,12 +18,6 @@ use tokio::task::spawn_blocking;
 
 use super::catalogue::decode_file;
 use super::{InvalidField, Operations, parse_field};
-use crate::archive::access::{Access, AccessError, RequestContext, StudyAccess};
-use crate::archive::ingest::now_ms;
-use crate::archive::reports::StoredReport;
-use crate::control::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportQuery};
-use crate::dicom::report::{Content, Document};
-use crate::member::rfc3339;
 
 const DEFAULT_TITLE: &str = "影像检查报告";
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
@@ -58,7 +57,8 @@ impl Operations {
         let study = self.answer(self.site.quality.review.own_study(&caller, &call.study))?;
         let field = if call.file.is_some() { "file" } else { "text" };
         let stored = self.store_report(&study, &caller.user, call).await;
-        let (sop_instance_uid, is_new) = stored.map_err(|error| InvalidField::new(field, crate::say::whole(&error)))?;
+        let (sop_instance_uid, is_new) =
+            stored.map_err(|error| InvalidField::new(field, tessera_base::say::whole(&error)))?;
         if is_new {
             self.record(
                 user,

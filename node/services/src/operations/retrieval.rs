@@ -3,16 +3,16 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use tessera_api::access::{OfferedStudy, RestrictedQuery};
+use tessera_api::progress::Reporter;
+use tessera_api::wire::{FetchCall, FetchDone, Progress};
+use tessera_archive::export::export;
 use tessera_policy::{Identifier, Uid};
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::{FetchStudy, Fetched};
 
 use super::{InvalidField, Operations, parse_field, parse_purpose};
-use crate::archive::export::export;
-use crate::control::access::{OfferedStudy, RestrictedQuery};
-use crate::control::server::Reporter;
-use crate::control::wire::{FetchCall, FetchDone, Progress};
 use crate::transfers::{Attempted, Phase, Record, Snapshot, Source, Submitted, TransferError, audit_failure};
 
 const REPORT_PAUSE: Duration = Duration::from_millis(100);

@@ -1,14 +1,14 @@
 //! `tessera sensitive`.
 
 use anyhow::Context;
+use tessera_api::sensitivity::{
+    Classification, ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules,
+};
+use tessera_base::sensitivity_copy;
 use tessera_site::features::sensitivity::{self, Class, Rule};
 
 use super::policy::site_named;
 use super::{InvalidField, Operations, parse_field};
-use crate::control::sensitivity::{
-    Classification, ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules,
-};
-use crate::sensitivity_copy;
 
 fn class(visibility: &str, marks: &[String]) -> Result<Class, InvalidField> {
     let marks =

@@ -1,15 +1,13 @@
 //! `tessera transfer`, and the lists of transfers on the web pages.
 
+use tessera_api::transfers::{Transfer, TransferKind, TransferPriority, TransferState, Transfers};
+use tessera_api::wire::FetchCall;
+use tessera_base::time::{monotonic, now_ms, rfc3339};
 use tessera_policy::Uid;
 use tessera_site::Caller;
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::{Operations, parse_field, time_text};
-use crate::adapters::monotonic;
-use crate::archive::ingest::now_ms;
-use crate::control::transfers::{Transfer, TransferKind, TransferPriority, TransferState, Transfers};
-use crate::control::wire::FetchCall;
-use crate::member::rfc3339;
 use crate::transfers::{End, Phase, Snapshot, Source, TransferError};
 
 fn state(phase: Phase) -> TransferState {

@@ -1,85 +1,14 @@
 //! `tessera user` and `tessera token`.
 
-use std::collections::BTreeSet;
-
+use tessera_api::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
+use tessera_base::roles::{parse_roles, parse_title};
 use tessera_consensus::SiteId;
-use tessera_policy::{Role, Title};
-use tessera_site::features::accounts::{Account, AccountChange, NewAccount, NewToken, Token};
+use tessera_site::features::accounts::{AccountChange, NewAccount, NewToken};
 
-use super::{InvalidField, Operations, joined};
-use crate::control::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
-use crate::member::rfc3339;
-
-/// The rules' vocabulary calls this role `legal-officer`.
-const PRIVACY_OFFICER: &str = "privacy-officer";
-
-/// Patients get no accounts.
-fn assignable_roles() -> impl Iterator<Item = Role> {
-    Role::ALL.iter().copied().filter(|role| *role != Role::Patient)
-}
-
-pub fn role_name(role: Role) -> &'static str {
-    if role == Role::LegalOfficer { PRIVACY_OFFICER } else { role.as_str() }
-}
-
-pub fn parse_roles(names: &[String]) -> Result<BTreeSet<Role>, InvalidField> {
-    let parse = |text: &String| {
-        let name = text.trim().to_lowercase();
-        assignable_roles().find(|role| [role.as_str(), role_name(*role)].contains(&name.as_str())).ok_or_else(|| {
-            InvalidField::new(
-                "roles",
-                format!("unknown role {text}; use {}", joined(assignable_roles().map(role_name), ", ")),
-            )
-        })
-    };
-    names.iter().map(parse).collect()
-}
-
-pub fn parse_title(text: &str) -> Result<Option<Title>, InvalidField> {
-    match text.trim().to_lowercase().as_str() {
-        "" | "none" => Ok(None),
-        name => name.parse().map(Some).map_err(|_| {
-            InvalidField::new("title", format!("unknown title {text}; use {} or none", joined(Title::ALL, ", ")))
-        }),
-    }
-}
+use super::{InvalidField, Operations};
 
 fn parse_site(text: Option<String>) -> Result<Option<SiteId>, InvalidField> {
     text.map(|text| text.trim().parse::<SiteId>().map_err(|error| InvalidField::new("site", error))).transpose()
-}
-
-fn role_names(roles: &BTreeSet<Role>) -> Vec<String> {
-    roles.iter().map(|role| role_name(*role).to_owned()).collect()
-}
-
-impl From<Account> for User {
-    fn from(Account { principal, display_name, is_disabled, is_locked, has_totp, is_external }: Account) -> Self {
-        Self {
-            roles: role_names(&principal.roles),
-            site: principal.site.to_string(),
-            title: principal.title.map(|title| title.to_string()),
-            name: principal.name,
-            display_name,
-            disabled: is_disabled,
-            locked: is_locked,
-            has_totp,
-            external: is_external,
-        }
-    }
-}
-
-impl From<Token> for ApiToken {
-    fn from(token: Token) -> Self {
-        Self {
-            id: token.id(),
-            site: token.site.to_string(),
-            roles: role_names(&token.roles),
-            created: rfc3339(token.created.0),
-            expires: rfc3339(token.expires.0),
-            name: token.name,
-            secret: None,
-        }
-    }
 }
 
 impl Operations {

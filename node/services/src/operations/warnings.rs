@@ -1,14 +1,12 @@
 //! The status warnings that come from the site's services.
 
+use tessera_base::time::{monotonic, now_ms, rfc3339};
+use tessera_base::warnings::{CRASH_SHOWN_MS, FAULT_SHOWN_MS};
 use tessera_site::features::history::UnreadableRecord;
 use tessera_site::submission::{CoreRefusal, Refused, Starved};
 use tessera_site::supervisor::Panics;
 
 use super::{Operations, joined};
-use crate::adapters::monotonic;
-use crate::archive::ingest::now_ms;
-use crate::member::rfc3339;
-use crate::monitoring::warnings::{CRASH_SHOWN_MS, FAULT_SHOWN_MS};
 
 pub(super) const CLOCK_REMEDY: &str =
     ": synchronise it with a time server, or this node will treat new checkpoints as stale";

@@ -2,10 +2,10 @@
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
+use tessera_dicom::identifiers::Uid;
 use time::format_description::well_known::Rfc3339;
 
 use super::{ADVICE_NOTE, Issued, Signer, Status, iso_date, plain};
-use crate::dicom::identifiers::Uid;
 
 const CASE_SYSTEM: &str = "urn:tessera:consultation";
 /// FHIR has no status for a superseded report or a changed study, so these are tags.

@@ -11,9 +11,9 @@ use time::{Date, OffsetDateTime, UtcOffset};
 
 pub use page::PAGE_POLICY;
 
-use crate::dicom::charset::name_groups;
-use crate::dicom::facts::DicomDate;
-use crate::dicom::report::Signed;
+use tessera_dicom::charset::name_groups;
+use tessera_dicom::facts::DicomDate;
+use tessera_dicom::report::Signed;
 
 const TITLE: &str = "远程影像会诊报告";
 /// Responsibility stays with the requester (R-E8).

@@ -1,9 +1,9 @@
 //! The three formats of ordinary, blank and hostile reports.
 
 use serde_json::{Value, json};
+use tessera_dicom::report::{Subject, write_signed};
 
 use super::*;
-use crate::dicom::report::{Subject, write_signed};
 
 const HOSTILE: &str = "</title></p><script>alert('1')</script><img src=\"x\">&amp;\0\u{202E}\\^=";
 

@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt;
+use tessera_base::locked;
+use tessera_base::time::{monotonic, now_ms};
 use tessera_consensus::NodeId;
 use tessera_consensus::follow::FollowRequest;
 use tessera_site::catalogue::{StudyGuard, copies};
@@ -17,9 +19,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::retry::{attempt_pause, probe_pause};
 use super::{Attempted, Counts, Entry, Phase, Queue, Record, Source, TransferError, audit_failure};
-use crate::adapters::monotonic;
-use crate::archive::ingest::now_ms;
-use crate::member::locked;
 
 /// A node that has just started needs a moment to find its peers.
 const START_PAUSE: Duration = Duration::from_secs(2);

@@ -14,6 +14,13 @@ mod upkeep;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use driver::Driver;
+use estimate::Estimate;
+pub use prefetch::Prefetcher;
+pub use record::{Counts, End, Record, Source};
+use tessera_archive::Archive;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::{FetchStudy, Fetched};
@@ -21,15 +28,6 @@ use tessera_site::store::Prefix;
 use tessera_site::{Caller, Site, SiteError};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
-
-use crate::archive::Archive;
-use crate::archive::ingest::now_ms;
-use crate::member::locked;
-
-use driver::Driver;
-use estimate::Estimate;
-pub use prefetch::Prefetcher;
-pub use record::{Counts, End, Record, Source};
 
 /// Unfinished transfers. Background ones may fill half of it, and an emergency is never refused.
 const UNFINISHED_MAX: usize = 1_000;

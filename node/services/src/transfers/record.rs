@@ -1,6 +1,7 @@
 //! The stored form of a transfer. The order of fields and variants is part of the disk format.
 
 use serde::{Deserialize, Serialize};
+use tessera_base::time::now_ms;
 use tessera_consensus::SiteId;
 use tessera_policy::{Purpose, Role, Title};
 use tessera_site::Caller;
@@ -8,8 +9,6 @@ use tessera_site::catalogue::copies::CopyId;
 use tessera_site::features::consultation::wire::Study;
 use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::features::orders::OrderId;
-
-use crate::archive::ingest::now_ms;
 
 /// What a fetch rests on. Each attempt checks it again.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]

@@ -4,11 +4,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::locked;
 use tessera_site::catalogue::StudyGuard;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Driver, Entry, Phase, Queue, Record, Source, Table};
-use crate::member::locked;
 
 /// Together they leave one of the sessions that a holder allows a node for reports and for joining readers.
 const READERS_MAX: usize = 5;

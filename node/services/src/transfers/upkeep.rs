@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::exposition::Exposition;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_site::catalogue::copies::{self, Closed};
 
 use super::{AGE_HOURS_MAX, Counts, Driver, Phase, Queue, Record, TransferError, audit_failure};
-use crate::archive::ingest::now_ms;
-use crate::member::locked;
-use crate::monitoring::Exposition;
 
 const ROUND_PAUSE: Duration = Duration::from_secs(2);
 const HOUR_MS: u64 = 3_600_000;

@@ -1,8 +1,7 @@
 //! Why a file or a row is refused, with a stable code for programs and translations.
 
-use tessera_table::TableError;
-
 use super::survey::NoHeader;
+use crate::TableError;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error("{text}")]

@@ -1,8 +1,7 @@
 //! Recognises the rows that reports add around their data: totals, footers and rules.
 
-use tessera_table::{Row, fold_width};
-
 use super::values::longest_number;
+use crate::{Row, fold_width};
 
 /// The first words of the totals and page footers that reports add.
 const FOOTERS: [&str; 24] = [

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use tessera_table::{Date, DateColumn, DateError, DateOrder, EXACT_DIGITS_MAX};
-
 use super::cause::Cause;
 use super::headers::Role;
 use super::layout::Choices;
@@ -12,6 +10,7 @@ use super::report::Report;
 use super::store::Fields;
 use super::values::{self, is_missing, quoted};
 use super::wire::CrosswalkLine;
+use crate::{Date, DateColumn, DateError, DateOrder, EXACT_DIGITS_MAX};
 
 /// From this many numbers on, a column in which all end in zeros is rounded rather than a coincidence.
 const ROUNDED_COLUMN_MIN: u64 = 5;

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use tessera_policy::IdentifierKind;
-use tessera_table::fold_width;
 
 use super::values::{is_listed, key, kind_by_name};
+use crate::fold_width;
 
 /// What a column holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

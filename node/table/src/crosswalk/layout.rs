@@ -2,11 +2,11 @@
 
 use anyhow::{Context, anyhow, bail, ensure};
 use tessera_policy::{IdentifierKind, Issuer};
-use tessera_table::{DateOrder, Row};
 
 use super::cause::Cause;
 use super::headers::Role;
 use super::values::{self, key};
+use crate::{DateOrder, Row};
 
 /// The columns of a file without a header.
 const POSITIONAL: [Role; 7] =
@@ -27,7 +27,7 @@ pub struct Options {
     pub sheet: Option<String>,
     /// `dmy` or `mdy`.
     pub date_order: Option<String>,
-    pub format: tessera_table::Options,
+    pub format: crate::Options,
     pub remove: bool,
 }
 

@@ -1,6 +1,6 @@
 //! Reads a crosswalk file for the command line and the API: its headers, spellings and spreadsheet damage.
 //!
-//! The site judges the identifiers. The fuzz target includes this module by its path, so it must not use `crate::`.
+//! The site judges the identifiers.
 
 mod cause;
 mod decoration;

@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
 use serde::Serialize;
-use tessera_table::{Row, Table};
 use utoipa::ToSchema;
 
 use super::headers::Role;
 use super::layout::{Choices, Header};
 use super::survey::{Survey, TOP_ROWS, is_comment};
+use crate::{Row, Table};
 
 const COLUMNS_MAX: usize = 256;
 const EXAMPLES: usize = 3;

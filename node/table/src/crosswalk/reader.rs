@@ -5,7 +5,6 @@ use std::path::Path;
 
 use anyhow::ensure;
 use tessera_policy::IdentifierKind;
-use tessera_table::{CellKind, Row, Table, fold_width};
 
 use super::cause::Cause;
 use super::decoration::{has_long_number, is_footer, is_rule};
@@ -16,6 +15,7 @@ use super::report::Report;
 use super::store::{FIELD_BYTES_MAX, Store};
 use super::survey::{self, Survey, is_comment};
 use super::values::{self, is_missing, longest_number, quoted};
+use crate::{CellKind, Row, Table, fold_width};
 
 /// A count in an identifier column has at most this many digits.
 const COUNT_DIGITS_MAX: usize = 7;

@@ -3,12 +3,12 @@
 use std::ops::ControlFlow;
 
 use anyhow::{Context, bail};
-use tessera_table::{Cell, CellKind, Row, Table};
 
 use super::cause::Cause;
 use super::headers::Role;
 use super::layout::{Choices, Header, Layout, POSITIONAL_MIN};
 use super::values::{key, kind_by_name, longest_number};
+use crate::{Cell, CellKind, Row, Table};
 
 /// Rows, other than comments, among which the header or the first positional row must be.
 pub const TOP_ROWS: usize = 100;

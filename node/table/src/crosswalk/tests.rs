@@ -1,28 +1,38 @@
 //! Tests of reading exports, up to the rows that the node would receive.
 
-use clap::Parser;
 use proptest::prelude::*;
-use tessera_table::Table;
 
 use super::cause::Cause;
 use super::layout::{Choices, Options};
 use super::reader::{self, Export};
 use super::report::Report;
-use crate::cli;
-use crate::control::wire::CrosswalkDone;
+use super::wire::CrosswalkDone;
+use crate::Table;
 
 const ID: &str = "11010119500101005X";
 
-#[derive(Parser)]
-struct Arguments {
-    #[command(flatten)]
-    options: cli::Crosswalk,
+/// Reads options as they are written on the command line.
+fn parse_options(flags: &str) -> Options {
+    let mut options = Options::default();
+    for flag in flags.split("--").skip(1) {
+        let (name, value) = flag.trim().split_once(' ').unwrap_or((flag.trim(), ""));
+        match name {
+            "column" => options.columns.push(value.into()),
+            "issuer" => options.issuer = Some(value.into()),
+            "kind" => options.kind = Some(value.into()),
+            "country" => options.country = Some(value.into()),
+            "region" => options.region = Some(value.into()),
+            "date-order" => options.date_order = Some(value.into()),
+            "remove" => options.remove = true,
+            _ => panic!("unknown option {name}"),
+        }
+    }
+    options
 }
 
 fn export(text: &str, options: &str) -> anyhow::Result<Export> {
-    let arguments = Arguments::parse_from(format!("crosswalk file --dir dir {options}").split_whitespace());
-    let table = Table::from_bytes(text.replace('@', ID).into_bytes(), &tessera_table::Options::default())?;
-    reader::read(table, &Choices::new(&Options::from(&arguments.options))?, |_| {})
+    let table = Table::from_bytes(text.replace('@', ID).into_bytes(), &crate::Options::default())?;
+    reader::read(table, &Choices::new(&parse_options(options))?, |_| {})
 }
 
 /// The rows that would be sent, then the findings; or the error. `@` stands for a resident ID number.

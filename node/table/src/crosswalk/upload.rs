@@ -3,11 +3,11 @@
 use std::io::Cursor;
 
 use anyhow::ensure;
-use tessera_table::{Table, TableError};
 
 use super::layout::{Choices, Options};
 use super::wire::CrosswalkLine;
 use super::{Cause, Outline, Report, reader, survey};
+use crate::{Table, TableError};
 
 pub const FILE_BYTES_MAX: usize = 16 << 20;
 const UNPACKED_BYTES_MAX: u64 = 128 << 20;

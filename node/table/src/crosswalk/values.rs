@@ -1,7 +1,8 @@
 //! The spellings of identifier kinds, countries, sex and missing values.
 
 use tessera_policy::IdentifierKind;
-use tessera_table::{Date, fold_width};
+
+use crate::{Date, fold_width};
 
 /// Names of the kinds besides the command line's. All word lists are in the form that [`key`] returns.
 const KIND_NAMES: [(IdentifierKind, &str); 9] = [

@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use serde::de::DeserializeOwned;
+use tessera_api::client;
+use tessera_api::wire::StatusDone;
+use tessera_base::ending::node_until_we_end;
 use tokio::process::{Child, Command};
 
-use crate::control::client;
-use crate::control::wire::StatusDone;
 use crate::demo::federation::free_ports;
-use crate::ending::node_until_we_end;
 
 /// How long a node may take to start.
 const START_SECONDS_MAX: u64 = 60;

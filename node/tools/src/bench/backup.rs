@@ -5,11 +5,11 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
+use tessera_member::backup::create::Created;
 use tokio::process::Command;
 
 use super::alone::{Alone, measured, peak_megabytes, tessera};
 use super::{machine, scratch, study};
-use crate::backup::create::Created;
 
 const STUDY_SLICES: u32 = 500;
 const INCREMENT_SLICES: [u32; 3] = [0, 100, 400];

@@ -9,13 +9,13 @@ use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use tessera_api::consultation::{
+    CaseAction, CaseChanges, CaseList, Consultation, NewConsultation, ReportSubmission, ReportText, SubmissionOutcome,
+};
+use tessera_api::wire::{MembersDone, StatusDone};
 
 use super::recognition::{patient_seeds, store};
 use super::{machine, scratch};
-use crate::control::consultation::{
-    CaseAction, CaseChanges, CaseList, Consultation, NewConsultation, ReportSubmission, ReportText, SubmissionOutcome,
-};
-use crate::control::wire::{MembersDone, StatusDone};
 use crate::demo::account::{Account, Session};
 use crate::demo::agreements;
 use crate::demo::federation::{Federation, Planned, until};

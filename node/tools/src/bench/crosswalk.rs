@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
+use tessera_api::wire::CrosswalkDone;
 
 use super::alone::{Alone, measured, peak_megabytes};
 use super::{machine, scratch};
-use crate::control::wire::CrosswalkDone;
 
 const ROWS_MAX: u32 = 10_000_000;
 /// A prime above [`ROWS_MAX`] and a multiplier, which together put the patient IDs out of order.

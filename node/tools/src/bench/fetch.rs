@@ -10,14 +10,14 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-
-use super::spread::Spread;
-use super::study::{SLICE_BYTES, SLICES_MAX, Study};
-use super::{machine, scratch, study};
-use crate::control::wire::{
+use tessera_api::wire::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, CrosswalkCall, CrosswalkDone, FetchCall, FetchDone,
     HistoryCall, HistoryDone, ImportCall, ImportDone,
 };
+
+use super::spread::Spread;
+use super::study::{self, SLICE_BYTES, SLICES_MAX, Study};
+use super::{machine, scratch};
 use crate::demo::federation::Federation;
 
 const HOLDER: usize = 0;
@@ -93,7 +93,7 @@ async fn register(federation: &mut Federation, study: &Study, files: &Path) -> a
 
 /// Waits until everything is registered and certified everywhere.
 async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
-    let settled = |all: &[crate::control::wire::StatusDone]| {
+    let settled = |all: &[tessera_api::wire::StatusDone]| {
         let longest = all.iter().map(|status| status.certified_size).max().unwrap_or(0);
         all.iter().all(|s| s.outbox_pending == 0 && s.receiving == 0 && s.certified_size == longest)
     };

@@ -5,18 +5,17 @@ use std::process::Stdio;
 
 use anyhow::ensure;
 use rustix::process::{Pid, Signal, kill_process};
+use tessera_api::client;
+use tessera_api::wire::StatusDone;
+use tessera_base::config::{Config, SiteConfig};
+use tessera_base::ending::node_until_we_end;
+use tessera_base::home::Home;
+use tessera_base::say::say;
+use tessera_member::databases::open_archive;
 use tessera_site::catalogue::{self, CATALOGUE, Description, Phase, StudyRecord, Totals, key, patient_of};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 use time::Duration;
 use time::macros::date;
-
-use crate::config::{Config, SiteConfig};
-use crate::control::client;
-use crate::control::wire::StatusDone;
-use crate::databases::open_archive;
-use crate::ending::node_until_we_end;
-use crate::home::Home;
-use crate::say::say;
 
 const START_POLL: std::time::Duration = std::time::Duration::from_millis(50);
 const STUDIES_PER_DAY: u32 = 100;

@@ -9,16 +9,16 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use tessera_base::config::Config;
+use tessera_base::home::{Home, replace};
 use tessera_consensus::LedgerSize;
 use tessera_consensus::replica::TABLES;
 use tessera_consensus::replica::keeping::ReplicaRole;
+use tessera_member::founding;
 use tessera_storage::engine::wait_durable;
 
 use super::{machine, query, scratch};
-use crate::config::Config;
 use crate::demo::federation::{Federation, Planned};
-use crate::founding;
-use crate::home::{Home, replace};
 
 const PLAN: [Planned; 6] = [
     ("core-1", "Core 1", "CORE1", "core"),
@@ -47,8 +47,8 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
     federation.prepare(root.path(), &[]).await?;
     let homes: Vec<PathBuf> = federation.members.iter().map(|member| member.dir.clone()).collect();
     // A node that has a ledger and no archive database takes the database for lost.
-    for home in homes.iter().map(crate::home::Home::new) {
-        drop(crate::databases::open_archive(&home, &home.load_secrets()?.site)?);
+    for home in homes.iter().map(tessera_base::home::Home::new) {
+        drop(tessera_member::databases::open_archive(&home, &home.load_secrets()?.site)?);
     }
     tokio::task::spawn_blocking(move || fill(&homes, records)).await??;
     for core in 0..CORE {

@@ -17,6 +17,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
+use tessera_api::client;
+use tessera_base::home::Home;
 use tessera_consensus::grpc::Call;
 use tessera_consensus::grpc::client::GrpcTransport;
 use tessera_consensus::grpc::tls::{Allowed, Identity, Peer};
@@ -31,16 +33,14 @@ use tessera_consensus::wire::v1::{
     CommandBody, Genesis, JoinCommand, NodeKeys, Role, SignedJoin, SiteDeclaration, Submission, VERSION, sealed_name,
 };
 use tessera_consensus::{FederationId, Incarnation, Lane, Sequence, Stream};
-use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self as domain, STUDY, StudyPublic, Tag, TagAlgorithm};
+use tessera_federation::wire::v1::{STUDY, StudyPublic, Tag, TagAlgorithm};
+use tessera_federation::wire::{Format, v1 as domain};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::etcd::{Etcd, Lines};
 use super::spread::Spread;
 use super::{machine, scratch};
-use crate::control::client;
 use crate::demo::federation::Federation;
-use crate::home::Home;
 
 /// A record without its name: with tag, hashes and signature one of ours has some 400 bytes.
 pub const RECORD_BYTES: usize = 384;

@@ -6,6 +6,7 @@
 //! Not here: tests. A figure is never an assertion, for machines are noisy.
 
 mod alone;
+mod arguments;
 mod backup;
 mod consultation;
 mod crosswalk;
@@ -29,8 +30,9 @@ mod study;
 pub use gateway::Options as GatewayOptions;
 pub use ledger::Pass;
 
-use crate::cli::Bench;
-use crate::ending::Ending;
+use tessera_base::ending::Ending;
+
+pub use self::arguments::Bench;
 
 /// Measures until it is done or this program is asked to end; its nodes and their directories go with it.
 pub async fn run(bench: Bench) -> anyhow::Result<()> {

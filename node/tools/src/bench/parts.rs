@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use tessera_base::home::Home;
 use tessera_consensus::digest::{Delta, StateDigest};
 use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
 use tessera_consensus::kernel::{self, Outcome, VERIFIED_TOGETHER, Verified};
@@ -18,12 +19,11 @@ use tessera_consensus::state::{Change, STATE, Transaction};
 use tessera_consensus::wire::v1::{Genesis, Leaf};
 use tessera_consensus::{Hash, LedgerIndex, LedgerSize};
 use tessera_federation::machine::Machine;
+use tessera_member::founding;
 use tessera_storage::engine::{Batch, Engine, View, wait_durable};
 use tessera_storage::memory::MemoryEngine;
 
 use super::{query, scratch};
-use crate::founding;
-use crate::home::Home;
 
 /// Entries that are written together.
 const BATCH: usize = 256;

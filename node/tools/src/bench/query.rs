@@ -14,6 +14,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use tessera_base::config::{Config, SiteConfig};
+use tessera_base::home::{Home, replace};
 use tessera_consensus::checkpoint::threshold;
 use tessera_consensus::kernel::KIND_MEMBERSHIP;
 use tessera_consensus::kernel::membership::{Change, Proposed};
@@ -24,15 +26,13 @@ use tessera_consensus::{Incarnation, Lane, Sequence, Stream};
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::history;
 use tessera_federation::machine::Machine;
+use tessera_member::founding;
 use tessera_storage::engine::{Engine, wait_durable};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 
 use self::ledger::{MEASURED_PATIENTS, MEASURED_RECORDS, Plan, SITES, site};
 use super::alone::tessera;
 use super::{machine, scratch};
-use crate::config::{Config, SiteConfig};
-use crate::founding;
-use crate::home::{Home, replace};
 
 const LOOKUPS: usize = 1000;
 /// Batches that are signed ahead of the one that is applied.

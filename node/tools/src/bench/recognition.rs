@@ -7,17 +7,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use tessera_api::quality::StudyQuality;
+use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionStatistics};
+use tessera_api::wire::{CrosswalkCall, CrosswalkDone, ImportCall, ImportDone};
+use tessera_base::home::Home;
+use tessera_member::databases;
 
 use super::spread::Spread;
 use super::study::SLICES_MAX;
 use super::{machine, query, scratch};
-use crate::control::quality::StudyQuality;
-use crate::control::recognition::{OrderCheck, OrderQuery, RecognitionStatistics};
-use crate::control::wire::{CrosswalkCall, CrosswalkDone, ImportCall, ImportDone};
-use crate::databases;
 use crate::demo::federation::{Federation, Planned, until_within};
 use crate::demo::scans::{Patient, Scan};
-use crate::home::Home;
 
 const PLAN: [Planned; 3] = [
     ("holder", "Holder", "HOLDER", "core"),

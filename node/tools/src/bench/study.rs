@@ -7,9 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-
-use crate::dicom::part10::file_head;
-use crate::dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
+use tessera_dicom::part10::file_head;
+use tessera_dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
 
 /// The hospital that the study is of; the demo's first one has this issuer.
 pub const ISSUER: &str = "SITEA";

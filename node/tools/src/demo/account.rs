@@ -11,11 +11,11 @@ use hyper_util::rt::TokioIo;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tessera_api::users::{NewUser, User};
+use tessera_base::password::random_password;
 use tokio::net::TcpStream;
 
 use super::federation::Federation;
-use crate::commands::random_password;
-use crate::control::users::{NewUser, User};
 
 pub struct Account {
     pub node: usize,

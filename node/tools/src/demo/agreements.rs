@@ -2,11 +2,11 @@
 
 use anyhow::ensure;
 use data_encoding::BASE64;
+use tessera_api::consultation::RosterImport;
+use tessera_api::policy::PolicyOutcome;
+use tessera_api::wire::{ContractCall, ContractShown, ProposeCall};
 
 use super::federation::Federation;
-use crate::control::consultation::RosterImport;
-use crate::control::policy::PolicyOutcome;
-use crate::control::wire::{ContractCall, ContractShown, ProposeCall};
 
 pub const ROSTER_HEAD: &str =
     "user,name,title,level,hospital_grade,licence,ct_certificate,mr_certificate,specialties,duty_hours,capacity\n";

@@ -5,17 +5,17 @@ use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use tessera_api::consultation::{
+    CaseAction, CaseList, Consultation, ConsultationFigures, ConsultationStatistics, NewConsultation, ReportSubmission,
+    ReportText, SubmissionOutcome,
+};
+use tessera_api::wire::{CrosswalkCall, CrosswalkDone};
 
 use super::account::{Account, Session};
 use super::agreements;
 use super::federation::{Federation, until};
 use super::scans::{Patient, Scan};
 use super::story::{self, A, B, C, REGULATOR, Steps, say};
-use crate::control::consultation::{
-    CaseAction, CaseList, Consultation, ConsultationFigures, ConsultationStatistics, NewConsultation, ReportSubmission,
-    ReportText, SubmissionOutcome,
-};
-use crate::control::wire::{CrosswalkCall, CrosswalkDone};
 
 const DOCTOR: &str = "demo-clinician";
 const STORY_SEED: u64 = 4;

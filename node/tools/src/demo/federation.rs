@@ -12,11 +12,10 @@ use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tessera_api::client;
+use tessera_api::wire::StatusDone;
+use tessera_base::ending::node_until_we_end;
 use tokio::process::{Child, Command};
-
-use crate::control::client;
-use crate::control::wire::StatusDone;
-use crate::ending::node_until_we_end;
 
 /// How long a step may take before the demo calls it failed.
 pub const STEP_SECONDS_MAX: u64 = 60;

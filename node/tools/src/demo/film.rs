@@ -3,16 +3,16 @@
 use std::io::Write;
 
 use anyhow::Context;
+use tessera_api::film::{IdentityCheck, IssuedLink, NewConsentCredential, NewFilm};
+use tessera_api::wire::{HistoryCall, HistoryDone};
 
 use super::federation::Federation;
 use super::story::A;
-use crate::control::film::{IdentityCheck, IssuedLink, NewConsentCredential, NewFilm};
-use crate::control::wire::{HistoryCall, HistoryDone};
 
 /// Call it before the node starts.
 pub fn enable_portal(federation: &Federation) -> anyhow::Result<()> {
     let (member, address) = (&federation.members[A], federation.members[A].portal);
-    let mut config = std::fs::File::options().append(true).open(crate::home::Home::new(&member.dir).config())?;
+    let mut config = std::fs::File::options().append(true).open(tessera_base::home::Home::new(&member.dir).config())?;
     Ok(writeln!(config, "\n[portal]\nlisten = \"{address}\"\npublic_url = \"http://{address}/\"")?)
 }
 

@@ -20,11 +20,10 @@ mod story;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-
-use crate::cli;
-use crate::config::ArchiveConfig;
-use crate::ending::Ending;
+use clap::Args;
 use federation::Federation;
+use tessera_base::config::ArchiveConfig;
+use tessera_base::ending::Ending;
 
 /// What the whole story writes, in bytes: four databases take most of it.
 const STORY_BYTES: u64 = 1536 << 20;
@@ -75,7 +74,7 @@ enum Told {
 }
 
 /// Runs the story; with `once` it ends after it, otherwise the nodes stay until Ctrl-C.
-pub async fn run(options: cli::Demo) -> anyhow::Result<()> {
+pub async fn run(options: Demo) -> anyhow::Result<()> {
     let mut ending = Ending::listen()?;
     let root = Root::make(options.keep)?;
     check_room(root.path(), free_bytes(root.path())?)?;
@@ -133,6 +132,22 @@ fn check_room(directory: &Path, free: u64) -> anyhow::Result<()> {
         directory.display()
     );
     Ok(())
+}
+
+#[derive(Args)]
+pub struct Demo {
+    /// Also import the DICOM files in this directory
+    #[arg(long, value_name = "DIR")]
+    pub data: Option<PathBuf>,
+    /// Exit after the last step instead of running until Ctrl-C; the exit code shows whether all steps passed
+    #[arg(long)]
+    pub once: bool,
+    /// Create the nodes in this directory and keep them; it must be empty or not exist [default: a temporary directory]
+    #[arg(long, value_name = "DIR")]
+    pub keep: Option<PathBuf>,
+    /// Directory of the prebuilt OHIF viewer [default: the one installed with the program]
+    #[arg(long, env = "TESSERA_VIEWER_DIR", value_name = "DIR")]
+    pub viewer: Option<PathBuf>,
 }
 
 #[cfg(test)]

@@ -3,15 +3,15 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use tessera_api::quality::{AttachedReport, NewReport, Report, ReportQuery, StudyQuality};
+use tessera_api::recognition::{
+    Candidate, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionCounts, RecognitionStatistics,
+};
+use tessera_api::wire::{CrosswalkCall, CrosswalkDone, FetchCall, FetchDone};
 
 use super::federation::{Federation, until};
 use super::scans::{Patient, Scan};
 use super::story::{self, A, B, REGULATOR, Steps, say};
-use crate::control::quality::{AttachedReport, NewReport, Report, ReportQuery, StudyQuality};
-use crate::control::recognition::{
-    Candidate, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionCounts, RecognitionStatistics,
-};
-use crate::control::wire::{CrosswalkCall, CrosswalkDone, FetchCall, FetchDone};
 
 pub const ORDER: &str = "胸部CT平扫";
 const DOCTOR: &str = "demo-clinician";

@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use anyhow::Context;
+use tessera_base::time::now_ms;
 use tessera_clinical::Day;
-
-use crate::archive::ingest::now_ms;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::file_head;
-use crate::dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::file_head;
+use tessera_dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
 
 /// China Standard Time, which the default recognition settings use.
 const UTC_OFFSET_HOURS: i8 = 8;

@@ -2,6 +2,10 @@
 
 use std::path::Path;
 
+use tessera_api::policy::{PolicyDraft, PolicyOutcome};
+use tessera_api::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
 use tessera_site::features::policy::AccessSettings;
 
 use super::account::Account;
@@ -10,10 +14,6 @@ use super::consultation::leave_unread;
 use super::federation::Federation;
 use super::recognition::{ORDER, leave_undecided};
 use super::story::{A, B, C, REGULATOR};
-use crate::control::policy::{PolicyDraft, PolicyOutcome};
-use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
-};
 
 /// Node, user name and role.
 const ACCOUNTS: [(usize, &str, &str); 13] = [

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, bail, ensure};
+use tessera_api::wire::{
+    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, CrosswalkCall, CrosswalkDone,
+    FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, ImportCall, ImportDone, StatusDone,
+};
 use tokio::process::Command;
 
 use super::account::Account;
 use super::federation::{Federation, path};
-use crate::control::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, CrosswalkCall, CrosswalkDone,
-    FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, ImportCall, ImportDone, StatusDone,
-};
 
 pub const A: usize = 0;
 pub const B: usize = 1;

@@ -6,12 +6,12 @@
 use memchr::memmem::Finder;
 use tessera_site::catalogue::StudyRecord;
 
-use crate::archive::query::Query;
-use crate::archive::query::attributes::{
+use crate::query::Query;
+use crate::query::attributes::{
     ACCESSION_NUMBER, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, PATIENT_NAME, STUDY_DESCRIPTION, TagNumber,
 };
-use crate::archive::query::matching::{Pattern, Rule};
-use crate::archive::query::names::compact;
+use crate::query::matching::{Pattern, Rule};
+use crate::query::names::compact;
 
 pub const COLUMNS: usize = 5;
 const TAGS: [TagNumber; COLUMNS] = [ACCESSION_NUMBER, PATIENT_ID, PATIENT_NAME, STUDY_DESCRIPTION, MODALITIES_IN_STUDY];

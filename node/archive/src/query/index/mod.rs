@@ -23,7 +23,7 @@ pub(super) use self::filter::Filter;
 use self::rows::Rows;
 use super::QueryError;
 use super::cancellation::{self, Cancellation};
-use crate::archive::Archive;
+use crate::Archive;
 
 /// The records that are read at a time.
 const PAGE: usize = 256;

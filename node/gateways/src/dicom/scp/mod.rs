@@ -5,7 +5,7 @@
 //! once it is durable.
 //!
 //! Bounds: `associations_max` associations, and `associations_per_address_max` of one address. Each has one read buffer
-//! and at most [`negotiate::OPERATIONS_MAX`] + 1 objects of [`BUFFERED_BYTES_MAX`](super::sink::BUFFERED_BYTES_MAX) in
+//! and at most [`negotiate::OPERATIONS_MAX`] + 1 objects of [`BUFFERED_BYTES_MAX`](tessera_dicom::sink::BUFFERED_BYTES_MAX) in
 //! memory. Connections without an association have their own limit, `WAITING_MAX`, and
 //! [`ScpConfig::request_patience`] for the TLS handshake and again for their request.
 
@@ -21,15 +21,15 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::connections::{ACCEPT_PAUSE, Places, TurnedAway};
+use tessera_dicom::identifiers::AeTitle;
+use tessera_dicom::sink::StoreSink;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use super::identifiers::AeTitle;
 use super::services::Services;
-use super::sink::StoreSink;
-use crate::connections::{ACCEPT_PAUSE, Places, TurnedAway};
 
 /// Connections that have not asked for an association yet: in all, and of one remote address. A device asks within
 /// milliseconds, so that these are many.

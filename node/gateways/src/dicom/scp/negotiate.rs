@@ -9,14 +9,14 @@ use dicom_ul::pdu::{
     AssociationRJServiceUserReason, AssociationRJSource, AssociationRQ, PresentationContextProposed,
     PresentationContextResult, PresentationContextResultReason, UserVariableItem,
 };
+use tessera_api::devices::Service;
+use tessera_dicom::dimse::Context;
+use tessera_dicom::identifiers::{AeTitle, Uid};
+use tessera_dicom::part10::{IMPLEMENTATION_CLASS_UID, IMPLEMENTATION_VERSION};
+use tessera_dicom::syntax::{EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, TransferSyntax};
+use tessera_services::dimse::wire::PDU_BYTES_ADVERTISED;
 
-use crate::devices::Service;
-use crate::dicom::dimse::Context;
-use crate::dicom::identifiers::{AeTitle, Uid};
-use crate::dicom::part10::{IMPLEMENTATION_CLASS_UID, IMPLEMENTATION_VERSION};
 use crate::dicom::services::service_of;
-use crate::dicom::syntax::{EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE, TransferSyntax};
-use crate::dicom::wire::PDU_BYTES_ADVERTISED;
 
 /// C-STORE operations that one association may have under way, where the peer asks for more than one.
 pub const OPERATIONS_MAX: u16 = 4;

@@ -1,11 +1,11 @@
 //! The data set of a C-STORE request on its way to the sink: in memory if it is small, and otherwise in pieces.
 
 use bytes::{Bytes, BytesMut};
+use tessera_dicom::dimse::{Command, Context, field};
+use tessera_dicom::sink::{BUFFERED_BYTES_MAX, Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
+use tessera_dicom::status::Outcome;
 
 use super::negotiate::is_storage;
-use crate::dicom::dimse::{Command, Context, field};
-use crate::dicom::sink::{BUFFERED_BYTES_MAX, Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
-use crate::dicom::status::Outcome;
 
 pub const UNKNOWN_OPERATION: &str = "this SOP class has no such operation";
 

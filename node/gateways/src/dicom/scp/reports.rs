@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use tessera_dicom::dimse::{Command, Context, status};
+use tessera_services::dimse::wire::{Wire, WireError};
 use tokio::time::Instant;
 
-use crate::dicom::dimse::{Command, Context, status};
 use crate::dicom::services::Transaction;
-use crate::dicom::wire::{Wire, WireError};
 
 /// Most devices release right after their request, and would be confused by a report that crosses the release.
 const RELEASE_WAIT: Duration = Duration::from_millis(500);

@@ -13,18 +13,18 @@ use dicom_ul::pdu::{AbortRQServiceProviderReason, AbortRQSource, Pdu};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::FuturesUnordered;
+use tessera_base::connections::{Full, Place};
+use tessera_dicom::dimse::{Arrival, Command, Context, Fragment, FramingError, Message, field};
+use tessera_dicom::sink::{Sender, StoreOutcome};
+use tessera_dicom::status::Outcome;
+use tessera_services::dimse::wire::{Wire, WireError};
 use tokio::net::TcpStream;
 
 use super::Receiver;
 use super::negotiate::{self, Agreement};
 use super::object::{Body, UNKNOWN_OPERATION};
 use super::reports::Reports;
-use crate::connections::{Full, Place};
-use crate::dicom::dimse::{Arrival, Command, Context, Fragment, FramingError, Message, field};
 use crate::dicom::services::{Exchange, ExchangeError, Services, service_of};
-use crate::dicom::sink::{Sender, StoreOutcome};
-use crate::dicom::status::Outcome;
-use crate::dicom::wire::{Wire, WireError};
 
 /// Room for the first object of an association, in bytes; later ones take the size of the one before.
 const FIRST_OBJECT_BYTES: usize = 1 << 20;

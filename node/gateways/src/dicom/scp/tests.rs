@@ -14,11 +14,11 @@ use dicom_ul::pdu::{
     AssociationRQ, PDataValue, PDataValueType, Pdu, PresentationContextProposed, UserVariableItem, write_pdu,
 };
 use futures::future::{BoxFuture, FutureExt};
+use tessera_dicom::identifiers::ReceivedUid;
+use tessera_dicom::sink::{BUFFERED_BYTES_MAX, Incoming, LargeObject, StoreOutcome};
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::dicom::identifiers::ReceivedUid;
-use crate::dicom::sink::{BUFFERED_BYTES_MAX, Incoming, LargeObject, StoreOutcome};
 
 const CT: &str = "1.2.840.10008.5.1.4.1.1.2";
 const VERIFICATION: &str = "1.2.840.10008.1.1";

@@ -9,7 +9,17 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
+use tessera_api::devices::Service;
+use tessera_base::locked;
+use tessera_base::time::now_ms;
 use tessera_consensus::SiteId;
+use tessera_dicom::dimse::commitment::{REQUEST_COMMITMENT, Reference, Request, SOP_CLASS, SOP_INSTANCE};
+use tessera_dicom::dimse::identifier::{self, Identifier, TextEncoding};
+use tessera_dicom::dimse::{Command, field, status};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::IMPLICIT_LITTLE;
+use tessera_services::Node;
+use tessera_services::dimse::scu::{self, ScuError};
 use tessera_site::catalogue;
 use tessera_site::store::Prefix;
 use tessera_storage::engine::Batch;
@@ -19,15 +29,6 @@ use tokio::time::Instant;
 
 use super::exchange::{End, Outcome};
 use super::requester::Requester;
-use crate::archive::ingest::now_ms;
-use crate::devices::Service;
-use crate::dicom::dimse::commitment::{REQUEST_COMMITMENT, Reference, Request, SOP_CLASS, SOP_INSTANCE};
-use crate::dicom::dimse::identifier::{self, Identifier, TextEncoding};
-use crate::dicom::dimse::{Command, field, status};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::scu::{self, ScuError};
-use crate::dicom::syntax::IMPLICIT_LITTLE;
-use crate::member::{Member, locked};
 
 /// Undelivered reports of one device, and of all.
 const PENDING_PER_DEVICE_MAX: usize = 1_000;
@@ -68,7 +69,7 @@ impl Scheduled {
 }
 
 pub struct Commitments {
-    member: Arc<Member>,
+    node: Arc<Node>,
     /// By record name.
     schedule: Mutex<BTreeMap<String, Scheduled>>,
     changed: Notify,
@@ -103,10 +104,10 @@ impl Drop for Transaction {
 }
 
 impl Commitments {
-    pub(super) fn open(member: Arc<Member>) -> anyhow::Result<Arc<Self>> {
-        let stored: Vec<Pending> = member.site.base.store.all(Prefix::Commitments, PENDING_MAX)?;
+    pub(super) fn open(node: Arc<Node>) -> anyhow::Result<Arc<Self>> {
+        let stored: Vec<Pending> = node.site.base.store.all(Prefix::Commitments, PENDING_MAX)?;
         let schedule = stored.into_iter().map(|pending| (pending.name(), Scheduled::new(pending, Duration::ZERO)));
-        Ok(Arc::new(Self { schedule: Mutex::new(schedule.collect()), member, changed: Notify::new() }))
+        Ok(Arc::new(Self { schedule: Mutex::new(schedule.collect()), node, changed: Notify::new() }))
     }
 
     /// Stores an N-ACTION request durably.
@@ -132,7 +133,7 @@ impl Commitments {
             called_ae: requester.sender.called_ae.as_str().to_owned(),
             received_ms: now_ms(),
         };
-        let (store, name, mut batch) = (&self.member.site.base.store, pending.name(), Batch::new());
+        let (store, name, mut batch) = (&self.node.site.base.store, pending.name(), Batch::new());
         store.put(&mut batch, Prefix::Commitments, name.as_bytes(), &pending);
         store.put(&mut batch, Prefix::CommitmentObjects, name.as_bytes(), &request);
         let ticket = {
@@ -155,7 +156,7 @@ impl Commitments {
     async fn report(self: &Arc<Self>, pending: &Pending, syntax: Uid) -> anyhow::Result<(u16, Vec<u8>)> {
         let (this, pending) = (self.clone(), pending.clone());
         let check = move || {
-            let stored = this.member.site.base.store.get(Prefix::CommitmentObjects, pending.name().as_bytes())?;
+            let stored = this.node.site.base.store.get(Prefix::CommitmentObjects, pending.name().as_bytes())?;
             let request: Request = stored.ok_or_else(|| anyhow::anyhow!("the report has been delivered already"))?;
             let failures = request.references.iter().map(|reference| this.failure(reference, &pending.site));
             let (event_type, data) = request.report(&failures.collect::<anyhow::Result<Vec<_>>>()?, &pending.called_ae);
@@ -163,13 +164,13 @@ impl Commitments {
         };
         let report = tokio::task::spawn_blocking(check).await??;
         // A catalogue entry is visible before it is durable.
-        self.member.site.base.store.sync().await?;
+        self.node.site.base.store.sync().await?;
         Ok(report)
     }
 
     /// Why an object is not committed. Quarantined objects, working copies and other sites' objects count as absent.
     fn failure(&self, reference: &Reference, site: &SiteId) -> anyhow::Result<Option<u16>> {
-        let archive = &self.member.archive;
+        let archive = &self.node.archive;
         let view = archive.catalogue().view();
         let Some(object) = catalogue::object(view, &reference.sop_instance)? else {
             return Ok(Some(status::NO_SUCH_INSTANCE));
@@ -186,7 +187,7 @@ impl Commitments {
     }
 
     fn forget(&self, pending: &Pending) {
-        let (store, name, mut batch) = (&self.member.site.base.store, pending.name(), Batch::new());
+        let (store, name, mut batch) = (&self.node.site.base.store, pending.name(), Batch::new());
         let mut schedule = locked(&self.schedule);
         // A repeated request has replaced this one, and needs a report of its own.
         if schedule.get(&name).is_some_and(|it| it.pending.received_ms != pending.received_ms) {
@@ -217,7 +218,7 @@ impl Commitments {
     async fn deliver_to_device(self: &Arc<Self>, reports: Vec<Pending>) {
         let mut is_reachable = true;
         for pending in reports {
-            let device = self.member.archive.devices().named(&pending.device);
+            let device = self.node.archive.devices().named(&pending.device);
             let is_expired = now_ms().saturating_sub(pending.received_ms) > LIFETIME_MS;
             if is_expired || device.is_none_or(|device| !device.allows(Service::Commit)) {
                 tracing::warn!(device = pending.device, is_expired, "dropped an undelivered commitment report");
@@ -241,7 +242,7 @@ impl Commitments {
     }
 
     async fn call(self: &Arc<Self>, pending: &Pending) -> anyhow::Result<()> {
-        let peer = self.member.archive.devices().peer(&pending.device)?;
+        let peer = tessera_services::devices::peer(self.node.archive.devices(), &pending.device)?;
         let (event_type, data_set) = self.report(pending, Uid::parse(IMPLICIT_LITTLE)?).await?;
         Ok(scu::report_commitment(&peer, event_type, &data_set).await?)
     }

@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use dicom_ul::pdu::Pdu;
 use futures::FutureExt;
+use tessera_archive::access::AccessError;
+use tessera_archive::query::QueryError;
+use tessera_dicom::dimse::identifier::IdentifierError;
+use tessera_dicom::dimse::{Command, Context, SubOperations, field, status};
+use tessera_dicom::sink::Sender;
+use tessera_services::dimse::wire::{Received, Wire, WireError};
 use tokio::task::JoinError;
-
-use crate::archive::access::AccessError;
-use crate::archive::query::QueryError;
-use crate::dicom::dimse::identifier::IdentifierError;
-use crate::dicom::dimse::{Command, Context, SubOperations, field, status};
-use crate::dicom::sink::Sender;
-use crate::dicom::wire::{Received, Wire, WireError};
 
 /// How long a peer may take to answer a C-STORE sub-operation.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);

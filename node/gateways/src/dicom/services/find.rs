@@ -5,6 +5,11 @@ use std::sync::Arc;
 
 use dicom_core::header::Tag;
 use dicom_dictionary_std::tags;
+use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
+use tessera_archive::query::attributes::{ISSUER_OF_PATIENT_ID, STUDY_INSTANCE_UID};
+use tessera_archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning};
+use tessera_dicom::dimse::identifier::{self, Identifier};
+use tessera_dicom::dimse::status;
 use tessera_site::catalogue::{Description, copies};
 use tessera_site::features::orders::Treating;
 use tokio::task::spawn_blocking;
@@ -13,12 +18,6 @@ use super::exchange::{End, Exchange, Outcome};
 use super::keys::{self, Level, Model, PatientKeys, single_value};
 use super::requester::{Holding, Requester};
 use super::rows::Row;
-use crate::archive::access::{AccessError, RequestContext, StudyAccess};
-use crate::archive::query::attributes::{ISSUER_OF_PATIENT_ID, STUDY_INSTANCE_UID};
-use crate::archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning};
-use crate::dicom::dimse::identifier::{self, Identifier};
-use crate::dicom::dimse::status;
-use crate::member::web;
 
 /// Matches that are encoded and written at once. A C-CANCEL takes effect between two batches.
 pub(super) const BATCH_MAX: usize = 128;
@@ -113,7 +112,7 @@ impl Find<'_, '_> {
         let mut treated = Vec::new();
         for issuer in stated.as_deref().map_or_else(|| requester.issuers(), |stated| BTreeSet::from([stated])) {
             if self.patient.matches(patient_id, issuer) {
-                let found = requester.member.site.orders.act_for_patient(&requester.caller, issuer, patient_id).await?;
+                let found = requester.node.site.orders.act_for_patient(&requester.caller, issuer, patient_id).await?;
                 treated.extend(found.map(|treating| (issuer.to_owned(), treating)));
             }
         }
@@ -128,7 +127,7 @@ impl Find<'_, '_> {
         // On a node with several sites, the issuer as the device writes it could name another site's patient.
         query.history_of = Some(patient);
         query.omits_concealed = true;
-        let access = web::access(&requester.member).for_caller(&clinician);
+        let access = requester.node.access.for_caller(&clinician);
         let search = query::all_studies(&access, query, Some(&clinician.user));
         let mut matches = self.exchange.unless_cancelled(search).await??;
         let (ignores_keys, outcome) = (ignores_keys(&matches), outcome_of(matches.warnings()));
@@ -199,7 +198,7 @@ impl Find<'_, '_> {
 
 /// Keeps the rows that the device may see now, and gives those of working copies the local patient ID. Blocks.
 fn shown(requester: &Requester, rows: Vec<Row>, keep: Keep) -> Result<Vec<Row>, End> {
-    let view = requester.member.archive.catalogue().view();
+    let view = requester.node.archive.catalogue().view();
     let has_copies = |study: &str| copies::of_study(view, study).map(|copies| !copies.is_empty());
     let (mut shown, mut study, mut holding) = (Vec::new(), String::new(), Holding::Nothing);
     for mut row in rows {

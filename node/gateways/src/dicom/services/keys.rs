@@ -3,12 +3,12 @@
 use dicom_core::header::{Header, Tag, VR};
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
+use tessera_archive::query::Query;
+use tessera_archive::query::attributes::TagNumber;
+use tessera_archive::query::matching::Rule;
+use tessera_dicom::dimse::{identifier, status};
 
 use super::exchange::{End, Outcome};
-use crate::archive::query::Query;
-use crate::archive::query::attributes::TagNumber;
-use crate::archive::query::matching::Rule;
-use crate::dicom::dimse::{identifier, status};
 
 /// Attributes of an identifier that select nothing.
 const NOT_MATCHED: [Tag; 5] = [

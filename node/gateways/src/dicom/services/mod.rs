@@ -21,11 +21,13 @@ use self::commitment::Commitments;
 pub use self::commitment::Transaction;
 use self::exchange::{End, Outcome};
 pub use self::exchange::{Exchange, ExchangeError};
+use tessera_api::devices::Service;
+use tessera_archive::devices::Device;
+use tessera_dicom::dimse::{commitment as push_model, field, identifier, status};
+use tessera_services::Node;
+
 use self::keys::Model;
 use self::requester::Requester;
-use super::dimse::{commitment as push_model, field, identifier, status};
-use crate::devices::{Device, Service};
-use crate::member::Member;
 
 /// The permission that a SOP class needs, unless it is for storage or verification.
 pub fn service_of(sop_class: &str) -> Option<Service> {
@@ -47,21 +49,21 @@ fn describe(sop_class: &str) -> Option<(Service, Model)> {
 }
 
 pub struct Services {
-    member: Arc<Member>,
+    node: Arc<Node>,
     commitments: Arc<Commitments>,
 }
 
 impl Services {
     /// Also starts delivering the commitment reports that an earlier run left.
-    pub fn start(member: &Arc<Member>) -> anyhow::Result<Arc<Self>> {
-        let commitments = Commitments::open(member.clone())?;
-        member.site.supervisor.spawn("storage commitment", &commitments, Commitments::deliver);
-        Ok(Arc::new(Self { member: member.clone(), commitments }))
+    pub fn start(node: &Arc<Node>) -> anyhow::Result<Arc<Self>> {
+        let commitments = Commitments::open(node.clone())?;
+        node.site.supervisor.spawn("storage commitment", &commitments, Commitments::deliver);
+        Ok(Arc::new(Self { node: node.clone(), commitments }))
     }
 
     /// The registered device with this title at this address.
     pub fn device(&self, title: &str, address: IpAddr) -> Option<Arc<Device>> {
-        self.member.archive.devices().identify(title, address)
+        self.node.archive.devices().identify(title, address)
     }
 
     /// Answers one request, up to its final response. Returns the commitment whose report is now due, if it was one.
@@ -97,7 +99,7 @@ impl Services {
             | (Some(found @ (Service::Commit, _)), field::N_ACTION) => found,
             _ => return Ok(Outcome::new(status::UNRECOGNISED_OPERATION, "this SOP class has no such operation")),
         };
-        let requester = Requester::identify(&self.member, exchange.sender, service)?;
+        let requester = Requester::identify(&self.node, exchange.sender, service)?;
         let (syntax, sets) = (exchange.context.transfer_syntax.clone(), requester.character_sets.clone());
         let decoded = tokio::task::spawn_blocking(move || identifier::decode_as(&data_set, &syntax, sets)).await?;
         let invalid = if service == Service::Commit { status::INVALID_ARGUMENT } else { status::INVALID_IDENTIFIER };

@@ -6,18 +6,18 @@ use std::sync::Arc;
 use dicom_core::header::Tag;
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
+use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
+use tessera_archive::query::matching::list;
+use tessera_archive::query::{self, Query, StudyMatch};
+use tessera_dicom::dimse::{identifier, status};
+use tessera_services::devices::outgoing;
+use tessera_services::dimse::scu::Outgoing;
 use tessera_site::catalogue::{Description, ObjectRecord};
 use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Outcome};
 use super::keys::{Level, Model, PatientKeys, single_value, tag_number};
 use super::requester::Requester;
-use crate::archive::access::{AccessError, RequestContext, StudyAccess};
-use crate::archive::query::matching::list;
-use crate::archive::query::{self, Query, StudyMatch};
-use crate::devices::outgoing;
-use crate::dicom::dimse::{identifier, status};
-use crate::dicom::scu::Outgoing;
 
 /// Responses count sub-operations in 16 bits.
 const OBJECTS_MAX: usize = u16::MAX as usize;
@@ -98,12 +98,12 @@ impl Selection {
         if count == 0 || !selection.is_covered_by(found) {
             plan.omission.get_or_insert_with(|| NOT_HELD.to_owned());
         }
-        let Requester { member, access, caller, .. } = &*requester;
+        let Requester { node, access, caller, .. } = &*requester;
         for (proof, objects) in opened {
             let detail = format!("{purpose}, {} objects", objects.len());
-            match outgoing::prepare(member, access, &proof, &caller.site, objects).await {
+            match outgoing::prepare(&node.site, access, &proof, &caller.site, objects).await {
                 Ok(objects) => {
-                    member.site.users.audit.record_export(caller, &proof.concerning(), detail).await?;
+                    node.site.users.audit.record_export(caller, &proof.concerning(), detail).await?;
                     plan.objects.extend(objects);
                 }
                 Err(error) => plan.omission = Some(error.to_string()),

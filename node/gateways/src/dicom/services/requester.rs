@@ -3,21 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tessera_api::devices::Service;
+use tessera_archive::access::Access;
+use tessera_dicom::charset::CharacterSets;
+use tessera_dicom::dimse::status;
+use tessera_dicom::sink::Sender;
 use tessera_policy::Role;
+use tessera_services::Node;
+use tessera_services::devices::outgoing;
 use tessera_site::catalogue::{self, CatalogueError, Description, copies};
 use tessera_site::{Caller, SiteError};
 
 use super::exchange::Outcome;
 use super::keys::PatientKeys;
-use crate::archive::access::Access;
-use crate::devices::{Service, outgoing};
-use crate::dicom::charset::CharacterSets;
-use crate::dicom::dimse::status;
-use crate::dicom::sink::Sender;
-use crate::member::{Member, web};
 
 pub(super) struct Requester {
-    pub member: Arc<Member>,
+    pub node: Arc<Node>,
     pub sender: Sender,
     /// The device as the audit trail names it, confined to its site.
     pub caller: Caller,
@@ -54,16 +55,16 @@ fn not_authorised() -> Outcome {
 }
 
 impl Requester {
-    pub fn identify(member: &Arc<Member>, sender: &Sender, service: Service) -> Result<Arc<Self>, Outcome> {
-        let devices = member.archive.devices();
+    pub fn identify(node: &Arc<Node>, sender: &Sender, service: Service) -> Result<Arc<Self>, Outcome> {
+        let devices = node.archive.devices();
         let device = devices.identify(sender.calling_ae.as_str(), sender.address);
         let device = device.filter(|device| device.allows(service)).ok_or_else(not_authorised)?;
         let (site, name) = (devices.site_of(&device, sender.called_ae.as_str()), format!("AE {}", device.title));
         let caller = Caller { is_confined: true, ..Caller::operator(site, &name, Role::Service) };
         Ok(Arc::new(Self {
-            member: member.clone(),
+            node: node.clone(),
             sender: sender.clone(),
-            access: web::access(member).for_device(&caller),
+            access: node.access.for_device(&caller),
             caller,
             character_sets: device.character_set.as_deref().and_then(|sets| CharacterSets::parse(sets).ok()),
             service,
@@ -72,13 +73,13 @@ impl Requester {
 
     /// Fails once the device has been removed or has lost the permission.
     pub fn recheck(&self) -> Result<(), Outcome> {
-        let device = self.member.archive.devices().identify(self.sender.calling_ae.as_str(), self.sender.address);
+        let device = self.node.archive.devices().identify(self.sender.calling_ae.as_str(), self.sender.address);
         if device.is_some_and(|device| device.allows(self.service)) { Ok(()) } else { Err(not_authorised()) }
     }
 
     /// The issuers that a patient ID without one can mean: the site's own, and those of its HL7 senders.
     pub fn issuers(&self) -> BTreeSet<&str> {
-        let (config, site) = (&self.member.config, &self.caller.site);
+        let (config, site) = (&self.node.config, &self.caller.site);
         let own = config.site.iter().filter(|it| it.id == *site).map(|it| it.issuer.as_str());
         let senders = config.hl7.iter().flat_map(|hl7| &hl7.sender);
         let senders = senders.filter(|sender| sender.site.as_ref().is_none_or(|it| it == site));
@@ -87,7 +88,7 @@ impl Requester {
 
     /// Blocks for the disk.
     pub fn holding(&self, study: &str) -> Result<Holding, CatalogueError> {
-        let view = self.member.archive.catalogue().view();
+        let view = self.node.archive.catalogue().view();
         if let Some(own) = catalogue::study(view, study)?.filter(|own| self.caller.may_see(&own.site)) {
             return Ok(Holding::Own(Box::new(own.description)));
         }
@@ -95,22 +96,22 @@ impl Requester {
         let mut copies = copies::newest_first(copies::of_study(view, study)?).into_iter();
         let copy = copies.find(|it| self.access.is_allowed(it));
         // Without one local patient ID, a copy cannot be sent either.
-        let patient = copy.and_then(|copy| outgoing::local_patient(&self.member, &copy, &self.caller.site).ok());
+        let patient = copy.and_then(|copy| outgoing::local_patient(&self.node.site, &copy, &self.caller.site).ok());
         Ok(patient.map_or(Holding::Nothing, |patient| Holding::Copy { patient_id: patient.id, issuer: patient.issuer }))
     }
 
     /// The UIDs of the selected patients' working copies, each with its local issuer. The catalogue knows only their
     /// holders' patient IDs, so for a wildcard this looks up every copy in the crosswalk. Blocks for the disk.
     pub fn copies_of(&self, patient: &PatientKeys) -> Result<BTreeMap<String, String>, SiteError> {
-        let (site, mut issuers, mut found) = (&self.member.site, self.issuers(), BTreeMap::new());
+        let (site, mut issuers, mut found) = (&self.node.site, self.issuers(), BTreeMap::new());
         let [id, issuer] = patient.exact();
         issuers.extend(issuer);
         let candidates = match id {
             Some(id) => site.disclosure.copies.candidates_for(&site.identity.input, &self.caller.site, &issuers, id)?,
-            None => copies::all(self.member.archive.catalogue().view())?,
+            None => copies::all(self.node.archive.catalogue().view())?,
         };
         for copy in candidates {
-            let local = outgoing::local_patient(&self.member, &copy, &self.caller.site);
+            let local = outgoing::local_patient(&self.node.site, &copy, &self.caller.site);
             if local.is_ok_and(|local| patient.matches(&local.id, &local.issuer))
                 && let Holding::Copy { patient_id, issuer } = self.holding(&copy.study.description.study)?
                 && patient.matches(&patient_id, &issuer)

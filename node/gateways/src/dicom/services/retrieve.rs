@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
+use tessera_dicom::dimse::identifier::{self, Identifier, TextEncoding};
+use tessera_dicom::dimse::{Command, Context, SubOperations, field, status};
+use tessera_services::dimse::scu::{self, Chunks, Originator, Outgoing, Peer, Storer};
 
 use super::exchange::{End, Exchange, ExchangeError, Outcome};
 use super::keys::Model;
 use super::plan::{Plan, Selection};
 use super::requester::Requester;
-use crate::dicom::dimse::identifier::{self, Identifier, TextEncoding};
-use crate::dicom::dimse::{Command, Context, SubOperations, field, status};
-use crate::dicom::scu::{self, Chunks, Originator, Outgoing, Peer, Storer};
 
 /// How often a requester hears that its objects are still being gathered, as from a harvested PACS.
 const PENDING_INTERVAL: Duration = Duration::from_secs(10);
@@ -53,12 +53,12 @@ pub(super) async fn answer(
 
 /// A registered device of the requester's own site.
 fn destination(requester: &Requester, title: &str) -> Result<Peer, Outcome> {
-    let devices = requester.member.archive.devices();
+    let devices = requester.node.archive.devices();
     let device = devices.named(title);
     if device.is_none_or(|it| devices.site_of(&it, requester.sender.called_ae.as_str()) != requester.caller.site) {
         return Err(Outcome::new(status::UNKNOWN_DESTINATION, "unknown destination; register it with tessera ae add"));
     }
-    devices.peer(title).map_err(|error| {
+    tessera_services::devices::peer(devices, title).map_err(|error| {
         tracing::warn!(%error, "cannot call the destination of a C-MOVE");
         Outcome::new(status::CANNOT_PERFORM_SUB_OPERATIONS, "cannot call the destination; see the node's log")
     })
@@ -135,7 +135,7 @@ async fn move_to(
     tally: &mut Tally<'_>,
 ) -> Result<(), End> {
     let originator = Originator { title: requester.sender.calling_ae.clone(), message_id: exchange.request.message_id };
-    let (title, devices) = (peer.called.clone(), requester.member.archive.devices());
+    let (title, devices) = (peer.called.clone(), requester.node.archive.devices());
     let mut storer = Storer::new(peer, tally.objects.to_vec(), Some(originator));
     let sending = async {
         while !tally.is_finished() {

@@ -4,12 +4,12 @@ use dicom_core::header::{Header, Tag, VR};
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
 use dicom_object::mem::InMemElement;
+use tessera_archive::query::attributes::{self, AttributeValue};
+use tessera_archive::query::{InstanceMatch, PatientMatch, StudyMatch};
+use tessera_dicom::dimse::identifier::{self, text_element};
 use tessera_site::catalogue::{Description, SeriesRecord};
 
 use super::keys::{Level, tag_number};
-use crate::archive::query::attributes::{self, AttributeValue};
-use crate::archive::query::{InstanceMatch, PatientMatch, StudyMatch};
-use crate::dicom::dimse::identifier::{self, text_element};
 
 /// The group of the attributes that describe a patient.
 const PATIENT_GROUP: u16 = 0x0010;

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use dicom_core::header::{Header, Tag, VR};
 use dicom_dictionary_std::tags::*;
 use dicom_object::InMemDicomObject;
+use tessera_archive::query::matching::{Rule, date_and_time_match};
+use tessera_dicom::dimse::identifier::{self, Identifier, sequence, text_element};
+use tessera_dicom::elements::vr_of;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders::Order;
 use tokio::task::spawn_blocking;
@@ -13,9 +16,6 @@ use super::exchange::{End, Exchange, Outcome};
 use super::find::BATCH_MAX;
 use super::requester::Requester;
 use super::{keys, rows};
-use crate::archive::query::matching::{Rule, date_and_time_match};
-use crate::dicom::dimse::identifier::{self, Identifier, sequence, text_element};
-use crate::dicom::elements::vr_of;
 
 const STEP: Tag = SCHEDULED_PROCEDURE_STEP_SEQUENCE;
 const CODE: Tag = REQUESTED_PROCEDURE_CODE_SEQUENCE;
@@ -84,7 +84,7 @@ pub(super) async fn answer(
     let (keys, station) = (request.data.clone(), requester.sender.calling_ae.as_str().to_owned());
     let mut search = Search { request, station, rules: Vec::new(), terms: Vec::new(), ignores_keys: false };
     search.add_rules(&keys, &[])?;
-    let (site, caller) = (&requester.member.site, &requester.caller);
+    let (site, caller) = (&requester.node.site, &requester.caller);
     let detail = format!("worklist {}", search.terms.join("; ")).trim_end().to_owned();
     site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, detail).await?;
     let mut orders = site.orders.scheduled(&caller.site);

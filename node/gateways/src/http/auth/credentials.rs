@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use axum::http::{HeaderMap, Method, header};
+use tessera_base::accounts_marker;
+use tessera_base::config::Config;
+use tessera_base::home::Home;
 use tessera_site::Site;
 use tessera_site::features::accounts::{Activity, Principal, SessionKey, SignedIn};
 
 use super::AuthError;
-use crate::config::Config;
-use crate::home::Home;
-use crate::{accounts_marker, oidc};
+use crate::oidc;
 
 const CSRF_HEADER: &str = "x-csrf-token";
 /// Marks a page's own polling, which must not keep an unattended session open.
@@ -120,6 +121,6 @@ impl Authenticator {
     /// The `Set-Cookie` value that stores that secret.
     pub fn login_cookie(&self, secret: &str, request: &HeaderMap) -> String {
         let (name, attributes) = (&self.cookie_name, cookie_attributes(request));
-        format!("{name}_login={secret}; Path={}; {attributes}; Max-Age={}", oidc::START_PATH, oidc::LIFETIME_S)
+        format!("{name}_login={secret}; Path={}; {attributes}; Max-Age={}", crate::paths::OIDC_START, oidc::LIFETIME_S)
     }
 }

@@ -12,7 +12,7 @@ pub enum AuthError {
     Required,
     #[error("this node has no accounts yet; its operator creates one with `tessera user add`")]
     NoAccounts,
-    #[error("{}", crate::accounts_marker::ACCOUNTS_LOST)]
+    #[error("{}", tessera_base::accounts_marker::ACCOUNTS_LOST)]
     AccountsLost,
     #[error("your roles do not allow this; ask an administrator")]
     Forbidden,

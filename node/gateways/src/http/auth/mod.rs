@@ -18,8 +18,9 @@ pub use credentials::{Authenticator, Identity, bearer_token};
 pub use error::AuthError;
 pub use permission::Permission;
 
+use tessera_archive::access::Access;
+
 use super::{Service, Shared};
-use crate::archive::access::Access;
 
 /// An admitted request.
 #[derive(Clone)]

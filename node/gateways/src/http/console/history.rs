@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use tessera_api::wire::{FetchDone, HistoryDone, HistoryStudy, NAMES_DISAGREE};
+use tessera_archive::messages::COLLIDES;
+
 use super::html::{count, date, escape, moment, name, size, span};
 use super::page::view_link;
 use super::table::{Column, table};
-use crate::archive::messages::COLLIDES;
-use crate::control::wire::{FetchDone, HistoryDone, HistoryStudy, NAMES_DISAGREE};
 
 const COLUMNS: [Column; 9] = [
     ("Date", "nowrap"),

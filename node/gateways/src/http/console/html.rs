@@ -82,7 +82,7 @@ pub fn moment(text: &str) -> String {
 
 /// The name that people of this place write: the ideographic group first where there is one.
 pub fn name(dicom: &str) -> String {
-    let [alphabetic, ideographic, _] = crate::dicom::charset::name_groups(dicom);
+    let [alphabetic, ideographic, _] = tessera_dicom::charset::name_groups(dicom);
     match (joined(alphabetic), joined(ideographic)) {
         (alphabetic, ideographic) if ideographic.is_empty() => alphabetic,
         (alphabetic, ideographic) if alphabetic.is_empty() => ideographic,

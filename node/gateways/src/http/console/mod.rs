@@ -16,17 +16,17 @@ use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
+use tessera_api::wire::{FetchDone, HistoryCall, StatusDone};
+use tessera_archive::access::RequestContext;
+use tessera_archive::messages::COLLIDES;
+use tessera_archive::query::overview;
+use tessera_dicom::identifiers::Uid;
 use tessera_policy::UserId;
 use tessera_site::catalogue::StudyRecord;
 
 use super::auth::{Gate, Permission};
 use super::error::HttpError;
 use super::{Shared, blocking};
-use crate::archive::access::RequestContext;
-use crate::archive::messages::COLLIDES;
-use crate::archive::query::overview;
-use crate::control::wire::{FetchDone, HistoryCall, StatusDone};
-use crate::dicom::identifiers::Uid;
 
 /// Examinations of this archive on the first page.
 const LATEST_MAX: usize = 12;

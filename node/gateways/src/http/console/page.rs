@@ -2,11 +2,11 @@
 //! regulator's node has neither archive nor search; its page counts.
 //! Not here: where the values come from, and a patient's history. Every value goes through [`escape`].
 
+use tessera_api::wire::{PeerShown, StatusDone, VolumeShown};
 use tessera_site::catalogue::{Phase, StudyRecord};
 
 use super::html::{count, date, escape, moment, name, size, span};
 use super::table::{Column, table};
-use crate::control::wire::{PeerShown, StatusDone, VolumeShown};
 
 /// Peers that are listed; a federation may have a thousand.
 const PEERS_MAX: usize = 60;
@@ -263,9 +263,10 @@ pub fn view_link(study: &str, what: &str) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
+    use tessera_api::wire::{HistoryDone, HistoryStudy};
+
     use super::super::history::history;
     use super::*;
-    use crate::control::wire::{HistoryDone, HistoryStudy};
 
     #[test]
     fn what_others_wrote_stays_text() {

@@ -1,8 +1,8 @@
 //! The console's answers through the whole router.
 
 use axum::http::StatusCode;
+use tessera_api::wire::{HistoryDone, HistoryStudy};
 
-use crate::control::wire::{HistoryDone, HistoryStudy};
 use crate::http::testing::{Sample, Web, cut_off, no_consent};
 
 const JSON: &str = "application/json";

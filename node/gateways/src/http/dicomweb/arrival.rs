@@ -3,9 +3,9 @@
 use axum::Json;
 use axum::extract::{Extension, Path};
 use axum::http::HeaderMap;
+use tessera_archive::access::ArrivalStatus;
 
 use super::{Pairs, Target};
-use crate::archive::access::ArrivalStatus;
 use crate::http::Shared;
 use crate::http::error::HttpError;
 

@@ -6,13 +6,13 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use futures::StreamExt;
 use serde_json::{Value, json};
+use tessera_api::wire::HistoryStudy;
+use tessera_archive::testing::{arrive, authorisation, copy_id, data_set, manifest, whole};
+use tessera_base::time::now_ms;
+use tessera_dicom::syntax::EXPLICIT_LITTLE;
 use tessera_policy::{ConsentId, Purpose};
 use tessera_site::catalogue::copies::{Authorisation, Closed};
 
-use crate::archive::ingest::now_ms;
-use crate::archive::testing::{arrive, authorisation, copy_id, data_set, manifest, whole};
-use crate::control::wire::HistoryStudy;
-use crate::dicom::syntax::EXPLICIT_LITTLE;
 use crate::http::testing::{Web, no_consent, record_at};
 
 const DEADLINE: Duration = Duration::from_secs(30);

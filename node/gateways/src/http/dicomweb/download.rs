@@ -7,6 +7,9 @@ use std::io::{self, BufWriter, Write};
 
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use tessera_archive::Archive;
+use tessera_archive::access::StudyAccess;
+use tessera_dicom::correction::Correction;
 use tessera_site::catalogue::ObjectRecord;
 use tokio::sync::OwnedSemaphorePermit;
 use zip::write::SimpleFileOptions;
@@ -14,9 +17,6 @@ use zip::{CompressionMethod, ZipWriter};
 
 use super::object::Object;
 use super::retrieve::{Outgoing, negotiate};
-use crate::archive::Archive;
-use crate::archive::access::StudyAccess;
-use crate::dicom::correction::Correction;
 use crate::http::error::HttpError;
 use crate::http::negotiation::Range;
 use crate::http::stream::{Sink, StreamError};

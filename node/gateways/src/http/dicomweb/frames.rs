@@ -9,14 +9,14 @@ use axum::extract::{Extension, Path};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
+use tessera_archive::access::StudyAccess;
+use tessera_dicom::frames::FrameTable;
+use tessera_dicom::pixels::{Image, can_decode};
+use tessera_dicom::syntax::EXPLICIT_LITTLE;
 
 use super::object::Object;
 use super::packaging::Packaging;
 use super::{Pairs, Target, open_study, root};
-use crate::archive::access::StudyAccess;
-use crate::dicom::frames::FrameTable;
-use crate::dicom::pixels::{Image, can_decode};
-use crate::dicom::syntax::EXPLICIT_LITTLE;
 use crate::http::error::HttpError;
 use crate::http::negotiation::{self, Offer};
 use crate::http::stream::{Sink, StreamError};

@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 
 use dicom_core::header::VR;
 use serde_json::{Value, json};
+use tessera_archive::query::attributes::{self, Attribute, AttributeValue, Level, MODALITIES_IN_STUDY, TagNumber};
+use tessera_archive::query::{InstanceMatch, LocalStudy, RemoteStudy, StudyMatch};
+use tessera_dicom::json_values;
 use tessera_site::catalogue::{Description, SeriesRecord};
-
-use crate::archive::query::attributes::{self, Attribute, AttributeValue, Level, MODALITIES_IN_STUDY, TagNumber};
-use crate::archive::query::{InstanceMatch, LocalStudy, RemoteStudy, StudyMatch};
-use crate::dicom::json_values;
 
 const SPECIFIC_CHARACTER_SET: TagNumber = 0x0008_0005;
 const RETRIEVE_AE_TITLE: TagNumber = 0x0008_0054;

@@ -31,13 +31,13 @@ use axum::extract::{Extension, Query as Parameters, Request};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::map_request;
 use axum::routing::{get, post};
+use tessera_archive::access::{RequestContext, StudyAccess};
+use tessera_dicom::identifiers::Uid;
 use tessera_site::catalogue::ObjectRecord;
 
 use super::auth::{Gate, Permission};
 use super::error::HttpError;
 use super::{Service, negotiation, origin};
-use crate::archive::access::{RequestContext, StudyAccess};
-use crate::dicom::identifiers::Uid;
 
 pub use download::write_stored_zip;
 pub use metadata::MetadataCache;

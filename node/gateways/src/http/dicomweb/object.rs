@@ -4,18 +4,18 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use dicom_dictionary_std::uids;
+use tessera_archive::Archive;
+use tessera_archive::access::StudyAccess;
+use tessera_dicom::frames::{FrameTable, FramesError};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::source::Source;
+use tessera_dicom::syntax::TransferSyntax;
+use tessera_dicom::walk::WalkError;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::ObjectHash;
 
 use super::Target;
 use super::cache::{self, Cache};
-use crate::archive::Archive;
-use crate::archive::access::StudyAccess;
-use crate::dicom::frames::{FrameTable, FramesError};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::source::Source;
-use crate::dicom::syntax::TransferSyntax;
-use crate::dicom::walk::WalkError;
 use crate::http::Service;
 use crate::http::error::HttpError;
 use crate::http::stream::{Sink, StreamError};

@@ -1,8 +1,9 @@
 //! Parses the parameters of a QIDO-RS request (PS3.18 section 8.3.4) into a query.
 
+use tessera_archive::query::matching::list;
+use tessera_archive::query::{Query, attributes};
+
 use super::items;
-use crate::archive::query::matching::list;
-use crate::archive::query::{Query, attributes};
 use crate::http::error::HttpError;
 
 /// Options of the standard and of other servers that change nothing here.
@@ -39,8 +40,9 @@ fn is_returned(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use tessera_archive::query::attributes::{ISSUER_OF_PATIENT_ID, PATIENT_ID};
+
     use super::*;
-    use crate::archive::query::attributes::{ISSUER_OF_PATIENT_ID, PATIENT_ID};
 
     fn parse(pairs: &[(&str, &str)]) -> Result<Query, String> {
         let pairs: Vec<_> = pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();

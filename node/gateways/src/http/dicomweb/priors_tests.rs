@@ -3,13 +3,13 @@
 use std::net::Ipv4Addr;
 
 use axum::http::StatusCode;
+use tessera_archive::ingest::Origin;
+use tessera_archive::testing::{config, copy_id, whole};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, Encoding};
+use tessera_dicom::testing::DataSetBuilder;
 use tessera_site::catalogue::copies::Closed;
 
-use crate::archive::ingest::Origin;
-use crate::archive::testing::{config, copy_id, whole};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::syntax::{EXPLICIT_LITTLE, Encoding};
-use crate::dicom::testing::DataSetBuilder;
 use crate::http::testing::{Web, record_at};
 
 /// Study UID, issuer, patient ID, name, sex.

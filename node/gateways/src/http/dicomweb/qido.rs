@@ -3,12 +3,12 @@
 use axum::extract::{Extension, Path};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use tessera_archive::access::StudyAccess;
+use tessera_archive::query::attributes::{Level, SERIES_INSTANCE_UID};
+use tessera_archive::query::{self, Coverage, Found, Query, Warning};
 
 use super::items::{self, Endpoint, Item};
 use super::{Pairs, Target, must_take_json, open_preview, parameters, request_context, root};
-use crate::archive::access::StudyAccess;
-use crate::archive::query::attributes::{Level, SERIES_INSTANCE_UID};
-use crate::archive::query::{self, Coverage, Found, Query, Warning};
 use crate::http::error::HttpError;
 use crate::http::{Service, Shared, blocking};
 

@@ -8,6 +8,8 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use bytes::Bytes;
 use dicom_dictionary_std::uids;
+use tessera_archive::access::StudyAccess;
+use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
 use tessera_site::catalogue::ObjectRecord;
 
 use super::bulk_data::{PIXEL_DATA, Value};
@@ -15,8 +17,6 @@ use super::frames::{Frames, FramesPath};
 use super::object::Object;
 use super::packaging::Packaging;
 use super::{Pairs, Target, open_study, root};
-use crate::archive::access::StudyAccess;
-use crate::dicom::render::{Format, Options, Renderer, Viewport, Window};
 use crate::http::error::HttpError;
 use crate::http::negotiation::{self, Offer, Packing};
 use crate::http::stream::{Sink, StreamError};
@@ -113,7 +113,7 @@ impl Content {
 fn container_of(service: &Service, video: &Value) -> Result<&'static str, HttpError> {
     let (mut source, mut head) = (video.object.source(service), [0; 8]);
     let start = video.place.ranges.first().map_or(0, |range| range.start);
-    source.skip(start).and_then(|()| source.peek(&mut head)).map_err(crate::dicom::pixels::PixelError::from)?;
+    source.skip(start).and_then(|()| source.peek(&mut head)).map_err(tessera_dicom::pixels::PixelError::from)?;
     Ok(match head {
         [_, _, _, _, b'f', b't', b'y', b'p'] => "video/mp4",
         [0x47, ..] => "video/mp2t",

@@ -5,16 +5,16 @@
 use axum::extract::{Extension, Path};
 use axum::http::HeaderMap;
 use axum::response::Response;
+use tessera_archive::Archive;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::file_head;
+use tessera_dicom::transcode::{self, can_transcode};
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::ObjectHash;
 
 use super::object::Object;
 use super::packaging::Packaging;
 use super::{Pairs, Target, download, open_complete, open_study, root};
-use crate::archive::Archive;
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::file_head;
-use crate::dicom::transcode::{self, can_transcode};
 use crate::http::error::HttpError;
 use crate::http::negotiation::{self, Offer, Packing, Range};
 use crate::http::stream::{Sink, StreamError};

@@ -2,11 +2,11 @@
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
+use tessera_api::wire::{HistoryDone, HistoryStudy};
+use tessera_dicom::part10::Part10;
+use tessera_dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE};
+use tessera_dicom::testing::deflate;
 
-use crate::control::wire::{HistoryDone, HistoryStudy};
-use crate::dicom::part10::Part10;
-use crate::dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE};
-use crate::dicom::testing::deflate;
 use crate::http::testing::{Sample, Web, cut_off, faulty, gone, no_consent, record_at};
 
 const GB18030_NAME: &[u8] = b"\xcd\xf5^\xd0\xa1\xb6\xab";

@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
+use tessera_archive::Archive;
+use tessera_base::say;
+use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::ImageFacts;
 use tessera_consensus::UnixMillis;
+use tessera_dicom::correction::Correction;
 use tessera_site::catalogue::copies::CopyId;
 use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::identity::Attributes;
 use tessera_site::ports::{ImageError, Images, StudyCorrection};
-
-use crate::archive::Archive;
-use crate::archive::ingest::now_ms;
-use crate::dicom::correction::Correction;
-use crate::member::rfc3339;
-use crate::say;
 
 pub struct ArchiveImages(pub Arc<Archive>);
 

@@ -9,5 +9,5 @@ mod transfers;
 
 pub use images::ArchiveImages;
 pub use network::Network;
-pub use runtime::{TokioRuntime, boot_id, clocks, monotonic};
+pub use runtime::TokioRuntime;
 pub use transfers::{Host, NetTransfers};

@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use anyhow::Context;
 use futures::future::BoxFuture;
+use tessera_base::locked;
+use tessera_base::time::{now_ms, rfc3339};
 use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Submission;
@@ -15,10 +17,8 @@ use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::ports::{self, PeerError, PeerReply};
 
 use super::peer_faults::PeerFaults;
-use crate::archive::ingest::now_ms;
 use crate::member::core::CoreHandle;
 use crate::member::peers::{AskError, Peers};
-use crate::member::{locked, rfc3339};
 
 pub struct Network {
     replica: Arc<Replica>,

@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use tessera_base::warnings::FAULT_SHOWN_MS;
 use tessera_consensus::NodeId;
-
-use crate::monitoring::warnings::FAULT_SHOWN_MS;
 
 const LOG_INTERVAL_MS: u64 = 60_000;
 /// A description may quote the member's own text.

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, ensure};
+use tessera_archive::Archive;
+use tessera_archive::arrivals::Arrival;
+use tessera_base::locked;
 use tessera_clinical::facts::is_report;
 use tessera_consensus::wire::encode;
 use tessera_federation::DisclosureId;
@@ -16,10 +19,6 @@ use tessera_federation::wire::v1::{Manifest, ManifestObject};
 use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_site::ports::{OnProgress, Progress, Stage, Transfer};
 use tessera_storage::pixels::{ObjectHash, Partial, group_bytes, group_count};
-
-use crate::archive::Archive;
-use crate::archive::arrivals::Arrival;
-use crate::member::locked;
 
 /// What a transfer is for.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tessera_archive::arrivals::Arrival;
+use tessera_archive::{Archive, pixel_layout};
 use tessera_codec::PixelLayout;
 use tessera_consensus::{Hash, NodeId, UnixMillis, follow};
 use tessera_federation::DisclosureId;
@@ -12,19 +14,16 @@ use tessera_federation::retrieve::wire::v1::{RetrievalRequest, Seen, SignedRecei
 use tessera_federation::retrieve::{
     Facts, Failure, HolderView, Identity, NewDisclosure, RequesterRecord, Ruling, Summary,
 };
-use tessera_site::DisclosureServices;
 use tessera_site::catalogue::copies::CopyId;
 use tessera_site::features::disclosure::Holder;
-use tessera_site::ledger;
 use tessera_site::ports::{Priority, Transfer, Transfers};
+use tessera_site::{DisclosureServices, ledger};
 use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, StoreError, group_bytes};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::Network;
 use super::sink::{CopySink, Scope};
-use crate::archive::arrivals::Arrival;
-use crate::archive::{Archive, pixel_layout};
 use crate::member::Member;
 
 /// Attempts after a lost connection. They take 8 s in all if the holder is gone.

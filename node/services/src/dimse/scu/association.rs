@@ -8,17 +8,17 @@ use dicom_ul::pdu::{
     AbortRQSource, AssociationAC, AssociationRQ, Pdu, PresentationContextProposed, PresentationContextResultReason,
     RequestorRoles, UserVariableItem,
 };
+use tessera_base::config::address::Endpoint;
+use tessera_dicom::dimse::{Arrival, Command, Context, Message};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::{IMPLEMENTATION_CLASS_UID, IMPLEMENTATION_VERSION};
+use tessera_dicom::syntax::IMPLICIT_LITTLE;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::{Peer, ScuError, Status};
-use crate::config::address::Endpoint;
-use crate::dicom::dimse::{Arrival, Command, Context, Message};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::{IMPLEMENTATION_CLASS_UID, IMPLEMENTATION_VERSION};
-use crate::dicom::syntax::IMPLICIT_LITTLE;
-use crate::dicom::wire::{PDU_BYTES_ADVERTISED, Received, Wire, WireError};
+use crate::dimse::wire::{PDU_BYTES_ADVERTISED, Received, Wire, WireError};
 
 /// Context IDs are the odd numbers below 256.
 pub const CONTEXTS_MAX: usize = 128;

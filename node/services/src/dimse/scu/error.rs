@@ -3,9 +3,9 @@
 use std::io;
 
 use dicom_ul::pdu::{AssociationRJ, AssociationRJResult, AssociationRJServiceUserReason, AssociationRJSource};
+use tessera_dicom::identifiers::AeTitle;
 
 use super::Peer;
-use crate::dicom::identifiers::AeTitle;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ScuError {

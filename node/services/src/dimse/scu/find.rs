@@ -1,10 +1,10 @@
 //! C-FIND in the study root. Identifiers are in Implicit VR Little Endian.
 
 use dicom_dictionary_std::uids::STUDY_ROOT_QUERY_RETRIEVE_INFORMATION_MODEL_FIND as STUDY_ROOT;
+use tessera_dicom::dimse::{Command, field, status};
 
 use super::association::{Association, Proposal};
 use super::{Peer, ScuError, Status};
-use crate::dicom::dimse::{Command, field, status};
 
 pub enum Found {
     Match(Vec<u8>),

@@ -18,8 +18,8 @@ pub use self::find::{Finder, Found};
 pub use self::outgoing::{Chunks, Outgoing, chunks};
 pub use self::retrieve::{Retrieved, get, move_to};
 pub use self::store::{Originator, Storer};
-use super::dimse::{Command, field, status};
-use super::identifiers::AeTitle;
+use tessera_dicom::dimse::{Command, field, status};
+use tessera_dicom::identifiers::AeTitle;
 
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -4,13 +4,13 @@ use bytes::{Bytes, BytesMut};
 use dicom_dictionary_std::uids::{
     STUDY_ROOT_QUERY_RETRIEVE_INFORMATION_MODEL_GET as GET, STUDY_ROOT_QUERY_RETRIEVE_INFORMATION_MODEL_MOVE as MOVE,
 };
+use tessera_dicom::dimse::{Arrival, Command, Fragment, field, status};
+use tessera_dicom::identifiers::AeTitle;
+use tessera_dicom::sink::{BUFFERED_BYTES_MAX, Incoming, Sender, StoreOutcome, StoreSink};
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, IMPLICIT_LITTLE};
 
 use super::association::{Association, CONTEXTS_MAX, Proposal};
 use super::{Peer, ScuError, Status};
-use crate::dicom::dimse::{Arrival, Command, Fragment, field, status};
-use crate::dicom::identifiers::AeTitle;
-use crate::dicom::sink::{BUFFERED_BYTES_MAX, Incoming, Sender, StoreOutcome, StoreSink};
-use crate::dicom::syntax::{EXPLICIT_LITTLE, IMPLICIT_LITTLE};
 
 const STORAGE_ROOT: &str = "1.2.840.10008.5.1.4.1.1.";
 /// Below [`STORAGE_ROOT`]. Those that are most often compressed come first.

@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use tessera_dicom::dimse::status::{CLASS_NOT_SUPPORTED, PROCESSING_FAILURE};
+use tessera_dicom::dimse::{Command, Context, field};
+use tessera_dicom::identifiers::AeTitle;
+
 use super::association::{Association, CONTEXTS_MAX, Proposal};
 use super::outgoing::{Chunks, Outgoing, chunks};
 use super::{Peer, ScuError, Status};
-use crate::dicom::dimse::status::{CLASS_NOT_SUPPORTED, PROCESSING_FAILURE};
-use crate::dicom::dimse::{Command, Context, field};
-use crate::dicom::identifiers::AeTitle;
 
 /// Objects that are read while an earlier one is sent or awaits its response.
 const READ_AHEAD_MAX: usize = 2;

@@ -3,6 +3,11 @@
 use std::sync::Arc;
 
 use anyhow::bail;
+use tessera_api::consultation::{
+    ConsultationSettings, CriticalName, HostingEntry, ReportTemplate, ReportText, RosterExpert, RosterImport,
+    SiteRoster,
+};
+use tessera_api::policy::{PolicyDraft, PolicyOutcome};
 use tessera_clinical::consultation::hosting::{Entry, Hosting};
 use tessera_clinical::consultation::roster::{Certificate, Expert, Roster};
 use tessera_clinical::consultation::specialty;
@@ -18,11 +23,6 @@ use super::super::catalogue::{invalid_file, read_rows};
 use super::super::policy::site_named;
 use super::super::{Failure, InvalidField, Operations, parse_field};
 use super::parse_choice;
-use crate::control::consultation::{
-    ConsultationSettings, CriticalName, HostingEntry, ReportTemplate, ReportText, RosterExpert, RosterImport,
-    SiteRoster,
-};
-use crate::control::policy::{PolicyDraft, PolicyOutcome};
 
 /// A roster marks a qualification this long before it expires.
 const EXPIRY_NOTICE_DAYS: i32 = 60;

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
+use tessera_archive::reports::consultation_report_uids;
+use tessera_base::say;
+use tessera_base::time::rfc3339;
 use tessera_site::features::consultation::wire::{Event, Person, Source};
 use tessera_site::features::consultation::{Case, ConsultationError, Filing, Notice, ReportStatus};
 use tessera_site::{SiteError, catalogue};
 use tokio::time::{sleep, timeout};
 
 use super::super::Operations;
-use crate::archive::reports::consultation_report_uids;
-use crate::member::rfc3339;
 use crate::reporting::{Issued, Signer, Status};
-use crate::say;
 use crate::webhook::Webhook;
 
 const FILING_RETRY: Duration = Duration::from_secs(30);

@@ -1,8 +1,9 @@
 //! The figures of consultations, and the settlement table.
 
+use tessera_api::consultation::{ConsultationFigures, ConsultationStatistics};
+
 use super::super::indicators::month_text;
 use super::super::{InvalidField, Operations};
-use crate::control::consultation::{ConsultationFigures, ConsultationStatistics};
 
 /// What each requester owes each provider, by month, service and expert. `month` is YYYY-MM.
 pub fn settlement_table(

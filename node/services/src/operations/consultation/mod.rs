@@ -13,10 +13,9 @@ use anyhow::bail;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::SiteError;
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::consultation::wire::{self, Text};
+use tessera_site::features::consultation as service;
 use tessera_site::features::consultation::{
-    self as service, ATTACHMENT_BYTES_MAX, ConsultationError, Consultations, Draft, File, List, NewCase, Step,
-    Submission,
+    ATTACHMENT_BYTES_MAX, ConsultationError, Consultations, Draft, File, List, NewCase, Step, Submission, wire,
 };
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -24,13 +23,14 @@ use time::format_description::well_known::Rfc3339;
 pub use delivery::{file_reports, send_notices};
 pub use figures::settlement_table;
 
+use tessera_api::consultation::{
+    CaseAction, CaseChanges, CaseList, Consultation, KeyImage, NewAttachment, NewConsultation, NewMaterial,
+    ReportDraft, ReportSubmission, ReportWarning, SubmissionOutcome,
+};
+use tessera_base::time::rfc3339;
+
 use super::catalogue::decode_file;
 use super::{InvalidField, Operations, parse_field};
-use crate::control::consultation::{
-    CaseAction, CaseChanges, CaseList, Consultation, KeyImage, NewAttachment, NewConsultation, NewMaterial,
-    ReportDraft, ReportSubmission, ReportText, ReportWarning, SubmissionOutcome,
-};
-use crate::member::rfc3339;
 
 /// How long a request for changes waits for one.
 const CHANGE_WAIT: Duration = Duration::from_secs(20);
@@ -92,18 +92,6 @@ fn parse_step(action: CaseAction) -> Result<Step, InvalidField> {
         }
         CaseAction::Seen => Step::Seen,
     })
-}
-
-impl From<ReportText> for Text {
-    fn from(ReportText { findings, impression, advice }: ReportText) -> Self {
-        Self { findings, impression, advice }
-    }
-}
-
-impl From<Text> for ReportText {
-    fn from(Text { findings, impression, advice }: Text) -> Self {
-        Self { findings, impression, advice }
-    }
 }
 
 impl Operations {
@@ -260,7 +248,7 @@ impl Operations {
         );
         let archive = self.archive.clone();
         let export = move |(number, objects): (u32, _)| {
-            crate::archive::export::export_objects(&archive, objects, &to.join(number.to_string()))
+            tessera_archive::export::export_objects(&archive, objects, &to.join(number.to_string()))
         };
         tokio::task::spawn_blocking(move || {
             Ok((1..).zip(copies).map(export).collect::<anyhow::Result<Vec<_>>>()?.concat())

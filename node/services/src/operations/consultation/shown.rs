@@ -1,19 +1,18 @@
 //! Words a case for the API and the command line.
 
-use tessera_clinical::consultation::routing::Obstacle;
-use tessera_consensus::UnixMillis;
-use tessera_site::Caller;
-use tessera_site::catalogue;
-use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, StudyChange};
-use tessera_site::features::consultation::{Case, CaseState, IssuedReport};
-
-use super::super::Operations;
-use crate::archive::reports::consultation_report_uids;
-use crate::control::consultation::{
+use tessera_api::consultation::{
     CaseAssignment, CaseAttachment, CaseEvent, CaseReport, CaseSummary, Consultation, ConsultedStudy, CriticalAlert,
     Exclusion, KeyImage, Participant, ReportDraft, RoutingChoice, Vacancy,
 };
-use crate::member::rfc3339;
+use tessera_archive::reports::consultation_report_uids;
+use tessera_base::time::rfc3339;
+use tessera_clinical::consultation::routing::Obstacle;
+use tessera_consensus::UnixMillis;
+use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, StudyChange};
+use tessera_site::features::consultation::{Case, CaseState, IssuedReport};
+use tessera_site::{Caller, catalogue};
+
+use super::super::Operations;
 
 fn name(term: impl Into<&'static str>) -> String {
     term.into().to_owned()

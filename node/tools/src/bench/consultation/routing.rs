@@ -4,6 +4,7 @@ use std::hint::black_box;
 use std::time::Instant;
 
 use anyhow::Context;
+use tessera_base::time::now_ms;
 use tessera_clinical::Day;
 use tessera_clinical::consultation::roster::Roster;
 use tessera_clinical::consultation::routing::{Candidate, Load, Need, route};
@@ -11,7 +12,6 @@ use tessera_clinical::consultation::specialty::KNOWN;
 use tessera_clinical::consultation::{Duty, HospitalLevel, Service, Urgency};
 
 use super::print_percentiles;
-use crate::archive::ingest::now_ms;
 use crate::demo::agreements::ROSTER_HEAD;
 
 const EXPERTS_PER_SITE: usize = 50;

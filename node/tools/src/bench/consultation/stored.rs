@@ -9,14 +9,13 @@ use rand::Rng;
 use serde::de::{SeqAccess, Visitor};
 use serde::ser::SerializeTuple;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use tessera_base::home::Home;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
+use tessera_member::{databases, founding};
 use tessera_site::store::{Prefix, Vault};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
-
-use crate::home::Home;
-use crate::{databases, founding};
 
 const CASES_PER_BATCH: usize = 1_000;
 
@@ -62,8 +61,9 @@ impl<'de> Visitor<'de> for Rest {
 
 /// Appends `count` copies of the originals to a user's list, or with an empty user to the site's own.
 pub fn copy(node: &Path, list: (&str, &str), originals: &[String], count: u64, are_open: bool) -> anyhow::Result<()> {
-    let (home, list, mut random) = (Home::new(node), (list.0.parse::<SiteId>()?, list.1), founding::rng());
-    let vault = Vault::new(&home.load_secrets()?.site, founding::installed(&home)?.1.federation_id(), founding::rng());
+    let (home, list, mut random) = (Home::new(node), (list.0.parse::<SiteId>()?, list.1), tessera_base::rng());
+    let vault =
+        Vault::new(&home.load_secrets()?.site, founding::installed(&home)?.1.federation_id(), tessera_base::rng());
     let engine = databases::open_archive(&home, &home.load_secrets()?.site)?;
     let read = |id: &String| {
         let record = vault.get(&engine, Prefix::Consultations, id.parse::<ConsultationId>()?.as_bytes());

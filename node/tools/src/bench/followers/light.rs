@@ -12,6 +12,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use tessera_base::connections::allow_open_files;
+use tessera_base::ending::end_with;
+use tessera_base::time::monotonic;
 use tessera_consensus::checkpoint::{Certificate, Core};
 use tessera_consensus::follow::{
     self, ENTRIES_AWAITED_MS, FollowError, FollowReply, FollowRequest, Follower, Giving, Input, Mode, News, Output,
@@ -25,15 +28,12 @@ use tessera_consensus::{LedgerSize, NodeId};
 use tessera_federation::net::{
     Net, NetConfig, NetEvent, NetHandle, Peer, PeerReply, PeerRequest, RequestRefusal, Verdict,
 };
+use tessera_member::following::INPUTS_MAX;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::locked;
-use crate::adapters::monotonic;
 use crate::bench::query;
-use crate::connections::allow_open_files;
-use crate::ending::end_with;
-use crate::member::following::INPUTS_MAX;
 
 const TICK: Duration = Duration::from_millis(200);
 /// What such a process says when its followers listen.

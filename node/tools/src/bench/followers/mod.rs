@@ -17,6 +17,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
+use tessera_api::client;
+use tessera_base::home::Home;
+use tessera_base::time::monotonic;
 use tessera_consensus::kernel::Outcome;
 use tessera_consensus::keys::SigningKey;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
@@ -26,10 +29,7 @@ use tokio::time::MissedTickBehavior;
 use self::sockets::Sent;
 use super::ledger::{Line, Origin};
 use super::{machine, scratch};
-use crate::adapters::monotonic;
-use crate::control::client;
 use crate::demo::federation::{Federation, Member, Planned};
-use crate::home::Home;
 
 /// The core, and those that follow it in processes of their own.
 const PLAN: [Planned; 13] = [

@@ -15,16 +15,16 @@ use dicom_ul::pdu::{
     AssociationAC, AssociationRQ, Pdu, PresentationContextProposed, PresentationContextResult,
     PresentationContextResultReason as Reason, UserVariableItem,
 };
+use tessera_dicom::dimse::identifier::{self, TextEncoding, text_element};
+use tessera_dicom::dimse::{Command, Message, field, status};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::part10::IMPLEMENTATION_CLASS_UID;
+use tessera_dicom::syntax::EXPLICIT_LITTLE;
+use tessera_services::dimse::wire::{Received, Wire};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::objects::{CT_IMAGE, Object, Study};
-use crate::dicom::dimse::identifier::{self, TextEncoding, text_element};
-use crate::dicom::dimse::{Command, Message, field, status};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::part10::IMPLEMENTATION_CLASS_UID;
-use crate::dicom::syntax::EXPLICIT_LITTLE;
-use crate::dicom::wire::{Received, Wire};
 
 pub const CLIENT_TITLE: &str = "BENCH";
 /// Both servers answer to it.

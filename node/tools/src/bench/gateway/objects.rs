@@ -2,14 +2,14 @@
 
 use anyhow::{Context, ensure};
 use bytes::Bytes;
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::phantom::{PhantomSpec, generate};
+use tessera_dicom::syntax::{Encoding, TransferSyntax};
+use tessera_dicom::testing::DataSetBuilder;
 
 use super::Key;
 use crate::bench::study::{ISSUER, SLICES_MAX};
-use crate::dicom::charset::CharsetPolicy;
-use crate::dicom::facts::ObjectFacts;
-use crate::dicom::phantom::{PhantomSpec, generate};
-use crate::dicom::syntax::{Encoding, TransferSyntax};
-use crate::dicom::testing::DataSetBuilder;
 
 pub const CT_IMAGE: &str = "1.2.840.10008.5.1.4.1.1.2";
 

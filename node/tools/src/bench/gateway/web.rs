@@ -14,13 +14,13 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::http::request::Builder;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::multipart::{self, Event, Parser};
+use tessera_dicom::part10::file_head;
+use tessera_dicom::syntax::EXPLICIT_LITTLE;
 use tokio::net::TcpStream;
 
 use super::objects::{CT_IMAGE, Study};
-use crate::dicom::identifiers::Uid;
-use crate::dicom::multipart::{self, Event, Parser};
-use crate::dicom::part10::file_head;
-use crate::dicom::syntax::EXPLICIT_LITTLE;
 
 pub const JSON: &str = "application/dicom+json";
 pub const OBJECTS: &str = "multipart/related; type=\"application/dicom\"; transfer-syntax=*";

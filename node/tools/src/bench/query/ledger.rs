@@ -5,19 +5,18 @@
 
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
+use tessera_base::time::now_ms;
 use tessera_consensus::kernel::Outcome;
 use tessera_consensus::keys::SigningKey;
-use tessera_consensus::wire::v1::{self as kernel, BATCH_COMMANDS_MAX, Batch, CommandBody, Submission, sealed_name};
+use tessera_consensus::wire::v1 as kernel;
+use tessera_consensus::wire::v1::{BATCH_COMMANDS_MAX, Batch, CommandBody, Submission, sealed_name};
 use tessera_consensus::{FederationId, Hash, Incarnation, Lane, NodeId, Sequence, SiteId, Stream, UnixMillis};
-use tessera_federation::RecordId;
 use tessera_federation::blind::{Binding, Chain, IdentifierKey, Part};
-use tessera_federation::history;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, ObjectStatus, OprfSuite, StudyDetails, StudyPublic, StudySealed, StudyShown};
+use tessera_federation::{RecordId, history};
 use tessera_policy::{BodyRegion, Modality, ReleaseState, StudyDate, Uid, VisibilityClass};
 use zeroize::Zeroizing;
-
-use crate::archive::ingest::now_ms;
 
 /// Patients whose history is measured, and the records of each.
 pub const MEASURED_PATIENTS: usize = 50;

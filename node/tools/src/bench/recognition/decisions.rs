@@ -7,6 +7,9 @@ use std::time::Instant;
 use anyhow::ensure;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
+use tessera_base::config::{Config, SiteConfig};
+use tessera_base::home::{Home, replace};
+use tessera_base::time::now_ms;
 use tessera_consensus::kernel::gates::Knows;
 use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::kernel::{KIND_KNOWS, KIND_MEMBERSHIP, Outcome};
@@ -21,13 +24,10 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{
     self, DecisionDetails, DecisionStatistics, PromptStep, StepPublic, StepStatistics, TwoPartBody,
 };
+use tessera_member::founding;
 use tessera_storage::engine::wait_durable;
 
-use crate::archive::ingest::now_ms;
 use crate::bench::query;
-use crate::config::{Config, SiteConfig};
-use crate::founding;
-use crate::home::{Home, replace};
 
 /// The deciding sites. The core node hosts them, as one does for township centres.
 const SITES: u32 = 60;

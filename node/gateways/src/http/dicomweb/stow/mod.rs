@@ -15,13 +15,13 @@ use axum::extract::{Extension, Path};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
+use tessera_archive::upload::{Upload, UploadError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
 use self::parts::{Parts, Rest};
 use self::report::{Outcome, Reference, Report};
 use super::{Pairs, Target, must_take_json, root};
-use crate::archive::upload::{Upload, UploadError};
 use crate::http::auth::Visitor;
 use crate::http::error::HttpError;
 use crate::http::{ClientAddress, Shared};

@@ -7,9 +7,9 @@ use axum::body::{Body, BodyDataStream};
 use axum::http::{HeaderMap, header};
 use bytes::{Buf, Bytes};
 use futures::StreamExt;
+use tessera_dicom::multipart::{self, Event, MultipartError, Parser};
 use tokio::sync::mpsc;
 
-use crate::dicom::multipart::{self, Event, MultipartError, Parser};
 use crate::http::dicomweb::retrieve::DICOM;
 use crate::http::error::HttpError;
 

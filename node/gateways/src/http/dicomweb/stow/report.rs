@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
+use tessera_archive::ingest::{Filed, IngestError};
+use tessera_archive::messages::{TOO_DEEP, quarantine_sentence};
+use tessera_archive::upload::UploadError;
 use tessera_site::catalogue::{Description, Disposition};
 
-use crate::archive::ingest::{Filed, IngestError};
-use crate::archive::messages::{TOO_DEEP, quarantine_sentence};
-use crate::archive::upload::UploadError;
 use crate::http::error::HttpError;
 
 const PROCESSING_FAILURE: u16 = 0x0110;

@@ -1,5 +1,9 @@
 //! What people are told. `tessera-site` tests the typed results behind these texts.
 
+use tessera_api::wire::{
+    ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, HistoryCall, IdCall,
+};
+use tessera_base::rng;
 use tessera_consensus::kernel::{KIND_NOTHING, Rejection};
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::{Lane, LedgerIndex, UnixMillis};
@@ -18,13 +22,9 @@ use tessera_site::patient_keys::KeyError;
 use tessera_site::submission::CommandContext;
 use tessera_site::{InputError, SiteError};
 
-use super::users_role;
-use crate::control::wire::{
-    ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, HistoryCall, IdCall,
-};
-use crate::founding::rng;
-use crate::member::Member;
-use crate::member::testing::{A, B, C, World, grant_call, patient};
+use super::Node;
+use super::testing::{A, B, C, World, grant_call, patient};
+use crate::operations::users_role;
 
 #[track_caller]
 fn assert_says(text: &str, parts: &[&str]) {
@@ -35,30 +35,26 @@ fn assert_says(text: &str, parts: &[&str]) {
 
 async fn revoke(world: &World, at: usize, consent: &str, with_id: bool) -> anyhow::Result<ConsentDone> {
     let call = ConsentRevokeCall { consent: consent.into(), id: with_id.then(|| patient(1)), user: String::new() };
-    world.while_committing(world.members[at].operations.revoke(call)).await
+    world.while_committing(world.nodes[at].operations.revoke(call)).await
 }
 
-async fn consents(member: &Member) -> Vec<ConsentShown> {
-    member.operations.consents(IdCall { id: patient(1), user: String::new() }).await.expect("a list")
+async fn consents(node: &Node) -> Vec<ConsentShown> {
+    node.operations.consents(IdCall { id: patient(1), user: String::new() }).await.expect("a list")
 }
 
-async fn listed(member: &Member, consent: &str) -> ConsentShown {
-    consents(member).await.into_iter().find(|shown| shown.consent == consent).expect("the consent is listed")
+async fn listed(node: &Node, consent: &str) -> ConsentShown {
+    consents(node).await.into_iter().find(|shown| shown.consent == consent).expect("the consent is listed")
 }
 
 /// Tells the site that the ledger has rejected a command.
-fn reject(member: &Member, kind: Kind, context: &CommandContext, rejection: Rejection) {
+fn reject(node: &Node, kind: Kind, context: &CommandContext, rejection: Rejection) {
     let (lane, index, outcome) = (Lane::Bulk, LedgerIndex(7), Err(rejection));
     let matter = context.draft(lane, kind, Vec::new(), None).matter;
-    member
-        .site
-        .submitter
-        .report(&Settled { lane, kind, public: Vec::new(), matter, index, outcome })
-        .expect("reported");
+    node.site.submitter.report(&Settled { lane, kind, public: Vec::new(), matter, index, outcome }).expect("reported");
 }
 
-fn warnings_with(member: &Member, part: &str) -> Vec<String> {
-    member.status().expect("a status").warnings.into_iter().filter(|warning| warning.contains(part)).collect()
+fn warnings_with(node: &Node, part: &str) -> Vec<String> {
+    node.status().expect("a status").warnings.into_iter().filter(|warning| warning.contains(part)).collect()
 }
 
 #[test]
@@ -95,7 +91,7 @@ async fn errors_state_their_cause() {
         (IdentityError::LinkNotRemoved(foreign()).into(), &["written by node hospital-a"]),
     ];
     for (error, parts) in table {
-        assert_says(&world.members[A].operations.failed(error).to_string(), parts);
+        assert_says(&world.nodes[A].operations.failed(error).to_string(), parts);
     }
 }
 
@@ -103,7 +99,7 @@ async fn errors_state_their_cause() {
 async fn the_consent_list_says_whose_images_a_grant_authorises() {
     let world = World::found().await;
     let ConsentGrantCall { id, to_site, purpose, study, days, .. } = grant_call(1);
-    let issued = world.members[A].operations.issue_code(ConsentCodeCall { id, to_site, purpose, study, days }).await;
+    let issued = world.nodes[A].operations.issue_code(ConsentCodeCall { id, to_site, purpose, study, days }).await;
     let issued = issued.expect("a code");
     assert!(issued.until.starts_with("20"), "{}", issued.until);
     let with_code = |code: &str| ConsentGrantCall { patient_code: Some(code.into()), ..grant_call(1) };
@@ -120,28 +116,28 @@ async fn the_consent_list_says_whose_images_a_grant_authorises() {
         (A, &attested_and_wrong, &format!("in force for images of hospital-c; {invalid}")),
         (B, &attested_and_wrong, &format!("in force for images of hospital-c; {unverified}")),
     ] {
-        assert_eq!(listed(&world.members[at], consent).await.state, expected, "at {at}");
+        assert_eq!(listed(&world.nodes[at], consent).await.state, expected, "at {at}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rejected_grant_is_listed_as_not_recorded() {
     let world = World::found().await;
-    let member = &world.members[B];
+    let node = &world.nodes[B];
     let reject_when_pending = async {
-        while member.site.base.commands.outbox().waiting() == 0 {
+        while node.site.base.commands.outbox().waiting() == 0 {
             tokio::task::yield_now().await;
         }
-        let consent = consents(member).await[0].consent.clone();
+        let consent = consents(node).await[0].consent.clone();
         let context = CommandContext::Consent { consent: consent.parse().expect("an ID"), is_revocation: false };
-        reject(member, v1::CONSENT, &context, Rejection::MALFORMED);
+        reject(node, v1::CONSENT, &context, Rejection::MALFORMED);
         consent
     };
     let consent = tokio::select! {
-        done = member.operations.grant(grant_call(1)) => panic!("nothing is committed: {done:?}"),
+        done = node.operations.grant(grant_call(1)) => panic!("nothing is committed: {done:?}"),
         consent = reject_when_pending => consent,
     };
-    assert_says(&listed(member, &consent).await.state, &["not recorded, because the ledger rejected it"]);
+    assert_says(&listed(node, &consent).await.state, &["not recorded, because the ledger rejected it"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -155,13 +151,13 @@ async fn revoking_another_sites_grant_says_what_was_left_undone() {
     let denied = revoke(&world, A, &grant, true).await.expect("denied");
     assert!(denied.certified && denied.recorded_at < denied.effective_at_latest, "{denied:?}");
     assert_says(&denied.undone[0], &["only HOSPITAL-B can revoke it"]);
-    let denial = listed(&world.members[C], &denied.denial.expect("a denial")).await;
+    let denial = listed(&world.nodes[C], &denied.denial.expect("a denial")).await;
     assert_eq!([&denial.decision, &denial.recorded_by, &denial.state], ["deny", "hospital-a", "in force"]);
     assert!(denial.effective_at_latest.is_some());
 
     world.enqueue(C, URGENT_COMMANDS_MAX, Lane::Urgent, KIND_NOTHING, Vec::new(), None);
     let call = ConsentRevokeCall { consent: grant, id: Some(patient(1)), user: String::new() };
-    let outbox_full = world.members[C].operations.revoke(call).await.expect("revoked here");
+    let outbox_full = world.nodes[C].operations.revoke(call).await.expect("revoked here");
     assert!(outbox_full.denial.is_none(), "{outbox_full:?}");
     assert_says(&outbox_full.undone[0], &["the denial was not recorded"]);
 }
@@ -191,22 +187,22 @@ async fn lifting_a_denial_says_what_access_there_is() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_status_names_a_rejected_study() {
     let world = World::found().await;
-    let member = &world.members[A];
-    assert!(warnings_with(member, "rejected").is_empty());
+    let node = &world.nodes[A];
+    assert!(warnings_with(node, "rejected").is_empty());
     let tag = Tag::from_parts(TagAlgorithm::KeyedBlake3, [1; 32]);
-    reject(member, v1::STUDY, &CommandContext::Study { study: "1.2.3".into(), tag }, rejections::NO_PLACE_LEFT);
-    let [warning] = &warnings_with(member, "rejected")[..] else { panic!("one warning") };
+    reject(node, v1::STUDY, &CommandContext::Study { study: "1.2.3".into(), tag }, rejections::NO_PLACE_LEFT);
+    let [warning] = &warnings_with(node, "rejected")[..] else { panic!("one warning") };
     assert_says(warning, &["1 studies", "1.2.3: ", "no slot that other hospitals would read is left"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_status_names_the_author_of_an_unreadable_record() {
     let world = World::found().await;
-    let (reader, author) = (&world.members[A], &world.members[C]);
+    let (reader, author) = (&world.nodes[A], &world.nodes[C]);
     let identifier = Identifier::parse(&patient(1)).expect("an identifier");
     let key = author.site.base.keys.for_writing(&identifier).await.expect("a key");
     let site = &author.config.default_site().id;
-    let slot = history::next_free(&author.replica, &key, site, v1::CONSENT, &|_| false).expect("a free slot");
+    let slot = history::next_free(&author.member.replica, &key, site, v1::CONSENT, &|_| false).expect("a free slot");
     let presence = slot.presence.map(|tag| history::presence(&key, v1::CONSENT, site, tag, &mut rng()));
     let public =
         ConsentPublic { version: v1::VERSION, consent: ConsentId::from_bytes([9; 16]), tag: slot.tag, presence };
@@ -218,4 +214,16 @@ async fn the_status_names_the_author_of_an_unreadable_record() {
     }
     let [warning] = &warnings_with(reader, "unreadable by any node")[..] else { panic!("one warning") };
     assert_eq!(warning.matches("HOSPITAL-C").count(), 1, "{warning}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_status_shows_a_divergence_and_then_the_faults_of_peers() {
+    let world = World::found().await;
+    let node = &world.nodes[A];
+    node.member.set_divergence("the ledgers diverge".into());
+    node.member.suspect(world.members[B].node, &"a forged certificate");
+    let warnings = node.status().expect("a status").warnings;
+    let [.., divergence, fault] = &warnings[..] else { panic!("{warnings:?}") };
+    assert_eq!(divergence, "the ledgers diverge");
+    assert_says(fault, &["hospital-b", "a forged certificate"]);
 }

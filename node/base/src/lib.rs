@@ -1,0 +1,47 @@
+//! What every layer of the node shares: configuration, the node directory, encryption at rest, time and output.
+
+pub mod accounts_marker;
+pub mod config;
+pub mod connections;
+pub mod encryption;
+pub mod ending;
+pub mod exposition;
+pub mod home;
+pub mod password;
+pub mod roles;
+pub mod runtimes;
+pub mod say;
+pub mod sensitivity_copy;
+pub mod tables;
+pub mod time;
+pub mod tls;
+pub mod warnings;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use rand::SeedableRng;
+use rand_chacha::ChaCha20Rng;
+
+/// Locks a mutex, also if a thread panicked while holding it.
+pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A generator for keys and nonces, seeded by the operating system.
+pub fn rng() -> ChaCha20Rng {
+    ChaCha20Rng::from_os_rng()
+}
+
+/// A request's field has a value that cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct InvalidField {
+    pub field: &'static str,
+    pub message: String,
+}
+
+impl InvalidField {
+    pub fn new(field: &'static str, message: impl ToString) -> Self {
+        Self { field, message: message.to_string() }
+    }
+}

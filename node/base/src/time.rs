@@ -1,0 +1,38 @@
+//! The operating system's clocks, and times as text.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use tessera_consensus::UnixMillis;
+use tessera_consensus::clock::{BootId, Clocks};
+
+pub fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |elapsed| elapsed.as_millis() as u64)
+}
+
+pub fn clocks() -> Clocks {
+    Clocks { wall: UnixMillis(now_ms()), boot_ms: monotonic().0 }
+}
+
+/// Time for timeouts and backoff: it never jumps, and its origin means nothing.
+pub fn monotonic() -> UnixMillis {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
+    UnixMillis(seconds * 1000 + u64::try_from(time.tv_nsec).unwrap_or(0) / 1_000_000)
+}
+
+/// The kernel's ID of this boot. If it cannot be read, a random one that no later start will match.
+pub fn boot_id() -> BootId {
+    let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let id = u128::from_str_radix(&text.trim().replace('-', ""), 16).ok();
+    BootId(id.map_or_else(rand::random, u128::to_be_bytes))
+}
+
+pub fn rfc3339(ms: u64) -> String {
+    let time = i64::try_from(ms / 1000).ok().and_then(|s| time::OffsetDateTime::from_unix_timestamp(s).ok());
+    let format = time::macros::format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
+    time.and_then(|time| time.format(&format).ok()).unwrap_or_else(|| "later than the year 9999".into())
+}
+
+pub fn rfc3339_ms(ms: u64) -> String {
+    format!("{}.{:03}Z", rfc3339(ms).trim_end_matches('Z'), ms % 1000)
+}

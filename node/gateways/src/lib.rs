@@ -1,0 +1,14 @@
+//! The node's listeners. They translate requests into calls of its services, and decide nothing.
+
+pub mod api;
+mod cds;
+pub mod control;
+pub mod dicom;
+mod fhir;
+pub mod http;
+pub mod monitoring;
+mod oidc;
+mod paths;
+pub mod portal;
+pub mod web;
+pub mod web_files;

@@ -1,0 +1,4 @@
+//! DIMSE on a socket, and the associations that this node opens.
+
+pub mod scu;
+pub mod wire;

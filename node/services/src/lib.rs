@@ -1,0 +1,14 @@
+//! The node's services, which connect the site's workflows to the archive and to devices, and the [`Node`] that owns them.
+
+pub mod audit_export;
+pub mod devices;
+pub mod dimse;
+pub mod harvest;
+pub mod hl7;
+mod node;
+pub mod operations;
+pub mod reporting;
+pub mod transfers;
+pub mod webhook;
+
+pub use node::Node;

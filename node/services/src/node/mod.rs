@@ -1,0 +1,76 @@
+//! The components of a running node.
+
+mod federated;
+#[cfg(test)]
+mod retention_tests;
+mod status;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod wording_tests;
+
+use std::sync::{Arc, OnceLock};
+
+use tessera_archive::Archive;
+use tessera_archive::access::Access;
+use tessera_base::config::Config;
+use tessera_base::home::Home;
+use tessera_member::Member;
+use tessera_site::Site;
+use tessera_site::features::prefetch::PrefetchQueue;
+
+use self::federated::Federation;
+use crate::devices::{Registry, Sends};
+use crate::harvest::Harvests;
+use crate::operations::Operations;
+use crate::transfers::Prefetcher;
+use crate::{audit_export, hl7};
+
+/// Owns the components. Gateways reach them through it; a component holds only the handles it uses, never the node.
+pub struct Node {
+    pub config: Config,
+    pub home: Home,
+    pub member: Arc<Member>,
+    pub site: Arc<Site>,
+    pub archive: Arc<Archive>,
+    /// The access checks for a caller who has not signed in. All gateways share them.
+    pub access: Arc<Access>,
+    pub operations: Arc<Operations>,
+    pub prefetcher: Arc<dyn PrefetchQueue>,
+    pub registry: Arc<Registry>,
+    pub sends: Sends,
+    pub harvests: Arc<Harvests>,
+    pub hl7: Arc<hl7::Gateway>,
+    pub audit_export: Arc<audit_export::Progress>,
+    pub portal_warning: OnceLock<Box<dyn Fn() -> Option<String> + Send + Sync>>,
+}
+
+impl Node {
+    /// Opens the components on a member's site and archive. Nothing runs yet.
+    pub fn open(member: Arc<Member>) -> anyhow::Result<Arc<Self>> {
+        let (config, home) = (member.config.clone(), member.home.clone());
+        let (site, archive) = (member.site.clone(), member.archive.clone());
+        let operations = Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?;
+        let registry = Registry::open(archive.devices().clone(), &site, home.root())?;
+        let hl7 = Arc::new(hl7::Gateway::open(&config, site.clone(), archive.clone())?);
+        Ok(Arc::new_cyclic(|node| Self {
+            access: Access::new(
+                archive.clone(),
+                Arc::new(Federation::new(node.clone(), site.clone(), operations.clone())),
+            ),
+            prefetcher: Prefetcher::attach(&operations.queue),
+            sends: Sends::new(site.clone(), archive.devices().clone(), registry.clone()),
+            harvests: Harvests::new(archive.clone(), site.clone()),
+            audit_export: Arc::default(),
+            portal_warning: OnceLock::new(),
+            config,
+            home,
+            member,
+            site,
+            archive,
+            operations,
+            registry,
+            hl7,
+        }))
+    }
+}

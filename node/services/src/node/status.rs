@@ -1,0 +1,122 @@
+//! What this node is and does, for the command line and the page.
+//! Figures come from counters that are kept with every change, so asking costs nothing; only what lost its place and is
+//! to be written again is looked through.
+//! Not here: anything of a patient.
+
+use std::collections::BTreeMap;
+
+use tessera_api::wire::StatusDone;
+use tessera_archive::{aside, flags, missed};
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::warnings::Warnings;
+use tessera_site::catalogue::{self, Totals, copies};
+
+use super::Node;
+
+/// Studies in reception that are counted.
+const RECEIVING_MAX: usize = 100_000;
+
+impl Node {
+    pub fn status(&self) -> anyhow::Result<StatusDone> {
+        Ok(self.status_and_warning_counts()?.0)
+    }
+
+    pub fn status_and_warning_counts(&self) -> anyhow::Result<(StatusDone, BTreeMap<&'static str, usize>)> {
+        let engine = &**self.archive.engine();
+        let totals = catalogue::totals(engine)?;
+        let progress = self.member.ledger().progress();
+        // In this order, because a study is closed in the write that queues its command: both are never zero too early.
+        let receiving = catalogue::receiving(engine, RECEIVING_MAX)?.len() as u64;
+        // A registration's outcome queues its study for assessment, which then queues a command.
+        let is_assessed = || catalogue::changed_after(engine, "", 1).map(|studies| studies.is_empty());
+        let (before, commands) = (is_assessed()?, self.site.pending_commands()?);
+        let is_due = receiving == 0 && !(before && is_assessed()?) && !self.member.ledger().is_observer();
+        let outbox_pending = commands.max(u64::from(is_due && self.member.ledger().has_protocol_2()?));
+        let certified_at = self.member.ledger().certified_at().map(|time| rfc3339(time.0));
+        let freshness_ms = self.site.base.clock.freshness_ms();
+        let warnings = self.warnings(&totals, progress.caught_up, freshness_ms, outbox_pending)?;
+        let status = StatusDone {
+            name: self.config.name.clone(),
+            node: self.member.node.to_string(),
+            role: format!("{:?}", self.member.present_role()?).to_lowercase(),
+            sites: self.config.site.iter().map(|site| site.legal_name.clone()).collect(),
+            federation: self.member.replica.genesis().name.clone(),
+            federation_id: self.member.replica.federation().to_string(),
+            ledger_size: self.member.replica.size().0,
+            certified_size: progress.certified_size,
+            kept_from: self.member.replica.kept().entries.0,
+            certified_at,
+            freshness_ms,
+            state_digest: self.member.replica.checkpoint()?.digest.to_string(),
+            leader: self.member.core().and_then(|core| core.leader()),
+            outbox_pending,
+            studies: totals.studies,
+            objects: totals.objects,
+            bytes: totals.bytes,
+            receiving,
+            quarantined: totals.quarantined + totals.variants,
+            copies: copies::complete(engine)?,
+            peers: self.member.peers_shown()?,
+            relays: self.member.relays_shown()?,
+            carried: self.member.carried_shown(),
+            lookup_budget: self.operations.lookup_budget()?,
+            harvests: self.harvests.list()?,
+            entries: self.member.entries_by_kind()?,
+            warnings: warnings.sentences,
+            volumes: self.operations.volumes(),
+        };
+        Ok((status, warnings.counts))
+    }
+
+    /// What needs a person's attention, in sentences that say what goes on and what waits.
+    fn warnings(
+        &self,
+        totals: &Totals,
+        caught_up: bool,
+        age_ms: Option<u64>,
+        outbox_pending: u64,
+    ) -> anyhow::Result<Warnings> {
+        let (mut warnings, operations, engine) = (Warnings::default(), &self.operations, &**self.archive.engine());
+        warnings.add("clock", operations.clock_warnings());
+        warnings.add("membership", self.member.standing_sentence()?);
+        warnings.add("accounts", tessera_base::accounts_marker::warning(&self.home, &self.site));
+        let aside = totals.variants + totals.quarantined;
+        let quarantined =
+            format!("{aside} objects are quarantined: list, release or discard them with `tessera quarantine`");
+        warnings.add("quarantine", (aside > 0).then_some(quarantined));
+        let full = self.archive.pixels().check_room().err();
+        warnings.add(
+            "disk",
+            full.map(|it| format!("{it}; the reserve is set by [archive] free_bytes_min. Reads continue")),
+        );
+        warnings.add("damage", self.archive.damage_sentences()?);
+        warnings.add("core", self.member.seat_warning()?);
+        warnings.add("core", self.member.voters.warnings(&self.member)?);
+        warnings.add("records", operations.statistics_warning());
+        warnings.add("quarantine", aside::warnings(engine, &self.config.dicom)?);
+        warnings.add("registration", operations.rejection_warning()?);
+        warnings.add("identity", operations.identity_warning()?);
+        warnings.add("access", operations.access_warnings()?);
+        warnings.add("recognition", operations.recognition_warnings()?);
+        warnings.add("consultation", operations.consultation_warnings());
+        warnings.add("harvest", self.harvests.warnings()?);
+        warnings.add("transfer", operations.queue.warning());
+        warnings.add("portal", self.portal_warning.get().and_then(|warning| warning()));
+        warnings.add("hl7", self.hl7.warnings());
+        warnings.add("damage", missed::warnings(engine)?);
+        warnings.add("character_set", flags::warnings(engine, &self.archive.devices().all(), now_ms())?);
+        warnings.add("ledger", self.member.ledger_warning(caught_up, age_ms, outbox_pending));
+        warnings.add("registration", operations.submission_warnings());
+        warnings.add("lookup_budget", operations.lookup_budget_warnings()?);
+        warnings.add("relay", self.member.relays_sentence()?);
+        warnings.add("address", self.member.address_warning()?);
+        warnings.add("divergence", self.member.divergence_warnings());
+        warnings.add("peer_fault", self.member.peer_fault_warnings()?);
+        warnings.add("restore", operations.restore_warning()?);
+        warnings.add("records", operations.unreadable_warning()?);
+        warnings.add("backup", tessera_member::backup::schedule::warning(&self.home));
+        warnings.add("worker", operations.worker_warnings());
+        warnings.add("audit_export", self.audit_export.warning(&self.member)?);
+        Ok(warnings)
+    }
+}

@@ -1,0 +1,4 @@
+//! The demo and the benchmarks, which the program carries along.
+
+pub mod bench;
+pub mod demo;
