@@ -26,7 +26,6 @@ use tessera_gateways::{portal, web};
 use tessera_member::rotation::{self, BeginAnew};
 use tessera_member::{Member, core, databases, following, founding, membership, recovery, retention};
 use tessera_services::audit_export::Exporter;
-use tessera_services::harvest::Harvests;
 use tessera_services::webhook::Webhook;
 use tessera_services::{Node, operations};
 use tessera_storage::engine::Engine;
@@ -148,7 +147,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
     let gateway = listeners::start(&node, endpoints.traffic.clone(), stop.clone()).await?;
-    tessera_services::hl7::start(&node.hl7, node.prefetcher.clone(), stop.clone()).await?;
+    tessera_services::hl7::start(&node.hl7, stop.clone()).await?;
     accounts_marker::update(&home, &node.site);
     serve(&home.socket(), routes::router(node.clone(), desk.clone()))
         .with_context(|| home.socket().display().to_string())?;
@@ -171,12 +170,10 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
         supervisor.spawn("webhook", &node.operations, move |it| operations::send_notices(it, webhook.clone()));
     }
     member.site.start();
-    supervisor.spawn("transfer queue", &node.operations.queue, tessera_services::transfers::Queue::run);
     supervisor.spawn("report filing", &node.operations, operations::file_reports);
     supervisor.spawn("device addresses", &node.registry, tessera_services::devices::Registry::refresh_addresses);
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
-    supervisor.spawn("harvest", &node.harvests, Harvests::run);
-    supervisor.spawn("pinning", &node.harvests, Harvests::run_pins);
+    node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
     supervisor.spawn("database purge", member, tessera_member::purging::run);
     supervisor.spawn("ledger retention", member, retention::run);

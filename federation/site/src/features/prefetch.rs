@@ -1,4 +1,4 @@
-//! Hands prefetches to the process's transfer queue, which shows their progress and resumes them.
+//! Hands prefetches to the [transfer queue](super::transfers), which shows their progress and resumes them.
 
 use futures::future::BoxFuture;
 use tessera_federation::ConsultationId;

@@ -36,6 +36,7 @@ use crate::features::recognition::Alerts;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
+use crate::features::transfers::Queue;
 use crate::ports::{Images, Peers, Runtime, Transfers};
 use crate::store::Store;
 use crate::submission::{OutcomeHandler, Submitter};
@@ -86,6 +87,7 @@ pub struct Site {
     pub exchange: ExchangeServices,
     pub feeds: FeedServices,
     pub orders: Arc<Orders>,
+    pub transfer_queue: Arc<Queue>,
     pub activity: Arc<Activity>,
     pub history: Arc<History>,
     pub contracts: Arc<Contracts>,
@@ -130,6 +132,7 @@ impl Site {
             runtime: ports.runtime.clone(),
         });
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history)?;
+        let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
         let contracts = Arc::new(Contracts {
             config: config.clone(),
             commands: commands.clone(),
@@ -167,6 +170,7 @@ impl Site {
             recognition,
             exchange,
             orders: feeds.follow_up.orders.clone(),
+            transfer_queue,
             feeds,
             activity,
             history,
@@ -184,6 +188,7 @@ impl Site {
         supervisor.spawn_critical("outbox", self.submitter.clone().run());
         supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
+        supervisor.spawn("transfer queue", &self.transfer_queue, Queue::run);
         if self.base.ledger.is_observer() {
             supervisor.spawn("statistics", &self.statistics, Statistics::run);
             supervisor.spawn("activity", &self.activity, Activity::run);
@@ -194,6 +199,7 @@ impl Site {
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             let consultations = &self.exchange.consultations;
+            consultations.queue.get_or_init(|| Arc::<Queue>::downgrade(&self.transfer_queue));
             supervisor.spawn("consultation deadline", consultations, Consultations::run_deadlines);
             supervisor.spawn("consultation routing", consultations, Consultations::run_routing);
             supervisor.spawn("consultation prefetch", consultations, Consultations::run_prefetch);

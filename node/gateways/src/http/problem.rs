@@ -8,9 +8,9 @@ use tessera_archive::access::{AccessError, HolderRefused};
 use tessera_archive::query::QueryError;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_services::operations::{Continues, Failure, InvalidField};
-use tessera_services::transfers::TransferError;
 use tessera_site::SiteError;
 use tessera_site::features::consultation::ConsultationError;
+use tessera_site::features::transfers::TransferError;
 use utoipa::ToSchema;
 
 use super::error::HttpError;

@@ -21,7 +21,6 @@ use tessera_archive::Archive;
 use tessera_base::config::{Config, Hl7Config, Hl7SenderConfig};
 use tessera_hl7::{Header, Profile};
 use tessera_policy::Role;
-use tessera_site::features::prefetch::PrefetchQueue;
 use tessera_site::{Caller, Site};
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
@@ -84,12 +83,8 @@ impl Gateway {
 }
 
 /// Starts the workers, which also expire what an earlier configuration left, and the listener if there is one.
-pub async fn start(
-    gateway: &Arc<Gateway>,
-    prefetcher: Arc<dyn PrefetchQueue>,
-    stop: CancellationToken,
-) -> anyhow::Result<()> {
-    gateway.site.feeds.start(&gateway.site.supervisor, prefetcher);
+pub async fn start(gateway: &Arc<Gateway>, stop: CancellationToken) -> anyhow::Result<()> {
+    gateway.site.feeds.start(&gateway.site.supervisor, gateway.site.transfer_queue.clone());
     gateway.site.supervisor.spawn("waiting HL7 report", gateway, waiting::run);
     if let Some(listen) = gateway.config.listen {
         let listener = TcpListener::bind(listen).await.with_context(|| format!("cannot bind [hl7] listen {listen}"))?;

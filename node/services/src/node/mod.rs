@@ -17,13 +17,11 @@ use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_member::Member;
 use tessera_site::Site;
-use tessera_site::features::prefetch::PrefetchQueue;
 
 use self::federated::Federation;
 use crate::devices::{Registry, Sends};
 use crate::harvest::Harvests;
 use crate::operations::Operations;
-use crate::transfers::Prefetcher;
 use crate::{audit_export, hl7};
 
 /// Owns the components. Gateways reach them through it; a component holds only the handles it uses, never the node.
@@ -36,7 +34,6 @@ pub struct Node {
     /// The access checks for a caller who has not signed in. All gateways share them.
     pub access: Arc<Access>,
     pub operations: Arc<Operations>,
-    pub prefetcher: Arc<dyn PrefetchQueue>,
     pub registry: Arc<Registry>,
     pub sends: Sends,
     pub harvests: Arc<Harvests>,
@@ -58,9 +55,8 @@ impl Node {
                 archive.clone(),
                 Arc::new(Federation::new(node.clone(), site.clone(), operations.clone())),
             ),
-            prefetcher: Prefetcher::attach(&operations.queue),
             sends: Sends::new(site.clone(), archive.devices().clone(), registry.clone()),
-            harvests: Harvests::new(archive.clone(), site.clone()),
+            harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
             portal_warning: OnceLock::new(),
             config,

@@ -100,7 +100,7 @@ impl Node {
         warnings.add("recognition", operations.recognition_warnings()?);
         warnings.add("consultation", operations.consultation_warnings());
         warnings.add("harvest", self.harvests.warnings()?);
-        warnings.add("transfer", operations.queue.warning());
+        warnings.add("transfer", crate::transfers::warning(&self.site));
         warnings.add("portal", self.portal_warning.get().and_then(|warning| warning()));
         warnings.add("hl7", self.hl7.warnings());
         warnings.add("damage", missed::warnings(engine)?);

@@ -42,10 +42,9 @@ use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Purpose, Role};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::transfers::Queue;
 use tessera_site::ports::{OnProgress, Stage};
 use tessera_site::{Caller, Site};
-
-use crate::transfers::Queue;
 
 pub use consultation::{file_reports, send_notices, settlement_table};
 pub use errors::Failure;
@@ -90,7 +89,7 @@ impl Operations {
     pub fn new(site: Arc<Site>, archive: Arc<Archive>, sensitivity_copy: PathBuf) -> anyhow::Result<Arc<Self>> {
         Ok(Arc::new(Self {
             role: users_role(archive.config())?,
-            queue: Queue::open(site.clone(), archive.clone())?,
+            queue: site.transfer_queue.clone(),
             site,
             archive,
             sensitivity_copy,

@@ -11,9 +11,9 @@ use tessera_policy::{Identifier, Uid};
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::{FetchStudy, Fetched};
+use tessera_site::features::transfers::{Attempted, Phase, Record, Snapshot, Source, Submitted, TransferError};
 
 use super::{InvalidField, Operations, parse_field, parse_purpose};
-use crate::transfers::{Attempted, Phase, Record, Snapshot, Source, Submitted, TransferError, audit_failure};
 
 const REPORT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -65,7 +65,7 @@ impl Operations {
     pub(super) fn fetch_record(&self, call: &FetchCall, is_background: bool) -> anyhow::Result<Record> {
         let purpose = parse_purpose(&call.purpose).map_err(|error| InvalidField::new("purpose", error))?;
         let source = Source::Study { patient: self.patient(&call.id), purpose, holder: call.holder.clone() };
-        Ok(Record::new(self.caller(&call.user), call.study.clone(), source, is_background))
+        Ok(self.queue.request(self.caller(&call.user), call.study.clone(), source, is_background))
     }
 
     async fn await_attempt(&self, submitted: &mut Submitted, reporter: &Reporter) -> anyhow::Result<Attempted> {
@@ -149,13 +149,13 @@ impl Operations {
         fetched: tessera_site::Result<Fetched>,
     ) -> anyhow::Result<Fetched> {
         if let Err(error) = &fetched {
-            audit_failure(&self.site, &self.caller(user), request.clone(), error.code()).await;
+            self.queue.audit_failure(&self.caller(user), request.clone(), error.code()).await;
         }
         self.answer(fetched)
     }
 
     async fn fetch_as_reader(&self, study: &Uid, source: Source) -> anyhow::Result<()> {
-        let record = Record::new(self.caller(""), study.to_string(), source, false);
+        let record = self.queue.request(self.caller(""), study.to_string(), source, false);
         self.attempt(record, None, &Reporter::silent()).await.map(drop)
     }
 

@@ -6,9 +6,9 @@ use tessera_base::time::{monotonic, now_ms, rfc3339};
 use tessera_policy::Uid;
 use tessera_site::Caller;
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::transfers::{End, Phase, Snapshot, Source, TransferError};
 
 use super::{Operations, parse_field, time_text};
-use crate::transfers::{End, Phase, Snapshot, Source, TransferError};
 
 fn state(phase: Phase) -> TransferState {
     match phase {
@@ -110,7 +110,7 @@ impl Operations {
         self.queue.sync().await.map_err(|error| self.transfer_failed(error))?;
         // A request for a study that does not exist is not kept.
         let found = self.queue.get(&submitted.id).ok_or_else(|| {
-            let error = submitted.attempt.try_recv().ok().and_then(|it| it.result.err());
+            let error = submitted.attempt.try_recv().ok().flatten().and_then(|it| it.result.err());
             self.transfer_failed(error.unwrap_or(TransferError::NotFound))
         })?;
         Ok(self.transfer_shown(&caller, found))

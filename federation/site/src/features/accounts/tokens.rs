@@ -40,11 +40,12 @@ pub struct NewToken {
     pub days: u32,
 }
 
+#[derive(Clone)]
 pub struct Tokens {
     pub(crate) accounts: Arc<Accounts>,
     pub(crate) store: Arc<Store>,
     pub(crate) clock: Arc<Clock>,
-    pub(crate) writing: Mutex<()>,
+    pub(crate) writing: Arc<Mutex<()>>,
 }
 
 fn hash_of(secret: &str) -> [u8; 32] {

@@ -32,6 +32,7 @@ pub struct OpenCase {
     pub reason: String,
 }
 
+#[derive(Clone)]
 pub struct BreakGlass {
     pub cases: Arc<Cases>,
     pub(crate) direct: Arc<DirectLookups>,

@@ -119,7 +119,7 @@ fn required(field: &'static str, text: &str, chars_max: usize) -> crate::Result<
 pub struct Consultations {
     pub book: Arc<CaseBook>,
     pub writer: CaseWriter,
-    /// Without one, prefetches are made directly.
+    /// Takes the prefetches. [`Site::start`](crate::Site::start) sets the site's own queue, unless another was set.
     pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,

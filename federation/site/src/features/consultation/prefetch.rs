@@ -126,16 +126,14 @@ impl Consultations {
         let (account, role) = (self.accounts.enabled(&expert.user)?, self.reading_role(&expert.site, &expert.user)?);
         let (account, role) = account.zip(role).ok_or(ConsultationError::NotAllowed("fetch this study"))?;
         let (caller, study) = (account.acting_as(role), listed(&case, uid)?);
-        let Some(queue) = self.queue.get().and_then(Weak::upgrade) else {
-            return self.fetch(&caller, &id.to_string(), uid, Arc::new(drop)).await;
-        };
         if self.is_here(&caller, &study)? {
             return Ok(());
         }
-        match queue.prefetch(&caller, Prefetch::Case { case: *id, study: Box::new(study), is_urgent }).await? {
-            true => Ok(()),
-            false => Err(ConsultationError::NotAllowed("queue this study").into()),
-        }
+        let refused = || ConsultationError::NotAllowed("queue this study");
+        let queue = self.queue.get().and_then(Weak::upgrade).ok_or_else(refused)?;
+        let is_queued =
+            queue.prefetch(&caller, Prefetch::Case { case: *id, study: Box::new(study), is_urgent }).await?;
+        if is_queued { Ok(()) } else { Err(refused().into()) }
     }
 
     pub(crate) async fn run_prefetch(self: Arc<Self>) -> Result<()> {

@@ -5,10 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
-use tessera_site::catalogue::{self, CatalogueError};
 use tessera_storage::engine::{Batch, View};
 
 use super::plan::{Gap, Plan};
+use crate::catalogue::{self, CatalogueError};
 
 pub const HARVESTS_MAX: usize = 32;
 const HOUR_MS: u64 = 3_600_000;
@@ -75,21 +75,21 @@ fn key(kind: u8, device: &str) -> Vec<u8> {
 }
 
 impl Settings {
-    pub fn all(view: &dyn View) -> Result<Vec<Self>, CatalogueError> {
+    pub(super) fn all(view: &dyn View) -> Result<Vec<Self>, CatalogueError> {
         catalogue::read_all(view, &key(0, ""), HARVESTS_MAX)
     }
 
-    pub fn read(view: &dyn View, device: &str) -> Result<Option<Self>, CatalogueError> {
+    pub(super) fn read(view: &dyn View, device: &str) -> Result<Option<Self>, CatalogueError> {
         catalogue::read(view, &key(0, device))
     }
 
-    pub fn batch(&self) -> Batch {
+    pub(super) fn batch(&self) -> Batch {
         let mut batch = Batch::new();
         catalogue::store(&mut batch, key(0, &self.device), self);
         batch
     }
 
-    pub fn allows(&self, now_ms: u64, utc_offset_hours: i8) -> bool {
+    pub(super) fn allows(&self, now_ms: u64, utc_offset_hours: i8) -> bool {
         let hour = (now_ms / HOUR_MS).cast_signed() + i64::from(utc_offset_hours);
         let since = |first: u8, hour: i64| (hour - i64::from(first)).rem_euclid(24);
         self.hours.is_none_or(|(first, end)| since(first, hour) < since(first, end.into()))
@@ -97,23 +97,23 @@ impl Settings {
 }
 
 impl Progress {
-    pub fn read(view: &dyn View, device: &str) -> Result<Self, CatalogueError> {
+    pub(super) fn read(view: &dyn View, device: &str) -> Result<Self, CatalogueError> {
         Ok(catalogue::read(view, &key(1, device))?.unwrap_or_default())
     }
 
-    pub fn batch(&self, device: &str) -> Batch {
+    pub(super) fn batch(&self, device: &str) -> Batch {
         let mut batch = Batch::new();
         catalogue::store(&mut batch, key(1, device), self);
         batch
     }
 
     /// Whether a pass over the whole archive is running, or about to.
-    pub fn is_listing(&self, settings: &Settings) -> bool {
+    pub(super) fn is_listing(&self, settings: &Settings) -> bool {
         self.requested != settings.requested || self.passes.iter().any(|pass| pass.scope != Scope::Recent)
     }
 
     /// Starts the pass that is due, if any. One that ended in the future, by a wrong clock, is due as well.
-    pub fn start_due(&mut self, settings: &Settings, now_ms: u64) {
+    pub(super) fn start_due(&mut self, settings: &Settings, now_ms: u64) {
         let (today, running) = (Day::at(now_ms, 0), self.passes.last());
         let last = |scope: Scope| self.finished[scope as usize].as_ref();
         let is_due = |scope, every_ms| last(scope).is_none_or(|it| now_ms.abs_diff(it.ended_ms) >= every_ms);
@@ -141,7 +141,7 @@ impl Progress {
     }
 
     /// Ends the last pass.
-    pub fn finish(&mut self, ended_ms: u64) {
+    pub(super) fn finish(&mut self, ended_ms: u64) {
         let Some(Pass { scope, started_ms, plan }) = self.passes.pop() else { return };
         self.finished[..scope as usize].fill(Some(Finished { started_ms, ended_ms, ..Finished::default() }));
         self.finished[scope as usize] =
@@ -152,7 +152,7 @@ impl Progress {
     }
 
     /// The gaps of the finished passes that no later pass has covered, and how many there are at least.
-    pub fn gaps(&self) -> (Vec<Gap>, u64) {
+    pub(super) fn gaps(&self) -> (Vec<Gap>, u64) {
         let mut gaps: Vec<Gap> = Vec::new();
         for gap in self.finished.iter().flatten().flat_map(|it| &it.gaps) {
             gaps.extend((!gaps.contains(gap)).then(|| gap.clone()));

@@ -1,9 +1,10 @@
 //! Indexes a hospital's PACS by C-FIND, and retrieves a study from it when somebody first asks for it.
 
 mod job;
-mod pacs;
 mod pin;
 mod plan;
+mod port;
+mod session;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -14,22 +15,24 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use anyhow::ensure;
-use tessera_api::harvest::{Harvest, HarvestChange, StartHarvest};
-use tessera_archive::Archive;
-use tessera_base::locked;
-use tessera_base::time::now_ms;
-use tessera_site::catalogue::CatalogueError;
-use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::{Caller, Site, SiteError};
-use tessera_storage::engine::{EngineError, Ticket};
-use tokio::sync::Notify;
+use tessera_storage::engine::EngineError;
 
-use self::job::{HARVESTS_MAX, Settings};
-use self::pacs::Pacs;
-use crate::devices::DeviceError;
-use crate::dimse::scu::ScuError;
-use crate::operations::InvalidField;
+use self::job::HARVESTS_MAX;
+pub use self::job::Settings;
+pub use self::plan::{End, Gap};
+pub use self::port::{Answer, Match, Method, Pacs, PacsClient, PacsError, Query};
+pub use self::status::{FailedPin, Position, State, Status};
+pub use self::window::{ACCESSION, PATIENT_ID, Pattern, Window};
+use crate::catalogue::{Catalogue, CatalogueError};
+use crate::features::assessment::Standards;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::registration::Registrations;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::retry::Trigger;
+use crate::store::Store;
+use crate::supervisor::Supervisor;
+use crate::{Caller, Site, SiteConfig, SiteError, lock};
 
 const DEFAULT_RATE: u32 = 10;
 const DEFAULT_POLL_SECONDS: u32 = 300;
@@ -37,21 +40,23 @@ const DEFAULT_RESCAN_HOURS: u32 = 24;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HarvestError {
+    #[error("an observer holds no studies, so it cannot harvest a PACS")]
+    Observer,
+    #[error("a node has at most {HARVESTS_MAX} harvests")]
+    TooMany,
+    #[error("{why}")]
+    Invalid { field: &'static str, why: String },
+    #[error("{0} is not harvested")]
+    NotHarvested(String),
     #[error(transparent)]
-    Pacs(#[from] ScuError),
-    #[error(transparent)]
-    Device(#[from] DeviceError),
+    Pacs(#[from] PacsError),
     #[error("{0} refused the query for it; see its log")]
     QueryRefused(String),
-    #[error("the PACS no longer has it; restore it there, or withdraw it with `tessera erase`")]
+    #[error("the PACS no longer has it")]
     NotInPacs,
-    #[error(
-        "{device} did not send it (status 0x{status:04X}); check that it knows the address of {destination}, and see its log"
-    )]
-    RetrievalFailed { device: String, destination: String, status: u16 },
-    #[error("only {held} of its {expected} objects are in the archive; retry, and see `tessera quarantine`")]
+    #[error("only {held} of its {expected} objects are in the archive")]
     Incomplete { held: usize, expected: usize },
-    #[error("its images name another patient and are quarantined; decide whose study it is with `tessera identity`")]
+    #[error("its images name another patient and are quarantined")]
     OtherPatient,
     #[error(transparent)]
     Catalogue(#[from] CatalogueError),
@@ -59,78 +64,122 @@ pub enum HarvestError {
     Engine(#[from] EngineError),
     #[error(transparent)]
     Site(#[from] SiteError),
-    #[error("{0}")]
-    Internal(String),
 }
 
 impl HarvestError {
-    fn internal(error: impl ToString) -> Self {
-        Self::Internal(error.to_string())
+    fn invalid(field: &'static str, why: impl ToString) -> Self {
+        Self::Invalid { field, why: why.to_string() }
     }
 
     fn is_retryable(&self) -> bool {
-        match self {
-            Self::Pacs(error) => error.is_retryable(),
-            Self::QueryRefused(_) | Self::RetrievalFailed { .. } | Self::Incomplete { .. } | Self::Engine(_) => true,
-            _ => false,
-        }
+        matches!(
+            self,
+            Self::Pacs(PacsError::Interrupted(_) | PacsError::Unavailable(_))
+                | Self::QueryRefused(_)
+                | Self::Incomplete { .. }
+                | Self::Engine(_)
+        )
     }
+}
+
+/// An absent setting keeps its value, or gets its default.
+#[derive(Clone, Debug, Default)]
+pub struct StartHarvest {
+    pub device: String,
+    /// Queries a second.
+    pub rate: Option<u32>,
+    /// The hours with queries, such as `20-6`, or `all`.
+    pub hours: Option<String>,
+    pub poll_seconds: Option<u32>,
+    pub rescan_hours: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum Change {
+    Pause,
+    Resume,
+    /// Lists the whole archive again.
+    Rescan,
 }
 
 /// The node's harvests.
 pub struct Harvests {
-    archive: Arc<Archive>,
-    site: Arc<Site>,
-    changed: Notify,
+    changed: Trigger,
     /// Held from reading settings until they are written.
-    changing: tokio::sync::Mutex<()>,
+    changing: futures::lock::Mutex<()>,
     /// Why a harvest is interrupted, by device.
     errors: Mutex<BTreeMap<String, String>>,
-    /// The study that last failed to be pinned, why and when.
-    failed_pin: Mutex<Option<(String, String, u64)>>,
+    failed_pin: Mutex<Option<FailedPin>>,
+    pacs: Arc<dyn Pacs>,
+    config: Arc<SiteConfig>,
+    catalogue: Arc<Catalogue>,
+    store: Arc<Store>,
+    ledger: Arc<Ledger>,
+    registrations: Arc<Registrations>,
+    standards: Arc<Standards>,
+    audit: Arc<Audit>,
+    runtime: Arc<dyn Runtime>,
 }
 
 /// Parses `20-6`. An empty text and `all` mean the whole day.
-fn parse_hours(text: &str) -> Result<Option<(u8, u8)>, InvalidField> {
+fn parse_hours(text: &str) -> Result<Option<(u8, u8)>, HarvestError> {
     if matches!(text.trim(), "" | "all") {
         return Ok(None);
     }
     let hour = |text: &str| text.trim().trim_end_matches(":00").parse::<u8>().ok().filter(|hour| *hour <= 24);
     let hours = text.split_once('-').and_then(|(first, end)| hour(first).zip(hour(end)));
     let invalid =
-        || InvalidField::new("hours", "the hours must be two different hours of the day, such as 20-6, or `all`");
+        || HarvestError::invalid("hours", "the hours must be two different hours of the day, such as 20-6, or `all`");
     hours.filter(|(first, end)| first % 24 != end % 24).map(Some).ok_or_else(invalid)
 }
 
-fn within(field: &'static str, value: u32, max: u32) -> Result<u32, InvalidField> {
-    let invalid = || InvalidField::new(field, format!("{} must be from 1 to {max}", field.replace('_', " ")));
+fn within(field: &'static str, value: u32, max: u32) -> Result<u32, HarvestError> {
+    let invalid = || HarvestError::invalid(field, format!("{} must be from 1 to {max}", field.replace('_', " ")));
     Some(value).filter(|value| (1..=max).contains(value)).ok_or_else(invalid)
 }
 
 impl Harvests {
-    pub fn new(archive: Arc<Archive>, site: Arc<Site>) -> Arc<Self> {
-        let (changed, changing, errors, failed_pin) = Default::default();
-        Arc::new(Self { archive, site, changed, changing, errors, failed_pin })
+    /// A process that can reach a PACS makes this once for its site.
+    pub fn new(site: &Site, pacs: Arc<dyn Pacs>) -> Arc<Self> {
+        Arc::new(Self {
+            changed: Trigger::default(),
+            changing: Default::default(),
+            errors: Mutex::default(),
+            failed_pin: Mutex::default(),
+            pacs,
+            config: site.base.config.clone(),
+            catalogue: site.base.catalogue.clone(),
+            store: site.base.store.clone(),
+            ledger: site.base.ledger.clone(),
+            registrations: site.registration.registrations.clone(),
+            standards: site.quality.standards.clone(),
+            audit: site.users.audit.clone(),
+            runtime: site.base.ports.runtime.clone(),
+        })
+    }
+
+    pub fn start_workers(self: &Arc<Self>, supervisor: &Arc<Supervisor>) {
+        supervisor.spawn("harvest", self, Self::run);
+        supervisor.spawn("pinning", self, Self::run_pins);
     }
 
     /// Starts a harvest once the PACS has answered a query. One that exists keeps its progress and its other settings.
-    pub async fn start(&self, caller: &Caller, request: StartHarvest) -> anyhow::Result<Harvest> {
-        ensure!(!self.site.base.ledger.is_observer(), "an observer holds no studies, so it cannot harvest a PACS");
-        let (view, devices) = (self.archive.catalogue().view(), self.archive.devices());
-        let peer =
-            crate::devices::peer(devices, request.device.trim()).map_err(|error| InvalidField::new("device", error))?;
-        let device = peer.called.to_string();
-        let site = devices.named(&device).map_or_else(|| caller.site.clone(), |it| devices.site_of(&it, ""));
+    pub async fn start(&self, caller: &Caller, request: StartHarvest) -> Result<Status, HarvestError> {
+        if self.ledger.is_observer() {
+            return Err(HarvestError::Observer);
+        }
+        let (device, site) =
+            self.pacs.resolve(request.device.trim()).map_err(|why| HarvestError::invalid("device", why))?;
         let hours = request.hours.as_deref().map(parse_hours).transpose()?;
-        let mut pacs = Pacs::new(&self.archive, &device, site.as_str(), Duration::ZERO)?;
-        pacs.check().await?;
-        pacs.release().await;
+        let mut session = self.session(&device, site.as_str(), Duration::ZERO)?;
+        session.check().await?;
+        session.client.release().await;
         let _changing = self.changing.lock().await;
-        let old = Settings::read(view, &device)?;
-        ensure!(
-            old.is_some() || Settings::all(view)?.len() < HARVESTS_MAX,
-            "a node has at most {HARVESTS_MAX} harvests"
-        );
+        let old = Settings::read(self.catalogue.view(), &device)?;
+        if old.is_none() && Settings::all(self.catalogue.view())?.len() >= HARVESTS_MAX {
+            return Err(HarvestError::TooMany);
+        }
         let value = |new: Option<u32>, old_value: fn(&Settings) -> u32, default| {
             new.or(old.as_ref().map(old_value)).unwrap_or(default)
         };
@@ -152,35 +201,40 @@ impl Harvests {
             is_paused: false,
             requested: old.as_ref().map_or(1, |it| it.requested),
         };
-        self.store(caller, &settings, "start").await
+        self.save(caller, &settings, "start").await
     }
 
-    pub async fn change(&self, caller: &Caller, device: &str, change: HarvestChange) -> anyhow::Result<Harvest> {
+    pub async fn change(&self, caller: &Caller, device: &str, change: Change) -> Result<Status, HarvestError> {
         let _changing = self.changing.lock().await;
-        let unknown = || InvalidField::new("device", format!("{device} is not harvested; use `tessera harvest start`"));
-        let mut settings = Settings::read(self.archive.catalogue().view(), device.trim())?.ok_or_else(unknown)?;
-        settings.is_paused = change == HarvestChange::Pause;
-        settings.requested = settings.requested.wrapping_add(u32::from(change == HarvestChange::Rescan));
-        self.store(caller, &settings, &format!("{change:?}").to_lowercase()).await
+        let unknown = || HarvestError::NotHarvested(device.to_owned());
+        let mut settings = Settings::read(self.catalogue.view(), device.trim())?.ok_or_else(unknown)?;
+        settings.is_paused = change == Change::Pause;
+        settings.requested = settings.requested.wrapping_add(u32::from(change == Change::Rescan));
+        self.save(caller, &settings, change.into()).await
     }
 
-    async fn store(&self, caller: &Caller, settings: &Settings, verb: &str) -> anyhow::Result<Harvest> {
-        let ticket = self.archive.catalogue().submit(settings.batch())?;
-        locked(&self.errors).remove(&settings.device);
-        self.changed.notify_one();
-        self.durable(ticket).await?;
+    async fn save(&self, caller: &Caller, settings: &Settings, verb: &str) -> Result<Status, HarvestError> {
+        let ticket = self.catalogue.submit(settings.batch())?;
+        lock(&self.errors).remove(&settings.device);
+        self.changed.fire();
+        self.store.durable(ticket).await?;
         let detail = format!("harvest {verb} {}", settings.device);
-        self.site.users.audit.record_change(caller, Action::DeviceChanged, Concerning::Nobody, detail).await;
-        Ok(self.shown(settings)?)
+        self.audit.record_change(caller, Action::DeviceChanged, Concerning::Nobody, detail).await;
+        Ok(self.status(settings)?)
     }
 
-    async fn durable(&self, ticket: Ticket) -> Result<(), HarvestError> {
-        Ok(self.site.base.store.durable(ticket).await?)
+    fn now_ms(&self) -> u64 {
+        self.runtime.clocks().wall.0
+    }
+
+    /// An error as an operator reads it.
+    fn worded(&self, error: &HarvestError) -> String {
+        format!("{error}{}", self.pacs.remedy(error))
     }
 
     /// Hours are in the federation's time zone.
     fn is_within_hours(&self, settings: &Settings) -> bool {
-        let offset = || self.site.quality.standards.settings().map_or(0, |it| it.value.utc_offset_hours);
-        settings.hours.is_none() || settings.allows(now_ms(), offset())
+        let offset = || self.standards.settings().map_or(0, |it| it.value.utc_offset_hours);
+        settings.hours.is_none() || settings.allows(self.now_ms(), offset())
     }
 }

@@ -1,71 +1,91 @@
-//! Shows the harvests' progress, and what needs an operator's attention.
+//! Reports the harvests' progress, and what needs an operator's attention.
 
-use tessera_api::harvest::{Harvest, HarvestGap, HarvestState};
-use tessera_base::locked;
-use tessera_base::time::{now_ms, rfc3339};
-use tessera_base::warnings::FAULT_SHOWN_MS;
-use tessera_site::catalogue::CatalogueError;
-use tessera_site::catalogue::declared::{self, State};
+use tessera_clinical::Day;
 
-use super::Harvests;
-use super::job::{Progress, Scope, Settings};
+use super::job::{Progress, Scope};
+use super::{Gap, Harvests, Settings};
+use crate::catalogue::{CatalogueError, declared};
+use crate::lock;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// A pass over the whole archive is running.
+    Listing,
+    /// The archive is listed, and new studies are added.
+    Following,
+    /// It is outside the harvest's hours.
+    Waiting,
+    /// It has failed, and is retried.
+    Interrupted,
+    Paused,
+}
+
+/// What a pass over the whole archive has reached, going back in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Position {
+    Day(Day),
+    Undated,
+}
+
+pub struct Status {
+    pub settings: Settings,
+    pub state: State,
+    pub position: Option<Position>,
+    pub error: Option<String>,
+    pub counts: declared::Counts,
+    /// Matches that could not be read.
+    pub unreadable: u64,
+    pub queries: u64,
+    /// The first of `gap_count`.
+    pub gaps: Vec<Gap>,
+    pub gap_count: u64,
+    /// When all dates, and when recent studies, were last listed.
+    pub listed_ms: Option<u64>,
+    pub polled_ms: Option<u64>,
+}
+
+#[derive(Clone)]
+pub struct FailedPin {
+    pub study: String,
+    pub why: String,
+    pub at_ms: u64,
+}
 
 impl Harvests {
-    pub fn list(&self) -> Result<Vec<Harvest>, CatalogueError> {
-        Settings::all(self.archive.catalogue().view())?.iter().map(|settings| self.shown(settings)).collect()
+    pub fn list(&self) -> Result<Vec<Status>, CatalogueError> {
+        Settings::all(self.catalogue.view())?.iter().map(|settings| self.status(settings)).collect()
     }
 
-    pub(super) fn shown(&self, settings: &Settings) -> Result<Harvest, CatalogueError> {
-        let (view, device) = (self.archive.catalogue().view(), &settings.device);
+    /// The last study that failed to be pinned, unless it has been pinned since.
+    pub fn failed_pin(&self) -> Option<FailedPin> {
+        lock(&self.failed_pin).clone()
+    }
+
+    pub(super) fn status(&self, settings: &Settings) -> Result<Status, CatalogueError> {
+        let (view, device) = (self.catalogue.view(), &settings.device);
         let (progress, counts) = (Progress::read(view, device)?, declared::counts(view, device)?);
-        let (error, (gaps, gap_count)) = (locked(&self.errors).get(device).cloned(), progress.gaps());
+        let (error, (gaps, gap_count)) = (lock(&self.errors).get(device).cloned(), progress.gaps());
         let state = match () {
-            () if settings.is_paused => HarvestState::Paused,
-            () if !self.is_within_hours(settings) => HarvestState::Waiting,
-            () if error.is_some() => HarvestState::Interrupted,
-            () if progress.is_listing(settings) => HarvestState::Listing,
-            () => HarvestState::Following,
+            () if settings.is_paused => State::Paused,
+            () if !self.is_within_hours(settings) => State::Waiting,
+            () if error.is_some() => State::Interrupted,
+            () if progress.is_listing(settings) => State::Listing,
+            () => State::Following,
         };
-        let ended = |scope: Scope| progress.finished[scope as usize].as_ref().map(|it| rfc3339(it.ended_ms));
+        let ended = |scope: Scope| progress.finished[scope as usize].as_ref().map(|it| it.ended_ms);
         let long = progress.passes.first().filter(|pass| pass.scope != Scope::Recent);
-        let position = long.map(|pass| pass.plan.position().map_or("undated".into(), |(_, last)| last.to_string()));
-        let gaps = gaps.into_iter().map(|it| HarvestGap { dates: it.dates, times: it.times, example: it.example });
-        Ok(Harvest {
-            device: device.clone(),
-            site: settings.site.clone(),
+        Ok(Status {
+            settings: settings.clone(),
             state,
-            position,
+            position: long.map(|pass| pass.plan.position().map_or(Position::Undated, |(_, last)| Position::Day(last))),
             error,
-            declared: counts.of(State::Declared),
-            pinned: counts.of(State::Retrieved) + counts.of(State::Received),
-            already_held: counts.of(State::Held),
-            outside: counts.of(State::Outside),
-            unusable: counts.of(State::Unusable),
+            counts,
             unreadable: progress.unreadable,
             queries: progress.queries,
-            gaps: gaps.collect(),
+            gaps,
             gap_count,
-            listed_at: ended(Scope::Dated),
-            polled_at: ended(Scope::Recent),
-            rate: settings.queries_per_second,
-            hours: settings.hours.map(|(first, end)| format!("{first}-{end}")),
-            poll_seconds: settings.poll_seconds,
-            rescan_hours: settings.rescan_hours,
+            listed_ms: ended(Scope::Dated),
+            polled_ms: ended(Scope::Recent),
         })
-    }
-
-    pub fn warnings(&self) -> Result<Vec<String>, CatalogueError> {
-        let failed_pin =
-            locked(&self.failed_pin).clone().filter(|(.., at_ms)| now_ms().abs_diff(*at_ms) < FAULT_SHOWN_MS);
-        let mut warnings = Vec::from_iter(failed_pin.map(|(_, why, _)| why));
-        for Harvest { device, error, gap_count, unusable, unreadable, .. } in self.list()? {
-            warnings
-                .extend(error.map(|why| format!("the harvest of {device} is interrupted and will be retried: {why}")));
-            if gap_count + unusable + unreadable > 0 {
-                warnings
-                    .push(format!("some studies in {device} may not be indexed; `tessera harvest status` says which"));
-            }
-        }
-        Ok(warnings)
     }
 }

@@ -74,11 +74,11 @@ fn time_text(second: u32) -> String {
 }
 
 impl Window {
-    pub fn days(first: Day, last: Day) -> Self {
+    pub(super) fn days(first: Day, last: Day) -> Self {
         Self { dates: Some((first, last)), ..Self::default() }
     }
 
-    pub fn with(&self, key: usize, pattern: Pattern) -> Self {
+    pub(super) fn with(&self, key: usize, pattern: Pattern) -> Self {
         let mut window = self.clone();
         window.keys[key] = pattern;
         window
@@ -96,20 +96,20 @@ impl Window {
         format!("{first}-{}", if end == DAY_SECONDS { String::new() } else { time_text(end) })
     }
 
-    pub fn has_date(&self, row: &Row) -> bool {
+    pub(super) fn has_date(&self, row: &Row) -> bool {
         self.dates.is_none_or(|(first, last)| row.date.is_some_and(|date| (first..=last).contains(&date)))
     }
 
-    pub fn has_time(&self, row: &Row) -> bool {
+    pub(super) fn has_time(&self, row: &Row) -> bool {
         self.times.is_none_or(|(first, end)| row.time.is_some_and(|time| (first..=end).contains(&time)))
     }
 
-    pub fn has_keys(&self, row: &Row) -> bool {
+    pub(super) fn has_keys(&self, row: &Row) -> bool {
         self.keys.iter().zip(&row.keys).all(|(pattern, value)| pattern.matches(value))
     }
 
     /// The earlier and the later half, by date or else by time. `None` for one second, and for a window without dates.
-    pub fn halves(&self) -> Option<[Self; 2]> {
+    pub(super) fn halves(&self) -> Option<[Self; 2]> {
         let (first, last) = self.dates?;
         if first < last {
             let middle = first.plus(last.since(first) / 2);

@@ -1,18 +1,19 @@
 //! Runs the harvests: sends each plan's queries, and declares the studies that they find.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
-use tessera_base::locked;
-use tessera_base::time::now_ms;
+use futures::FutureExt;
+use futures::future::{self, join_all};
 use tessera_policy::Uid;
-use tessera_site::catalogue::declared::{self, Entry, Listing, State};
-use tessera_site::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, patient_of, study, summary};
 
 use super::job::{Progress, Scope, Settings};
-use super::pacs::{Pacs, row};
+use super::session::{Session, row};
 use super::{HarvestError, Harvests};
+use crate::catalogue::declared::{self, Entry, Listing, State};
+use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, study, summary};
+use crate::lock;
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(300);
@@ -21,14 +22,11 @@ const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 impl Harvests {
     /// A change of any settings restarts all harvests from their stored progress.
-    pub async fn run(self: Arc<Self>) -> anyhow::Result<()> {
+    pub(super) async fn run(self: Arc<Self>) -> Result<(), HarvestError> {
         loop {
-            let all = Settings::all(self.archive.catalogue().view())?;
+            let all = Settings::all(self.catalogue.view())?;
             let running = join_all(all.iter().filter(|it| !it.is_paused).map(|settings| self.keep_running(settings)));
-            tokio::select! {
-                _ = running => self.changed.notified().await,
-                () = self.changed.notified() => {}
-            }
+            future::select(pin!(self.changed.fired()), pin!(running.then(|_| future::pending::<()>()))).await;
         }
     }
 
@@ -37,36 +35,37 @@ impl Harvests {
         loop {
             let Err(error) = self.run_due_passes(settings).await else {
                 retry_pause = RETRY_PAUSE_MIN;
-                tokio::time::sleep(IDLE_PAUSE).await;
+                self.runtime.sleep(IDLE_PAUSE).await;
                 continue;
             };
-            match locked(&self.errors).insert(settings.device.clone(), error.to_string()) {
+            let error = self.worded(&error);
+            match lock(&self.errors).insert(settings.device.clone(), error.clone()) {
                 Some(_) => retry_pause = RETRY_PAUSE_MAX.min(retry_pause * 2),
                 None => {
                     tracing::warn!(device = settings.device, %error, "the harvest is interrupted; will retry");
                     retry_pause = RETRY_PAUSE_MIN;
                 }
             }
-            tokio::time::sleep(retry_pause).await;
+            self.runtime.sleep(retry_pause).await;
         }
     }
 
     async fn run_due_passes(&self, settings: &Settings) -> Result<(), HarvestError> {
-        let (catalogue, device) = (self.archive.catalogue(), &settings.device);
+        let (catalogue, device) = (&self.catalogue, &settings.device);
         let mut progress = Progress::read(catalogue.view(), device)?;
-        progress.start_due(settings, now_ms());
+        progress.start_due(settings, self.now_ms());
         if progress.passes.is_empty() || !self.is_within_hours(settings) {
             return Ok(());
         }
         let interval = Duration::from_secs(1) / settings.queries_per_second.max(1);
-        let mut pacs = Pacs::new(&self.archive, device, &settings.site, interval)?;
+        let mut pacs = self.session(device, &settings.site, interval)?;
         while let Some(pass) = progress.passes.last_mut() {
-            self.archive.engine().check_room()?;
+            catalogue.engine().check_room()?;
             match pass.plan.next() {
-                None => progress.finish(now_ms()),
+                None => progress.finish(self.now_ms()),
                 Some(window) => {
                     let (listings, end) = pacs.studies(&window).await?;
-                    locked(&self.errors).remove(device);
+                    lock(&self.errors).remove(device);
                     let rows: Vec<_> = listings.iter().map(row).collect();
                     for listing in listings.into_iter().filter(|it| !it.description.study.is_empty()) {
                         self.take(&mut pacs, settings, listing, pass.scope).await?;
@@ -76,25 +75,25 @@ impl Harvests {
             }
             progress.queries += std::mem::take(&mut pacs.queries);
             progress.unreadable += std::mem::take(&mut pacs.unreadable);
-            progress.start_due(settings, now_ms());
+            progress.start_due(settings, self.now_ms());
             catalogue.submit(progress.batch(device))?;
             if !self.is_within_hours(settings) {
                 break;
             }
         }
-        pacs.release().await;
+        pacs.client.release().await;
         Ok(())
     }
 
     /// Brings the catalogue up to date with one listed study.
     async fn take(
         &self,
-        pacs: &mut Pacs,
+        pacs: &mut Session,
         settings: &Settings,
         mut listing: Listing,
         scope: Scope,
     ) -> Result<(), HarvestError> {
-        let (catalogue, device, uid) = (self.archive.catalogue(), &settings.device, listing.description.study.clone());
+        let (catalogue, device, uid) = (&self.catalogue, &settings.device, listing.description.study.clone());
         let entry = declared::entry(catalogue.view(), &uid)?;
         if self.is_settled(device, entry.as_ref(), &listing, scope)? {
             return Ok(());
@@ -107,7 +106,7 @@ impl Harvests {
         }
         match known {
             Some(study) if !study.is_declared() => {}
-            None if self.archive.is_outside_study(&uid)? => {}
+            None if outside::is_study(catalogue.view(), &uid)? => {}
             study => {
                 let is_usable = Uid::parse(&uid).is_ok()
                     && pacs.add_series(&mut listing).await?
@@ -120,20 +119,20 @@ impl Harvests {
                 }
             }
         }
-        Ok(catalogue.declare(device, &settings.site, &listing, now_ms()).map(drop)?)
+        Ok(catalogue.declare(device, &settings.site, &listing, self.now_ms()).map(drop)?)
     }
 
     /// Retrieves a study of which objects are here, if the PACS has more or names another patient now. Returns `false` if
     /// the next pass must try again.
     async fn update_objects(
         &self,
-        pacs: &mut Pacs,
+        pacs: &mut Session,
         settings: &Settings,
         study: &StudyRecord,
         entry: Option<&Entry>,
         listing: &mut Listing,
     ) -> Result<bool, HarvestError> {
-        let (catalogue, uid, state) = (self.archive.catalogue(), &study.description.study, entry.map(|it| it.state));
+        let (catalogue, uid, state) = (&self.catalogue, &study.description.study, entry.map(|it| it.state));
         let is_same = summary::is_same_patient(catalogue.view(), study, &listing.description)?;
         let has_moved = !is_same && entry.is_some_and(|it| it.patient != patient_of(&listing.description));
         if study.is_declared() {
@@ -142,7 +141,7 @@ impl Harvests {
                 || catalogue.pins().request(uid).await.is_ok()
                 || !holds::resends(catalogue.view(), uid)?.is_empty());
         }
-        if !has_moved && (!is_same || self.site.registration.registrations.is_withdrawn(uid)?) {
+        if !has_moved && (!is_same || self.registrations.is_withdrawn(uid)?) {
             return Ok(true);
         }
         if !has_moved && !matches!(state, Some(State::Retrieved | State::Received)) {
@@ -154,9 +153,9 @@ impl Harvests {
             }
             // Without its fingerprint, the entry is not settled.
             let unsettled = Listing { fingerprint: [0; 16], ..listing.clone() };
-            catalogue.declare(&settings.device, &settings.site, &unsettled, now_ms())?;
+            catalogue.declare(&settings.device, &settings.site, &unsettled, self.now_ms())?;
             // A device that sends to both may not have finished.
-            if now_ms().abs_diff(study.last_received_ms) < self.archive.config().archive.quiet_period_ms {
+            if self.now_ms().abs_diff(study.last_received_ms) < self.config.quiet_period_ms {
                 return Ok(false);
             }
         }
@@ -178,8 +177,8 @@ impl Harvests {
         Ok(match entry.state {
             State::Unusable => false,
             State::Outside => true,
-            _ if entry.device != device => self.archive.devices().named(&entry.device).is_some(),
-            _ => is_unchanged || self.site.registration.registrations.is_withdrawn(&listing.description.study)?,
+            _ if entry.device != device => self.pacs.is_registered(&entry.device),
+            _ => is_unchanged || self.registrations.is_withdrawn(&listing.description.study)?,
         })
     }
 }

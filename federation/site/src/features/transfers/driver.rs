@@ -6,19 +6,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt;
-use tessera_base::locked;
-use tessera_base::time::{monotonic, now_ms};
+use futures::future::{AbortHandle, AbortRegistration, Abortable};
 use tessera_consensus::NodeId;
+use tessera_consensus::clock::Clocks;
 use tessera_consensus::follow::FollowRequest;
-use tessera_site::catalogue::{StudyGuard, copies};
-use tessera_site::features::disclosure::{DisclosureError, Fetched};
-use tessera_site::ports::{OnProgress, Priority, Progress, Stage};
-use tessera_site::{Caller, SiteError};
-use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 use super::retry::{attempt_pause, probe_pause};
-use super::{Attempted, Counts, Entry, Phase, Queue, Record, Source, TransferError, audit_failure};
+use super::{Attempted, Counts, Entry, Phase, Queue, Record, Source, TransferError};
+use crate::catalogue::{StudyGuard, copies};
+use crate::features::disclosure::{DisclosureError, Fetched};
+use crate::ports::{OnProgress, Priority, Progress, Stage};
+use crate::{Caller, SiteError, lock};
 
 /// A node that has just started needs a moment to find its peers.
 const START_PAUSE: Duration = Duration::from_secs(2);
@@ -32,8 +30,11 @@ type Outcome = Result<Option<Fetched>, TransferError>;
 pub(super) struct Driver {
     queue: Arc<Queue>,
     id: String,
-    token: CancellationToken,
+    abort: AbortHandle,
 }
+
+/// A driver whose task is still to be spawned.
+pub(super) struct NewDriver(Driver, AbortRegistration);
 
 /// Whether the request names nothing that exists, or exists any longer. No record of it is kept.
 fn is_void(error: &TransferError) -> bool {
@@ -45,31 +46,36 @@ fn is_void(error: &TransferError) -> bool {
     )
 }
 
-impl Driver {
-    /// Stops an entry's driver, and makes its successor.
-    pub fn replace(queue: &Arc<Queue>, entry: &mut Entry) -> Self {
-        std::mem::take(&mut entry.driver).cancel();
-        entry.now.estimate = Default::default();
-        Self { queue: queue.clone(), id: entry.now.record.id.clone(), token: entry.driver.clone() }
-    }
-
-    pub fn start(self, lock: Option<StudyGuard>) {
-        tokio::spawn(async move { self.token.run_until_cancelled(self.run(lock, true)).await });
+impl NewDriver {
+    pub fn start(self, guard: Option<StudyGuard>) {
+        self.spawn(|driver| async move { driver.run(guard, true).await });
     }
 
     pub fn resume(self) {
-        tokio::spawn(async move {
-            let resumed = async {
-                self.await_holder(START_PAUSE).await;
-                self.run(None, false).await
-            };
-            self.token.run_until_cancelled(resumed).await
+        self.spawn(|driver| async move {
+            driver.await_holder(START_PAUSE).await;
+            driver.run(None, false).await
         });
+    }
+
+    fn spawn<F: Future + Send + 'static>(self, work: impl FnOnce(Driver) -> F) {
+        let runtime = self.0.queue.runtime.clone();
+        runtime.spawn(Box::pin(Abortable::new(work(self.0), self.1).map(drop)));
+    }
+}
+
+impl Driver {
+    /// Stops an entry's driver, and makes its successor.
+    pub fn replace(queue: &Queue, entry: &mut Entry) -> NewDriver {
+        let (abort, registration) = AbortHandle::new_pair();
+        entry.driver.replace(abort.clone()).iter().for_each(AbortHandle::abort);
+        entry.now.estimate = Default::default();
+        NewDriver(Self { queue: queue.shared(), id: entry.now.record.id.clone(), abort }, registration)
     }
 
     /// `None` if this driver was stopped.
     fn update<T>(&self, change: impl FnOnce(&mut Entry) -> T) -> Option<T> {
-        locked(&self.queue.table).get_mut(&self.id).filter(|_| !self.token.is_cancelled()).map(change)
+        lock(&self.queue.table).get_mut(&self.id).filter(|_| !self.abort.is_aborted()).map(change)
     }
 
     /// A record that cannot be stored only makes a restart repeat an attempt.
@@ -79,14 +85,14 @@ impl Driver {
         }
     }
 
-    async fn run(&self, mut lock: Option<StudyGuard>, mut is_requested: bool) -> Option<()> {
+    async fn run(&self, mut held: Option<StudyGuard>, mut is_requested: bool) -> Option<()> {
         let mut failures = 0;
         loop {
             let before = self.update(|entry| {
                 entry.now.phase = Phase::Queued;
                 entry.now.record.clone()
             })?;
-            let (slot, guard) = self.queue.await_turn(&before, lock.take()).await;
+            let (slot, guard) = self.queue.await_turn(&before, held.take()).await;
             self.update(|entry| {
                 (entry.now.phase, entry.slot) = (Phase::Running, slot);
                 entry.now.record.attempts = before.attempts.saturating_add(1);
@@ -98,7 +104,7 @@ impl Driver {
                 Err(TransferError::Site(error)) => attempt_pause(error, failures),
                 _ => None,
             };
-            locked(&self.queue.totals).add(&counts, result.is_ok(), pause.is_some());
+            lock(&self.queue.totals).add(&counts, result.is_ok(), pause.is_some());
             if let Err(error) = &result {
                 self.report(&before, error, is_requested || pause.is_none()).await;
             }
@@ -109,37 +115,37 @@ impl Driver {
     }
 
     /// Makes an attempt, and samples its progress.
-    async fn observed_attempt(&self, record: &Record, lock: &StudyGuard) -> (Outcome, Counts) {
+    async fn observed_attempt(&self, record: &Record, guard: &StudyGuard) -> (Outcome, Counts) {
         let reported = Arc::new(Mutex::new((None, Counts::default())));
         let report = reported.clone();
         let progress = move |it: Progress| match it.stage {
-            Stage::Contacting(holder) => locked(&report).0 = Some(holder),
+            Stage::Contacting(holder) => lock(&report).0 = Some(holder),
             Stage::Fetching | Stage::Correcting => {
                 let Progress {
                     objects_done, objects_total, bytes_done, bytes_total, bytes_resumed, wire_bytes, ..
                 } = it;
-                locked(&report).1 =
+                lock(&report).1 =
                     Counts { objects_done, objects_total, bytes_done, bytes_total, bytes_resumed, wire_bytes };
             }
         };
-        let (mut attempt, mut saved_ms) = (pin!(self.attempt(record, Arc::new(progress), lock)), 0);
+        let (mut attempt, mut saved_ms) = (pin!(self.attempt(record, Arc::new(progress), guard)), 0);
         loop {
-            let result = tokio::time::timeout(SAMPLE_PAUSE, &mut attempt).await;
-            let ((holder, counts), now) = (locked(&reported).clone(), monotonic());
+            let result = self.queue.runtime.timeout(SAMPLE_PAUSE, &mut attempt).await;
+            let ((holder, counts), now) = (lock(&reported).clone(), self.queue.runtime.clocks());
             self.update(|entry| {
                 entry.now.record.holder = holder.or(entry.now.record.holder.take());
                 if counts.objects_total > 0 {
-                    observe(entry, counts, now.0);
-                    if now.0 >= saved_ms + SAVE_MS {
-                        saved_ms = now.0;
+                    observe(entry, counts, now);
+                    if now.boot_ms >= saved_ms + SAVE_MS {
+                        saved_ms = now.boot_ms;
                         self.save(entry);
                     }
                 }
             });
             match result {
-                Ok(result) => return (result, counts),
-                Err(_) if record.is_background => self.hurry_for_readers(&record.study),
-                Err(_) => {}
+                Some(result) => return (result, counts),
+                None if record.is_background => self.hurry_for_readers(&record.study),
+                None => {}
             }
         }
     }
@@ -150,29 +156,24 @@ impl Driver {
             it.record.study == study && !it.record.is_background && matches!(it.phase, Phase::Queued | Phase::Running)
         };
         if !self.queue.select(is_waiting_reader).is_empty() {
-            let archive = &self.queue.archive;
-            let copies = copies::of_study(archive.catalogue().view(), study).unwrap_or_default();
-            copies.iter().filter_map(|copy| archive.arrivals().of(&copy.id)).for_each(|arrival| arrival.hurry());
+            let copies = copies::of_study(self.queue.catalogue.view(), study).unwrap_or_default();
+            copies.iter().for_each(|copy| self.queue.transfers.hurry(&copy.id));
         }
     }
 
-    async fn attempt(&self, record: &Record, progress: OnProgress, lock: &StudyGuard) -> Outcome {
-        let site = &self.queue.site;
-        let caller: &Caller = &site.users.tokens.renew(&record.caller())?.ok_or(TransferError::UserChanged)?;
+    async fn attempt(&self, record: &Record, progress: OnProgress, guard: &StudyGuard) -> Outcome {
+        let Queue { tokens, retrieval, orders, break_glass, peer_review, consultations, .. } = &*self.queue;
+        let caller: &Caller = &tokens.renew(&record.caller())?.ok_or(TransferError::UserChanged)?;
         let priority = if record.is_background { Priority::Background } else { Priority::Reader };
-        let (request, orders) = (&record.fetch_request(), &site.feeds.follow_up);
+        let request = &record.fetch_request();
         Ok(Some(match &record.source {
-            Source::Study { .. } => {
-                site.disclosure.retrieval.fetch_with(caller, request, priority, progress, lock).await?
-            }
+            Source::Study { .. } => retrieval.fetch_with(caller, request, priority, progress, guard).await?,
             Source::Prior { order, .. } if !orders.is_open(*order) => return Err(TransferError::OrderClosed),
-            Source::Prior { order, .. } => orders.fetch_prior(caller, (*order, request), progress, lock).await?,
-            Source::Emergency { case, .. } => site.access.break_glass.fetch(caller, case, progress, lock).await?,
-            Source::Review { assignment } => {
-                site.exchange.peer_review.fetch(caller, assignment, progress, lock).await?
-            }
+            Source::Prior { order, .. } => orders.fetch_prior(caller, (*order, request), progress, guard).await?,
+            Source::Emergency { case, .. } => break_glass.fetch(caller, case, progress, guard).await?,
+            Source::Review { assignment } => peer_review.fetch(caller, assignment, progress, guard).await?,
             Source::Consultation { case, .. } => {
-                site.exchange.consultations.fetch_locked(caller, case, priority, progress, lock).await?;
+                consultations.fetch_locked(caller, case, priority, progress, guard).await?;
                 return Ok(None);
             }
         }))
@@ -183,16 +184,16 @@ impl Driver {
         if is_notable || record.error.as_ref().is_none_or(|(code, _)| code != error.code()) {
             tracing::info!(code = error.code(), transfer = self.id, "a transfer attempt failed");
             if !matches!(record.source, Source::Consultation { .. }) {
-                audit_failure(&self.queue.site, &record.caller(), record.fetch_request(), error.code()).await;
+                self.queue.audit_failure(&record.caller(), record.fetch_request(), error.code()).await;
             }
         }
     }
 
     fn conclude(&self, attempted: Attempted, pause: Option<Duration>) {
-        let mut table = locked(&self.queue.table);
-        let Some(entry) = table.get_mut(&self.id).filter(|_| !self.token.is_cancelled()) else { return };
-        entry.now.phase = waiting(pause.unwrap_or_default());
-        entry.conclude(&attempted);
+        let mut table = lock(&self.queue.table);
+        let Some(entry) = table.get_mut(&self.id).filter(|_| !self.abort.is_aborted()) else { return };
+        entry.now.phase = self.waiting(pause.unwrap_or_default());
+        entry.conclude(&attempted, self.queue.now_ms());
         self.save(entry);
         if attempted.result.as_ref().is_err_and(is_void) {
             // A record that remains expires with the others.
@@ -202,9 +203,9 @@ impl Driver {
 
     /// Waits for the pause, and then until an attempt has a chance: each one looks the patient up, and is audited.
     async fn await_holder(&self, pause: Duration) {
-        self.update(|entry| entry.now.phase = waiting(pause));
-        sleep(pause).await;
-        let (ledger, peers) = (&self.queue.site.base.ledger, &self.queue.site.base.ports.peers);
+        self.update(|entry| entry.now.phase = self.waiting(pause));
+        let Queue { ledger, peers, runtime, .. } = &*self.queue;
+        runtime.sleep(pause).await;
         for failures in 0.. {
             let node = self.holder_node();
             let is_connected = || node.is_none_or(|node| peers.connected().contains(&node));
@@ -216,9 +217,9 @@ impl Driver {
                 return;
             }
             let pause = probe_pause(failures);
-            self.update(|entry| entry.now.phase = waiting(pause));
+            self.update(|entry| entry.now.phase = self.waiting(pause));
             for _ in 0..pause.as_secs() / CONNECTION_POLL.as_secs() {
-                sleep(CONNECTION_POLL).await;
+                runtime.sleep(CONNECTION_POLL).await;
                 if is_connected() && ledger.seen().is_some() {
                     return;
                 }
@@ -228,22 +229,22 @@ impl Driver {
 
     fn holder_node(&self) -> Option<NodeId> {
         let holder = self.update(|entry| entry.now.record.holder.clone())??;
-        Some(self.queue.site.base.ledger.node_of(&holder).ok()??.join.node_id())
+        Some(self.queue.ledger.node_of(&holder).ok()??.join.node_id())
+    }
+
+    fn waiting(&self, pause: Duration) -> Phase {
+        Phase::Waiting(self.queue.runtime.monotonic().0 + pause.as_millis() as u64)
     }
 }
 
-fn waiting(pause: Duration) -> Phase {
-    Phase::Waiting(monotonic().0 + pause.as_millis() as u64)
-}
-
-fn observe(entry: &mut Entry, counts: Counts, monotonic_ms: u64) {
+fn observe(entry: &mut Entry, counts: Counts, clocks: Clocks) {
     let now = &mut entry.now;
     if counts.fresh_bytes() > 0 && counts != now.record.counts {
-        (now.record.advanced_ms, now.record.error, now.cause) = (now_ms(), None, None);
+        (now.record.advanced_ms, now.record.error, now.cause) = (clocks.wall.0, None, None);
     }
     // An attempt reports nothing as done until it has looked at what is here.
     if counts.bytes_done > 0 || counts.bytes_total != now.record.counts.bytes_total {
         now.record.counts = counts;
     }
-    now.estimate.sample(monotonic_ms, counts);
+    now.estimate.sample(clocks.boot_ms, counts);
 }

@@ -21,7 +21,7 @@ pub struct Estimate {
 
 impl Estimate {
     /// Resumed bytes count as done, but not towards the rate. Measuring begins with the first new bytes.
-    pub fn sample(&mut self, now_ms: u64, counts: Counts) {
+    pub(super) fn sample(&mut self, now_ms: u64, counts: Counts) {
         let last = self.last.replace((now_ms, counts));
         let Some((then_ms, before)) = last.filter(|(_, before)| before.fresh_bytes() > 0) else { return };
         let seconds = now_ms.saturating_sub(then_ms) as f64 / 1e3;

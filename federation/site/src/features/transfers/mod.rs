@@ -1,10 +1,11 @@
 //! The durable queue of fetches, which run independently of the requests that start them.
 //!
-//! Each unfinished transfer has one [driver](driver::Driver). Whoever ends or restarts a transfer cancels the driver's
-//! token under the table's lock, after which that driver changes nothing.
+//! Each unfinished transfer has one [driver](driver::Driver). Whoever ends or restarts a transfer aborts the driver
+//! under the table's lock, after which that driver changes nothing.
 
 mod driver;
 mod estimate;
+mod pool;
 mod prefetch;
 mod record;
 mod retry;
@@ -12,22 +13,32 @@ mod slots;
 mod upkeep;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
+
+use futures::channel::oneshot;
+use futures::future::AbortHandle;
+
+use crate::catalogue::{Catalogue, StudyGuard};
+use crate::features::accounts::Tokens;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::break_glass::BreakGlass;
+use crate::features::consultation::Consultations;
+use crate::features::disclosure::{FetchStudy, Fetched, Retrieval};
+use crate::features::history::Persons;
+use crate::features::orders::OrderFollowUp;
+use crate::features::peer_review::PeerReview;
+use crate::ledger::{AccessChanges, Ledger};
+use crate::ports::{Peers, Runtime, Transfers};
+use crate::retry::Trigger;
+use crate::store::{Prefix, Store};
+use crate::{
+    AccessServices, Base, Caller, ExchangeServices, FeedServices, LookupServices, SiteError, UserServices, lock,
+};
 
 use driver::Driver;
-use estimate::Estimate;
-pub use prefetch::Prefetcher;
+pub use estimate::Estimate;
 pub use record::{Counts, End, Record, Source};
-use tessera_archive::Archive;
-use tessera_base::locked;
-use tessera_base::time::now_ms;
-use tessera_site::catalogue::StudyGuard;
-use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::disclosure::{FetchStudy, Fetched};
-use tessera_site::store::Prefix;
-use tessera_site::{Caller, Site, SiteError};
-use tokio::sync::oneshot;
-use tokio_util::sync::CancellationToken;
+pub use upkeep::{STUCK_MINUTES, Totals};
 
 /// Unfinished transfers. Background ones may fill half of it, and an emergency is never refused.
 const UNFINISHED_MAX: usize = 1_000;
@@ -115,8 +126,8 @@ pub struct Submitted {
 
 struct Entry {
     now: Snapshot,
-    driver: CancellationToken,
-    slot: Option<slots::Slot>,
+    driver: Option<AbortHandle>,
+    slot: Option<pool::Slot>,
     waiters: Vec<oneshot::Sender<Attempted>>,
 }
 
@@ -124,11 +135,11 @@ impl Entry {
     fn new(record: Record) -> Self {
         let phase = record.end.map_or(Phase::Waiting(0), |(end, _)| Phase::Ended(end));
         let now = Snapshot { record, phase, estimate: Estimate::default(), cause: None };
-        Self { now, driver: CancellationToken::new(), slot: None, waiters: Vec::new() }
+        Self { now, driver: None, slot: None, waiters: Vec::new() }
     }
 
     /// Tells the waiters, and ends the transfer unless it is retried.
-    fn conclude(&mut self, attempted: &Attempted) {
+    fn conclude(&mut self, attempted: &Attempted, now_ms: u64) {
         let (now, error) = (&mut self.now, attempted.result.as_ref().err());
         now.record.error = error.map(|error| (error.code().to_owned(), error.to_string()));
         (now.cause, now.estimate, self.slot) = (error.cloned(), Estimate::default(), None);
@@ -138,31 +149,40 @@ impl Entry {
                 Some(TransferError::Cancelled | TransferError::OrderClosed) => End::Cancelled,
                 Some(_) => End::Failed,
             };
-            (now.phase, now.record.end) = (Phase::Ended(end), Some((end, now_ms())));
-            self.driver.cancel();
+            (now.phase, now.record.end) = (Phase::Ended(end), Some((end, now_ms)));
+            self.driver.iter().for_each(AbortHandle::abort);
         }
         self.waiters.drain(..).for_each(|waiter| drop(waiter.send(attempted.clone())));
     }
 
-    fn stop(&mut self, error: TransferError) {
-        self.conclude(&Attempted { result: Err(error), is_retried: false, lock: None });
+    fn stop(&mut self, error: TransferError, now_ms: u64) {
+        self.conclude(&Attempted { result: Err(error), is_retried: false, lock: None }, now_ms);
     }
 }
 
 type Table = BTreeMap<String, Entry>;
 
 pub struct Queue {
-    site: Arc<Site>,
-    archive: Arc<Archive>,
+    this: Weak<Self>,
     table: Mutex<Table>,
     slots: slots::Slots,
-    totals: Mutex<upkeep::Totals>,
-}
-
-/// Adds a failed fetch to the audit trail.
-pub async fn audit_failure(site: &Site, caller: &Caller, request: FetchStudy, code: &str) {
-    let detail = format!("{} for {}: {code}", request.study, request.purpose);
-    site.users.audit.record_change(caller, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
+    totals: Mutex<Totals>,
+    submitted: Trigger,
+    retrieval: Arc<Retrieval>,
+    orders: Arc<OrderFollowUp>,
+    break_glass: BreakGlass,
+    peer_review: Arc<PeerReview>,
+    consultations: Arc<Consultations>,
+    persons: Arc<Persons>,
+    tokens: Tokens,
+    audit: Arc<Audit>,
+    catalogue: Arc<Catalogue>,
+    store: Arc<Store>,
+    ledger: Arc<Ledger>,
+    changes: Arc<AccessChanges>,
+    peers: Arc<dyn Peers>,
+    transfers: Arc<dyn Transfers>,
+    runtime: Arc<dyn Runtime>,
 }
 
 fn check_room(table: &Table, record: &Record) -> Result<(), TransferError> {
@@ -173,28 +193,55 @@ fn check_room(table: &Table, record: &Record) -> Result<(), TransferError> {
 
 impl Queue {
     /// Loads the transfers. [`Self::run`] resumes them.
-    pub fn open(site: Arc<Site>, archive: Arc<Archive>) -> tessera_site::Result<Arc<Self>> {
-        let records: Vec<Record> = site.base.store.all(Prefix::Transfers, 4 * UNFINISHED_MAX)?;
-        Ok(Arc::new(Self {
+    pub(crate) fn open(
+        base: &Base,
+        lookups: &LookupServices,
+        users: &UserServices,
+        access: &AccessServices,
+        exchange: &ExchangeServices,
+        feeds: &FeedServices,
+    ) -> crate::Result<Arc<Self>> {
+        let records: Vec<Record> = base.store.all(Prefix::Transfers, 4 * UNFINISHED_MAX)?;
+        Ok(Arc::new_cyclic(|this| Self {
+            this: this.clone(),
             table: Mutex::new(records.into_iter().map(|record| (record.id.clone(), Entry::new(record))).collect()),
-            site,
-            archive,
             slots: Default::default(),
             totals: Mutex::default(),
+            submitted: Trigger::default(),
+            retrieval: access.break_glass.retrieval.clone(),
+            orders: feeds.follow_up.clone(),
+            break_glass: access.break_glass.clone(),
+            peer_review: exchange.peer_review.clone(),
+            consultations: exchange.consultations.clone(),
+            persons: lookups.persons.clone(),
+            tokens: users.tokens.clone(),
+            audit: users.audit.clone(),
+            catalogue: base.catalogue.clone(),
+            store: base.store.clone(),
+            ledger: base.ledger.clone(),
+            changes: base.changes.clone(),
+            peers: base.ports.peers.clone(),
+            transfers: base.ports.transfers.clone(),
+            runtime: base.ports.runtime.clone(),
         }))
+    }
+
+    /// A new request to [submit](Self::submit).
+    pub fn request(&self, caller: Caller, study: String, source: Source, is_background: bool) -> Record {
+        Record::new(hex::encode(self.runtime.random::<6>()), caller, study, source, is_background, self.now_ms())
     }
 
     /// Starts a transfer, with the study's lock if the requester has it. An earlier one that asks the same is joined
     /// or tried again at once. The record is durable after [`Self::sync`], and before any image that it brings.
-    pub fn submit(self: &Arc<Self>, request: Record, lock: Option<StudyGuard>) -> Result<Submitted, TransferError> {
-        let mut table = locked(&self.table);
+    pub fn submit(&self, request: Record, guard: Option<StudyGuard>) -> Result<Submitted, TransferError> {
+        let mut table = lock(&self.table);
         let earlier = table.values().map(|it| &it.now.record).find(|it| it.asks_the_same(&request));
         let (id, is_unfinished) = earlier.map_or((request.id.clone(), false), |it| (it.id.clone(), it.end.is_none()));
         if !is_unfinished {
             check_room(&table, &request)?;
         }
         let mut record = earlier.unwrap_or(&request).clone();
-        record.renew(&request);
+        record.renew(&request, self.now_ms());
         self.save(&record)?;
         let entry = table.entry(id.clone()).or_insert_with(|| Entry::new(request));
         let joined_at = (entry.now.phase == Phase::Running).then_some(record.counts.bytes_done);
@@ -202,16 +249,17 @@ impl Queue {
         entry.now.record = record;
         if joined_at.is_none() && !keeps_place {
             entry.now.phase = Phase::Queued;
-            Driver::replace(self, entry).start(lock);
+            Driver::replace(self, entry).start(guard);
         }
         let (waiter, attempt) = oneshot::channel();
-        entry.waiters.retain(|it| !it.is_closed());
+        entry.waiters.retain(|it| !it.is_canceled());
         entry.waiters.push(waiter);
+        self.submitted.fire();
         Ok(Submitted { id, joined_at, attempt })
     }
 
     pub async fn sync(&self) -> Result<(), TransferError> {
-        Ok(self.site.base.store.sync().await?)
+        Ok(self.store.sync().await?)
     }
 
     /// Stops a transfer. What has arrived is kept for as long as any partial copy.
@@ -219,17 +267,23 @@ impl Queue {
         let record = self.owned(caller, id)?;
         if record.end.is_none() {
             self.change(&record.id, |entry| {
-                entry.now.record.end.is_none().then(|| entry.stop(TransferError::Cancelled))
+                entry.now.record.end.is_none().then(|| entry.stop(TransferError::Cancelled, self.now_ms()))
             })?;
-            audit_failure(&self.site, caller, record.fetch_request(), TransferError::Cancelled.code()).await;
+            self.audit_failure(caller, record.fetch_request(), TransferError::Cancelled.code()).await;
         }
         self.sync().await
     }
 
     /// Makes the next attempt now, also of a failed or cancelled transfer.
-    pub async fn retry(self: &Arc<Self>, caller: &Caller, id: &str) -> Result<(), TransferError> {
+    pub async fn retry(&self, caller: &Caller, id: &str) -> Result<(), TransferError> {
         self.submit(self.owned(caller, id)?, None)?;
         self.sync().await
+    }
+
+    /// Adds a failed fetch to the audit trail.
+    pub async fn audit_failure(&self, caller: &Caller, request: FetchStudy, code: &str) {
+        let detail = format!("{} for {}: {code}", request.study, request.purpose);
+        self.audit.record_change(caller, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
     }
 
     /// An incomplete transfer that the caller may change.
@@ -243,7 +297,7 @@ impl Queue {
 
     /// A user sees a colleague's transfer only if it is an ordinary one, of a patient whom the user may look up.
     fn is_visible(&self, caller: &Caller, record: &Record) -> bool {
-        let may_look_up = |patient| self.site.lookups.persons.may_look_up(caller, patient).unwrap_or(false);
+        let may_look_up = |patient| self.persons.may_look_up(caller, patient).unwrap_or(false);
         match &record.source {
             _ if !caller.is_confined || record.is_of(caller) => true,
             Source::Study { patient, .. } | Source::Prior { patient, .. } => {
@@ -254,7 +308,7 @@ impl Queue {
     }
 
     pub fn get(&self, id: &str) -> Option<Snapshot> {
-        locked(&self.table).get(id.trim()).map(|entry| entry.now.clone())
+        lock(&self.table).get(id.trim()).map(|entry| entry.now.clone())
     }
 
     pub fn find(&self, caller: &Caller, id: &str) -> Result<Snapshot, TransferError> {
@@ -262,7 +316,7 @@ impl Queue {
     }
 
     pub fn select(&self, is_wanted: impl Fn(&Snapshot) -> bool) -> Vec<Snapshot> {
-        locked(&self.table).values().map(|entry| &entry.now).filter(|it| is_wanted(it)).cloned().collect()
+        lock(&self.table).values().map(|entry| &entry.now).filter(|it| is_wanted(it)).cloned().collect()
     }
 
     /// The transfers that the caller may see: the unfinished ones first, and then the newest. It may block.
@@ -273,20 +327,28 @@ impl Queue {
         found
     }
 
-    fn save(&self, record: &Record) -> tessera_site::Result<()> {
-        self.site.base.store.write(Prefix::Transfers, record.id.as_bytes(), record).map(drop)
+    fn now_ms(&self) -> u64 {
+        self.runtime.clocks().wall.0
+    }
+
+    fn shared(&self) -> Arc<Self> {
+        self.this.upgrade().expect("the queue exists only in its Arc")
+    }
+
+    fn save(&self, record: &Record) -> crate::Result<()> {
+        self.store.write(Prefix::Transfers, record.id.as_bytes(), record).map(drop)
     }
 
     /// Changes and stores a transfer, if it still exists.
-    fn change<T>(&self, id: &str, change: impl FnOnce(&mut Entry) -> T) -> tessera_site::Result<()> {
-        let mut table = locked(&self.table);
+    fn change<T>(&self, id: &str, change: impl FnOnce(&mut Entry) -> T) -> crate::Result<()> {
+        let mut table = lock(&self.table);
         let Some(entry) = table.get_mut(id) else { return Ok(()) };
         change(entry);
         self.save(&entry.now.record)
     }
 
-    fn remove(&self, table: &mut Table, id: &str) -> tessera_site::Result<()> {
-        self.site.base.store.remove(Prefix::Transfers, id.as_bytes())?;
+    fn remove(&self, table: &mut Table, id: &str) -> crate::Result<()> {
+        self.store.remove(Prefix::Transfers, id.as_bytes())?;
         table.remove(id);
         Ok(())
     }

@@ -1,14 +1,14 @@
 //! The stored form of a transfer. The order of fields and variants is part of the disk format.
 
 use serde::{Deserialize, Serialize};
-use tessera_base::time::now_ms;
 use tessera_consensus::SiteId;
 use tessera_policy::{Purpose, Role, Title};
-use tessera_site::Caller;
-use tessera_site::catalogue::copies::CopyId;
-use tessera_site::features::consultation::wire::Study;
-use tessera_site::features::disclosure::FetchStudy;
-use tessera_site::features::orders::OrderId;
+
+use crate::Caller;
+use crate::catalogue::copies::CopyId;
+use crate::features::consultation::wire::Study;
+use crate::features::disclosure::FetchStudy;
+use crate::features::orders::OrderId;
 
 /// What a fetch rests on. Each attempt checks it again.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -96,10 +96,17 @@ pub struct Record {
 }
 
 impl Record {
-    pub fn new(caller: Caller, study: String, source: Source, is_background: bool) -> Self {
-        let (Caller { site, user, role, title, is_confined }, now) = (caller, now_ms());
+    pub(super) fn new(
+        id: String,
+        caller: Caller,
+        study: String,
+        source: Source,
+        is_background: bool,
+        now_ms: u64,
+    ) -> Self {
+        let Caller { site, user, role, title, is_confined } = caller;
         Self {
-            id: hex::encode(rand::random::<[u8; 6]>()),
+            id,
             study,
             source,
             site,
@@ -109,8 +116,8 @@ impl Record {
             is_confined,
             is_background,
             holder: None,
-            requested_ms: now,
-            advanced_ms: now,
+            requested_ms: now_ms,
+            advanced_ms: now_ms,
             attempts: 0,
             counts: Counts::default(),
             error: None,
@@ -133,10 +140,10 @@ impl Record {
     }
 
     /// Starts over at a new request for the same.
-    pub(super) fn renew(&mut self, request: &Self) {
+    pub(super) fn renew(&mut self, request: &Self, now_ms: u64) {
         (self.role, self.title) = (request.role, request.title);
         self.is_background = request.is_background && (self.is_background || self.end.is_some());
-        self.requested_ms = now_ms();
+        self.requested_ms = now_ms;
         if self.end.take().is_some() {
             (self.advanced_ms, self.error) = (self.requested_ms, None);
         }

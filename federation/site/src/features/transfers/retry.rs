@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use tessera_federation::retrieve::Failure;
-use tessera_site::SiteError;
-use tessera_site::features::disclosure::DisclosureError;
-use tessera_site::patient_keys::KeyError;
+
+use crate::SiteError;
+use crate::features::disclosure::DisclosureError;
+use crate::patient_keys::KeyError;
 
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// An attempt costs a record in the audit trail, so a day of refusals leaves about a hundred.
@@ -44,9 +45,9 @@ pub fn probe_pause(failures: u32) -> Duration {
 mod tests {
     use tessera_consensus::{Hash, SiteId, UnixMillis};
     use tessera_federation::retrieve::wire::v1::RefusalCode;
-    use tessera_site::catalogue::copies::Closed;
 
     use super::*;
+    use crate::catalogue::copies::Closed;
 
     #[test]
     fn only_what_passes_by_itself_is_retried() {

@@ -4,27 +4,24 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tessera_base::locked;
-use tessera_site::catalogue::StudyGuard;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
+use super::pool::{Pool, Slot};
 use super::{Driver, Entry, Phase, Queue, Record, Source, Table};
+use crate::catalogue::StudyGuard;
+use crate::lock;
 
 /// Together they leave one of the sessions that a holder allows a node for reports and for joining readers.
 const READERS_MAX: usize = 5;
 const BACKGROUND_MAX: usize = 2;
 const TAKE_OVER_POLL: Duration = Duration::from_millis(200);
 
-pub(super) type Slot = OwnedSemaphorePermit;
-
 pub(super) struct Slots {
-    readers: Arc<Semaphore>,
-    background: Arc<Semaphore>,
+    readers: Arc<Pool>,
+    background: Arc<Pool>,
 }
 
 impl Default for Slots {
     fn default() -> Self {
-        Self { readers: Arc::new(Semaphore::new(READERS_MAX)), background: Arc::new(Semaphore::new(BACKGROUND_MAX)) }
+        Self { readers: Pool::new(READERS_MAX), background: Pool::new(BACKGROUND_MAX) }
     }
 }
 
@@ -33,7 +30,7 @@ impl Slots {
     /// an awaited one if it must.
     fn displaced_by<'a>(&self, id: &str, table: &'a mut Table) -> Option<&'a mut Entry> {
         let is_emergency = table.get(id).filter(|it| it.is_awaited() || it.is_emergency())?.is_emergency();
-        let has_slot = |it: &Entry| it.slot.as_ref().is_some_and(|it| Arc::ptr_eq(it.semaphore(), &self.readers));
+        let has_slot = |it: &Entry| it.slot.as_ref().is_some_and(|it| self.readers.owns(it));
         let candidates = table.values_mut().filter(|it| has_slot(it) && !it.is_emergency());
         candidates
             .filter(|it| is_emergency || !it.is_awaited())
@@ -43,7 +40,7 @@ impl Slots {
 
 impl Entry {
     fn is_awaited(&self) -> bool {
-        self.waiters.iter().any(|waiter| !waiter.is_closed())
+        self.waiters.iter().any(|waiter| !waiter.is_canceled())
     }
 
     fn is_emergency(&self) -> bool {
@@ -52,48 +49,41 @@ impl Entry {
 }
 
 impl Queue {
-    pub(super) async fn await_turn(
-        self: &Arc<Self>,
-        record: &Record,
-        lock: Option<StudyGuard>,
-    ) -> (Option<Slot>, StudyGuard) {
+    pub(super) async fn await_turn(&self, record: &Record, guard: Option<StudyGuard>) -> (Option<Slot>, StudyGuard) {
         if record.is_background {
-            drop(lock);
-            let slot = self.slots.background.clone().acquire_owned().await.ok();
-            return (slot, self.site.base.catalogue.lock_study(&record.study).await);
+            drop(guard);
+            let slot = self.slots.background.acquire().await;
+            return (Some(slot), self.catalogue.lock_study(&record.study).await);
         }
-        let (caller, retrieval) = (record.caller(), &self.site.disclosure.retrieval);
+        let (caller, retrieval) = (record.caller(), &self.retrieval);
         let lock_study = || retrieval.lock_for_reader(&caller, &record.study, record.source.purpose());
-        let lock = match lock {
-            Some(lock) => lock,
+        let guard = match guard {
+            Some(guard) => guard,
             None => lock_study().await,
         };
-        if lock.is_joining() {
-            return (None, lock);
+        if guard.is_joining() {
+            return (None, guard);
         }
-        let slot = self.slots.readers.clone().try_acquire_owned().ok().or_else(|| self.take_over(&record.id));
+        let slot = self.slots.readers.try_acquire().or_else(|| self.take_over(&record.id));
         if slot.is_some() || matches!(record.source, Source::Emergency { .. }) {
-            return (slot, lock);
+            return (slot, guard);
         }
-        drop(lock);
-        (self.await_reader_slot(&record.id).await, lock_study().await)
+        drop(guard);
+        (Some(self.await_reader_slot(&record.id).await), lock_study().await)
     }
 
-    async fn await_reader_slot(self: &Arc<Self>, id: &str) -> Option<Slot> {
-        let mut freed = pin!(self.slots.readers.clone().acquire_owned());
+    async fn await_reader_slot(&self, id: &str) -> Slot {
+        let mut freed = pin!(self.slots.readers.acquire());
         loop {
-            if let Ok(slot) = tokio::time::timeout(TAKE_OVER_POLL, &mut freed).await {
-                return slot.ok();
-            }
-            if let Some(slot) = self.take_over(id) {
-                return Some(slot);
+            if let Some(slot) = self.runtime.timeout(TAKE_OVER_POLL, &mut freed).await.or_else(|| self.take_over(id)) {
+                return slot;
             }
         }
     }
 
     /// Takes another transfer's slot, and queues that transfer again.
-    fn take_over(self: &Arc<Self>, id: &str) -> Option<Slot> {
-        let mut table = locked(&self.table);
+    fn take_over(&self, id: &str) -> Option<Slot> {
+        let mut table = lock(&self.table);
         let displaced = self.slots.displaced_by(id, &mut table)?;
         let slot = displaced.slot.take();
         displaced.now.phase = Phase::Queued;
@@ -104,11 +94,11 @@ impl Queue {
 
 #[cfg(test)]
 mod tests {
+    use futures::channel::oneshot;
     use tessera_policy::Role;
-    use tessera_site::Caller;
-    use tokio::sync::oneshot;
 
     use super::*;
+    use crate::Caller;
 
     #[derive(Clone, Copy, Debug, PartialEq)]
     enum Kind {
@@ -127,10 +117,11 @@ mod tests {
                 Kind::Emergency => Source::Emergency { case: String::new(), patient: String::new() },
                 _ => Source::Review { assignment: String::new() },
             };
-            let mut entry = Entry::new(Record::new(caller.clone(), "1.2.3".into(), source, kind == Kind::Background));
-            let pool = if kind == Kind::Background { &slots.background } else { &slots.readers };
-            entry.slot = pool.clone().try_acquire_owned().ok().filter(|_| place < running.len());
-            entry.now.record.requested_ms = place as u64;
+            let (study, is_background) = ("1.2.3".into(), kind == Kind::Background);
+            let mut entry =
+                Entry::new(Record::new(String::new(), caller.clone(), study, source, is_background, place as u64));
+            let pool = if is_background { &slots.background } else { &slots.readers };
+            entry.slot = pool.try_acquire().filter(|_| place < running.len());
             let (waiter, request) = oneshot::channel();
             entry.waiters.push(waiter);
             requests.extend((kind == Kind::Awaited).then_some(request));

@@ -1,0 +1,92 @@
+//! What a harvest needs from the process that runs it. The node implements these traits with DIMSE, and the simulator
+//! with a simulated PACS.
+
+use futures::future::BoxFuture;
+use tessera_consensus::SiteId;
+
+use super::{End, HarvestError, Window};
+use crate::catalogue::Description;
+
+/// Why a PACS could not be asked, or did not do what was asked.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum PacsError {
+    /// The connection ended before the answer did.
+    #[error("{0}")]
+    Interrupted(String),
+    /// A retry may succeed.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The PACS does not offer the service.
+    #[error("{0}")]
+    Unsupported(String),
+    /// An operator must act first.
+    #[error("{0}")]
+    Failed(String),
+}
+
+#[derive(Clone, Copy)]
+pub enum Query<'a> {
+    /// Matches nothing, so that no limit can concern it. Its refusal is an error.
+    Probe,
+    Studies(&'a Window),
+    /// The study with this UID.
+    Study(&'a str),
+    /// The series of the study with this UID.
+    Series(&'a str),
+    /// The images of a series whose Image Comments begin with `prefix`.
+    Images {
+        study: &'a str,
+        series: &'a str,
+        prefix: &'a str,
+    },
+}
+
+/// What a PACS states about a study, a series or an image. An absent count is 0.
+#[derive(Clone, Default)]
+pub struct Match {
+    pub description: Description,
+    pub modalities: Vec<String>,
+    pub study_series: u32,
+    pub study_objects: u32,
+    pub series_objects: u32,
+    pub image_comments: String,
+}
+
+/// A query's matches, with `None` for one that cannot be read, and how they ended.
+pub type Answer = (Vec<Option<Match>>, End);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Method {
+    Move,
+    Get,
+}
+
+/// The devices that can be harvested, by AE title.
+pub trait Pacs: Send + Sync + 'static {
+    /// The title as it is registered and the site of a device that can be called.
+    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError>;
+    fn is_registered(&self, device: &str) -> bool;
+    /// A client that connects when it is first used. Patient IDs without an issuer get `issuer`.
+    fn client(&self, device: &str, issuer: &str) -> Result<Box<dyn PacsClient>, PacsError>;
+
+    /// What follows an error's text where an operator reads it.
+    fn remedy(&self, _error: &HarvestError) -> &'static str {
+        ""
+    }
+}
+
+pub trait PacsClient: Send {
+    /// An answer of `limit` matches is cut off there, and ends as [`End::Truncated`].
+    fn find<'a>(&'a mut self, query: Query<'a>, limit: usize) -> BoxFuture<'a, Result<Answer, PacsError>>;
+    /// Closes the connection for queries, if there is one.
+    fn release(&mut self) -> BoxFuture<'_, ()>;
+    /// Whether the PACS can send objects to this node on a connection of its own.
+    fn can_move(&self) -> bool;
+    /// Has a study, or one of its series, sent through ordinary ingest. Returns how many objects the PACS has sent.
+    fn retrieve<'a>(
+        &'a mut self,
+        method: Method,
+        study: &'a str,
+        series: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<usize, PacsError>>;
+}

@@ -1,0 +1,114 @@
+//! Connects the site's harvests to the registered devices, and words their answers.
+
+mod pacs;
+
+use std::sync::Arc;
+
+use tessera_api::harvest::{Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
+use tessera_archive::Archive;
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::warnings::FAULT_SHOWN_MS;
+use tessera_site::catalogue::CatalogueError;
+use tessera_site::catalogue::declared::State;
+use tessera_site::features::harvest::{self, Change, HarvestError, Position, Status};
+use tessera_site::{Caller, Site};
+
+use crate::operations::InvalidField;
+
+pub struct Harvests {
+    pub service: Arc<harvest::Harvests>,
+}
+
+/// What follows an error's own text.
+fn remedy(error: &HarvestError) -> &'static str {
+    match error {
+        HarvestError::NotHarvested(_) => "; use `tessera harvest start`",
+        HarvestError::NotInPacs => "; restore it there, or withdraw it with `tessera erase`",
+        HarvestError::Incomplete { .. } => "; retry, and see `tessera quarantine`",
+        HarvestError::OtherPatient => "; decide whose study it is with `tessera identity`",
+        _ => "",
+    }
+}
+
+fn failed(error: HarvestError) -> anyhow::Error {
+    match error {
+        HarvestError::Invalid { field, why } => InvalidField::new(field, why).into(),
+        HarvestError::NotHarvested(_) => InvalidField::new("device", format!("{error}{}", remedy(&error))).into(),
+        error => error.into(),
+    }
+}
+
+fn shown(status: Status) -> Harvest {
+    let Status { settings, counts, .. } = status;
+    let gaps = status.gaps.into_iter().map(|it| HarvestGap { dates: it.dates, times: it.times, example: it.example });
+    Harvest {
+        device: settings.device,
+        site: settings.site,
+        state: match status.state {
+            harvest::State::Listing => HarvestState::Listing,
+            harvest::State::Following => HarvestState::Following,
+            harvest::State::Waiting => HarvestState::Waiting,
+            harvest::State::Interrupted => HarvestState::Interrupted,
+            harvest::State::Paused => HarvestState::Paused,
+        },
+        position: status.position.map(|position| match position {
+            Position::Day(day) => day.to_string(),
+            Position::Undated => "undated".into(),
+        }),
+        error: status.error,
+        declared: counts.of(State::Declared),
+        pinned: counts.of(State::Retrieved) + counts.of(State::Received),
+        already_held: counts.of(State::Held),
+        outside: counts.of(State::Outside),
+        unusable: counts.of(State::Unusable),
+        unreadable: status.unreadable,
+        queries: status.queries,
+        gaps: gaps.collect(),
+        gap_count: status.gap_count,
+        listed_at: status.listed_ms.map(rfc3339),
+        polled_at: status.polled_ms.map(rfc3339),
+        rate: settings.queries_per_second,
+        hours: settings.hours.map(|(first, end)| format!("{first}-{end}")),
+        poll_seconds: settings.poll_seconds,
+        rescan_hours: settings.rescan_hours,
+    }
+}
+
+impl Harvests {
+    pub fn new(archive: Arc<Archive>, site: &Site) -> Arc<Self> {
+        Arc::new(Self { service: harvest::Harvests::new(site, Arc::new(pacs::DimsePacs(archive))) })
+    }
+
+    pub async fn start(&self, caller: &Caller, request: StartHarvest) -> anyhow::Result<Harvest> {
+        let StartHarvest { device, rate, hours, poll_seconds, rescan_hours } = request;
+        let request = harvest::StartHarvest { device, rate, hours, poll_seconds, rescan_hours };
+        self.service.start(caller, request).await.map(shown).map_err(failed)
+    }
+
+    pub async fn change(&self, caller: &Caller, device: &str, change: HarvestChange) -> anyhow::Result<Harvest> {
+        let change = match change {
+            HarvestChange::Pause => Change::Pause,
+            HarvestChange::Resume => Change::Resume,
+            HarvestChange::Rescan => Change::Rescan,
+        };
+        self.service.change(caller, device, change).await.map(shown).map_err(failed)
+    }
+
+    pub fn list(&self) -> Result<Vec<Harvest>, CatalogueError> {
+        Ok(self.service.list()?.into_iter().map(shown).collect())
+    }
+
+    pub fn warnings(&self) -> Result<Vec<String>, CatalogueError> {
+        let failed_pin = self.service.failed_pin().filter(|it| now_ms().abs_diff(it.at_ms) < FAULT_SHOWN_MS);
+        let mut warnings = Vec::from_iter(failed_pin.map(|it| it.why));
+        for Harvest { device, error, gap_count, unusable, unreadable, .. } in self.list()? {
+            warnings
+                .extend(error.map(|why| format!("the harvest of {device} is interrupted and will be retried: {why}")));
+            if gap_count + unusable + unreadable > 0 {
+                warnings
+                    .push(format!("some studies in {device} may not be indexed; `tessera harvest status` says which"));
+            }
+        }
+        Ok(warnings)
+    }
+}

@@ -1,0 +1,228 @@
+//! The site's PACS port: C-FIND, C-MOVE and C-GET in the study root of a registered device.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dicom_core::Tag;
+use dicom_dictionary_std::tags;
+use dicom_object::InMemDicomObject;
+use futures::future::BoxFuture;
+use tessera_api::devices::Service;
+use tessera_archive::sink::RetrievalSink;
+use tessera_archive::{Archive, describe};
+use tessera_consensus::SiteId;
+use tessera_dicom::charset::CharsetPolicy;
+use tessera_dicom::dataset::MatchFacts;
+use tessera_dicom::dimse::identifier::{self, TextEncoding, text_element};
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{IMPLICIT_LITTLE, TransferSyntax};
+use tessera_site::features::harvest::{
+    ACCESSION, Answer, End, HarvestError, Match, Method, PATIENT_ID, Pacs, PacsClient, PacsError, Query,
+};
+
+use crate::devices::{DeviceError, peer};
+use crate::dimse::scu::{self, Finder, Found, Peer, Retrieved, ScuError};
+
+/// A PACS may have to read a study from tape, and need not report its progress.
+const RETRIEVAL_SILENCE_MAX: Duration = Duration::from_secs(600);
+/// A UID that no study has.
+const NO_STUDY: &str = "2.25.0";
+
+const STUDY_KEYS: [Tag; 15] = [
+    tags::STUDY_INSTANCE_UID,
+    tags::STUDY_DATE,
+    tags::STUDY_TIME,
+    tags::ACCESSION_NUMBER,
+    tags::STUDY_ID,
+    tags::STUDY_DESCRIPTION,
+    tags::REFERRING_PHYSICIAN_NAME,
+    tags::PATIENT_NAME,
+    tags::PATIENT_ID,
+    tags::ISSUER_OF_PATIENT_ID,
+    tags::PATIENT_BIRTH_DATE,
+    tags::PATIENT_SEX,
+    tags::MODALITIES_IN_STUDY,
+    tags::NUMBER_OF_STUDY_RELATED_SERIES,
+    tags::NUMBER_OF_STUDY_RELATED_INSTANCES,
+];
+const SERIES_KEYS: [Tag; 6] = [
+    tags::SERIES_INSTANCE_UID,
+    tags::MODALITY,
+    tags::SERIES_NUMBER,
+    tags::SERIES_DESCRIPTION,
+    tags::BODY_PART_EXAMINED,
+    tags::NUMBER_OF_SERIES_RELATED_INSTANCES,
+];
+
+fn failed(error: impl ToString) -> PacsError {
+    PacsError::Failed(error.to_string())
+}
+
+impl From<ScuError> for PacsError {
+    fn from(error: ScuError) -> Self {
+        match error {
+            ScuError::Interrupted { .. } => Self::Interrupted(error.to_string()),
+            ScuError::NotSupported { .. } => Self::Unsupported(error.to_string()),
+            _ if error.is_retryable() => Self::Unavailable(error.to_string()),
+            _ => failed(error),
+        }
+    }
+}
+
+/// Encodes an identifier that asks for `returned` and matches `values`.
+fn identifier(level: &str, returned: &[Tag], values: &[(Tag, &str)]) -> Result<Vec<u8>, PacsError> {
+    let mut data = InMemDicomObject::from_element_iter(returned.iter().map(|tag| text_element(*tag, "")));
+    for (tag, value) in values.iter().chain(&[(tags::QUERY_RETRIEVE_LEVEL, level)]) {
+        data.put(text_element(*tag, value));
+    }
+    identifier::encode(&data, &Uid::parse(IMPLICIT_LITTLE).map_err(failed)?, TextEncoding::Utf8).map_err(failed)
+}
+
+fn encode(query: Query<'_>) -> Result<Vec<u8>, PacsError> {
+    match query {
+        Query::Probe => identifier("STUDY", &[], &[(tags::STUDY_INSTANCE_UID, NO_STUDY)]),
+        Query::Studies(window) => {
+            let values = [
+                (tags::STUDY_DATE, &*window.date_range()),
+                (tags::STUDY_TIME, &*window.time_range()),
+                (tags::PATIENT_ID, &*window.keys[PATIENT_ID].text()),
+                (tags::ACCESSION_NUMBER, &*window.keys[ACCESSION].text()),
+            ];
+            identifier("STUDY", &STUDY_KEYS, &values)
+        }
+        Query::Study(uid) => identifier("STUDY", &STUDY_KEYS, &[(tags::STUDY_INSTANCE_UID, uid)]),
+        Query::Series(uid) => identifier("SERIES", &SERIES_KEYS, &[(tags::STUDY_INSTANCE_UID, uid)]),
+        Query::Images { study, series, prefix } => {
+            let values = [
+                (tags::STUDY_INSTANCE_UID, study),
+                (tags::SERIES_INSTANCE_UID, series),
+                (tags::IMAGE_COMMENTS, &*format!("{prefix}*")),
+            ];
+            identifier("IMAGE", &[tags::SOP_INSTANCE_UID], &values)
+        }
+    }
+}
+
+pub struct DimsePacs(pub Arc<Archive>);
+
+impl Pacs for DimsePacs {
+    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError> {
+        let devices = self.0.devices();
+        let title = peer(devices, device).map_err(failed)?.called.to_string();
+        let registered = devices.named(&title).ok_or_else(|| failed(DeviceError::Unknown(title.clone())))?;
+        Ok((title, devices.site_of(&registered, "")))
+    }
+
+    fn is_registered(&self, device: &str) -> bool {
+        self.0.devices().named(device).is_some()
+    }
+
+    fn client(&self, device: &str, issuer: &str) -> Result<Box<dyn PacsClient>, PacsError> {
+        let (archive, peer) = (self.0.clone(), peer(self.0.devices(), device).map_err(failed)?);
+        let setting = archive.devices().named(device).and_then(|device| device.character_set.clone());
+        let charset = archive.charset_policy_of(device, &peer.host, setting).map_err(failed)?;
+        Ok(Box::new(Client { archive, peer, finder: None, charset, issuer: issuer.to_owned() }))
+    }
+
+    fn remedy(&self, error: &HarvestError) -> &'static str {
+        super::remedy(error)
+    }
+}
+
+struct Client {
+    archive: Arc<Archive>,
+    peer: Peer,
+    finder: Option<Finder>,
+    charset: CharsetPolicy,
+    issuer: String,
+}
+
+impl Client {
+    fn read(&self, bytes: &[u8]) -> Option<Match> {
+        let syntax = TransferSyntax::of(&Uid::parse(IMPLICIT_LITTLE).ok()?);
+        let found = MatchFacts::of(bytes, &syntax, &self.charset).ok()?;
+        Some(Match {
+            description: describe::from_facts(&found.object, &self.issuer),
+            modalities: found.modalities_in_study,
+            study_series: found.study_series,
+            study_objects: found.study_instances,
+            series_objects: found.series_instances,
+            image_comments: found.image_comments,
+        })
+    }
+
+    async fn exchange(&mut self, query: Query<'_>, limit: usize) -> Result<Answer, PacsError> {
+        let identifier = encode(query)?;
+        let mut finder = match self.finder.take() {
+            Some(finder) => finder,
+            None => Finder::open(&self.peer).await?,
+        };
+        finder.start(&identifier).await?;
+        let mut matches = Vec::new();
+        while matches.len() < limit {
+            match finder.next().await? {
+                Found::Match(bytes) => matches.push(self.read(&bytes)),
+                Found::Done(status) => {
+                    self.finder = Some(finder);
+                    return match query {
+                        _ if status.is_success() => Ok((matches, End::Success)),
+                        _ if !status.is_failure() => Ok((matches, End::Truncated)),
+                        Query::Probe => {
+                            Err(ScuError::Failed { title: self.peer.called.clone(), status: status.code }.into())
+                        }
+                        _ => Ok((matches, End::Refused)),
+                    };
+                }
+            }
+        }
+        // Some archives abort instead of cancelling; the next query then connects again.
+        self.finder = finder.cancel().await.is_ok().then_some(finder);
+        Ok((matches, End::Truncated))
+    }
+}
+
+impl PacsClient for Client {
+    fn find<'a>(&'a mut self, query: Query<'a>, limit: usize) -> BoxFuture<'a, Result<Answer, PacsError>> {
+        Box::pin(self.exchange(query, limit))
+    }
+
+    fn release(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(finder) = self.finder.take() {
+                finder.release().await;
+            }
+        })
+    }
+
+    fn can_move(&self) -> bool {
+        let device = self.archive.devices().named(self.peer.called.as_str());
+        self.archive.config().dicom.listen.is_some() && device.is_some_and(|it| it.allows(Service::Store))
+    }
+
+    fn retrieve<'a>(
+        &'a mut self,
+        method: Method,
+        study: &'a str,
+        series: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<usize, PacsError>> {
+        Box::pin(async move {
+            let study = (tags::STUDY_INSTANCE_UID, study);
+            let request = match series {
+                None => identifier("STUDY", &[], &[study])?,
+                Some(series) => identifier("SERIES", &[], &[study, (tags::SERIES_INSTANCE_UID, series)])?,
+            };
+            let peer = Peer { response_timeout: RETRIEVAL_SILENCE_MAX, ..self.peer.clone() };
+            let Retrieved { status, completed, failed, warnings } = match method {
+                Method::Move => scu::move_to(&peer, &peer.calling, &request).await?,
+                Method::Get => scu::get(&peer, &request, &[], &RetrievalSink(self.archive.clone())).await?,
+            };
+            if failed > 0 || status.is_failure() || status.is_cancel() {
+                return Err(PacsError::Unavailable(format!(
+                    "{} did not send it (status 0x{:04X}); check that it knows the address of {}, and see its log",
+                    peer.called, status.code, peer.calling
+                )));
+            }
+            Ok(usize::from(completed) + usize::from(warnings))
+        })
+    }
+}
