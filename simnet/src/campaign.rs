@@ -46,7 +46,7 @@ const BRANCHES: [&str; 25] = [
 ];
 
 /// The same for the site services, which a capacity run does not have.
-pub const SERVICE_BRANCHES: [&str; 33] = [
+pub const SERVICE_BRANCHES: [&str; 36] = [
     "study corrected",
     "working copy closed",
     "fetch refused by the requester",
@@ -80,6 +80,9 @@ pub const SERVICE_BRANCHES: [&str; 33] = [
     "critical finding acknowledged",
     "signed report received",
     "report received while cut off",
+    "queued transfer completed",
+    "harvested study pinned",
+    "PACS request failed",
 ];
 
 /// Counters of faults begin with this.

@@ -488,6 +488,7 @@ impl Node {
         self.surroundings.doors.close(self.host);
         if let Some(running) = self.running.take() {
             running.life.end();
+            running.services.iter().for_each(|services| services.note_pending_transfers());
             running.services.iter().for_each(|services| services.report_panics());
             self.report(running.life.take_panics());
         }

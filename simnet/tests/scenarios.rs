@@ -13,7 +13,7 @@ use tessera_simnet::world::{Report, run};
 
 const SEED: u64 = 1;
 /// The library must have these at least, by what they are about.
-const NAMES: [&str; 29] = [
+const NAMES: [&str; 30] = [
     "address-translation",
     "bridge-partition",
     "changed-core",
@@ -24,6 +24,7 @@ const NAMES: [&str; 29] = [
     "decisions-cut-off",
     "flood",
     "full-disks",
+    "harvest-and-prefetch",
     "intruders",
     "last-months-backup",
     "late-joiner",

@@ -7,6 +7,7 @@ use tessera_federation::wire::v2::{Message, ReviewMessage, Topic};
 use tessera_federation::{AssignmentId, MessageId, RecognitionId};
 
 use super::readings::CaseRecord;
+use super::transfer_checks::Queued;
 use crate::images::Examination;
 use crate::network::Host;
 
@@ -58,6 +59,7 @@ pub(super) enum MessageKind {
 #[derive(Default)]
 pub(super) struct Casebook {
     pub cases: CaseRecord,
+    pub transfers: BTreeMap<Host, Queued>,
     orders: BTreeMap<Host, Orders>,
     /// By holder.
     reviews: BTreeMap<Host, BTreeMap<AssignmentId, Review>>,

@@ -109,6 +109,8 @@ impl Services {
             ("errands of staff", usize::from(self.is_staff_at_work.load(Ordering::SeqCst))),
             ("operator tasks", self.open_tasks()?.len()),
             ("unregistered studies", catalogue::receiving(site.base.catalogue.view(), usize::MAX)?.len()),
+            ("unharvested studies", self.unharvested()?),
+            ("transfers under way", self.transfers_under_way()),
             ("pending commands", site.pending_commands()? as usize),
             ("receipts", receipts.filter(is_awaited).count()),
         ];
@@ -180,6 +182,7 @@ impl Services {
         self.check_orders()?;
         self.check_reviews()?;
         self.check_consultations()?;
+        self.check_harvest()?;
         self.check_copies()
     }
 
@@ -187,7 +190,7 @@ impl Services {
         self.world.truth.has_forgotten(self.host)
     }
 
-    fn is_of_study(&self, found: &FoundStudy, study: u32) -> bool {
+    pub(super) fn is_of_study(&self, found: &FoundStudy, study: u32) -> bool {
         let has_uid =
             found.details.shown.as_ref().is_some_and(|shown| shown.study_uid == self.study(study).study_uid());
         has_uid && self.site.base.config.is_own(&found.details.site)
@@ -208,7 +211,7 @@ impl Services {
         self.is_restored() && (was_withdrawn || has_old_number(self.patient(study)))
     }
 
-    fn revisions(&self, study: u32, found: &History) -> String {
+    pub(super) fn revisions(&self, study: u32, found: &History) -> String {
         let describe = |found: &FoundStudy| {
             let (details, state) = (&found.details, if found.withdrawn.is_some() { ", withdrawn" } else { "" });
             format!("entry {}: revision {} of {}{state}", found.place.index.0, details.revision, details.record)

@@ -1,12 +1,13 @@
 //! Runs the shipped site services ([`tessera_site`]) on a simulated node.
 //!
-//! - `runtime`, `peers`, `archive`: the site's ports on simulated time, links and disks
+//! - `runtime`, `peers`, `archive`, `pacs`: the site's ports on simulated time, links and disks
 //! - `workload`: what modalities and operators do at the hospital
 //! - `desk`, `fetch`: what patients and physicians ask for
 //! - `access`, `access_checks`: policy changes, encounters and break-glass, and what must hold of them
 //! - `orders`, `order_checks`, `recorded`: doctors' order checks and decisions, and that each is counted once
 //! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
 //! - `consultations`, `consultation_checks`, `readings`: consultations, and their four invariants
+//! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
 //! - `regulator`: an observer that counts what hospitals seal to it
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
 //! - `checks`: what must hold of a site while it runs and at the end
@@ -23,9 +24,11 @@ mod consultation_checks;
 mod consultations;
 mod desk;
 mod fetch;
+mod harvest;
 mod operator;
 mod order_checks;
 mod orders;
+mod pacs;
 mod peers;
 mod readings;
 mod recorded;
@@ -33,6 +36,7 @@ mod regulator;
 mod review_checks;
 mod reviews;
 mod runtime;
+mod transfer_checks;
 mod witness;
 mod workload;
 
@@ -52,6 +56,7 @@ use tessera_federation::retrieve::{Failure, HolderInput, Intent, Summary};
 use tessera_policy::Role;
 use tessera_site::catalogue::Catalogue;
 use tessera_site::clock::SharedClock;
+use tessera_site::features::harvest::Harvests;
 use tessera_site::store::{Prefix, Store, VAULT, Vault};
 use tessera_site::submission::CommandContext;
 use tessera_site::{Caller, LocalSite, Ports, Site, SiteConfig, SiteError, SiteSetup, StorageError};
@@ -169,6 +174,7 @@ pub(crate) struct Services {
     pub witness: Arc<Witness>,
     pub peers: Arc<peers::SimulatedPeers>,
     archive: Arc<archive::SimulatedArchive>,
+    harvests: Option<Arc<Harvests>>,
     regulator: Option<regulator::Regulator>,
     runtime: Arc<runtime::SimulatedRuntime>,
     world: Arc<Surroundings>,
@@ -246,6 +252,7 @@ impl Services {
         outcomes.attach(&site);
         let services = Arc::new(Self {
             host,
+            harvests: harvest::open(&process, &site),
             regulator: regulator::Regulator::start(&process, &site)?,
             site,
             mailbox,
@@ -265,7 +272,9 @@ impl Services {
     fn start_tasks(self: &Arc<Self>, rng: ChaCha8Rng, run: u32) {
         self.site.ledger_advanced();
         self.consultations().writer.notices.enable();
+        self.check_pending_transfers();
         self.site.start();
+        self.start_harvest();
         self.spawn(|this| async move {
             let failure = this.site.supervisor.failure().await;
             this.mailbox.post(Request::Failed(Promise::NothingLost, failure.to_string()));

@@ -64,17 +64,19 @@ impl Services {
         self.site.base.store.all(Prefix::Prompts, usize::MAX)
     }
 
-    /// The studies of each hospital whose assessments the ledger must end with.
-    fn published_studies(&self) -> Result<impl Iterator<Item = u32>> {
-        let steps = if self.site.base.ledger.has_protocol_2()? { self.world.plan.commands } else { 0 };
-        Ok(studies_after(steps).map(|(study, _)| study).filter(move |study| !is_erased_after(steps, *study)))
+    /// The studies of a hospital whose assessments the ledger must end with.
+    fn published_studies(&self, host: Host) -> Result<impl Iterator<Item = u32>> {
+        let has_protocol_2 = self.site.base.ledger.has_protocol_2()?;
+        let steps = if has_protocol_2 { self.world.plan.commands } else { 0 };
+        let kept = studies_after(steps).map(|(study, _)| study).filter(move |study| !is_erased_after(steps, *study));
+        Ok(kept.chain(self.pinned_study(host).filter(|_| has_protocol_2)))
     }
 
     /// How many studies the site has yet to assess, or to publish the assessment of.
     pub(super) fn unassessed(&self) -> Result<usize> {
         let (base, registrations) = (&self.site.base, &self.site.registration.registrations);
         let mut count = catalogue::changed_after(base.catalogue.view(), "", usize::MAX)?.len();
-        for study in self.published_studies()?.filter(|_| !self.is_restored()) {
+        for study in self.published_studies(self.host)?.filter(|_| !self.is_restored()) {
             if let Some(registration) = registrations.get(self.study(study).study_uid().as_str())? {
                 count += usize::from(newest_assessment(base.ledger.state(), &registration.tag)?.is_none());
             }
@@ -174,7 +176,8 @@ impl Services {
         if !steps.iter().all(is_recorded) || (!self.is_restored() && steps != recorded.steps) {
             self.breach(Promise::NothingLost, format!("has the steps {steps:?}, and the ledger {:?}", recorded.steps));
         }
-        let received = Assessed::of(studies_after(self.steps_done()?).map(|(study, _)| study));
+        let received = studies_after(self.steps_done()?).map(|(study, _)| study).chain(self.pinned_study(self.host));
+        let received = Assessed::of(received);
         let shown = Assessed::shown(&indicators, &caller.site);
         if shown != received {
             self.breach(Promise::OneHistory, format!("counts {shown:?}, and has received {received:?}"));
@@ -201,8 +204,8 @@ impl Services {
     }
 
     fn check_regulator(&self, indicators: &Indicators, all: &BTreeMap<Host, Recorded>) -> Result<()> {
-        let (truth, published) = (&self.world.truth, Assessed::of(self.published_studies()?));
         for (host, recorded) in all {
+            let (truth, published) = (&self.world.truth, Assessed::of(self.published_studies(*host)?));
             let site = &self.world.founding.identity(*host).site;
             let breach = |what| self.breach(Promise::OneHistory, format!("for {host}, its regulator counts {what}"));
             let (shown, steps) = (Tally::shown(indicators, site), Tally::of_steps(&recorded.steps));

@@ -39,7 +39,7 @@ use crate::runtime::{NodeRuntime, lock};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Marks the call number of a [`Message::Answer`] that carries a reply to the site instead of one to Raft.
 const BLIND_ANSWER: u64 = 1 << 63;
-/// The method of a [`Message::Call`] that carries a [`SiteRequest`].
+/// The method of a [`Message::Call`] that carries a [`SiteRequest`], or nothing if it is a probe.
 pub(crate) const SITE_METHOD: u8 = u8::MAX;
 /// A freshness limit that no run reaches.
 const TEN_YEARS_MS: u64 = 3_650 * super::DAY_MS;
@@ -212,8 +212,16 @@ impl Peers for SimulatedPeers {
         unsupported()
     }
 
-    fn follow(&self, _: NodeId, _: FollowRequest) -> PeerReply<'_, FollowReply> {
-        unsupported()
+    /// The transfer queue asks for a checkpoint only to learn whether a holder answers.
+    fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply> {
+        let FollowRequest::Checkpoint = request else { return unsupported() };
+        Box::pin(async move {
+            let probe = |number| Message::Call { call: number | BLIND_ANSWER, method: SITE_METHOD, body: Vec::new() };
+            match self.request(self.host_of(&node), probe).await? {
+                Message::Answer { .. } => Ok(FollowReply::Checkpoint { note: None }),
+                _ => Err(PeerError("the connection broke".into())),
+            }
+        })
     }
 
     fn ask_site(&self, node: NodeId, mut request: SiteRequest) -> PeerReply<'_, SiteReply> {
@@ -250,6 +258,9 @@ impl Peers for SimulatedPeers {
 impl Services {
     /// Has the site answer another site's request.
     pub fn answer_site(self: &Arc<Self>, from: Host, call: u64, body: &[u8]) {
+        if body.is_empty() {
+            return self.world.network.send(self.host, from, &Message::Answer { call, result: Ok(Vec::new()) });
+        }
         let request = SiteRequest::from_bytes(body).expect("the site's own request");
         if matches!(&request, SiteRequest::Deliver(message) if !self.witness.casebook().arrive(message)) {
             self.note("message delivered again");

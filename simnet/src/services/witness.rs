@@ -14,9 +14,9 @@ use tessera_policy::{ConsentDecision, ConsentId, Grantee, Identifier};
 use tessera_storage::engine::Engine;
 use tessera_storage::memory::MemoryEngine;
 
-use super::TABLES;
 use super::casebook::Casebook;
 use super::recorded::Recorded;
+use super::{TABLES, pacs};
 use crate::clock::true_time;
 use crate::founding::{self, Founding, Identity, PATIENT_PREFIX, has_old_number, identifier, old_identifier};
 use crate::hospital::Slip;
@@ -94,7 +94,8 @@ impl Witness {
         let patients = || 0..plan.size.patients();
         let mut keys: BTreeMap<_, _> = patients().map(identifier).zip(founding.patients.iter().cloned()).collect();
         let linked = patients().filter(|patient| has_old_number(*patient));
-        let linked: Vec<Identifier> = linked.flat_map(|patient| [local_id(patient), presented_id(patient)]).collect();
+        let linked = linked.flat_map(|patient| [local_id(patient), presented_id(patient)]);
+        let linked: Vec<Identifier> = linked.chain(pacs::PATIENTS.map(identifier)).collect();
         let mut rng = stream(plan.seed, "keys of linked identifiers");
         let linked_keys = founding::keys_of(linked.iter().cloned(), &founding.evaluator, &founding.domain, &mut rng);
         keys.extend(linked.into_iter().zip(linked_keys));
