@@ -6,7 +6,6 @@
 # into a scratch directory, so the machine's users and services are not touched.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
-cache=${TESSERA_CACHE:-$HOME/.cache/tessera}
 PATH=$PATH:/usr/sbin:/sbin
 node_pid=
 
@@ -41,8 +40,8 @@ view() {
 }
 
 visit() { # steps of tests/js/visit.mjs
-    node "$root/tests/js/visit.mjs" '{"url": "http://127.0.0.1:8042/", "profile": "'"$scratch"'/profile",
-        "shots": "'"$scratch"'", "playwright": "'"$cache"'/playwright", "steps": ['"$1"']}' >"$scratch/visit.json"
+    node "$root/tests/js/visit.mjs" '{"url": "http://127.0.0.1:8042/", "shots": "'"$scratch"'",
+        "steps": ['"$1"']}' >"$scratch/visit.json"
 }
 
 # The main job: three hospitals register studies, find a patient's history, and fetch with consent.

@@ -301,7 +301,7 @@ left_out() { # which, why
 browser() {
     rm -f "$cache/state/browser-missing"
     local packages=()
-    have chromium || packages+=(chromium)
+    have chromium-headless-shell || packages+=(chromium-headless-shell)
     have node || packages+=(nodejs)
     # Patients' names are Chinese: without such a font a screenshot shows boxes and proves nothing.
     { have fc-list && fc-list :lang=zh 2>/dev/null | grep -q .; } || packages+=(fontconfig fonts-wqy-microhei)

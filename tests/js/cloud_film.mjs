@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isWatched, screenshot } from './chromium.mjs';
 import { button, closeDialog, confirmed, dialog, field, fieldError, go, row, search, see, startDriver, tab } from './console_driver.mjs';
 import { greys, layoutFaults, openPhone, scan, touch, WECHAT } from './phone_driver.mjs';
 
@@ -17,12 +18,10 @@ const [setup, shots, chosen] = process.argv.slice(2);
 assert(chosen, 'usage: node cloud_film.mjs SETUP SCREENSHOT_DIR WALK');
 const { desk: registrar, deskWithoutPortal, report, folder, oneDayFilm } = JSON.parse(setup);
 const driver = await startDriver(shots, [PATIENT]);
-/** Screenshots take much of the time, so they are made only for somebody to look at. */
-const isWatched = !!process.env.TESSERA_SHOTS;
 const captureDesk = (page, name) => isWatched && driver.captureBoth(page, name);
 
 async function capture(page, name) {
-  if (isWatched) await page.screenshot({ path: join(shots, `${name}.png`), fullPage: true });
+  await screenshot(page, shots, name, { fullPage: true });
   assert.deepEqual(await layoutFaults(page), [], name);
 }
 
@@ -68,7 +67,7 @@ async function printed(desk, name) {
   await desk.emulateMedia({ media: 'print' });
   const [url, code] = [await scan(sheet.getByRole('img')), await sheet.locator('.secret').innerText()];
   assert.equal((await desk.locator('body').innerText()).trim(), (await sheet.innerText()).trim(), 'only the sheet is printed');
-  if (name && isWatched) await desk.screenshot({ path: join(shots, `${name}-print.png`) });
+  if (name) await screenshot(desk, shots, `${name}-print`);
   await desk.emulateMedia({ media: 'screen' });
   await button(dialog(desk), '完成').click();
   return { url, code };

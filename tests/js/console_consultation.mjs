@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { screenshot } from './chromium.mjs';
 import {
   button, choose, chooseFile, confirmed, dialog, downloaded, field, fieldError, go, row, search, see, startDriver, submit, tab,
 } from './console_driver.mjs';
@@ -166,7 +166,7 @@ async function keyImage(resident, doctor) {
   await see(region(doctor, '讨论'), '见此层面 <img src=x>');
   await button(doctor, '查看关键图像').click();
   await awaitImage(doctor, 2);
-  await doctor.screenshot({ path: join(shots, 'key-image.png') });
+  await screenshot(doctor, shots, 'key-image');
   await hideImages(doctor);
 }
 
@@ -237,7 +237,7 @@ async function outputs(doctor) {
   const issued = region(doctor, '会诊报告').getByRole('listitem').first();
   const [printed] = await Promise.all([doctor.context().waitForEvent('page'), link(issued, '打印').click()]);
   for (const text of ['测试患者', IMPRESSION, ADVICE, '测试住院医', '测试副主任']) await see(printed, text);
-  await printed.screenshot({ path: join(shots, 'printed.png'), fullPage: true });
+  await screenshot(printed, shots, 'printed', { fullPage: true });
   await printed.close();
   const resource = JSON.parse(await downloaded(doctor, link(issued, 'FHIR')));
   assert.deepEqual([resource.resourceType, resource.status], ['DiagnosticReport', 'final']);

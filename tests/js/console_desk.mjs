@@ -3,63 +3,23 @@
 // tests/tests/system/browser/desk.rs prepares the node and the files. Any page error or outside request fails the walk.
 
 import assert from 'node:assert/strict';
-import { mkdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { homedir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-
-const WAIT_MS = 30_000;
-const DESKTOP = { width: 1280, height: 800 };
-const PHONE = { width: 390, height: 800 };
+import { enterCredentials, startDriver } from './console_driver.mjs';
 
 const [walk, url, password, files, shots] = process.argv.slice(2);
 assert(shots, 'usage: node console_desk.mjs WALK URL PASSWORD FILE_DIR SCREENSHOT_DIR');
-const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const { chromium } = createRequire(join(cache, 'playwright/package.json'))('playwright-core');
-
-const browser = await chromium.launch({
-  executablePath: '/usr/bin/chromium',
-  args: [
-    '--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
-    '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
-  ],
-});
-const context = await browser.newContext({ viewport: DESKTOP, locale: 'zh-CN', timezoneId: 'Asia/Shanghai' });
-context.setDefaultTimeout(WAIT_MS);
-const page = await context.newPage();
-
-const faults = [];
-context.on('weberror', error => faults.push(`page error: ${error.error()}`));
-context.on('console', message => {
-  if (message.text().includes('Content Security Policy')) faults.push(message.text());
-});
-context.on('request', request => {
-  const { protocol, origin } = new URL(request.url());
-  if (protocol !== 'data:' && origin !== new URL(url).origin) faults.push(`outside request: ${request.url()}`);
-});
+const driver = await startDriver(shots, []);
+const page = await driver.open(url, { viewport: { width: 1280, height: 800 }, locale: 'zh-CN' });
+const context = page.context();
 
 const button = (name, within = page) => within.getByRole('button', { name, exact: true });
 const field = name => page.getByLabel(name, { exact: true }).filter({ visible: true });
 const see = text => page.getByText(text).filter({ visible: true }).first().waitFor();
 const row = text => page.getByRole('row').filter({ hasText: text });
 const open = id => page.goto(`${url}#/${id}`);
-
-async function signIn() {
-  await field(/^(User name|用户名)$/).fill(walk);
-  await field(/^(Password|密码)$/).fill(password);
-  await button(/^(Sign in|登录)$/).click();
-  await page.getByRole('navigation').waitFor();
-}
-
-/** Takes screenshots at both widths. */
-async function capture(name) {
-  const shoot = suffix => page.screenshot({ path: join(shots, `${name}${suffix}.png`), fullPage: true, animations: 'disabled' });
-  await shoot('');
-  await page.setViewportSize(PHONE);
-  await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
-  await shoot('-phone');
-  await page.setViewportSize(DESKTOP);
-}
+const signIn = () => enterCredentials(page, walk, password);
+const capture = name => driver.capture(page, name, true);
 
 async function choose(label, option) {
   await field(label).click();
@@ -186,15 +146,7 @@ async function administration() {
   await row('hospital-d').getByText('已移除').waitFor();
 }
 
-mkdirSync(shots, { recursive: true });
-try {
-  await page.goto(url);
+await driver.run([async function desk() {
   await signIn();
   await { crosswalk, identity, administration }[walk]();
-} catch (error) {
-  faults.push(error.stack);
-  await page.screenshot({ path: join(shots, `failed-${walk}.png`), fullPage: true });
-}
-await browser.close();
-for (const fault of new Set(faults)) console.error(fault);
-process.exitCode = faults.length ? 1 : 0;
+}]);

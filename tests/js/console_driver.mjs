@@ -3,9 +3,8 @@
 // A walk fails on any page error, content security policy violation or outside request. Every wait is for a page event.
 
 import { mkdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { isThorough, launchBrowser, screenshot } from './chromium.mjs';
 
 const WAIT_MS = 30_000;
 const DESKTOP = { width: 1280, height: 800 };
@@ -69,21 +68,10 @@ export async function downloaded(page, control) {
   return readFileSync(await file.path(), 'utf8');
 }
 
-export function launchBrowser() {
-  const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-  const { chromium } = createRequire(join(cache, 'playwright/package.json'))('playwright-core');
-  return chromium.launch({
-    executablePath: '/usr/bin/chromium',
-    args: [
-      '--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
-      '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
-    ],
-  });
-}
-
 /** `shots` is the folder for screenshots. No address may contain one of the `patients`' IDs. */
 export async function startDriver(shots, patients) {
   const faults = [];
+  let hasCaptured = false;
   const browser = await launchBrowser();
   mkdirSync(shots, { recursive: true });
 
@@ -115,20 +103,32 @@ export async function startDriver(shots, patients) {
     return page;
   }
 
-  /** Takes screenshots at both widths, and fails if the page is wider than a phone. */
-  async function capture(page, name, fullPage = false) {
-    await page.screenshot({ path: join(shots, `${name}.png`), fullPage });
+  /** Whether to check this page at the second width and language: in `make test`, only the first page of a process. */
+  function isDue() {
+    const isFirst = !hasCaptured;
+    hasCaptured = true;
+    return isFirst || isThorough;
+  }
+
+  async function atBothWidths(page, name, fullPage) {
+    await screenshot(page, shots, name, { fullPage });
     await page.setViewportSize(PHONE);
     await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
-    await page.screenshot({ path: join(shots, `${name}-phone.png`), fullPage });
+    await screenshot(page, shots, `${name}-phone`, { fullPage });
     await page.setViewportSize(DESKTOP);
+  }
+
+  /** Shows the page at both widths, and fails if it is wider than a phone. */
+  async function capture(page, name, fullPage = false) {
+    if (isDue()) await atBothWidths(page, name, fullPage);
   }
 
   /** Captures the page in its own language and in the other one, also while a dialog covers the switch. */
   async function captureBoth(page, name) {
+    if (!isDue()) return;
     for (let turn = 0; turn < 2; turn++) {
       const other = await page.locator('header button[lang]').getAttribute('lang');
-      await capture(page, `${name}-${other === 'zh' ? 'en' : 'zh'}`, !(await page.getByRole('dialog').count()));
+      await atBothWidths(page, `${name}-${other === 'zh' ? 'en' : 'zh'}`, !(await page.getByRole('dialog').count()));
       await page.locator(`header button[lang=${other}]`).dispatchEvent('click');
       await page.locator(`header button:not([lang=${other}])[lang]`).waitFor();
     }
@@ -142,7 +142,7 @@ export async function startDriver(shots, patients) {
     const viewer = context.pages().find(it => it.url().includes('/viewer?'));
     await viewer.locator('#tessera-watermark').getByText(user).first().waitFor();
     await viewer.locator('canvas.cornerstone-canvas').nth(viewports - 1).waitFor();
-    await viewer.screenshot({ path: join(shots, `${name}.png`) });
+    await screenshot(viewer, shots, name);
     const address = new URL(viewer.url());
     await (viewer === page ? page.goto(address.origin) : viewer.close());
     return address;

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { screenshot } from './chromium.mjs';
 import { button, choose, downloaded, enterCredentials, field, search, see, startDriver } from './console_driver.mjs';
 
 const WITH_CONSENT = "Use the patient's consent instead";
@@ -52,7 +52,7 @@ async function deskIssuesCode() {
   await capture(page, 'slip-zh');
   await page.emulateMedia({ media: 'print' });
   assert(!(await page.getByRole('searchbox').isVisible()), 'only the slip is printed');
-  await page.screenshot({ path: join(shots, 'slip-print.png') });
+  await screenshot(page, shots, 'slip-print');
   await page.context().close();
   return code;
 }

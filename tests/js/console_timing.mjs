@@ -3,7 +3,8 @@
 // Prints the median and the maximum time from pressing Enter until the timeline is painted, as JSON.
 
 import assert from 'node:assert/strict';
-import { enterCredentials, launchBrowser } from './console_driver.mjs';
+import { launchBrowser } from './chromium.mjs';
+import { enterCredentials } from './console_driver.mjs';
 
 const SEARCHES = 20;
 

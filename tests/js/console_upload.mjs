@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 
+import { screenshot } from './chromium.mjs';
 import { button, downloaded, row, search, see, startDriver } from './console_driver.mjs';
 
 const [url, password, files, shots] = process.argv.slice(2);
@@ -55,7 +56,7 @@ async function uploadAndView() {
     await page.locator(`[data-cy=${control}]`).first().click();
   }
   await page.waitForFunction(() => !window.clip.paused && window.clip.currentTime > 0.5);
-  await page.screenshot({ path: join(shots, 'video.png') });
+  await screenshot(page, shots, 'video');
 }
 
 await run([uploadAndView]);

@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { launchBrowser, screenshot } from './chromium.mjs';
 import { newKey, TestProvider } from './oidc_provider.mjs';
 
 const WAIT_MS = 30_000;
@@ -29,18 +30,12 @@ provider.configure({ key: newKey(), claimsInToken: false });
 await provider.start();
 
 const faults = [];
-const browser = await require('playwright-core').chromium.launch({
-  executablePath: '/usr/bin/chromium',
-  args: [
-    '--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
-    `--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1 , EXCLUDE ${new URL(issuer).hostname}`,
-  ],
-});
+const browser = await launchBrowser(['127.0.0.1', new URL(issuer).hostname]);
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const field = (page, name) => page.getByLabel(name, { exact: true }).filter({ visible: true });
 const see = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
-const capture = (page, name) => page.screenshot({ path: join(shots, `oidc-${name}.png`) });
+const capture = (page, name) => screenshot(page, shots, `oidc-${name}`);
 const session = async page => (await (await page.request.get(`${origin}/api/v1/session`)).json()).session;
 
 /** A blank page with cookies of its own. */
@@ -242,7 +237,7 @@ for (const step of steps) {
   } catch (error) {
     faults.push(`${step.name}: ${error.stack}`);
     const pages = browser.contexts().flatMap(context => context.pages());
-    for (const [index, page] of pages.entries()) await capture(page, `failed-${index}`);
+    for (const [index, page] of pages.entries()) await page.screenshot({ path: join(shots, `oidc-failed-${index}.png`) });
     break;
   }
   for (const context of browser.contexts()) await context.close();

@@ -1,14 +1,14 @@
 // Drives Debian's Chromium over a node's pages, as a person does: types, clicks, presses Tab, and waits for what appears.
 //
-// `node visit.mjs VISIT`, where VISIT is JSON: url of the node, profile (an empty folder), shots (a folder for pictures),
-// playwright (the folder with node_modules), steps (see STEPS below; each is {do: NAME, ...}).
+// `node visit.mjs VISIT`, where VISIT is JSON: url of the node, shots (a folder for pictures),
+// steps (see STEPS below; each is {do: NAME, ...}).
 // Prints one JSON object: seen (what each step saw), requests (every address that any page or worker asked for),
 // refused (what a page's policy stopped), errors.
 //
 // It judges nothing, the Rust test does. Every wait is for an event of the page, with a deadline.
 
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { launchBrowser, screenshot } from './chromium.mjs';
 
 const WAIT_MS = 60_000;
 const WIDTH = 1280;
@@ -20,25 +20,8 @@ const TAB_STOPS_MAX = 60;
 
 const visit = JSON.parse(process.argv[2]);
 const origin = new URL(visit.url).origin;
-const { chromium } = createRequire(join(visit.playwright, 'package.json'))('playwright-core');
 
 const record = { seen: [], requests: [], refused: [], errors: [] };
-
-function launch() {
-  return chromium.launchPersistentContext(visit.profile, {
-    executablePath: '/usr/bin/chromium',
-    headless: true,
-    viewport: { width: WIDTH, height: HEIGHT },
-    locale: 'en-GB',
-    timezoneId: 'Asia/Shanghai',
-    args: [
-      '--headless', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run',
-      '--disable-background-networking', '--disable-component-update', '--disable-sync',
-      // No name resolves: what Chromium itself would tell its maker stays here as well.
-      '--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1',
-    ],
-  });
-}
 
 function watch(context, page) {
   context.on('request', request => record.requests.push(request.url()));
@@ -229,14 +212,16 @@ const STEPS = {
   },
 
   async shot(page, { name, whole }) {
-    await page.screenshot({ path: join(visit.shots, `${name}.png`), fullPage: whole });
+    await screenshot(page, visit.shots, name, { fullPage: whole });
     return null;
   },
 };
 
-const context = await launch();
+const browser = await launchBrowser();
 try {
-  const page = context.pages()[0] ?? (await context.newPage());
+  const viewport = { width: WIDTH, height: HEIGHT };
+  const context = await browser.newContext({ viewport, locale: 'en-GB', timezoneId: 'Asia/Shanghai' });
+  const page = await context.newPage();
   watch(context, page);
   for (const step of visit.steps) {
     try {
@@ -247,6 +232,6 @@ try {
     }
   }
 } finally {
-  await context.close();
+  await browser.close();
 }
 console.log(JSON.stringify(record));

@@ -4,7 +4,7 @@
 //! a browser with an empty profile; nothing that it asked for lay outside the node's own origin, or the test has failed.
 //! Not for what a page should say: that stands in the tests.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -17,7 +17,6 @@ use crate::{Node, Scratch};
 const SHOTS: &str = "TESSERA_SHOTS";
 
 pub struct Browser {
-    profiles: PathBuf,
     shots: PathBuf,
 }
 
@@ -34,7 +33,7 @@ impl Browser {
             Some(folder) => PathBuf::from(folder),
             None => scratch.folder("shots"),
         };
-        Browser { profiles: scratch.folder("profiles"), shots }
+        Browser { shots }
     }
 
     /// Takes the steps on this node's pages.
@@ -42,12 +41,8 @@ impl Browser {
     pub fn visit(&self, node: &Node, steps: &[Value]) -> Visit {
         let playwright = cache_folder().join("playwright");
         assert!(playwright.is_dir(), "{} is not there: tests/bootstrap.sh browser", playwright.display());
-        let profile = tempfile::tempdir_in(&self.profiles).expect("a folder for the profile");
         let url = node.url("/");
-        let folders = [profile.path(), &self.shots, &playwright].map(Path::display).map(|path| path.to_string());
-        let [profile_path, shots, playwright] = &folders;
-        let visit =
-            json!({"url": url, "profile": profile_path, "shots": shots, "playwright": playwright, "steps": steps});
+        let visit = json!({"url": url, "shots": self.shots, "steps": steps});
         let mut command = Command::new("node");
         command.arg(tests_folder().join("js/visit.mjs")).arg(visit.to_string());
         let record = run(command).success().json_lines().remove(0);

@@ -1,0 +1,30 @@
+// Launches Chromium for the browser tests, and decides how much of a walk is repeated and photographed.
+
+import { createRequire } from 'node:module';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+
+const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
+
+/** Whether somebody wants to look at screenshots, which take much of a walk's time. */
+export const isWatched = !!process.env.TESSERA_SHOTS;
+/** Whether every page is also checked in the second language and at the second width. */
+export const isThorough = isWatched || !!process.env.TESSERA_LONG;
+
+/** No host but `hosts` resolves, so Chromium's own requests stay on this machine too. */
+export function launchBrowser(hosts = ['127.0.0.1']) {
+  const { chromium } = createRequire(join(cache, 'playwright/package.json'))('playwright-core');
+  return chromium.launch({
+    // The same engine without the browser's own windows, which cost a second for each context.
+    executablePath: '/usr/bin/chromium-headless-shell',
+    args: [
+      '--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update',
+      `--host-resolver-rules=MAP * ~NOTFOUND${hosts.map(host => ` , EXCLUDE ${host}`).join('')}`,
+    ],
+  });
+}
+
+/** Saves a screenshot as `name`.png, if somebody wants to look at it. */
+export async function screenshot(page, folder, name, options = {}) {
+  if (isWatched) await page.screenshot({ path: join(folder, `${name}.png`), ...options });
+}
