@@ -18,8 +18,6 @@ from email.policy import HTTP
 from pathlib import Path
 
 import requests
-from dicomweb_client.api import DICOMwebClient
-from pydicom.dataset import Dataset
 
 
 def plain(element):
@@ -36,6 +34,8 @@ def keywords(dataset):
 
 
 def show(items):
+    from pydicom.dataset import Dataset
+
     for item in items:
         print(json.dumps(keywords(Dataset.from_json(item)), ensure_ascii=False))
 
@@ -93,7 +93,11 @@ def main():
 
     session = requests.Session()
     session.headers.update(filters(arguments.header))
-    client = DICOMwebClient(url=arguments.url, session=session)
+    if arguments.command != "retrieve":
+        # Imported only where needed, because with pydicom it takes a second.
+        from dicomweb_client.api import DICOMwebClient
+
+        client = DICOMwebClient(url=arguments.url, session=session)
     try:
         match arguments.command:
             case "studies":

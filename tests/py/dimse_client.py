@@ -20,6 +20,7 @@ import sys
 import zlib
 from typing import Any
 
+import without_pixels  # noqa: F401
 from pydicom.dataset import Dataset
 from pydicom.multival import MultiValue
 from pydicom.uid import ExplicitVRLittleEndian, ImplicitVRLittleEndian

@@ -10,6 +10,7 @@ import sys
 import zlib
 from pathlib import Path
 
+import without_pixels  # noqa: F401
 from pydicom.dataset import Dataset, FileMetaDataset
 from pydicom.uid import ExplicitVRLittleEndian, SecondaryCaptureImageStorage
 

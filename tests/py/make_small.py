@@ -9,6 +9,7 @@ import argparse
 import json
 from pathlib import Path
 
+import without_pixels  # noqa: F401
 from pydicom.dataset import Dataset, FileMetaDataset
 from pydicom.uid import ExplicitVRLittleEndian, SecondaryCaptureImageStorage
 

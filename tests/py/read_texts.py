@@ -7,6 +7,7 @@ With --really CODEC, the bytes of texts are read in the set that they are in, wh
 import argparse
 import json
 
+import without_pixels  # noqa: F401
 from pydicom import dcmread
 
 parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import without_pixels  # noqa: F401
 from pydicom import Dataset, dcmread
 from pydicom.dataelem import DataElement
 from pynetdicom import AE, evt

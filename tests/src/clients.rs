@@ -50,6 +50,8 @@ pub fn python<A: AsRef<OsStr>>(program: &str, arguments: &[A]) -> Outcome {
 pub fn python_command<A: AsRef<OsStr>>(program: &str, arguments: &[A]) -> Command {
     let mut command = Command::new(python_program());
     command.arg(tests_folder().join("py").join(program)).args(arguments);
+    // Otherwise importing numpy starts a thread for each processor, and they spin.
+    command.env("OPENBLAS_NUM_THREADS", "1");
     command
 }
 

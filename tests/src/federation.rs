@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::node::{Node, Role, Seat, WORK_DEADLINE, entries_of, warns};
-use crate::{Scratch, dcmtk, files_below, poll, tessera};
+use crate::{Scratch, dcmtk, files_below, poll, socket, tessera};
 
 /// Three core hospitals, one that follows, and a regulator: what most tests need.
 pub const ALLIANCE: [Seat; 5] = [
@@ -26,6 +27,9 @@ pub const B: usize = 1;
 pub const C: usize = 2;
 pub const D: usize = 3;
 pub const REGULATOR: usize = 4;
+
+/// How long a settled federation has stayed so: a certified entry may make a node's workers submit another.
+const REST: Duration = Duration::from_millis(250);
 
 pub struct Federation {
     /// In the order of the seats. Dropped before the scratch folder, which holds their directories.
@@ -51,7 +55,7 @@ impl Federation {
             node.start();
         }
         crate::wait_until("the new federation to activate its protocol", WORK_DEADLINE, || {
-            let members = federation.nodes[A].ask(&["members"]);
+            let members = socket::call(&federation.nodes[A].directory, "/members")?;
             (members["protocol"] == members["known_protocol"]).then_some(())
         });
         federation.settle();
@@ -63,11 +67,19 @@ impl Federation {
     #[track_caller]
     pub fn settle(&self) -> Vec<Value> {
         let mut last = Vec::new();
+        let mut resting: Option<(Option<Value>, Instant)> = None;
         let settled = poll(WORK_DEADLINE, || {
             let running = self.nodes.iter().filter(|node| node.is_running());
-            last = running.map(Node::status).collect();
+            last = running.map(Node::poll_status).collect();
             let all: Option<Vec<Value>> = last.iter().cloned().collect();
-            all.filter(|all| agree(all))
+            let Some(all) = all.filter(|all| agree(all)) else {
+                resting = None;
+                return None;
+            };
+            let size = all.first().map(|status| status["ledger_size"].clone());
+            resting.take_if(|(before, _)| *before != size);
+            let (_, since) = resting.get_or_insert_with(|| (size, Instant::now()));
+            (since.elapsed() >= REST).then_some(all)
         });
         settled.unwrap_or_else(|| panic!("the federation did not come to rest: {last:#?}"))
     }

@@ -1,7 +1,7 @@
 //! The black-box harness: starts the built `tessera` program and other people's DICOM tools as processes, waits for
 //! what should happen, kills them without warning, and shows their logs when a test fails.
 //!
-//! It knows the program only as a user does, by its command line, its ports and its files; it must never depend on
+//! It knows the program only as a user does, by its command line, its sockets and its files; it must never depend on
 //! the crates. Invariants: every wait has a deadline; every process started is dead when its handle is dropped; ports
 //! are on loopback, or in network namespaces that nobody else reaches. What a test started is printed with the log's end
 //! if the test panics.
@@ -21,6 +21,7 @@ mod process;
 mod program;
 mod samples;
 mod scratch;
+mod socket;
 mod wait;
 mod web;
 
@@ -47,5 +48,5 @@ pub use samples::{
     real_studies, small_objects,
 };
 pub use scratch::Scratch;
-pub use wait::{PAUSE_MAX, let_pass, poll, wait_until};
+pub use wait::{let_pass, poll, wait_until};
 pub use web::{Client, Reply};

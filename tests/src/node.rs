@@ -313,7 +313,7 @@ impl Node {
         wait_until(&format!("{} to answer", self.seat.name), START_DEADLINE, || {
             let ended = self.process().ended();
             assert!(ended.is_none(), "{} ended: {}", self.seat.name, self.log());
-            self.status()
+            self.poll_status()
         });
     }
 
@@ -396,12 +396,17 @@ impl Node {
         (outcome.code == Some(0)).then(|| serde_json::from_str(&outcome.stdout).expect("status is JSON"))
     }
 
+    /// The same without starting a process, for waiting.
+    pub fn poll_status(&self) -> Option<Value> {
+        crate::socket::call(&self.directory, "/status")
+    }
+
     /// Waits until its status is as wanted.
     #[track_caller]
     pub fn await_status(&self, what: &str, wanted: impl Fn(&Value) -> bool) -> Value {
         let mut last = None;
         let seen = crate::poll(WORK_DEADLINE, || {
-            last = self.status();
+            last = self.poll_status();
             last.clone().filter(|status| wanted(status))
         });
         seen.unwrap_or_else(|| panic!("{} was in vain awaited for: {what}\n{last:#?}", self.seat.name))

@@ -6,14 +6,17 @@
 use std::time::{Duration, Instant};
 
 const PAUSE_FIRST: Duration = Duration::from_millis(5);
-/// The longest pause between two looks: what a wait may cost beyond the event itself.
-pub const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// The longest pause between two quick looks: what a wait may cost beyond the event itself.
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// The same after a slow look, such as one that starts a process and so takes a processor from the nodes.
+const SLOW_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// Looks until `look` returns a value; `None` when the deadline has passed (it looks at least once).
 pub fn poll<T>(deadline: Duration, mut look: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
     let mut pause = PAUSE_FIRST;
     loop {
+        let look_start = Instant::now();
         if let Some(value) = look() {
             return Some(value);
         }
@@ -21,7 +24,7 @@ pub fn poll<T>(deadline: Duration, mut look: impl FnMut() -> Option<T>) -> Optio
             return None;
         }
         #[expect(clippy::disallowed_methods, reason = "another process gives no event to wait for")]
-        std::thread::sleep(pause);
+        std::thread::sleep(pause.max((2 * look_start.elapsed()).min(SLOW_PAUSE_MAX)));
         pause = (pause * 2).min(PAUSE_MAX);
     }
 }

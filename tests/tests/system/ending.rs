@@ -11,7 +11,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use tessera_tests::{
-    Node, Phantom, Process, Role, Scratch, Seat, WORK_DEADLINE, dcmtk, files_below, tessera, tessera_program,
+    Node, Phantom, Process, Role, Scratch, Seat, WORK_DEADLINE, data_sets, files_below, tessera, tessera_program,
     wait_until,
 };
 
@@ -109,11 +109,6 @@ fn answered(log: &str) -> Vec<&str> {
     answered
 }
 
-fn sop_instance(file: &str) -> String {
-    let dump = dcmtk("dcmdump", &["+P", "0008,0018", file]).success().stdout;
-    dump.split(['[', ']']).nth(1).expect("a SOP Instance UID").to_owned()
-}
-
 #[test]
 fn a_node_that_is_asked_to_end_does_so_at_once_and_keeps_what_it_answered() {
     for signal in ["TERM", "INT"] {
@@ -143,7 +138,8 @@ fn a_node_that_is_asked_to_end_does_so_at_once_and_keeps_what_it_answered() {
         assert!(took < PROMPT, "SIG{signal}: it took {took:?}");
         drop((silent, broken_off));
         wait_until("the sender to see it", WORK_DEADLINE, || sender.ended());
-        let answered: BTreeSet<String> = answered(&sender.log()).into_iter().map(sop_instance).collect();
+        let answered: BTreeSet<String> =
+            data_sets(&answered(&sender.log())).into_values().map(|object| object.sop_instance).collect();
         assert!(answered.len() < files.len(), "everything was sent before the node ended");
         node.start();
         let here: BTreeSet<String> =

@@ -1,0 +1,22 @@
+//! Polls a node through its control socket. The command line gives the same answers, but each costs a process.
+
+use std::io::{Read, Write};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::node::WORK_DEADLINE;
+
+/// The result of an operation that takes no argument, or `None` if the node in `directory` does not give one.
+pub fn call(directory: &Path, path: &str) -> Option<Value> {
+    let mut stream = UnixStream::connect(directory.join("node.sock")).ok()?;
+    stream.set_read_timeout(Some(WORK_DEADLINE)).ok()?;
+    // HTTP/1.0, so that the body is not chunked and ends with the connection.
+    let request = format!("POST {path} HTTP/1.0\r\ncontent-type: application/json\r\ncontent-length: 4\r\n\r\nnull");
+    stream.write_all(request.as_bytes()).ok()?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    let mut last_line: Value = serde_json::from_str(response.lines().last()?).ok()?;
+    last_line.get_mut("done").map(Value::take)
+}
