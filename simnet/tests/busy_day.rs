@@ -2,6 +2,10 @@
 
 use tessera_simnet::busy_day::{run_backfill, run_day};
 
+/// As in the program: a run spends much of its time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[test]
 fn a_large_hospitals_day_has_no_refused_lookup_and_enumeration_stops_at_the_bound() {
     let summary = run_day(50).expect("every check holds");

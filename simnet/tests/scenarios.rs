@@ -9,7 +9,11 @@ use std::sync::Mutex;
 use tessera_simnet::people::{Journey, Purpose};
 use tessera_simnet::plan::{Contract, Ladder, Plan, Timed};
 use tessera_simnet::scenario::Scenario;
-use tessera_simnet::world::{Report, run};
+use tessera_simnet::world::run;
+
+/// As in the program: a run spends much of its time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SEED: u64 = 1;
 /// The library must have these at least, by what they are about.
@@ -47,7 +51,7 @@ const NAMES: [&str; 30] = [
 ];
 
 /// Days and weeks, which take minutes: here everything in them goes so many times as fast, what people wait for and how old
-/// knowledge may be included.
+/// knowledge may be included. Only `make test-long` runs them.
 const LONG: [(&str, u64); 3] = [("county-consultations", 2), ("last-months-backup", 720), ("township-contract", 60)];
 
 fn quickened(plan: Plan, times: u64) -> Plan {
@@ -86,7 +90,7 @@ fn name(file: &Path) -> String {
 }
 
 /// Runs one; what is wrong with it, in words.
-fn faults_of(file: &Path) -> Result<Report, String> {
+fn faults_of(file: &Path) -> Result<(), String> {
     let text = std::fs::read_to_string(file).map_err(|error| error.to_string())?;
     let scenario = Scenario::parse(&text).map_err(|error| error.to_string())?;
     if scenario.about.trim().lines().count() < 2 {
@@ -94,6 +98,7 @@ fn faults_of(file: &Path) -> Result<Report, String> {
     }
     let plan = scenario.plan(SEED);
     let plan = match LONG.into_iter().find(|(long, _)| *long == name(file)) {
+        Some(_) if std::env::var_os("TESSERA_LONG").is_none() => return Ok(()),
         Some((_, times)) => quickened(plan, times),
         None => plan,
     };
@@ -109,7 +114,7 @@ fn faults_of(file: &Path) -> Result<Report, String> {
     if met.contains("fault left out") {
         return Err("something hit nobody".into());
     }
-    Ok(report)
+    Ok(())
 }
 
 #[test]

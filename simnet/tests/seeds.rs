@@ -8,6 +8,10 @@ use tessera_simnet::mutation::{TRIALS, find_breach};
 use tessera_simnet::plan::{Fault, Plan, Size, kinds};
 use tessera_simnet::world::{Report, run, run_capacity};
 
+/// As in the program: a run spends much of its time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=4;
 const SWARM_SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 /// Each has one of the faults that divide a core for good, or a core node that was put back from an old copy: few have.
