@@ -98,7 +98,7 @@ check: ## Before each commit: formatting, linters and the quick tests
 test: ## Everything that continuous integration checks
 	@tests/stages.sh bootstrap clippy+style clippy-fuzz doc simnet-alone all-targets suite+campaign
 
-test-long: ## The tests with their repetitions: every language, window size and seed
+test-long: ## The tests with their repetitions: both languages and widths on every page, and the long scenarios
 	@TESSERA_LONG=1 tests/stages.sh bootstrap all-targets suite
 
 cargo: ## Run cargo with this file's settings (ARGS="nextest run --workspace crosswalk")
@@ -202,12 +202,14 @@ style:
 	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
 
 clippy:
-	$(CARGO_FRESH) clippy --locked --workspace --all-targets -- -D warnings
+	$(CARGO_FRESH) clippy --locked --workspace --all-targets -- -Dwarnings
 
 clippy-fuzz:
 	fuzz/run.sh --lint
 
+# With clippy's settings, rustdoc reads our crates as clippy checked them, instead of checking them again.
 doc:
+	RUSTC_WORKSPACE_WRAPPER="$$(rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__ \
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" $(CARGO_FRESH) doc --locked --workspace --no-deps --document-private-items --quiet
 
 # The simulator must build without the network and disk features.

@@ -2,6 +2,11 @@
 # The Makefile's RUSTC_WRAPPER: compiles test targets without optimisation, which no cargo profile can say.
 #
 # A crate's unit tests compile the whole crate a second time, and optimising takes longer than most suites run.
+
+# A single build gains nothing from the incremental cache. CARGO_INCREMENTAL=0 would also keep cargo from reusing the
+# artifacts of other builds.
+[ -z "${TESSERA_SINGLE_BUILD:-}" ] || set -- "${@/#incremental=*/codegen-units=16}"
+
 case " $* " in
 # These suites compute so much that optimising pays.
 *" --crate-name tessera_codec "* | *" --crate-name tessera_dicom "*) ;;
