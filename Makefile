@@ -27,8 +27,6 @@ CARGO_FRESH := tests/freshness.sh cargo
 TESSERA := $(CARGO_TARGET_DIR)/debug/tessera
 RELEASE := $(CARGO_TARGET_DIR)/release/tessera
 SIMNET := $(CARGO_TARGET_DIR)/debug/tessera-simnet
-# The fuzz crate is not in the workspace.
-FUZZ_SOURCES := fuzz/src/lib.rs $(wildcard fuzz/src/bin/*.rs)
 # The OHIF viewer as bootstrap unpacks it; without it everything works but the viewer.
 VIEWER ?= $(TESSERA_CACHE)/ohif/current/dist
 # Where `make install` puts the program and the viewer, and which build it installs: release or dev.
@@ -43,7 +41,7 @@ DATA ?=
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan test-upgrade package test-package test-git-install fuzz \
-	test-long cargo lint style clippy clippy-fuzz doc simnet-alone all-targets campaign suite fmt deny bootstrap
+	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -96,7 +94,7 @@ check: ## Before each commit: formatting, linters and the quick tests
 
 # Cheap checks come first.
 test: ## Everything that continuous integration checks
-	@tests/stages.sh bootstrap clippy+style clippy-fuzz doc simnet-alone all-targets suite+campaign
+	@tests/stages.sh bootstrap clippy+style doc simnet-alone all-targets suite+campaign
 
 test-long: ## The tests with their repetitions: both languages and widths on every page, and the long scenarios
 	@TESSERA_LONG=1 tests/stages.sh bootstrap all-targets suite
@@ -191,21 +189,17 @@ bench: bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint
-	@$(MAKE) --no-print-directory style clippy clippy-fuzz doc simnet-alone
+	@$(MAKE) --no-print-directory style clippy doc simnet-alone
 	$(CARGO_FRESH) test --locked --quiet --workspace --test tidy
 
 style:
 	cargo fmt --all --check
-	rustfmt --edition 2024 --check $(FUZZ_SOURCES)
 	tests/lint/run.sh
 	@# The house rules call `cargo tree --offline`.
 	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
 
 clippy:
-	$(CARGO_FRESH) clippy --locked --workspace --all-targets -- -Dwarnings
-
-clippy-fuzz:
-	fuzz/run.sh --lint
+	$(CARGO_FRESH) clippy --locked --workspace --all-targets --features tessera-fuzz/libfuzzer-sys -- -Dwarnings
 
 # With clippy's settings, rustdoc reads our crates as clippy checked them, instead of checking them again.
 doc:
@@ -218,7 +212,6 @@ simnet-alone:
 
 fmt: ## Format the code
 	cargo fmt --all
-	rustfmt --edition 2024 $(FUZZ_SOURCES)
 
 deny: ## Licences, sources and advisories of the dependencies (needs cargo-deny and, for advisories, a network)
 	@if cargo deny --version >/dev/null 2>&1; then cargo deny check; \

@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
 # Builds and runs the fuzz targets, one after another: `run.sh [--seconds N] [TARGET...]`. By default all run for ten
-# minutes each. `run.sh --replay FILE TARGET` runs one input, and `run.sh --lint` runs clippy.
+# minutes each. `run.sh --replay FILE TARGET` runs one input.
 set -euo pipefail
 cache=${TESSERA_CACHE:-$HOME/.cache/tessera}
 work=$cache/fuzz
-seconds=600 replay='' lint='' targets=()
+seconds=600 replay='' targets=()
 while [ $# -gt 0 ]; do
     case $1 in
     --seconds) seconds=${2:?--seconds needs a number} && shift ;;
     --replay) replay=$(realpath "${2:?--replay needs a file}") && shift ;;
-    --lint) lint=1 ;;
     *) targets+=("$1") ;;
     esac
     shift
@@ -17,8 +16,6 @@ done
 
 cd "$(dirname "$0")"
 export CARGO_TARGET_DIR=$work/target
-cp ../Cargo.lock Cargo.lock
-[ -z "$lint" ] || exec cargo clippy --bins -- -D warnings
 [ ${#targets[@]} != 0 ] || mapfile -t targets < <(basename -s .rs src/bin/*.rs)
 
 # The instrumentation of cargo-fuzz, without a sanitizer, which needs a nightly toolchain. Naming the host as the target
@@ -28,11 +25,12 @@ export RUSTFLAGS="-Cpasses=sancov-module"
 for option in level=4 inline-8bit-counters pc-table trace-compares; do
     RUSTFLAGS+=" -Cllvm-args=-sanitizer-coverage-$option"
 done
-cargo build --target "$host" "${targets[@]/#/--bin=}"
+(cd .. && tests/freshness.sh cargo build --locked --profile fuzz -p tessera-fuzz --features libfuzzer-sys/link_libfuzzer \
+    --target "$host" "${targets[@]/#/--bin=}")
 
 status=0
 for target in "${targets[@]}"; do
-    program=("$CARGO_TARGET_DIR/$host/debug/$target" -timeout=60 -rss_limit_mb=2048)
+    program=("$CARGO_TARGET_DIR/$host/fuzz/$target" -timeout=60 -rss_limit_mb=2048)
     [ -z "$replay" ] || exec "${program[@]}" "$replay"
     corpus=$work/corpus/$target log=$work/$target.log
     mkdir -p "$corpus" "$work/findings"
