@@ -182,6 +182,7 @@ bench-gateway: release ## C-STORE, C-MOVE, queries and DICOMweb, compared with O
 
 bench-wan: release ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
 	@tests/bootstrap.sh network
+	@tests/bootstrap.sh browser
 	$(CARGO_FRESH) build --locked --workspace --example bench_wan
 	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_wan $(ARGS)
 

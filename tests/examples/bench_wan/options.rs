@@ -10,7 +10,7 @@ Usage: bench_wan [OPTIONS]
                       `orthanc` adds its transfers to slow (10 Mbit/s) and fast (200 Mbit/s)
   --megabytes N       The size of the CT study [default: 300]
   --object-mib N      The size of the memory part's object [default: 1536]
-  --rounds N          Rounds of the loopback part [default: 3]
+  --rounds N          Rounds of the slow and loopback parts [default: 3]
   --baseline FILE     Another tessera program, measured side by side on loopback
   --congestion NAME   TCP's congestion control on the link, such as cubic or bbr [default: the kernel's]";
 

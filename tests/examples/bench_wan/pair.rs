@@ -1,11 +1,13 @@
 //! A new federation of two nodes: a holder with studies of one patient, and a requester that may fetch them.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, D, Federation, Node, Sample, Scratch, Seat, assert_same_data_sets, let_pass, poll, python_command,
+    A, ALLIANCE, D, Federation, Node, Sample, Scratch, Seat, assert_same_data_sets, cache_folder, let_pass, poll, run,
+    tests_folder,
 };
 
 use super::link::{Link, run_timed};
@@ -101,13 +103,16 @@ impl Pair {
         })
     }
 
-    /// Opens the study as the viewer does, and returns the times of `tests/py/first_image.py`.
-    pub fn view(&self, study: &[Sample]) -> Value {
+    /// Opens the patient's only study as a signed-in physician, and returns the times of `tests/js/first_image.mjs`.
+    pub fn view(&self) -> Value {
         let node = &self.federation.nodes[REQUESTER];
-        let url = node.url(&format!("/dicom-web/studies/{}", study[0].study));
-        let mut viewer = python_command("first_image.py", &[&url, "--patient", &patient(), "--user", USER]);
-        viewer.arg("--originals").arg(study[0].file.parent().expect("a folder"));
-        serde_json::from_str(&run_timed(&node.beside(viewer))).expect("JSON")
+        let printed = node.run(&["user", "add", USER, "--role", "physician"]).success().stdout;
+        let password = printed.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
+        let mut browser = Command::new("node");
+        browser.arg(tests_folder().join("js/first_image.mjs")).args([&node.url("/"), USER, &patient()]);
+        browser.env("TESSERA_PASSWORD", password).env("TESSERA_CACHE", cache_folder());
+        let printed = run(node.beside(browser)).success().stdout;
+        serde_json::from_str(printed.lines().next().expect("a line")).expect("JSON")
     }
 
     /// Returns when the whole study is verified and durable. It joins a transfer that is running.

@@ -35,7 +35,7 @@ pub fn run(options: &Options) {
     println!("study    {} CT slices, {:.1} MB, made from a real slice of pydicom-data", ct.len(), megabytes(&ct));
     if options.has("slow") {
         let link = Link::new(SLOW_MBIT, options.congestion.as_deref());
-        first_image(&link, &ct);
+        first_image(&link, &ct, options.rounds);
         if options.has("orthanc") {
             report(&link, "Orthanc, gzip", &ct, &orthanc_peers::transfer(&link, &ct, true));
         }
@@ -72,21 +72,26 @@ fn report(link: &Link, what: &str, study: &[Sample], cost: &Cost) {
     println!("  {what:<30} {seconds:>6.1} s  {wire:>6.1} MB on the link  ratio {ratio:.2}  link use {used:>3.0} %");
 }
 
-/// One transfer with the default settings, which a reader starts by opening the study.
-fn first_image(link: &Link, ct: &[Sample]) {
-    let pair = Pair::across(link, None, ct);
-    let mut seconds = 0.0;
-    let cost = link.cost(|| {
-        let times = pair.view(ct);
-        let [began, series, metadata, frame] =
-            ["began", "series", "metadata", "frame"].map(|step| times[step].as_f64().expect("seconds"));
-        let steps = format!("series list after {series:.2} s, metadata after {metadata:.2} s");
-        println!("  {:<30} {frame:>6.2} s  {steps}", "Tessera, first image");
-        pair.fetch(ct);
-        seconds = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64() - began;
-    });
-    pair.verify(ct);
-    report(link, "Tessera, whole study", ct, &Cost { seconds, ..cost });
+/// Transfers with the default settings, which a physician starts by opening the study in the console.
+fn first_image(link: &Link, ct: &[Sample], rounds: u32) {
+    let (mut first, mut whole) = (Vec::new(), Vec::new());
+    for _ in 0..rounds {
+        let pair = Pair::across(link, None, ct);
+        let mut seconds = 0.0;
+        let cost = link.cost(|| {
+            let times = pair.view();
+            let [began, opened, drawn] =
+                ["began", "opened", "drawn"].map(|step| times[step].as_f64().expect("seconds"));
+            println!("  {:<30} {drawn:>6.1} s  the viewer's tab opened after {opened:.1} s", "Tessera, first image");
+            first.push(drawn);
+            pair.fetch(ct);
+            seconds = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64() - began;
+        });
+        pair.verify(ct);
+        report(link, "Tessera, whole study", ct, &Cost { seconds, ..cost });
+        whole.push(seconds);
+    }
+    println!("  {rounds} rounds: first image {} s, whole study {} s", spread(first), spread(whole));
 }
 
 fn link_use(link: &Link, ct: &[Sample], has_orthanc: bool) {
