@@ -1,10 +1,7 @@
 //! Describes an object of a working copy from its verified first bytes, before its pixels have arrived.
 
-use std::collections::BTreeMap;
-use std::sync::Mutex;
-
 use bytes::Bytes;
-use tessera_base::locked;
+use tessera_base::cache::Cache;
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::syntax::TransferSyntax;
@@ -21,37 +18,22 @@ const SEQUENCE_DELIMITER: [u8; 8] = [0xFE, 0xFF, 0xDD, 0xE0, 0, 0, 0, 0];
 const TWO_BYTES_LITTLE: [u8; 6] = [2, 0, 0, 0, 0, 0];
 const TWO_BYTES_BIG: [u8; 6] = [0, 0, 0, 2, 0, 0];
 
-/// The most bytes of cached headers; beyond this the cache is cleared.
 const CACHED_BYTES_MAX: usize = 32 << 20;
-/// What a cache entry costs besides its header.
-const ENTRY_BYTES: usize = 256;
 
 /// An object's verified first bytes, and the holder's character set override.
 pub type Received = (Bytes, Option<String>);
 
 /// Keeps the headers that readers have asked for, so that a series still opens after its transfer is interrupted.
 #[derive(Default)]
-pub struct HeaderCache(Mutex<Cached>);
-
-#[derive(Default)]
-struct Cached {
-    headers: BTreeMap<(CopyId, [u8; 32]), Received>,
-    bytes: usize,
-}
+pub struct HeaderCache(Cache<(Vec<u8>, [u8; 32]), Received, CACHED_BYTES_MAX>);
 
 impl HeaderCache {
     /// Stores a header that was just received, and otherwise returns the cached one.
     pub fn keep_or_get(&self, copy: &CopyId, object: &ManifestObject, received: Option<Received>) -> Option<Received> {
         let ObjectContent::Verified { hash, .. } = &object.content else { return None };
-        let (key, mut cached) = ((copy.clone(), *hash.as_bytes()), locked(&self.0));
-        let Some(received) = received else { return cached.headers.get(&key).cloned() };
-        let bytes = received.0.len() + ENTRY_BYTES;
-        if cached.bytes + bytes > CACHED_BYTES_MAX {
-            *cached = Cached::default();
-        }
-        if cached.headers.insert(key, received.clone()).is_none() {
-            cached.bytes += bytes;
-        }
+        let key = (copy.bytes(), *hash.as_bytes());
+        let Some(received) = received else { return self.0.get(&key) };
+        self.0.put(key, received.clone(), received.0.len());
         Some(received)
     }
 }

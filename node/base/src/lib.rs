@@ -1,12 +1,14 @@
 //! What every layer of the node shares: configuration, the node directory, encryption at rest, time and output.
 
 pub mod accounts_marker;
+pub mod cache;
 pub mod config;
 pub mod connections;
 pub mod encryption;
 pub mod ending;
 pub mod exposition;
 pub mod home;
+pub mod http_client;
 pub mod password;
 pub mod roles;
 pub mod runtimes;

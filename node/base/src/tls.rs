@@ -1,14 +1,15 @@
-//! Built-in HTTPS.
+//! Reads certificates and keys, and configures TLS servers and clients with them.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::client::WantsClientCert;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{ClientConfig, ConfigBuilder, RootCertStore, ServerConfig};
 
 use crate::config::HttpConfig;
 
@@ -28,6 +29,28 @@ pub fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>>
 pub fn private_key(path: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
     PrivateKeyDer::from_pem_slice(&read(path)?)
         .context("no unencrypted private key in PEM format found; convert it with `openssl pkey`")
+}
+
+/// The authorities in `ca_file`, or else the system's. `named` says how an error names the file.
+pub fn roots(
+    directory: &Path,
+    ca_file: Option<&Path>,
+    named: impl Fn(&Path) -> String,
+) -> anyhow::Result<RootCertStore> {
+    let mut roots = RootCertStore::empty();
+    if let Some(file) = ca_file {
+        for authority in certificates(&directory.join(file)).with_context(|| named(file))? {
+            roots.add(authority).with_context(|| named(file))?;
+        }
+    } else {
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    }
+    Ok(roots)
+}
+
+pub fn client(roots: RootCertStore) -> anyhow::Result<ConfigBuilder<ClientConfig, WantsClientCert>> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    Ok(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots))
 }
 
 /// `None` if HTTPS is not configured. Relative paths start at the node's directory.

@@ -1,26 +1,17 @@
 //! Posts JSON to the configured webhook, with the headers and the signature of the Standard Webhooks specification.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use bytes::Bytes;
 use data_encoding::BASE64;
-use http_body_util::Full;
-use hyper::{Request, StatusCode, header};
-use hyper_util::rt::TokioIo;
-use openidconnect::url::{Position, Url};
+use hyper::{Request, header};
+use openidconnect::url::Url;
 use ring::hmac;
 use serde_json::Value;
 use tessera_base::config::Config;
+use tessera_base::http_client::HttpClient;
 use tessera_base::time::clocks;
-use tessera_base::tls;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 use zeroize::Zeroizing;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,8 +22,7 @@ const SECRET_BYTES_MIN: usize = 24;
 pub struct Webhook {
     url: Url,
     key: Option<hmac::Key>,
-    /// `None` for plain HTTP.
-    tls: Option<TlsConnector>,
+    client: HttpClient,
     timeout: Duration,
 }
 
@@ -45,18 +35,21 @@ impl Webhook {
             let path = directory.join(file);
             read_key(&path).with_context(|| format!("[consultation] webhook_secret_file {}", path.display()))
         });
-        let ca_file = section.webhook_ca_file.as_ref().map(|file| directory.join(file));
-        let tls = (url.scheme() == "https").then(|| connector(ca_file.as_deref()));
-        Ok(Some(Self { url, key: key.transpose()?, tls: tls.transpose()?, timeout: TIMEOUT }))
+        let key = key.transpose()?;
+        let client = match url.scheme() {
+            "https" => HttpClient::new(directory, section.webhook_ca_file.as_deref(), "[consultation] webhook_ca_file"),
+            _ => HttpClient::plain(),
+        };
+        Ok(Some(Self { url, key, client: client?, timeout: TIMEOUT }))
     }
 
     /// Makes one attempt, which succeeds only with a 2xx status. A retry must use the same `id`, by which the receiver
-    /// recognises duplicates. Errors name only the URL's origin.
+    /// recognises duplicates. Errors name only the URL's origin. The response's body is not read.
     pub async fn post(&self, id: &str, body: &Value) -> anyhow::Result<()> {
         let attempt = async {
             let request = self.request(id, clocks().wall.0 / 1000, body.to_string())?;
-            let status = tokio::time::timeout(self.timeout, self.send(request)).await;
-            let status = status.map_err(|_| anyhow!("no answer within {:?}", self.timeout))??;
+            let response = tokio::time::timeout(self.timeout, self.client.send(request)).await;
+            let status = response.map_err(|_| anyhow!("no answer within {:?}", self.timeout))??.status();
             ensure!(
                 !status.is_redirection(),
                 "status {status}; redirects are not followed, so configure the final URL"
@@ -69,37 +62,16 @@ impl Webhook {
             .with_context(|| format!("cannot post to the webhook at {}", self.url.origin().ascii_serialization()))
     }
 
-    fn request(&self, id: &str, time_s: u64, body: String) -> anyhow::Result<Request<Full<Bytes>>> {
-        let mut request = Request::post(&self.url[Position::BeforePath..Position::AfterQuery])
-            .header(header::HOST, &self.url[Position::BeforeHost..Position::AfterPort])
-            .header(header::USER_AGENT, "Tessera")
+    fn request(&self, id: &str, time_s: u64, body: String) -> anyhow::Result<Request<Vec<u8>>> {
+        let mut request = Request::post(self.url.as_str())
             .header(header::CONTENT_TYPE, "application/json")
             .header("webhook-id", id)
             .header("webhook-timestamp", time_s);
         if let Some(key) = &self.key {
             request = request.header("webhook-signature", signature(key, id, time_s, &body));
         }
-        Ok(request.body(Full::from(body))?)
+        Ok(request.body(body.into())?)
     }
-
-    async fn send(&self, request: Request<Full<Bytes>>) -> anyhow::Result<StatusCode> {
-        let host = self.url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-        let stream = TcpStream::connect((host, self.url.port_or_known_default().context("no port")?)).await?;
-        let Some(tls) = &self.tls else { return exchange(stream, request).await };
-        let stream = tls.connect(ServerName::try_from(host.to_owned())?, stream).await;
-        let hint = "TLS failed (a private certificate authority needs [consultation] webhook_ca_file)";
-        exchange(stream.context(hint)?, request).await
-    }
-}
-
-/// The response's body is not read.
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    request: Request<Full<Bytes>>,
-) -> anyhow::Result<StatusCode> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
-    Ok(sender.send_request(request).await?.status())
 }
 
 fn signature(key: &hmac::Key, id: &str, time_s: u64, body: &str) -> String {
@@ -118,26 +90,12 @@ fn read_key(path: &Path) -> anyhow::Result<hmac::Key> {
     Ok(hmac::Key::new(hmac::HMAC_SHA256, &secret))
 }
 
-fn connector(ca_file: Option<&Path>) -> anyhow::Result<TlsConnector> {
-    let mut roots = RootCertStore::empty();
-    if let Some(path) = ca_file {
-        let added = tls::certificates(path).and_then(|all| all.into_iter().try_for_each(|one| Ok(roots.add(one)?)));
-        added.with_context(|| format!("[consultation] webhook_ca_file {}", path.display()))?;
-    } else {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    }
-    let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(Arc::new(config).into())
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
     use tessera_base::config::HttpConfig;
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tessera_base::tls;
+    use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 

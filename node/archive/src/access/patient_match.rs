@@ -5,11 +5,12 @@
 //! else is matched against the patient's records in the ledger. That lookup is logged as a disclosure and may contact
 //! the core, and a viewer sends dozens of requests for a study, so its result is cached by study, patient and user.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use hashlink::LinkedHashMap;
 use tessera_api::wire::{HistoryCall, HistoryDone, HistoryStudy};
+use tessera_base::locked;
 use tessera_site::catalogue::copies::{self, CopyId, OfPatient};
 use tessera_site::catalogue::{CatalogueError, StudyRecord};
 use tokio::sync::OnceCell;
@@ -22,13 +23,13 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(30);
 const FOUND_TTL: Duration = Duration::from_secs(300);
 /// How long a lookup that failed or found nothing is cached.
 const NOT_FOUND_TTL: Duration = Duration::from_secs(10);
-/// The most cached lookups. The oldest is evicted first.
+/// The most cached lookups. The least recently used is evicted first.
 const CACHED_MAX: usize = 1024;
 
 /// A patient's ledger records, one for each study and holder.
 pub(super) type Records = Arc<Vec<HistoryStudy>>;
 
-#[derive(PartialEq, Eq, PartialOrd, Ord, Clone)]
+#[derive(PartialEq, Eq, Hash)]
 struct LookupKey {
     /// `None` for all of the patient's studies.
     study: Option<String>,
@@ -55,23 +56,22 @@ impl Lookup {
 }
 
 #[derive(Default)]
-pub(super) struct LookupCache(Mutex<BTreeMap<LookupKey, Arc<Lookup>>>);
+pub(super) struct LookupCache(Mutex<LinkedHashMap<LookupKey, Arc<Lookup>>>);
 
 impl LookupCache {
     /// Returns the fresh lookup for a key, or a new one that has yet to run.
     fn entry(&self, key: LookupKey, now: Instant) -> Arc<Lookup> {
-        let mut lookups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lookups = locked(&self.0);
         lookups.retain(|_, lookup| Lookup::is_fresh(lookup, now));
         if lookups.len() >= CACHED_MAX && !lookups.contains_key(&key) {
-            let oldest = lookups.iter().min_by_key(|(_, lookup)| lookup.started).map(|(key, _)| key.clone());
-            oldest.map(|oldest| lookups.remove(&oldest));
+            lookups.pop_front();
         }
         let new = || Arc::new(Lookup { started: now, result: OnceCell::new() });
         Arc::clone(lookups.entry(key).or_insert_with(new))
     }
 
     pub(super) fn forget(&self, study: &str) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|key, _| key.study.as_deref() != Some(study));
+        locked(&self.0).retain(|key, _| key.study.as_deref() != Some(study));
     }
 }
 

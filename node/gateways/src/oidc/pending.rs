@@ -1,7 +1,6 @@
 //! The logins that wait for the provider's callback. They are in memory, and their times are monotonic.
 
-use std::collections::BTreeMap;
-
+use hashlink::LinkedHashMap;
 use openidconnect::{Nonce, PkceCodeChallenge, PkceCodeVerifier};
 use tessera_consensus::UnixMillis;
 
@@ -31,7 +30,7 @@ impl Login {
 }
 
 #[derive(Default)]
-pub(super) struct PendingLogins(BTreeMap<[u8; 32], (UnixMillis, Login)>);
+pub(super) struct PendingLogins(LinkedHashMap<[u8; 32], (UnixMillis, Login)>);
 
 /// Both secrets form the key, so another browser can neither complete a login nor cancel it.
 fn key(browser: &str, state: &str) -> [u8; 32] {
@@ -41,8 +40,7 @@ fn key(browser: &str, state: &str) -> [u8; 32] {
 impl PendingLogins {
     pub fn insert(&mut self, browser: &str, state: &str, login: Login, now: UnixMillis) {
         if self.0.len() >= LOGINS_MAX {
-            let oldest = self.0.iter().min_by_key(|(_, (started, _))| *started).map(|(key, _)| *key);
-            self.0.retain(|key, _| Some(*key) != oldest);
+            self.0.pop_front();
         }
         self.0.insert(key(browser, state), (now, login));
     }

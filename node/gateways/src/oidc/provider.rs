@@ -20,7 +20,7 @@ use tessera_base::config::{OidcConfig, is_protected};
 use tessera_base::say;
 use tessera_consensus::UnixMillis;
 
-use super::client::HttpClient;
+use super::client::ProviderClient;
 use super::{Login, OidcError};
 
 /// The oldest session that the provider may reuse. Any limit also obliges it to state the time of authentication.
@@ -34,7 +34,7 @@ pub struct Provider {
     client_id: ClientId,
     secret: Option<ClientSecret>,
     pub redirect: RedirectUrl,
-    http: HttpClient,
+    http: ProviderClient,
 }
 
 /// The content of an ID token whose signature, issuer, audience, expiry and nonce are right.
@@ -79,7 +79,7 @@ impl Provider {
             client_id: ClientId::new(config.client_id.clone()),
             secret: secret.transpose()?,
             redirect: RedirectUrl::new(config.redirect_url.clone())?,
-            http: HttpClient::new(config.ca_file.as_ref().map(|file| directory.join(file)).as_deref())?,
+            http: ProviderClient::new(directory, config.ca_file.as_deref())?,
         })
     }
 

@@ -1,17 +1,17 @@
 //! Rate limits by key (the generic cell rate algorithm), and the client address that they apply to.
 
-use std::collections::HashMap;
-use std::hash::Hash;
+use std::hash::{Hash, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use axum::http::HeaderMap;
+use hashlink::LruCache;
 use tessera_base::locked;
 
 use super::{PortalError, Result};
 
-/// Keys that are remembered. A flood of new ones must not lock everybody out, so a full table starts again.
+/// Keys that are remembered. A flood of new ones must not lock everybody out, so the one seen longest ago is evicted.
 const KEYS_MAX: usize = 20_000;
 
 /// Admits a burst of requests for each key, and then one in each interval.
@@ -19,28 +19,21 @@ pub struct Rate<K> {
     interval: Duration,
     burst: u32,
     /// When each key has its whole burst again.
-    restored: Mutex<HashMap<K, Instant>>,
+    restored: Mutex<LruCache<K, Instant, RandomState>>,
 }
 
 impl<K: Eq + Hash> Rate<K> {
     pub fn new(interval: Duration, burst: u32) -> Self {
-        Self { interval, burst, restored: Mutex::default() }
+        Self { interval, burst, restored: Mutex::new(LruCache::with_hasher(KEYS_MAX, RandomState::new())) }
     }
 
     pub fn admit(&self, key: K, now: Instant) -> Result<()> {
         let mut all = locked(&self.restored);
-        if all.len() >= KEYS_MAX {
-            all.retain(|_, restored| *restored > now);
-            if all.len() > KEYS_MAX / 2 {
-                all.clear();
-            }
-        }
-        let restored = all.entry(key).or_insert(now);
-        let next = now.max(*restored) + self.interval;
+        let next = all.get(&key).map_or(now, |restored| now.max(*restored)) + self.interval;
         if next > now + self.interval * self.burst {
             return Err(PortalError::Busy);
         }
-        *restored = next;
+        all.insert(key, next);
         Ok(())
     }
 }
@@ -78,6 +71,15 @@ mod tests {
         for (key, seconds, expected) in table {
             assert_eq!(rate.admit(key, start + Duration::from_secs(seconds)).is_ok(), expected, "{key} {seconds}");
         }
+    }
+
+    #[test]
+    fn a_flood_of_new_keys_evicts_only_idle_ones() {
+        let (rate, now) = (Rate::new(Duration::from_secs(10), 1), Instant::now());
+        for key in 0..=KEYS_MAX {
+            assert!(rate.admit(key, now).is_ok() && rate.admit(0, now).is_err(), "{key}");
+        }
+        assert_eq!([2, 1].map(|key| rate.admit(key, now).is_ok()), [false, true]);
     }
 
     #[test]

@@ -18,7 +18,6 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// For one message, and for the server to read what is still in transit.
@@ -48,17 +47,7 @@ impl Server {
     pub fn new(config: &AuditExportConfig, directory: &Path) -> anyhow::Result<Self> {
         let (name, port) = config.server()?;
         let named = |key: &str, file: &Path| format!("[audit_export] {key} {}", directory.join(file).display());
-        let mut roots = RootCertStore::empty();
-        if let Some(file) = &config.ca_file {
-            let all = tls::certificates(&directory.join(file));
-            let added = all.and_then(|all| all.into_iter().try_for_each(|one| Ok(roots.add(one)?)));
-            added.with_context(|| named("ca_file", file))?;
-        } else {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
-        let builder = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots);
+        let builder = tls::client(tls::roots(directory, config.ca_file.as_deref(), |file| named("ca_file", file))?)?;
         let client = match config.tls_certificate.as_ref().zip(config.tls_key.as_ref()) {
             Some((chain, key)) => {
                 let chain =

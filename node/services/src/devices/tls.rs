@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use tessera_api::devices::TlsFiles;
-use tessera_base::tls::{certificates, private_key};
+use tessera_base::tls::{self, certificates, private_key};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tokio_rustls::rustls::ClientConfig;
 
 use super::DeviceError;
 
@@ -17,17 +17,7 @@ pub fn connector(files: &TlsFiles, home: &Path) -> Result<TlsConnector, DeviceEr
 
 fn client(files: &TlsFiles, home: &Path) -> anyhow::Result<ClientConfig> {
     let named = |file: &Path| file.display().to_string();
-    let mut roots = RootCertStore::empty();
-    if let Some(file) = &files.ca {
-        let added =
-            certificates(&home.join(file)).and_then(|all| all.into_iter().try_for_each(|it| Ok(roots.add(it)?)));
-        added.with_context(|| named(file))?;
-    } else {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    }
-    let builder = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots);
+    let builder = tls::client(tls::roots(home, files.ca.as_deref(), named)?)?;
     match (&files.certificate, &files.key) {
         (None, None) => Ok(builder.with_no_client_auth()),
         (Some(chain), Some(key)) => {

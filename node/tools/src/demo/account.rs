@@ -5,15 +5,14 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, ensure};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use hyper::{Method, Request, Response, header};
-use hyper_util::rt::TokioIo;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tessera_api::users::{NewUser, User};
+use tessera_base::http_client::HttpClient;
 use tessera_base::password::random_password;
-use tokio::net::TcpStream;
 
 use super::federation::Federation;
 
@@ -69,18 +68,13 @@ impl Session {
     }
 
     async fn send(&self, method: Method, path: &str, body: String) -> anyhow::Result<Response<Bytes>> {
-        let stream = TcpStream::connect(self.address).await?;
-        stream.set_nodelay(true)?;
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
         let request = Request::builder()
             .method(method)
-            .uri(format!("/api/v1{path}"))
-            .header(header::HOST, self.address.to_string())
+            .uri(format!("http://{}/api/v1{path}", self.address))
             .header(header::CONTENT_TYPE, "application/json")
             .header(header::COOKIE, &self.cookie)
             .header("x-csrf-token", &self.csrf_token);
-        let (head, body) = sender.send_request(request.body(Full::<Bytes>::from(body))?).await?.into_parts();
+        let (head, body) = HttpClient::plain()?.send(request.body(body.into())?).await?.into_parts();
         let body = body.collect().await?.to_bytes();
         ensure!(head.status.is_success(), "{path}: {}: {}", head.status, String::from_utf8_lossy(&body));
         Ok(Response::from_parts(head, body))

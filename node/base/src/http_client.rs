@@ -1,0 +1,61 @@
+//! The HTTP/1.1 client: one connection per request, and neither redirects nor proxies. Callers bound time and size.
+
+use std::error::Error;
+use std::io;
+use std::path::Path;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::header::{HeaderValue, USER_AGENT};
+use hyper::{Request, Response};
+use hyper_rustls::HttpsConnector;
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use tokio_rustls::rustls::RootCertStore;
+
+use crate::tls;
+
+#[derive(Clone)]
+pub struct HttpClient {
+    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    ca_key: &'static str,
+}
+
+impl HttpClient {
+    /// Trusts the authorities in `ca_file`, or else the system's. Errors name `ca_key`, the file's configuration key.
+    pub fn new(directory: &Path, ca_file: Option<&Path>, ca_key: &'static str) -> anyhow::Result<Self> {
+        let named = |file: &Path| format!("{ca_key} {}", directory.join(file).display());
+        Self::trusting(tls::roots(directory, ca_file, named)?, ca_key)
+    }
+
+    /// For `http` URLs only: it trusts no certificate.
+    pub fn plain() -> anyhow::Result<Self> {
+        Self::trusting(RootCertStore::empty(), "a CA file")
+    }
+
+    fn trusting(roots: RootCertStore, ca_key: &'static str) -> anyhow::Result<Self> {
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        let connector = HttpsConnector::from((tcp, tls::client(roots)?.with_no_client_auth()));
+        Ok(Self { client: Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector), ca_key })
+    }
+
+    /// The request has an absolute URL, which errors do not repeat. Dropping the response closes the connection.
+    pub fn send(&self, mut request: Request<Vec<u8>>) -> BoxFuture<'_, anyhow::Result<Response<Incoming>>> {
+        request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("Tessera"));
+        let response = self.client.request(request.map(Full::from));
+        // DNS and TCP errors have a type of their own, so a bare I/O error comes from the TLS handshake.
+        let explained = response.map_err(|error| match error.source().and_then(|it| it.downcast_ref::<io::Error>()) {
+            Some(cause) if error.is_connect() => {
+                anyhow::anyhow!("TLS failed (a private certificate authority needs {}): {cause}", self.ca_key)
+            }
+            _ => error.into(),
+        });
+        explained.boxed()
+    }
+}
