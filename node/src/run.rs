@@ -117,8 +117,8 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let member = Member::open(home.clone(), config.clone(), secrets, &own, genesis, archive.clone())?;
     let node = Node::open(member.clone())?;
     let desk = Arc::new(portal::Desk::new(config.portal.clone(), node.site.clone()));
-    let links = desk.links.clone();
-    node.portal_warning.get_or_init(|| Box::new(move || links.warning()));
+    let watched = desk.clone();
+    node.portal_warning.get_or_init(|| Box::new(move || watched.warning()));
     member.advanced();
     let mut tasks = JoinSet::new();
     let part = core::settle(&member).await?;
@@ -142,7 +142,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
     start_workers(&node, stop.clone())?;
-    node.site.supervisor.spawn("portal links", &desk.links, portal::Links::sweep);
+    desk.service.start(&node.site.supervisor);
     let endpoints = Endpoints::start(&node, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });

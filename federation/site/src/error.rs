@@ -21,8 +21,9 @@ use crate::features::break_glass::BreakGlassError;
 use crate::features::consent::ConsentError;
 use crate::features::consultation::ConsultationError;
 use crate::features::contracts::ContractError;
-use crate::features::disclosure::DisclosureError;
+use crate::features::disclosure::{DisclosureError, ExportError};
 use crate::features::encounters::EncounterError;
+use crate::features::film::FilmError;
 use crate::features::governance::DocumentError;
 use crate::features::history::LookupError;
 use crate::features::identity::IdentityError;
@@ -57,6 +58,10 @@ pub enum SiteError {
     Consent(#[from] ConsentError),
     #[error(transparent)]
     Disclosure(#[from] DisclosureError),
+    #[error(transparent)]
+    Export(#[from] ExportError),
+    #[error(transparent)]
+    Film(#[from] FilmError),
     #[error(transparent)]
     Contract(#[from] ContractError),
     #[error(transparent)]
@@ -153,6 +158,8 @@ impl SiteError {
             Self::Lookup(error) => error.into(),
             Self::Consent(error) => error.into(),
             Self::Disclosure(error) => error.into(),
+            Self::Export(error) => error.into(),
+            Self::Film(error) => error.into(),
             Self::Contract(error) => error.into(),
             Self::Account(error) => error.into(),
             Self::Document(error) => error.into(),
@@ -180,6 +187,8 @@ impl SiteError {
             LookupError::VARIANTS,
             ConsentError::VARIANTS,
             DisclosureError::VARIANTS,
+            ExportError::VARIANTS,
+            FilmError::VARIANTS,
             ContractError::VARIANTS,
             AccountError::VARIANTS,
             DocumentError::VARIANTS,

@@ -39,12 +39,6 @@ pub enum IdentityCheck {
     Other,
 }
 
-impl IdentityCheck {
-    pub fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-}
-
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewConsentCredential {

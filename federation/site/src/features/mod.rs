@@ -10,6 +10,7 @@ pub mod consultation;
 pub mod contracts;
 pub mod disclosure;
 pub mod encounters;
+pub mod film;
 pub mod governance;
 pub mod harvest;
 pub mod history;

@@ -3,6 +3,7 @@
 mod access_wiring;
 mod clinical_wiring;
 mod feed_wiring;
+mod film_wiring;
 mod wiring;
 
 use std::sync::Arc;

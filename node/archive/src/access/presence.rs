@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tessera_api::wire::HistoryStudy;
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
-use tessera_site::catalogue::copies::{self, Closed, CopyRecord, CopyState};
+use tessera_site::catalogue::copies::{self, CopyRecord, CopyState};
 use tessera_site::catalogue::{self, StudyRecord};
 
 use super::patient_match::lists_copy;
@@ -127,11 +127,6 @@ impl Access {
     /// Whether a copy is complete and may be shown now for any purpose. Blocks for the disk.
     pub fn is_open(&self, copy: &CopyRecord) -> bool {
         copy.state == CopyState::Complete && self.check_copy(copy, None).is_ok()
-    }
-
-    /// Whether a copy may be shown now, or only its missing objects prevent that. Blocks for the disk.
-    pub fn is_allowed(&self, copy: &CopyRecord) -> bool {
-        matches!(self.check_copy(copy, None), Ok(()) | Err(CopyUnavailable::Closed(Closed::Incomplete)))
     }
 
     /// An incomplete copy can pass, so only a proof that knows it as incomplete may rest on that.

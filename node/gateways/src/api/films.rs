@@ -4,8 +4,8 @@ use axum::Json;
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use tessera_api::film::{IssuedLink, LinkKind, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
-use tessera_policy::Role;
 use tessera_site::Caller;
+use tessera_site::features::film::{self, FilmError};
 
 use super::Result;
 use super::context::{Body, Context, PathText};
@@ -14,10 +14,9 @@ use crate::http::HttpError;
 use crate::http::problem::Problem;
 use crate::portal::PortalError;
 
-/// A registrar who has other roles too issues films as a registrar.
 fn issuer(context: &Context) -> Caller {
-    let is_registrar = context.session().is_ok_and(|it| it.account.principal.roles.contains(&Role::Registrar));
-    Caller { role: if is_registrar { Role::Registrar } else { context.caller.role }, ..context.caller.clone() }
+    let caller = &context.caller;
+    context.session().map_or_else(|_| caller.clone(), |it| film::issuer(caller, &it.account.principal.roles))
 }
 
 /// Whether the patient portal is on, and its address.
@@ -91,14 +90,16 @@ impl From<PortalError> for Problem {
         let message = error.to_string();
         let (status, code) = match error {
             PortalError::Site(error) => return error.into(),
-            PortalError::Invalid { field, message } => return Self::invalid(field, message),
-            PortalError::Disabled => (StatusCode::CONFLICT, "portal.disabled"),
-            PortalError::NotFound | PortalError::UnknownId => (StatusCode::NOT_FOUND, "portal.not_found"),
-            PortalError::StudyNotFound => (StatusCode::NOT_FOUND, "portal.study_not_found"),
-            PortalError::StudyUnavailable => (StatusCode::CONFLICT, "portal.study_unavailable"),
-            PortalError::Sensitive => (StatusCode::CONFLICT, "portal.sensitive"),
-            PortalError::Forbidden => (StatusCode::FORBIDDEN, "auth.forbidden"),
-            PortalError::TooMany => (StatusCode::CONFLICT, "portal.too_many"),
+            PortalError::Film(FilmError::Invalid { field, message }) => return Self::invalid(field, message),
+            PortalError::Film(FilmError::Disabled) => (StatusCode::CONFLICT, "portal.disabled"),
+            PortalError::Film(FilmError::NotFound | FilmError::UnknownId) => {
+                (StatusCode::NOT_FOUND, "portal.not_found")
+            }
+            PortalError::Film(FilmError::StudyNotFound) => (StatusCode::NOT_FOUND, "portal.study_not_found"),
+            PortalError::Film(FilmError::StudyUnavailable) => (StatusCode::CONFLICT, "portal.study_unavailable"),
+            PortalError::Film(FilmError::Sensitive) => (StatusCode::CONFLICT, "portal.sensitive"),
+            PortalError::Film(FilmError::Forbidden) => (StatusCode::FORBIDDEN, "auth.forbidden"),
+            PortalError::Film(FilmError::TooMany) => (StatusCode::CONFLICT, "portal.too_many"),
             _ => return ("portal.internal", HttpError::Internal(message)).into(),
         };
         Self::new(status, code, message)

@@ -57,6 +57,7 @@ fn status_of(code: &str) -> StatusCode {
         | ("break_glass", "already_reviewed")
         | ("recognition", "already_decided" | "outdated" | "not_viewed")
         | ("peer_review", "closed")
+        | ("send", "no_local_id" | "several_local_ids")
         | ("disclosure", "copy_incomplete")
         | ("transfer", "completed" | "cancelled")
         | (
@@ -67,6 +68,7 @@ fn status_of(code: &str) -> StatusCode {
         | ("assessment", "still_changing") => StatusCode::CONFLICT,
         ("policy", "lookup_denied")
         | ("document", "observer" | "not_core" | "not_proposer" | "shared_node")
+        | ("send", "not_for_care")
         | ("encounter", "other_clinician" | "not_a_program")
         | ("transfer", "not_yours" | "user_changed")
         | ("break_glass", "not_a_clinician" | "own_case" | "ended") => StatusCode::FORBIDDEN,

@@ -14,13 +14,13 @@ use serde_json::json;
 use tessera_base::config::PortalConfig;
 use tessera_base::tls;
 use tessera_services::Node;
+use tessera_site::features::film::FilmError;
 use tokio_rustls::TlsAcceptor;
 
 use super::rates::client_address;
 use super::routes::{self, Client};
-use super::sessions::Sessions;
 use super::workload::Workload;
-use super::{Portal, PortalError, page};
+use super::{Desk, Portal, PortalError, page};
 use crate::http::{ClientAddress, Limits, serve};
 
 /// One address, and so a proxy, can use half of them.
@@ -49,14 +49,16 @@ pub fn acceptor(config: &PortalConfig, directory: &Path) -> anyhow::Result<Optio
 }
 
 /// Serves the portal, if the configuration says so.
-pub async fn start(node: &Node, desk: &super::Desk) -> anyhow::Result<()> {
+pub async fn start(node: &Node, desk: &Arc<Desk>) -> anyhow::Result<()> {
     let Some(config) = node.config.portal.clone() else { return Ok(()) };
     let (listen, url, tls) = (config.listen, config.url()?, acceptor(&config, node.home.root())?);
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[portal] listen {listen}"))?;
     tracing::info!(%listen, %url, "the patient portal is listening");
-    let (site, access, links) = (node.site.clone(), node.access.clone(), desk.links.clone());
-    let (sessions, workload) = (Sessions::default(), Workload::new(links.clone()));
-    let routes = router(Arc::new(Portal { config, url, site, access, links, sessions, workload }));
+    let workload = Arc::new(Workload::new(desk.clone()));
+    let limits = workload.clone();
+    let service = node.site.portal(&desk.service, Arc::new(move |link| limits.admit_costly(link).is_ok()))?;
+    let (ledger, access) = (node.site.base.ledger.clone(), node.access.clone());
+    let routes = router(Arc::new(Portal { config, url, service, ledger, access, workload }));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));
     Ok(())
 }
@@ -70,7 +72,7 @@ fn router(portal: Arc<Portal>) -> Router {
             Router::new().nest(prefix, routes).route(prefix.trim_end_matches('/'), get(async move || redirect))
         }
     };
-    routes.fallback(async || PortalError::NotFound).layer(from_fn_with_state(portal, guard))
+    routes.fallback(async || PortalError::Film(FilmError::NotFound)).layer(from_fn_with_state(portal, guard))
 }
 
 async fn guard(
@@ -96,20 +98,20 @@ async fn guard(
 impl IntoResponse for PortalError {
     fn into_response(self) -> Response {
         let (status, code) = match &self {
-            Self::Invalid { .. } => (StatusCode::BAD_REQUEST, "invalid"),
-            Self::NoSession => (StatusCode::UNAUTHORIZED, "no_session"),
-            Self::WrongCode { .. } => (StatusCode::FORBIDDEN, "wrong_code"),
-            Self::Forbidden => (StatusCode::FORBIDDEN, "forbidden"),
-            Self::NotFound => (StatusCode::NOT_FOUND, "not_found"),
-            Self::TooMany => (StatusCode::CONFLICT, "too_many"),
+            Self::Film(FilmError::Invalid { .. }) => (StatusCode::BAD_REQUEST, "invalid"),
+            Self::Film(FilmError::NoSession) => (StatusCode::UNAUTHORIZED, "no_session"),
+            Self::Film(FilmError::WrongCode { .. }) => (StatusCode::FORBIDDEN, "wrong_code"),
+            Self::Film(FilmError::Forbidden) => (StatusCode::FORBIDDEN, "forbidden"),
+            Self::Film(FilmError::NotFound) => (StatusCode::NOT_FOUND, "not_found"),
+            Self::Film(FilmError::TooMany) => (StatusCode::CONFLICT, "too_many"),
             Self::Unrenderable => (StatusCode::UNPROCESSABLE_ENTITY, "unrenderable"),
-            Self::Locked => (StatusCode::LOCKED, "locked"),
-            Self::Busy => (StatusCode::TOO_MANY_REQUESTS, "busy"),
+            Self::Film(FilmError::Locked) => (StatusCode::LOCKED, "locked"),
+            Self::Busy | Self::Film(FilmError::Busy) => (StatusCode::TOO_MANY_REQUESTS, "busy"),
             Self::Preparing => (StatusCode::SERVICE_UNAVAILABLE, "preparing"),
             _ => (StatusCode::SERVICE_UNAVAILABLE, "unavailable"),
         };
         let mut body = json!({"code": code, "message": self.to_string()});
-        if let Self::WrongCode { attempts_left } = self {
+        if let Self::Film(FilmError::WrongCode { attempts_left }) = self {
             body["attempts_left"] = attempts_left.into();
         } else if code == "unavailable" {
             tracing::warn!(cause = %self, "a portal request failed");

@@ -1,50 +1,38 @@
-//! The cloud film: a patient's access to one examination, and to the own consents, on a listener of its own.
+//! The cloud film's gateway, on a listener of its own. [`tessera_site::features::film`] makes the decisions.
 //!
-//! - [`Desk`] issues and manages links, which [`links`] stores
-//! - [`Portal`] serves their holders: [`admission`], [`experts`], [`study`], [`accesses`] and [`consents`]
-//! - [`listener`] and [`routes`] translate HTTP
-//!
-//! A session holds no rights. Every request, and every chunk of a download, reads its link and its study again.
+//! - [`Desk`] and [`shown`] convert calls and answers
+//! - [`listener`] and [`routes`] translate HTTP, and [`workload`] bounds it
+//! - [`study`] renders images, reports and downloads
 
-mod accesses;
-mod admission;
-mod consents;
 mod desk;
 mod error;
-mod experts;
-mod links;
 mod listener;
 mod page;
 mod rates;
-mod record;
 mod routes;
-mod sessions;
+mod shown;
 mod study;
 mod workload;
 
 use std::sync::Arc;
 
 use openidconnect::url::Url;
-use tessera_site::Site;
+use tessera_archive::access::Access;
+use tessera_base::config::PortalConfig;
+use tessera_site::features::film;
+use tessera_site::ledger::Ledger;
 
 pub use self::desk::Desk;
 pub use self::error::PortalError;
-pub use self::links::Links;
 pub use self::listener::{acceptor, start};
-use tessera_archive::access::Access;
-use tessera_base::config::PortalConfig;
 
 type Result<T> = std::result::Result<T, PortalError>;
-
-const MINUTE_MS: u64 = 60_000;
-const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 
 struct Portal {
     config: PortalConfig,
     url: Url,
-    site: Arc<Site>,
+    service: film::Portal,
+    ledger: Arc<Ledger>,
     access: Arc<Access>,
-    links: Arc<Links>,
-    sessions: sessions::Sessions,
-    workload: workload::Workload,
+    workload: Arc<workload::Workload>,
 }

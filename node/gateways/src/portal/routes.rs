@@ -13,15 +13,12 @@ use axum::routing::{delete, get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
-use tessera_api::film::LinkKind;
 use tessera_base::time::rfc3339;
 use tessera_dicom::render::Window;
+use tessera_site::features::film::{FilmError, LinkKind, NewGrant, Token, Visit};
 
-use super::admission::Visit;
-use super::consents::NewGrant;
-use super::record::Token;
 use super::study::FrameRequest;
-use super::{Portal, PortalError, Result};
+use super::{Portal, PortalError, Result, shown};
 
 const SIZES: RangeInclusive<u32> = 64..=2048;
 const DEFAULT_SIZE: u32 = 1024;
@@ -51,7 +48,7 @@ pub fn router() -> Router<Arc<Portal>> {
 }
 
 fn parsed<T>(body: Body<T>) -> Result<T> {
-    body.map(|Json(body)| body).map_err(|_| PortalError::invalid("body", "send this route's fields as JSON"))
+    body.map(|Json(body)| body).map_err(|_| FilmError::invalid("body", "send this route's fields as JSON").into())
 }
 
 const fn cookie_name(kind: LinkKind) -> &'static str {
@@ -92,11 +89,10 @@ impl FromRequestParts<Arc<Portal>> for Viewer {
     type Rejection = PortalError;
 
     async fn from_request_parts(parts: &mut Parts, portal: &Arc<Portal>) -> Result<Self> {
-        let visit = portal.resume(LinkKind::Film, cookie(&parts.headers, LinkKind::Film))?;
-        match Path::<StudyPath>::from_request_parts(parts, portal).await {
-            Ok(Path(path)) if visit.link.subject.study() == Some(path.study.as_str()) => Ok(Self(visit, path)),
-            _ => Err(PortalError::NotFound),
-        }
+        let visit = portal.service.resume(LinkKind::Film, cookie(&parts.headers, LinkKind::Film))?;
+        let Path(path) = Path::<StudyPath>::from_request_parts(parts, portal).await.map_err(|_| FilmError::NotFound)?;
+        visit.require_study(&path.study)?;
+        Ok(Self(visit, path))
     }
 }
 
@@ -107,7 +103,7 @@ impl FromRequestParts<Arc<Portal>> for Consenter {
     type Rejection = PortalError;
 
     async fn from_request_parts(parts: &mut Parts, portal: &Arc<Portal>) -> Result<Self> {
-        portal.resume(LinkKind::Consent, cookie(&parts.headers, LinkKind::Consent)).map(Self)
+        Ok(Self(portal.service.resume(LinkKind::Consent, cookie(&parts.headers, LinkKind::Consent))?))
     }
 }
 
@@ -118,16 +114,10 @@ struct Secrets {
     code: String,
 }
 
-fn session_shown(visit: &Visit) -> Response {
-    let role = if visit.session.expert.is_some() { "expert" } else { "patient" };
-    let (study, expires) = (visit.link.subject.study(), rfc3339(visit.session.expires_ms));
-    Json(json!({"role": role, "study": study, "sharing_id": visit.sharing_id(), "expires": expires})).into_response()
-}
-
 async fn open_film(State(portal): Shared, Extension(from): Extension<Client>, body: Body<Secrets>) -> Result<Response> {
     let Secrets { token, code } = parsed(body)?;
-    let (visit, cookie) = portal.sign_in(LinkKind::Film, &token, &code, from.0).await?;
-    Ok(with_cookie(&portal, LinkKind::Film, &cookie, session_shown(&visit)))
+    let (visit, cookie) = portal.service.sign_in(LinkKind::Film, &token, &code, &from.0.to_string()).await?;
+    Ok(with_cookie(&portal, LinkKind::Film, &cookie, Json(shown::film_session(&visit))))
 }
 
 async fn open_expert_link(
@@ -137,16 +127,18 @@ async fn open_expert_link(
     body: Body<Secrets>,
 ) -> Result<Response> {
     let token = parsed(body)?.token;
-    let (visit, cookie) = portal.open_expert_link(&token, cookie(&headers, LinkKind::Film), from.0).await?;
-    Ok(with_cookie(&portal, LinkKind::Film, &cookie, session_shown(&visit)))
+    let (visit, cookie) =
+        portal.service.open_expert_link(&token, cookie(&headers, LinkKind::Film), &from.0.to_string()).await?;
+    Ok(with_cookie(&portal, LinkKind::Film, &cookie, Json(shown::film_session(&visit))))
 }
 
 async fn film_session(State(portal): Shared, headers: HeaderMap) -> Result<Response> {
-    Ok(session_shown(&portal.resume(LinkKind::Film, cookie(&headers, LinkKind::Film))?))
+    let visit = portal.service.resume(LinkKind::Film, cookie(&headers, LinkKind::Film))?;
+    Ok(Json(shown::film_session(&visit)).into_response())
 }
 
 fn close(portal: &Portal, headers: &HeaderMap, kind: LinkKind) -> Response {
-    portal.sessions.end(cookie(headers, kind));
+    portal.service.sign_out(cookie(headers, kind));
     with_cookie(portal, kind, "", StatusCode::NO_CONTENT)
 }
 
@@ -169,7 +161,7 @@ async fn frame(
     Viewer(visit, path): Viewer,
     query: std::result::Result<Query<FrameQuery>, QueryRejection>,
 ) -> Result<Response> {
-    let invalid = || PortalError::invalid("query", "expected window=CENTER,WIDTH and a size from 64 to 2048");
+    let invalid = || FilmError::invalid("query", "expected window=CENTER,WIDTH and a size from 64 to 2048");
     let Query(FrameQuery { window, size }) = query.map_err(|_| invalid())?;
     let window = window.map(|text| Window::parse(&text).ok_or_else(invalid)).transpose()?;
     let size_max = Some(size.unwrap_or(DEFAULT_SIZE)).filter(|size| SIZES.contains(size)).ok_or_else(invalid)?;
@@ -192,7 +184,10 @@ async fn download(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Res
 }
 
 async fn accesses(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
-    Ok(Json(portal.accesses(visit).await?).into_response())
+    let reader = portal.clone();
+    let (entries, truncated) = portal.workload.run(move || Ok(reader.service.accesses(&visit)?)).await?;
+    let entries = Vec::from_iter(entries.iter().map(shown::access));
+    Ok(Json(json!({"entries": entries, "truncated": truncated})).into_response())
 }
 
 async fn create_expert_link(
@@ -201,15 +196,18 @@ async fn create_expert_link(
     body: Body<serde::de::IgnoredAny>,
 ) -> Result<Response> {
     parsed(body)?;
-    Ok(Json(portal.create_expert_link(&visit).await?).into_response())
+    let (link, token) = portal.service.create_expert_link(&visit).await?;
+    let (url, qr_svg) = shown::publish(&portal.url, 'e', &token)?;
+    Ok(Json(json!({"id": link.id, "url": url, "qr_svg": qr_svg, "expires": rfc3339(link.expires_ms)})).into_response())
 }
 
 async fn expert_links(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
-    Ok(Json(portal.expert_links(&visit)?).into_response())
+    Ok(Json(Vec::from_iter(portal.service.expert_links(&visit)?.into_iter().map(shown::expert_link))).into_response())
 }
 
 async fn revoke_expert_link(State(portal): Shared, Viewer(visit, path): Viewer) -> Result<StatusCode> {
-    portal.revoke_expert_link(&visit, &path.item).await.map(|()| StatusCode::NO_CONTENT)
+    portal.service.revoke_expert_link(&visit, &path.item).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 async fn open_credential(
@@ -218,12 +216,12 @@ async fn open_credential(
     body: Body<Secrets>,
 ) -> Result<Response> {
     let Secrets { token, code } = parsed(body)?;
-    let (visit, cookie) = portal.sign_in(LinkKind::Consent, &token, &code, from.0).await?;
-    Ok(with_cookie(&portal, LinkKind::Consent, &cookie, Json(portal.consent_session(&visit)?)))
+    let (visit, cookie) = portal.service.sign_in(LinkKind::Consent, &token, &code, &from.0.to_string()).await?;
+    Ok(with_cookie(&portal, LinkKind::Consent, &cookie, Json(shown::consent_session(&portal.service, &visit)?)))
 }
 
 async fn consent_session(State(portal): Shared, Consenter(visit): Consenter) -> Result<Response> {
-    Ok(Json(portal.consent_session(&visit)?).into_response())
+    Ok(Json(shown::consent_session(&portal.service, &visit)?).into_response())
 }
 
 async fn close_credential(State(portal): Shared, headers: HeaderMap) -> Response {
@@ -231,13 +229,14 @@ async fn close_credential(State(portal): Shared, headers: HeaderMap) -> Response
 }
 
 async fn grants(State(portal): Shared, Consenter(visit): Consenter) -> Result<Response> {
-    Ok(Json(portal.grants(&visit).await?).into_response())
+    let entries = portal.service.grants(&visit).await?;
+    Ok(Json(Vec::from_iter(entries.iter().map(|entry| shown::grant(&portal.ledger, entry)))).into_response())
 }
 
 async fn grant(State(portal): Shared, Consenter(visit): Consenter, body: Body<NewGrant>) -> Result<Response> {
-    Ok(Json(portal.grant(&visit, parsed(body)?).await?).into_response())
+    Ok(Json(shown::recorded(portal.service.grant(&visit, parsed(body)?).await?)).into_response())
 }
 
 async fn withdraw(State(portal): Shared, Consenter(visit): Consenter, Path(id): Path<String>) -> Result<Response> {
-    Ok(Json(portal.withdraw(&visit, &id).await?).into_response())
+    Ok(Json(shown::recorded(portal.service.withdraw(&visit, &id).await?)).into_response())
 }

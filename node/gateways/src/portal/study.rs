@@ -9,15 +9,14 @@ use tessera_archive::Archive;
 use tessera_archive::access::RequestContext;
 use tessera_archive::reports::StoredReport;
 use tessera_base::time::rfc3339;
-use tessera_clinical::facts::is_report;
 use tessera_dicom::charset::display_name;
 use tessera_dicom::correction::{Correction, age_at};
 use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
 use tessera_dicom::report::{self, Content};
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
+use tessera_site::features::film::{self, FilmError, Visit};
 
-use super::admission::Visit;
-use super::{Portal, PortalError, Result};
+use super::{Portal, Result};
 use crate::http::{HttpError, Object, Sink, StreamError, write_stored_zip};
 
 const JPEG_QUALITY: u8 = 85;
@@ -74,17 +73,13 @@ pub struct FrameRequest {
     pub size_max: u32,
 }
 
-/// Leaves out the reports that are preliminary, replaced or unreadable. Blocks for the disk.
-fn without_drafts(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<ObjectRecord> {
-    let mut replaced = BTreeSet::new();
-    let mut is_final = |record: &ObjectRecord| {
+/// Blocks for the disk.
+fn without_drafts(archive: &Archive, objects: Vec<ObjectRecord>) -> Vec<ObjectRecord> {
+    film::without_drafts(objects, |record| {
         let object = Object::new(record.clone()).ok()?;
         let standing = report::standing(archive.source(record, &object.syntax_uid), &object.syntax).ok()?;
-        standing.is_final.then(|| replaced.extend(standing.predecessors))
-    };
-    objects.retain(|it| !is_report(&it.description.sop_class) || is_final(it).is_some());
-    objects.retain(|it| !(is_report(&it.description.sop_class) && replaced.contains(&it.description.sop_instance)));
-    objects
+        standing.is_final.then_some(standing.predecessors)
+    })
 }
 
 fn series_of(objects: &[ObjectRecord]) -> Vec<Series> {
@@ -117,14 +112,6 @@ fn report_shown((uid, document): StoredReport) -> Option<Report> {
 }
 
 impl Portal {
-    pub fn hospital(&self, visit: &Visit) -> String {
-        self.site.base.config.site_or_default(visit.link.site.as_str()).legal_name.clone()
-    }
-
-    fn study(&self, visit: &Visit) -> Result<StudyRecord> {
-        self.links.study(&visit.link.subject)?.ok_or(PortalError::NoSession)
-    }
-
     /// Audits the access, and runs `work` on the study's objects, or on one of them. The result is dropped if the
     /// session has ended meanwhile.
     async fn read<T: Send + 'static>(
@@ -133,22 +120,23 @@ impl Portal {
         instance: Option<String>,
         work: impl FnOnce(&Self, &Archive, Vec<ObjectRecord>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let study = self.study(visit)?;
+        let study = self.service.study(visit)?;
         let uid = study.description.study.clone();
         if study.is_declared() {
             self.workload.retrieve(self.access.archive(), study, &visit.link.id).await?;
             // The images may show that the study is sensitive.
-            self.check(visit.session.clone())?;
+            self.service.recheck(visit)?;
         }
         let (access, holder) = (self.access.for_caller(&visit.caller()), Some(visit.link.site.to_string()));
         let proof = access.open(&uid, &RequestContext { holder, ..RequestContext::default() }).await?;
         if proof.copy().is_some() {
-            return Err(PortalError::NotFound);
+            return Err(FilmError::NotFound.into());
         }
-        let (portal, session) = (self.clone(), visit.session.clone());
+        let (portal, visit) = (self.clone(), visit.clone());
         let read = move || {
             let done = work(&portal, access.archive(), access.objects(&proof, None, instance.as_deref())?)?;
-            portal.check(session).map(|_| done)
+            portal.service.recheck(&visit)?;
+            Ok(done)
         };
         self.workload.run(read).await
     }
@@ -157,9 +145,9 @@ impl Portal {
         let film = visit.clone();
         let summarise = move |portal: &Self, archive: &Archive, objects| {
             let (StudyRecord { description: study, modalities, .. }, objects) =
-                (portal.study(&film)?, without_drafts(archive, objects));
+                (portal.service.study(&film)?, without_drafts(archive, objects));
             Ok(Summary {
-                hospital: portal.hospital(&film),
+                hospital: portal.service.hospital(&film),
                 patient_name: display_name(&study.patient_name),
                 age: age_at(&study.birth_date, &study.study_date).unwrap_or_default(),
                 sex: study.sex,
@@ -181,9 +169,9 @@ impl Portal {
         let FrameRequest { instance, number, window, size_max } = request;
         let render = move |portal: &Self, archive: &Archive, mut objects: Vec<ObjectRecord>| {
             let object = objects.pop().map(Object::new).transpose()?.filter(Object::is_still_image);
-            let object = object.ok_or(PortalError::NotFound)?;
+            let object = object.ok_or(FilmError::NotFound)?;
             let table = object.table_in(archive, &portal.workload.frame_tables)?;
-            table.start(number).map_err(|_| PortalError::NotFound)?;
+            table.start(number).map_err(|_| FilmError::NotFound)?;
             let source = || archive.source(&object.record, &object.syntax_uid);
             let is_larger = object.record.description.rows.max(object.record.description.columns) > size_max;
             let viewport = Viewport::parse(&format!("{size_max},{size_max}")).filter(|_| is_larger);
@@ -198,9 +186,9 @@ impl Portal {
 
     /// Asked before each chunk of a download.
     fn judge(self: &Arc<Self>, visit: &Visit) -> impl FnMut() -> std::result::Result<(), StreamError> + use<> {
-        let (portal, session) = (self.clone(), visit.session.clone());
-        move || match portal.check(session.clone()) {
-            Ok(_) => Ok(()),
+        let (portal, visit) = (self.clone(), visit.clone());
+        move || match portal.service.recheck(&visit) {
+            Ok(()) => Ok(()),
             Err(error) => Err(HttpError::Refused(format!("portal: {error}")).into()),
         }
     }
@@ -212,7 +200,7 @@ impl Portal {
             objects.retain(|object| object.description.sop_instance == uid);
             match archive.read_reports(objects).pop() {
                 Some((_, Ok(report::Document { content: Content::Pdf(file), .. }))) => Ok(file),
-                _ => Err(PortalError::NotFound),
+                _ => Err(FilmError::NotFound.into()),
             }
         };
         let file = self.read(visit, None, find).await?;
@@ -227,14 +215,11 @@ impl Portal {
     pub async fn download(self: &Arc<Self>, visit: &Visit) -> Result<Body> {
         let objects = self.read(visit, None, |_, archive, objects| Ok(without_drafts(archive, objects))).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
-        // An expert must not use up the allowance with which the patient signs in to revoke the link.
-        self.workload.admit_costly(visit.sharing_id())?;
-        let detail = format!("cloud film download: {} objects", objects.len());
-        self.site.users.audit.record_export(&visit.caller(), &visit.link.subject.concerning(), detail).await?;
-        let time = format!("{}+0000", rfc3339(self.links.now_ms()).replace(|it: char| !it.is_ascii_digit(), ""));
+        let now = self.service.record_download(visit, objects.len()).await?;
+        let time = format!("{}+0000", rfc3339(now.0).replace(|it: char| !it.is_ascii_digit(), ""));
         let mark = Correction {
             time,
-            institution: self.hospital(visit),
+            institution: self.service.hospital(visit),
             sharing_id: Some(visit.sharing_id().to_owned()),
             ..Correction::default()
         };

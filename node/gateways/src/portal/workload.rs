@@ -14,7 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::rates::{Rate, subscriber};
-use super::{Links, PortalError, Result};
+use super::{Desk, PortalError, Result};
 use crate::http::{FrameTables, Streams};
 
 /// Threads that render and read: a quarter of the machine's, and at most this many.
@@ -31,7 +31,7 @@ const RETRIEVAL_WAIT: Duration = Duration::from_secs(20);
 type Retrieval = Shared<BoxFuture<'static, bool>>;
 
 pub struct Workload {
-    links: Arc<Links>,
+    desk: Arc<Desk>,
     all_requests: Rate<()>,
     address_requests: Rate<IpAddr>,
     costly_requests: Rate<String>,
@@ -45,10 +45,10 @@ pub struct Workload {
 }
 
 impl Workload {
-    pub fn new(links: Arc<Links>) -> Self {
+    pub fn new(desk: Arc<Desk>) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            links,
+            desk,
             all_requests: Rate::new(Duration::from_millis(2), 1_000),
             address_requests: Rate::new(Duration::from_millis(20), 200),
             costly_requests: Rate::new(Duration::from_secs(60), 60),
@@ -62,7 +62,7 @@ impl Workload {
     }
 
     fn overloaded(&self, work: &str) -> PortalError {
-        self.links.note_overload(work);
+        self.desk.note_overload(work);
         PortalError::Busy
     }
 

@@ -8,52 +8,17 @@ use tessera_consensus::SiteId;
 use tessera_dicom::correction::Correction;
 use tessera_dicom::syntax::DEFLATED;
 use tessera_dicom::transcode::{Target, can_transcode};
-use tessera_site::catalogue::ObjectRecord;
-use tessera_site::catalogue::copies::CopyRecord;
+use tessera_site::catalogue::{LocalPatient, ObjectRecord};
 use tessera_site::{Site, SiteError};
 
 use crate::dimse::scu::Outgoing;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
-    #[error("another hospital's study is sent to a device only for treatment, recognition or an emergency at its site")]
-    NotForCare,
-    #[error(
-        "the patient has no patient ID at this hospital; register the patient, add the ID to the crosswalk, and retry"
-    )]
-    NoLocalId,
-    #[error("the patient has {0} patient IDs at this hospital; name the patient by the one that the device should get")]
-    SeveralLocalIds(usize),
     #[error(transparent)]
     Access(#[from] AccessError),
     #[error(transparent)]
     Site(#[from] SiteError),
-}
-
-/// A patient as this site's devices know them.
-#[derive(Clone)]
-pub struct LocalPatient {
-    pub id: String,
-    pub issuer: String,
-}
-
-/// The identity under which the devices of `site` get a working copy. Blocks for the disk.
-pub fn local_patient(services: &Site, copy: &CopyRecord, site: &SiteId) -> Result<LocalPatient, ExportError> {
-    choose_patient(services, copy, site, None)
-}
-
-/// `typed` is how the user named the patient. It decides among several patient IDs.
-fn choose_patient(
-    services: &Site,
-    copy: &CopyRecord,
-    site: &SiteId,
-    typed: Option<&str>,
-) -> Result<LocalPatient, ExportError> {
-    match &services.disclosure.copies.local_patients(&services.identity.input, copy, site, typed)?[..] {
-        [] => Err(ExportError::NoLocalId),
-        [only] => Ok(LocalPatient { id: only.patient_id.clone(), issuer: only.issuer.clone() }),
-        several => Err(ExportError::SeveralLocalIds(several.len())),
-    }
 }
 
 /// The objects as a device of `site` gets them. The caller records the export.
@@ -93,12 +58,10 @@ impl Export {
         objects: &[ObjectRecord],
     ) -> Result<Self, ExportError> {
         let Some(copy) = proof.copy() else { return Ok(Self { access, proof, rewriting: None }) };
-        if !services.disclosure.copies.may_export(copy, site)? {
-            return Err(ExportError::NotForCare);
-        }
-        let LocalPatient { id, issuer } = choose_patient(services, copy, site, typed)?;
+        let (copies, input) = (&services.disclosure.copies, &services.identity.input);
+        let LocalPatient { patient_id, issuer } = copies.export_as(input, copy, site, typed)?;
         let mark = access.sharing_mark(&proof, objects)?;
-        let rewriting = mark.map(|mark| Correction { patient_id: Some(id), issuer: Some(issuer), ..mark });
+        let rewriting = mark.map(|mark| Correction { patient_id: Some(patient_id), issuer: Some(issuer), ..mark });
         Ok(Self { access, proof, rewriting })
     }
 

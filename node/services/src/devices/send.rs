@@ -11,7 +11,7 @@ use tessera_archive::devices::Devices;
 use tessera_base::locked;
 use tessera_policy::{Purpose, Uid};
 use tessera_site::features::audit::Action;
-use tessera_site::features::disclosure::EXPORT_PURPOSES;
+use tessera_site::features::disclosure::require_care;
 use tessera_site::{Caller, Site};
 
 use super::outgoing::{Export, ExportError, blocking};
@@ -141,7 +141,7 @@ impl Sends {
 fn validate(call: &SendCall) -> Result<(), SendError> {
     Uid::parse(&call.study).map_err(|error| DeviceError::invalid("study", error))?;
     let purpose: Purpose = call.purpose.parse().map_err(|error| DeviceError::invalid("purpose", error))?;
-    if EXPORT_PURPOSES.contains(&purpose) { Ok(()) } else { Err(ExportError::NotForCare.into()) }
+    Ok(require_care(purpose).map_err(ExportError::from)?)
 }
 
 async fn transfer(mut storer: Storer, done: &mut SendDone, running: &Running<'_>) -> Result<(), ScuError> {

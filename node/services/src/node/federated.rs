@@ -9,12 +9,10 @@ use tessera_api::progress::Reporter;
 use tessera_api::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
 use tessera_archive::access::{Federated, RequestContext};
 use tessera_consensus::SiteId;
-use tessera_federation::wire::v2::UNREGISTERED;
-use tessera_policy::{Purpose, Role};
+use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::disclosure::EXPORT_PURPOSES;
 use tessera_site::{Caller, Site};
 
 use super::Node;
@@ -32,21 +30,6 @@ pub struct Federation {
 impl Federation {
     pub fn new(node: Weak<Node>, site: Arc<Site>, operations: Arc<Operations>) -> Self {
         Self { node, site, operations, is_device: false }
-    }
-
-    /// A device may have a copy that every user of its site may open for the patient's care. That excludes one that is
-    /// limited to named users, and one of a hidden study, which only its short lifetime protects.
-    fn closed_to_device(&self, copy: &CopyRecord) -> anyhow::Result<Option<Closed>> {
-        let anybody = Caller { user: String::new(), role: Role::Physician, ..self.operations.caller("") };
-        let mut reason = Closed::OtherPurpose;
-        for purpose in EXPORT_PURPOSES.into_iter().filter(|_| copy.id.revision != UNREGISTERED) {
-            match self.site.disclosure.copies.why_closed_to(&anybody, copy, Some(purpose))? {
-                None => return Ok(None),
-                Some(Closed::OtherPurpose) => {}
-                Some(closed) => reason = closed,
-            }
-        }
-        Ok(Some(reason))
     }
 }
 
@@ -84,14 +67,14 @@ impl Federated for Federation {
 
     fn preview_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
         if self.is_device {
-            return self.closed_to_device(copy);
+            return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(""), copy)?);
         }
         Ok(self.site.disclosure.copies.why_preview_closed_to(&self.operations.caller(""), copy, purpose)?)
     }
 
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
         if self.is_device {
-            return self.closed_to_device(copy);
+            return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(""), copy)?);
         }
         Ok(self.site.disclosure.copies.why_closed_to(&self.operations.caller(""), copy, purpose)?)
     }

@@ -10,6 +10,7 @@
 mod authoriser;
 mod case_access;
 mod copies;
+mod devices;
 mod direct;
 mod download;
 mod explanation;
@@ -39,6 +40,7 @@ pub(crate) use case_access::CaseEvidence;
 #[cfg(test)]
 pub(crate) use copies::Allowed;
 pub use copies::{IncompleteCopy, WorkingCopies};
+pub use devices::{ExportError, Holding, require_care};
 pub use direct::DirectLookups;
 pub(crate) use direct::Question;
 pub use explanation::{Explanation, SiteAccess, SupposedUser};

@@ -10,13 +10,14 @@ use tessera_archive::query::attributes::{ISSUER_OF_PATIENT_ID, STUDY_INSTANCE_UI
 use tessera_archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning};
 use tessera_dicom::dimse::identifier::{self, Identifier};
 use tessera_dicom::dimse::status;
-use tessera_site::catalogue::{Description, copies};
+use tessera_site::catalogue::{Description, LocalPatient, copies};
+use tessera_site::features::disclosure::Holding;
 use tessera_site::features::orders::Treating;
 use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Exchange, Outcome};
 use super::keys::{self, Level, Model, PatientKeys, single_value};
-use super::requester::{Holding, Requester};
+use super::requester::Requester;
 use super::rows::Row;
 
 /// Matches that are encoded and written at once. A C-CANCEL takes effect between two batches.
@@ -69,7 +70,7 @@ impl Find<'_, '_> {
         let (requester, uid) = (self.requester.clone(), study.clone());
         let holding = spawn_blocking(move || requester.holding(&uid)).await??;
         let query = self.query(if matches!(holding, Holding::Own(_)) { &[] } else { &PATIENT_KEYS })?;
-        if !holding.matches(&self.patient) {
+        if !holding.matches(|id, issuer| self.patient.matches(id, issuer)) {
             return Ok(());
         }
         let (access, context) = (self.requester.access.clone(), RequestContext::default());
@@ -213,7 +214,7 @@ fn shown(requester: &Requester, rows: Vec<Row>, keep: Keep) -> Result<Vec<Row>, 
                     row.availability = "NEARLINE";
                 }
             }
-            Holding::Copy { patient_id, issuer } if keep == Keep::OwnAndCopies => {
+            Holding::Copy(LocalPatient { patient_id, issuer }) if keep == Keep::OwnAndCopies => {
                 row.description.patient_id.clone_from(patient_id);
                 row.description.issuer.clone_from(issuer);
             }

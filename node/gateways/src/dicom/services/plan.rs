@@ -172,7 +172,8 @@ impl Selection {
         study: String,
     ) -> Result<Option<(StudyAccess, Vec<ObjectRecord>)>, End> {
         let (device, uid) = (requester.clone(), study.clone());
-        if !spawn_blocking(move || device.holding(&uid)).await??.matches(&self.patient) {
+        if !spawn_blocking(move || device.holding(&uid)).await??.matches(|id, issuer| self.patient.matches(id, issuer))
+        {
             return Ok(None);
         }
         // A request without patient, purpose and user never causes a fetch.

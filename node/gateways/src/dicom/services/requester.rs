@@ -10,8 +10,7 @@ use tessera_dicom::dimse::status;
 use tessera_dicom::sink::Sender;
 use tessera_policy::Role;
 use tessera_services::Node;
-use tessera_services::devices::outgoing;
-use tessera_site::catalogue::{self, CatalogueError, Description, copies};
+use tessera_site::features::disclosure::Holding;
 use tessera_site::{Caller, SiteError};
 
 use super::exchange::Outcome;
@@ -26,28 +25,6 @@ pub(super) struct Requester {
     /// The sets in which the operator says that the device writes, whatever it declares.
     pub character_sets: Option<CharacterSets>,
     service: Service,
-}
-
-/// What a device is shown under a Study Instance UID.
-pub(super) enum Holding {
-    Own(Box<Description>),
-    /// A working copy, which is shown under this site's ID for its patient and never under the holder's.
-    Copy {
-        patient_id: String,
-        issuer: String,
-    },
-    Nothing,
-}
-
-impl Holding {
-    /// Whether there is a study, and it is of a patient whom the keys select.
-    pub fn matches(&self, keys: &PatientKeys) -> bool {
-        match self {
-            Self::Own(study) => keys.matches(&study.patient_id, &study.issuer),
-            Self::Copy { patient_id, issuer } => keys.matches(patient_id, issuer),
-            Self::Nothing => false,
-        }
-    }
 }
 
 fn not_authorised() -> Outcome {
@@ -87,38 +64,16 @@ impl Requester {
     }
 
     /// Blocks for the disk.
-    pub fn holding(&self, study: &str) -> Result<Holding, CatalogueError> {
-        let view = self.node.archive.catalogue().view();
-        if let Some(own) = catalogue::study(view, study)?.filter(|own| self.caller.may_see(&own.site)) {
-            return Ok(Holding::Own(Box::new(own.description)));
-        }
-        // An incomplete copy counts, so that a request for it waits or fails instead of finding nothing.
-        let mut copies = copies::newest_first(copies::of_study(view, study)?).into_iter();
-        let copy = copies.find(|it| self.access.is_allowed(it));
-        // Without one local patient ID, a copy cannot be sent either.
-        let patient = copy.and_then(|copy| outgoing::local_patient(&self.node.site, &copy, &self.caller.site).ok());
-        Ok(patient.map_or(Holding::Nothing, |patient| Holding::Copy { patient_id: patient.id, issuer: patient.issuer }))
+    pub fn holding(&self, study: &str) -> Result<Holding, SiteError> {
+        let site = &self.node.site;
+        site.disclosure.copies.holding(&site.identity.input, &self.caller, study)
     }
 
-    /// The UIDs of the selected patients' working copies, each with its local issuer. The catalogue knows only their
-    /// holders' patient IDs, so for a wildcard this looks up every copy in the crosswalk. Blocks for the disk.
+    /// The UIDs of the selected patients' working copies, each with its local issuer. Blocks for the disk.
     pub fn copies_of(&self, patient: &PatientKeys) -> Result<BTreeMap<String, String>, SiteError> {
-        let (site, mut issuers, mut found) = (&self.node.site, self.issuers(), BTreeMap::new());
-        let [id, issuer] = patient.exact();
+        let (site, mut issuers, [id, issuer]) = (&self.node.site, self.issuers(), patient.exact());
         issuers.extend(issuer);
-        let candidates = match id {
-            Some(id) => site.disclosure.copies.candidates_for(&site.identity.input, &self.caller.site, &issuers, id)?,
-            None => copies::all(self.node.archive.catalogue().view())?,
-        };
-        for copy in candidates {
-            let local = outgoing::local_patient(&self.node.site, &copy, &self.caller.site);
-            if local.is_ok_and(|local| patient.matches(&local.id, &local.issuer))
-                && let Holding::Copy { patient_id, issuer } = self.holding(&copy.study.description.study)?
-                && patient.matches(&patient_id, &issuer)
-            {
-                found.insert(copy.study.description.study, issuer);
-            }
-        }
-        Ok(found)
+        let (exact, is_selected) = (id.map(|id| (id, &issuers)), |id: &str, issuer: &str| patient.matches(id, issuer));
+        site.disclosure.copies.shown_to_device(&site.identity.input, &self.caller, exact, is_selected)
     }
 }

@@ -1,12 +1,12 @@
 //! The portal's sessions. They are kept in memory, so a restart ends them.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use data_encoding::BASE64URL_NOPAD;
-use tessera_base::locked;
 
-use super::{PortalError, Result};
+use super::FilmError;
+use crate::{Result, lock};
 
 const SESSIONS_MAX: usize = 10_000;
 /// Sessions that were opened with one link's code. A further one replaces the least recently used.
@@ -26,9 +26,13 @@ struct Entry {
     used_ms: u64,
 }
 
-/// By the hash of the cookie's value.
+/// By the hash of the session's key.
 #[derive(Default)]
-pub struct Sessions(Mutex<HashMap<blake3::Hash, Entry>>);
+pub struct Sessions(Mutex<BTreeMap<[u8; 32], Entry>>);
+
+fn hash_of(key: &str) -> [u8; 32] {
+    blake3::hash(key.as_bytes()).into()
+}
 
 impl Entry {
     fn is_live(&self, now_ms: u64) -> bool {
@@ -37,33 +41,33 @@ impl Entry {
 }
 
 impl Sessions {
-    /// Returns the cookie's value.
-    pub fn begin(&self, session: Session, now_ms: u64) -> Result<String> {
-        let mut all = locked(&self.0);
+    /// Returns the session's key, which is made from `secret`.
+    pub fn begin(&self, session: Session, secret: [u8; 32], now_ms: u64) -> Result<String> {
+        let mut all = lock(&self.0);
         all.retain(|_, entry| entry.is_live(now_ms));
         let same = || all.iter().filter(|(_, it)| it.session.link == session.link && it.session.expert.is_none());
         let is_crowded = session.expert.is_none() && same().count() >= PER_LINK_MAX;
-        let evicted = same().min_by_key(|(_, it)| it.used_ms).map(|(key, _)| *key).filter(|_| is_crowded);
-        if let Some(key) = evicted {
-            all.remove(&key);
+        let evicted = same().min_by_key(|(_, it)| it.used_ms).map(|(hash, _)| *hash).filter(|_| is_crowded);
+        if let Some(hash) = evicted {
+            all.remove(&hash);
         }
         if all.len() >= SESSIONS_MAX {
-            return Err(PortalError::Busy);
+            return Err(FilmError::Busy.into());
         }
-        let cookie = BASE64URL_NOPAD.encode(&rand::random::<[u8; 32]>());
-        all.insert(blake3::hash(cookie.as_bytes()), Entry { session, used_ms: now_ms });
-        Ok(cookie)
+        let key = BASE64URL_NOPAD.encode(&secret);
+        all.insert(hash_of(&key), Entry { session, used_ms: now_ms });
+        Ok(key)
     }
 
-    pub fn resume(&self, cookie: &str, now_ms: u64) -> Option<Session> {
-        let mut all = locked(&self.0);
-        let entry = all.get_mut(&blake3::hash(cookie.as_bytes())).filter(|entry| entry.is_live(now_ms))?;
+    pub fn resume(&self, key: &str, now_ms: u64) -> Option<Session> {
+        let mut all = lock(&self.0);
+        let entry = all.get_mut(&hash_of(key)).filter(|entry| entry.is_live(now_ms))?;
         entry.used_ms = now_ms;
         Some(entry.session.clone())
     }
 
-    pub fn end(&self, cookie: &str) {
-        locked(&self.0).remove(&blake3::hash(cookie.as_bytes()));
+    pub fn end(&self, key: &str) {
+        lock(&self.0).remove(&hash_of(key));
     }
 }
 
@@ -80,8 +84,8 @@ mod tests {
         for (uses, expected) in [(&[99][..], true), (&[100], false), (&[90, 180, 249], true), (&[90, 180, 250], false)]
         {
             let sessions = Sessions::default();
-            let cookie = sessions.begin(session(None), 0).expect("a place");
-            let resumed: Vec<bool> = uses.iter().map(|now_ms| sessions.resume(&cookie, *now_ms).is_some()).collect();
+            let key = sessions.begin(session(None), [1; 32], 0).expect("a place");
+            let resumed: Vec<bool> = uses.iter().map(|now_ms| sessions.resume(&key, *now_ms).is_some()).collect();
             assert_eq!(resumed.last(), Some(&expected), "{uses:?}");
         }
     }
@@ -89,9 +93,11 @@ mod tests {
     #[test]
     fn further_sign_ins_replace_the_oldest_but_no_experts() {
         let sessions = Sessions::default();
-        let begin = |at: usize| sessions.begin(session((at == 0).then_some("film-1")), at as u64).expect("a place");
-        let cookies: Vec<String> = (0..PER_LINK_MAX + 2).map(begin).collect();
-        let ended: Vec<usize> = (0..cookies.len()).filter(|at| sessions.resume(&cookies[*at], 50).is_none()).collect();
+        let begin = |at: usize| {
+            sessions.begin(session((at == 0).then_some("film-1")), [at as u8; 32], at as u64).expect("a place")
+        };
+        let keys: Vec<String> = (0..PER_LINK_MAX + 2).map(begin).collect();
+        let ended: Vec<usize> = (0..keys.len()).filter(|at| sessions.resume(&keys[*at], 50).is_none()).collect();
         assert_eq!(ended, [1]);
     }
 }

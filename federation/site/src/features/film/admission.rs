@@ -1,23 +1,20 @@
 //! Opens a session with a link and its code, and checks a session at each use.
 
-use std::net::IpAddr;
-
-use tessera_api::film::LinkKind;
 use tessera_policy::Role;
-use tessera_site::Caller;
-use tessera_site::features::audit::Action;
 
-use super::record::{Link, Token, WRONG_CODES_MAX};
+use super::record::{Link, LinkKind, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
-use super::{MINUTE_MS, Portal, PortalError, Result};
+use super::{FilmError, MINUTE_MS, Portal};
+use crate::features::audit::Action;
+use crate::{Caller, Result};
 
 /// How the audit trail's name for an expert begins.
-pub const EXPERT_USER: &str = "expert:";
+pub(super) const EXPERT_USER: &str = "expert:";
 
 /// A session whose link was in force a moment ago.
 #[derive(Clone)]
 pub struct Visit {
-    pub session: Session,
+    session: Session,
     pub link: Link,
 }
 
@@ -48,33 +45,49 @@ impl Visit {
         self.session.expert.as_deref().unwrap_or(&self.link.id)
     }
 
+    pub fn is_expert(&self) -> bool {
+        self.session.expert.is_some()
+    }
+
+    /// When the session ends at the latest.
+    pub fn expires_ms(&self) -> u64 {
+        self.session.expires_ms
+    }
+
+    pub fn require_study(&self, uid: &str) -> Result<()> {
+        if self.link.subject.study() == Some(uid) { Ok(()) } else { Err(FilmError::NotFound.into()) }
+    }
+
     pub fn require_patient(&self) -> Result<()> {
-        if self.session.expert.is_none() { Ok(()) } else { Err(PortalError::Forbidden) }
+        if self.is_expert() { Err(FilmError::Forbidden.into()) } else { Ok(()) }
     }
 }
 
 impl Portal {
-    /// Returns the session's cookie too. The attempt is durably counted as wrong before the code is compared, so neither
-    /// concurrent guesses, a crash nor a full disk give further attempts.
-    pub async fn sign_in(&self, kind: LinkKind, token: &Token, code: &str, from: IpAddr) -> Result<(Visit, String)> {
+    /// Returns the session's secret key too. `from` is the client's address, for the audit trail.
+    ///
+    /// The attempt is durably counted as wrong before the code is compared, so neither concurrent guesses, a crash nor a
+    /// full disk give further attempts.
+    pub async fn sign_in(&self, kind: LinkKind, token: &Token, code: &str, from: &str) -> Result<(Visit, String)> {
         let link = self.links.get(token.link())?;
         if !link.token.is(&token.digest()) || link.kind() != kind {
-            return Err(PortalError::NotFound);
+            return Err(FilmError::NotFound.into());
         }
         self.links.in_force(&link.id)?;
         let count = |link: &mut Link| {
             if link.is_locked() {
-                return Err(PortalError::Locked);
+                return Err(FilmError::Locked.into());
             }
             link.wrong_codes += 1;
-            self.workload.admit_costly(&link.id)
+            self.admit_costly(&link.id)
         };
         let (link, caller) = (self.links.update(&link.id, count).await?, holder_of(&link, None));
         if !link.code.is(&token.code_digest(code)) {
             let attempts_left = WRONG_CODES_MAX - link.wrong_codes;
             let detail = format!("wrong code from {from}{}", if link.is_locked() { "; now locked" } else { "" });
-            self.links.audit(&caller, &link, Action::SignInFailed, detail).await;
-            return Err(if link.is_locked() { PortalError::Locked } else { PortalError::WrongCode { attempts_left } });
+            self.links.record(&caller, &link, Action::SignInFailed, detail).await;
+            let error = if link.is_locked() { FilmError::Locked } else { FilmError::WrongCode { attempts_left } };
+            return Err(error.into());
         }
         let link = self.links.clear_wrong_codes(&link.id).await?;
         let (longest, idle) = session_minutes(kind);
@@ -82,29 +95,34 @@ impl Portal {
         self.begin(Session { link: link.id, expert: None, expires_ms, idle_ms: idle * MINUTE_MS }, from).await
     }
 
-    pub async fn begin(&self, session: Session, from: IpAddr) -> Result<(Visit, String)> {
+    pub(super) async fn begin(&self, session: Session, from: &str) -> Result<(Visit, String)> {
         let visit = self.check(session)?;
-        let cookie = self.sessions.begin(visit.session.clone(), self.links.now_ms())?;
-        self.links.audit(&visit.caller(), &visit.link, Action::SignIn, format!("from {from}")).await;
-        Ok((visit, cookie))
+        let key = self.sessions.begin(visit.session.clone(), self.links.runtime.random(), self.links.now_ms())?;
+        self.links.record(&visit.caller(), &visit.link, Action::SignIn, format!("from {from}")).await;
+        Ok((visit, key))
     }
 
-    pub fn resume(&self, kind: LinkKind, cookie: &str) -> Result<Visit> {
-        let visit = self.check(self.sessions.resume(cookie, self.links.now_ms()).ok_or(PortalError::NoSession)?)?;
-        if visit.link.kind() == kind { Ok(visit) } else { Err(PortalError::NoSession) }
+    pub fn resume(&self, kind: LinkKind, key: &str) -> Result<Visit> {
+        let visit = self.check(self.sessions.resume(key, self.links.now_ms()).ok_or(FilmError::NoSession)?)?;
+        if visit.link.kind() == kind { Ok(visit) } else { Err(FilmError::NoSession.into()) }
     }
 
-    /// Whether a session still opens anything.
-    pub fn check(&self, session: Session) -> Result<Visit> {
-        let link = self.links.in_force(&session.link).map_err(|error| match error {
-            PortalError::NotFound => PortalError::NoSession,
-            error => error,
-        })?;
+    pub fn sign_out(&self, key: &str) {
+        self.sessions.end(key);
+    }
+
+    /// Fails if the session no longer opens anything. Call it after every wait, and before each chunk of a download.
+    pub fn recheck(&self, visit: &Visit) -> Result<()> {
+        self.check(visit.session.clone()).map(drop)
+    }
+
+    fn check(&self, session: Session) -> Result<Visit> {
+        let link = self.links.in_force(&session.link).map_err(FilmError::NoSession.if_not_found())?;
         let now_ms = self.links.now_ms();
         let is_invited = |id: &String| link.experts.iter().any(|it| it.id == *id && !it.has_ended(now_ms));
         match now_ms < session.expires_ms && session.expert.as_ref().is_none_or(is_invited) {
             true => Ok(Visit { session, link }),
-            false => Err(PortalError::NoSession),
+            false => Err(FilmError::NoSession.into()),
         }
     }
 }

@@ -1,24 +1,27 @@
 //! A link and its secrets. Links are stored as postcard, so the order of fields and variants is frozen.
 
 use data_encoding::BASE64URL_NOPAD;
-use openidconnect::url::Url;
-use qrcode::QrCode;
-use qrcode::render::svg;
+use rand::Rng;
 use serde::{Deserialize, Serialize};
-use tessera_api::film::LinkKind;
 use tessera_consensus::SiteId;
 use tessera_policy::Identifier;
-use tessera_site::catalogue::LocalPatient;
-use tessera_site::features::audit::Concerning;
-use tessera_site::features::sensitivity::Class;
 
-use super::{PortalError, Result};
+use crate::catalogue::LocalPatient;
+use crate::features::audit::Concerning;
+use crate::features::sensitivity::Class;
+use crate::ports::Runtime;
 
 /// Consecutive wrong codes that lock a link.
 pub const WRONG_CODES_MAX: u8 = 5;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkKind {
+    Film,
+    Consent,
+}
+
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub struct Digest([u8; 32]);
+pub(super) struct Digest([u8; 32]);
 
 /// A film or a consent credential.
 #[derive(Clone, Serialize, Deserialize)]
@@ -27,8 +30,8 @@ pub struct Link {
     pub id: String,
     pub site: SiteId,
     pub subject: Subject,
-    pub token: Digest,
-    pub code: Digest,
+    pub(super) token: Digest,
+    pub(super) code: Digest,
     pub issued_ms: u64,
     pub issued_by: String,
     pub expires_ms: u64,
@@ -37,7 +40,7 @@ pub struct Link {
     pub wrong_codes: u8,
     pub is_revoked: bool,
     /// Oldest first.
-    pub experts: Vec<Expert>,
+    pub(super) experts: Vec<Expert>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -52,7 +55,7 @@ pub enum Subject {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Expert {
+pub(super) struct Expert {
     /// The film's ID, a dash and a suffix.
     pub id: String,
     pub token: Digest,
@@ -64,7 +67,7 @@ pub struct Expert {
 }
 
 /// What a link's URL carries: the link's ID, a dot, and 128 random bits.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub struct Token(String);
 
 impl Digest {
@@ -81,35 +84,34 @@ impl Digest {
 }
 
 impl Token {
-    pub fn new(link: &str) -> Self {
-        Self(format!("{link}.{}", BASE64URL_NOPAD.encode(&rand::random::<[u8; 16]>())))
+    pub(super) fn new(link: &str, runtime: &dyn Runtime) -> Self {
+        Self(format!("{link}.{}", BASE64URL_NOPAD.encode(&runtime.random::<16>())))
     }
 
-    pub fn link(&self) -> &str {
+    pub(super) fn link(&self) -> &str {
         self.0.split('.').next().unwrap_or_default()
     }
 
-    pub fn digest(&self) -> Digest {
+    pub(super) fn digest(&self) -> Digest {
         Digest::of(&[&self.0])
     }
 
     /// The token is part of it, so that the stored digest of a short code cannot be searched.
-    pub fn code_digest(&self, typed: &str) -> Digest {
+    pub(super) fn code_digest(&self, typed: &str) -> Digest {
         // Chinese keyboards may type full-width digits.
         let digit = |it: char| ('０'..='９').zip('0'..='9').find(|(wide, _)| *wide == it).map_or(it, |pair| pair.1);
         Digest::of(&[&self.0, &typed.chars().map(digit).filter(char::is_ascii_digit).collect::<String>()])
     }
 
-    /// The URL and its QR code as SVG. Browsers send a fragment neither to proxies nor as a referrer.
-    pub fn publish(&self, portal: &Url, kind: char) -> Result<(String, String)> {
-        let url = format!("{portal}#{kind}={}", self.0);
-        let picture = QrCode::new(&url).map_err(PortalError::internal)?.render::<svg::Color<'_>>().build();
-        Ok((url, picture))
+    /// The secret text, for the link's URL.
+    pub fn reveal(&self) -> &str {
+        &self.0
     }
 }
 
-pub fn new_code() -> String {
-    format!("{:04} {:04}", rand::random_range(0..10_000), rand::random_range(0..10_000))
+pub(super) fn new_code(runtime: &dyn Runtime) -> String {
+    let mut rng = runtime.rng();
+    format!("{:04} {:04}", rng.random_range(0..10_000), rng.random_range(0..10_000))
 }
 
 impl Subject {
@@ -120,7 +122,7 @@ impl Subject {
         }
     }
 
-    pub fn concerning(&self) -> Concerning {
+    pub(super) fn concerning(&self) -> Concerning {
         match self {
             Self::Film { study, .. } => Concerning::Study(study.clone()),
             Self::Consent(patient) => Concerning::Patient(patient.reveal_command_form()),
@@ -128,7 +130,7 @@ impl Subject {
     }
 
     /// The name under which the subject's links are listed. An identifier's bytes never begin with a digit.
-    pub fn name(&self) -> Vec<u8> {
+    pub(super) fn name(&self) -> Vec<u8> {
         match self {
             Self::Film { study, .. } => study.as_bytes().to_vec(),
             Self::Consent(patient) => patient.canonical_bytes(),
@@ -141,11 +143,11 @@ impl Link {
         if self.subject.study().is_some() { LinkKind::Film } else { LinkKind::Consent }
     }
 
-    pub fn has_ended(&self, now_ms: u64) -> bool {
+    pub(super) fn has_ended(&self, now_ms: u64) -> bool {
         self.is_revoked || self.expires_ms <= now_ms
     }
 
-    pub fn is_locked(&self) -> bool {
+    pub(super) fn is_locked(&self) -> bool {
         self.wrong_codes >= WRONG_CODES_MAX
     }
 }

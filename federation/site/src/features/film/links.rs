@@ -3,17 +3,18 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tessera_api::film::LinkState;
-use tessera_base::locked;
-use tessera_base::warnings::Recurring;
-use tessera_site::catalogue::{self, StudyRecord, holds};
-use tessera_site::features::audit::Action;
-use tessera_site::store::{Prefix, Store};
-use tessera_site::{Caller, Site};
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::FilmError;
 use super::record::{Link, Subject};
-use super::{DAY_MS, PortalError, Result};
+use crate::catalogue::{self, Catalogue, StudyRecord, holds};
+use crate::clock::Clock;
+use crate::features::audit::{Action, Audit};
+use crate::features::registration::Registrations;
+use crate::features::sensitivity::Classifier;
+use crate::ports::Runtime;
+use crate::store::{Prefix, Store};
+use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
 
 /// Links that are kept for one study or patient. Those that have ended make room.
 const PER_SUBJECT_MAX: usize = 32;
@@ -22,28 +23,41 @@ const EXPIRED_KEPT_MS: u64 = 30 * DAY_MS;
 const SWEEP_INTERVAL: Duration = Duration::from_millis(DAY_MS);
 const SWEPT_MAX: usize = 100_000;
 
-pub struct Links {
-    site: Arc<Site>,
-    store: Arc<Store>,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkState {
+    Active,
+    Locked,
+    Expired,
+    Revoked,
+    /// The study has gone to another patient, is withdrawn, erased or under review, or has become more sensitive.
+    Closed,
+}
+
+pub(crate) struct Links {
+    pub config: Arc<SiteConfig>,
+    pub classifier: Arc<Classifier>,
+    pub registrations: Arc<Registrations>,
+    pub audit: Arc<Audit>,
+    pub catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
     /// Held from reading a record until its change is submitted.
-    changing: Mutex<()>,
-    overload: Recurring,
+    pub changing: Mutex<()>,
 }
 
 impl Links {
-    pub(super) fn new(site: Arc<Site>) -> Arc<Self> {
-        let store = site.base.store.clone();
-        Arc::new(Self { site, store, changing: Mutex::default(), overload: Recurring::default() })
-    }
-
     /// Turning the machine's clock back revives no link.
     pub(super) fn now_ms(&self) -> u64 {
-        let clock = &self.site.base.clock;
-        clock.wall().0.max(clock.lower_bound().0)
+        self.clock.wall().max(self.clock.lower_bound()).0
+    }
+
+    pub(super) fn hospital(&self, link: &Link) -> String {
+        self.config.site_or_default(link.site.as_str()).legal_name.clone()
     }
 
     pub(super) fn get(&self, id: &str) -> Result<Link> {
-        self.store.get(Prefix::PortalLinks, id.as_bytes())?.ok_or(PortalError::NotFound)
+        Ok(self.store.get(Prefix::PortalLinks, id.as_bytes())?.ok_or(FilmError::NotFound)?)
     }
 
     fn ids(&self, subject: &[u8]) -> Result<Vec<String>> {
@@ -53,23 +67,23 @@ impl Links {
     /// The links with this [`Subject::name`], oldest first.
     pub(super) fn of(&self, subject: &[u8]) -> Result<Vec<Link>> {
         let stored = |id: &String| self.store.get::<Link>(Prefix::PortalLinks, id.as_bytes()).transpose();
-        Ok(self.ids(subject)?.iter().filter_map(stored).collect::<tessera_site::Result<_>>()?)
+        self.ids(subject)?.iter().filter_map(stored).collect()
     }
 
     /// Stores a new link durably, and revokes those that it replaces in the same write.
     pub(super) async fn insert(&self, link: &Link, replaced: &[String]) -> Result<()> {
         let ticket = self.submit_new(link, replaced)?;
-        Ok(self.store.durable(ticket).await?)
+        self.store.durable(ticket).await
     }
 
     fn submit_new(&self, link: &Link, replaced: &[String]) -> Result<Ticket> {
-        let (_changing, mut batch) = (locked(&self.changing), Batch::new());
+        let (_changing, mut batch) = (lock(&self.changing), Batch::new());
         let (name, now_ms) = (link.subject.name(), self.now_ms());
         let mut siblings = self.of(&name)?;
         let evicted = match siblings.iter().position(|it| it.has_ended(now_ms) || replaced.contains(&it.id)) {
             _ if siblings.len() < PER_SUBJECT_MAX => None,
             Some(oldest) => Some(siblings.remove(oldest).id),
-            None => return Err(PortalError::TooMany),
+            None => return Err(FilmError::TooMany.into()),
         };
         for id in replaced.iter().filter(|id| evicted.as_ref() != Some(*id)) {
             self.store.put(&mut batch, Prefix::PortalLinks, id.as_bytes(), &Link { is_revoked: true, ..self.get(id)? });
@@ -80,13 +94,13 @@ impl Links {
         let ids: Vec<String> = siblings.into_iter().map(|it| it.id).chain([link.id.clone()]).collect();
         self.store.put(&mut batch, Prefix::PortalSubjects, &name, &ids);
         self.store.put(&mut batch, Prefix::PortalLinks, link.id.as_bytes(), link);
-        Ok(self.store.submit(batch)?)
+        self.store.submit(batch)
     }
 
     /// Changes a link atomically and durably, unless `change` fails.
     pub(super) async fn update(&self, id: &str, change: impl FnOnce(&mut Link) -> Result<()>) -> Result<Link> {
         let (link, ticket) = {
-            let _changing = locked(&self.changing);
+            let _changing = lock(&self.changing);
             let mut link = self.get(id)?;
             change(&mut link)?;
             let ticket = self.store.write(Prefix::PortalLinks, id.as_bytes(), &link)?;
@@ -105,14 +119,14 @@ impl Links {
     }
 
     /// A film's study, unless it has since gone to another patient, is withheld, or has become more sensitive.
-    pub(super) fn study(&self, film: &Subject) -> tessera_site::Result<Option<StudyRecord>> {
+    pub(super) fn study(&self, film: &Subject) -> Result<Option<StudyRecord>> {
         let Subject::Film { study: uid, patient, accepted } = film else { return Ok(None) };
-        let view = self.site.base.catalogue.view();
+        let view = self.catalogue.view();
         let study = catalogue::study(view, uid)?.filter(|it| it.patient == *patient && it.fetched_from.is_none());
         let Some(study) = study else { return Ok(None) };
-        let class = self.site.base.classifier.classify(&study)?.class;
+        let class = self.classifier.classify(&study)?.class;
         let is_accepted = class.visibility <= accepted.visibility && class.marks.is_subset(&accepted.marks);
-        let is_withheld = holds::is_paused(view, uid)? || self.site.registration.registrations.is_withdrawn(uid)?;
+        let is_withheld = holds::is_paused(view, uid)? || self.registrations.is_withdrawn(uid)?;
         Ok((is_accepted && !is_withheld).then_some(study))
     }
 
@@ -135,39 +149,30 @@ impl Links {
         let link = self.get(id)?;
         match self.state(&link)? {
             LinkState::Active | LinkState::Locked => Ok(link),
-            LinkState::Revoked | LinkState::Expired | LinkState::Closed => Err(PortalError::NotFound),
+            LinkState::Revoked | LinkState::Expired | LinkState::Closed => Err(FilmError::NotFound.into()),
         }
     }
 
     /// Records what has happened, for the auditors of the link's site.
-    pub(super) async fn audit(&self, caller: &Caller, link: &Link, action: Action, detail: String) {
+    pub(super) async fn record(&self, caller: &Caller, link: &Link, action: Action, detail: String) {
         let caller = Caller { site: link.site.clone(), ..caller.clone() };
-        self.site.users.audit.record_change(&caller, action, link.subject.concerning(), detail).await;
-    }
-
-    pub(super) fn note_overload(&self, work: &str) {
-        let warning = format!("the patient portal is turning away {work}, because all places for them are taken");
-        self.overload.set(warning, self.now_ms());
-    }
-
-    pub fn warning(&self) -> Option<String> {
-        self.overload.get(self.now_ms())
+        self.audit.record_change(&caller, action, link.subject.concerning(), detail).await;
     }
 
     /// Deletes the links that expired long ago, and the films of erased studies.
-    pub async fn sweep(self: Arc<Self>) -> anyhow::Result<()> {
+    pub(super) async fn run_sweep(self: Arc<Self>) -> Result<()> {
         loop {
             let links = self.clone();
-            if let Err(error) = tokio::task::spawn_blocking(move || links.delete_outdated()).await? {
+            if let Err(error) = self.runtime.offload(move || links.delete_outdated()).await {
                 tracing::warn!(%error, "failed to delete outdated portal links; will retry");
             }
-            tokio::time::sleep(SWEEP_INTERVAL).await;
+            self.runtime.sleep(SWEEP_INTERVAL).await;
         }
     }
 
-    fn delete_outdated(&self) -> anyhow::Result<()> {
-        let (now_ms, mut outdated) = (self.site.base.clock.lower_bound().0, Vec::new());
-        let is_erased = |study: &str| self.site.registration.registrations.is_retracted(study).unwrap_or(false);
+    fn delete_outdated(&self) -> Result<()> {
+        let (now_ms, mut outdated) = (self.clock.lower_bound().0, Vec::new());
+        let is_erased = |study: &str| self.registrations.is_retracted(study).unwrap_or(false);
         self.store.vault().for_each(&**self.store.engine(), Prefix::PortalLinks, |_, link: Link| {
             if outdated.len() < SWEPT_MAX
                 && (link.expires_ms + EXPIRED_KEPT_MS < now_ms || link.subject.study().is_some_and(is_erased))
@@ -176,7 +181,7 @@ impl Links {
             }
         })?;
         for (subject, id) in outdated {
-            let (_changing, mut batch) = (locked(&self.changing), Batch::new());
+            let (_changing, mut batch) = (lock(&self.changing), Batch::new());
             let mut ids = self.ids(&subject)?;
             ids.retain(|other| *other != id);
             match ids.is_empty() {

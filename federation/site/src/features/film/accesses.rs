@@ -1,0 +1,95 @@
+//! Who accessed a study, as its patient sees it: roles and hospitals, but no names of staff.
+
+use strum::IntoStaticStr;
+use tessera_consensus::UnixMillis;
+use tessera_policy::{Purpose, Role};
+
+use super::admission::EXPERT_USER;
+use super::{Links, MINUTE_MS, Portal, Visit};
+use crate::Result;
+use crate::features::audit::{Action, StudyAccessRecord};
+use crate::store::Prefix;
+
+/// Within this time, one entry stands for a user's consecutive accesses of one kind.
+const MERGED_MS: u64 = 5 * MINUTE_MS;
+/// The record that says since when accesses are indexed. No study has this UID.
+const INDEXED_SINCE: &[u8] = b"since";
+
+#[derive(Clone, Debug)]
+pub struct AccessEntry {
+    pub time: UnixMillis,
+    pub who: Accessor,
+    /// Its legal name.
+    pub hospital: Option<String>,
+    /// Of a member of staff.
+    pub role: Option<Role>,
+    /// Of a disclosure.
+    pub purpose: Option<Purpose>,
+    pub kind: AccessKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Accessor {
+    /// Another hospital.
+    Hospital,
+    Expert,
+    Patient,
+    System,
+    Staff,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum AccessKind {
+    Disclosure,
+    Download,
+    View,
+}
+
+impl Links {
+    /// Notes the time of the first start that indexes accesses. An older study may have earlier ones.
+    pub(crate) fn note_first_start(&self) -> Result<()> {
+        if self.store.get::<u64>(Prefix::StudyAccesses, INDEXED_SINCE)?.is_none() {
+            self.store.write(Prefix::StudyAccesses, INDEXED_SINCE, &self.clock.wall().0)?;
+        }
+        Ok(())
+    }
+}
+
+fn kind_of(record: &StudyAccessRecord) -> AccessKind {
+    match record.action {
+        Action::Disclosed => AccessKind::Disclosure,
+        Action::Export => AccessKind::Download,
+        _ => AccessKind::View,
+    }
+}
+
+impl Portal {
+    /// The accesses to the film's study, newest first, and whether older ones may be missing. Blocks for the disk.
+    pub fn accesses(&self, visit: &Visit) -> Result<(Vec<AccessEntry>, bool)> {
+        visit.require_patient()?;
+        let study = self.study(visit)?;
+        let (mut records, is_full) = self.links.audit.accesses(&study)?;
+        let since_ms: Option<u64> = self.links.store.get(Prefix::StudyAccesses, INDEXED_SINCE)?;
+        let is_truncated = is_full || since_ms.is_none_or(|since_ms| study.first_received_ms < since_ms);
+        records.dedup_by(|older, newer| {
+            (&older.user, kind_of(older)) == (&newer.user, kind_of(newer)) && newer.time.since(older.time) < MERGED_MS
+        });
+        Ok((records.iter().map(|record| self.entry(visit, record)).collect(), is_truncated))
+    }
+
+    fn entry(&self, visit: &Visit, record: &StudyAccessRecord) -> AccessEntry {
+        let (who, hospital) = match (&record.recipient, record.role) {
+            (Some((site, _)), _) => (Accessor::Hospital, Some(self.ledger.site_name(site))),
+            (None, _) if record.action == Action::Disclosed => (Accessor::Hospital, None),
+            (None, Some(Role::Patient)) if record.user.starts_with(EXPERT_USER) => (Accessor::Expert, None),
+            (None, Some(Role::Patient)) => (Accessor::Patient, None),
+            (None, Some(Role::Service)) => (Accessor::System, Some(self.hospital(visit))),
+            (None, _) => (Accessor::Staff, Some(self.hospital(visit))),
+        };
+        let role = record.role.filter(|role| !matches!(role, Role::Patient | Role::Service));
+        let purpose = record.recipient.as_ref().map(|(_, purpose)| *purpose);
+        AccessEntry { time: record.time, who, hospital, role, purpose, kind: kind_of(record) }
+    }
+}

@@ -1,0 +1,265 @@
+//! The desk's operations: issue, list, revoke, unlock and reissue films and consent credentials.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strum::IntoStaticStr;
+use tessera_consensus::SiteId;
+use tessera_policy::{Identifier, Role};
+
+use super::record::{Link, LinkKind, Subject, Token, new_code};
+use super::{ExpertStatus, FilmError, LinkState, Links, Settings, experts};
+use crate::catalogue::{Description, StudyRecord};
+use crate::features::audit::{Action, Concerning};
+use crate::features::identity::PatientInput;
+use crate::features::sensitivity::{Class, Sensitivity, SensitivityError};
+use crate::supervisor::Supervisor;
+use crate::{Caller, DAY_MS, Result, SiteError};
+
+const NOTE_CHARS_MAX: usize = 500;
+
+/// [`Site::film_desk`](crate::Site::film_desk) constructs it.
+pub struct Desk {
+    /// `None` while the portal is off. Links can then be listed and revoked, but not issued.
+    pub(crate) settings: Option<Settings>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) sensitivity: Arc<Sensitivity>,
+    pub(crate) input: Arc<PatientInput>,
+    /// Held while a credential replaces the patient's earlier ones.
+    pub(crate) replacing: futures::lock::Mutex<()>,
+}
+
+pub struct IssueFilm {
+    pub study: String,
+    /// By default, as many as the settings allow.
+    pub days: Option<u32>,
+    /// Required for a sensitive or restricted study, whose film only a registrar issues.
+    pub sensitive_reason: Option<String>,
+}
+
+/// How the desk established who receives a consent credential. The names are stored in its note.
+#[derive(Clone, Copy, Debug, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum IdentityCheck {
+    IdCard,
+    InsuranceCard,
+    Passport,
+    Guardian,
+    Other,
+}
+
+pub struct IssueCredential {
+    pub patient: String,
+    pub identity_check: IdentityCheck,
+    /// Who was identified, and how. Required for a guardian and for other checks.
+    pub note: Option<String>,
+    pub days: Option<u32>,
+}
+
+pub struct LinkStatus {
+    pub link: Link,
+    pub state: LinkState,
+    /// Newest first.
+    pub experts: Vec<ExpertStatus>,
+}
+
+/// A new link with its secrets, which are not stored.
+pub struct Issued {
+    pub status: LinkStatus,
+    pub token: Token,
+    pub code: String,
+    /// The issuer's legal name.
+    pub hospital: String,
+    /// Of a film.
+    pub study: Option<Description>,
+}
+
+struct Draft {
+    site: SiteId,
+    subject: Subject,
+    days: u32,
+    note: Option<String>,
+    replaced: Vec<String>,
+}
+
+fn checked_days(wanted: Option<u32>, most: u32) -> Result<u32> {
+    let invalid = || FilmError::invalid("days", format!("choose 1 to {most} days"));
+    Ok(Some(wanted.unwrap_or(most)).filter(|days| (1..=most).contains(days)).ok_or_else(invalid)?)
+}
+
+fn checked_note(field: &'static str, text: Option<String>) -> Result<Option<String>> {
+    match text.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
+        Some(text) if text.chars().count() > NOTE_CHARS_MAX || text.contains(char::is_control) => {
+            Err(FilmError::invalid(field, format!("write one line of at most {NOTE_CHARS_MAX} characters")).into())
+        }
+        text => Ok(text.map(str::to_owned)),
+    }
+}
+
+fn is_registrar(caller: &Caller) -> bool {
+    !caller.is_confined || caller.role == Role::Registrar
+}
+
+/// The caller as the issuer of a film: one who has several `roles` acts as a registrar if that is among them.
+pub fn issuer(caller: &Caller, roles: &BTreeSet<Role>) -> Caller {
+    Caller { role: if roles.contains(&Role::Registrar) { Role::Registrar } else { caller.role }, ..caller.clone() }
+}
+
+impl Desk {
+    /// Starts the worker that deletes outdated links.
+    pub fn start(&self, supervisor: &Arc<Supervisor>) {
+        supervisor.spawn("portal links", &self.links, Links::run_sweep);
+    }
+
+    pub(crate) fn settings(&self) -> Result<Settings> {
+        Ok(self.settings.ok_or(FilmError::Disabled)?)
+    }
+
+    fn own_study(&self, caller: &Caller, uid: &str) -> Result<StudyRecord> {
+        self.sensitivity.own_study(caller, uid).map_err(|error| match error {
+            SiteError::Sensitivity(SensitivityError::StudyNotFound(_)) => FilmError::StudyNotFound.into(),
+            error => error,
+        })
+    }
+
+    pub async fn issue_film(&self, caller: &Caller, new: IssueFilm) -> Result<Issued> {
+        let days = checked_days(new.days, self.settings()?.film_days)?;
+        let note = checked_note("sensitive_reason", new.sensitive_reason)?;
+        let study = self.own_study(caller, &new.study)?;
+        let accepted = self.links.classifier.classify(&study)?.class;
+        if accepted != Class::default() && note.is_none() {
+            return Err(FilmError::Sensitive.into());
+        }
+        let site = self.links.config.site_or_default(&study.site).id.clone();
+        let subject = Subject::Film { study: study.description.study, patient: study.patient, accepted };
+        self.issue_for_study(caller, Draft { site, subject, days, note, replaced: Vec::new() }).await
+    }
+
+    /// Replaces a film with one that has a new URL and code, and as many days.
+    pub async fn reissue(&self, caller: &Caller, id: &str) -> Result<Issued> {
+        let Link { id, site, subject, note, issued_ms, expires_ms, .. } = self.managed(caller, id, None)?;
+        if subject.study().is_none() {
+            return Err(
+                FilmError::invalid("id", "a consent credential needs a new identity check; issue a new one").into()
+            );
+        }
+        let days = (((expires_ms - issued_ms) / DAY_MS) as u32).min(self.settings()?.film_days);
+        self.issue_for_study(caller, Draft { site, subject, days, note, replaced: vec![id] }).await
+    }
+
+    async fn issue_for_study(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
+        let is_sensitive = matches!(&draft.subject, Subject::Film { accepted, .. } if *accepted != Class::default());
+        if is_sensitive && !is_registrar(caller) {
+            return Err(FilmError::Forbidden.into());
+        }
+        let study = self.links.study(&draft.subject)?.ok_or(FilmError::StudyUnavailable)?.description;
+        Ok(Issued { study: Some(study), ..self.issue(caller, draft).await? })
+    }
+
+    /// Revokes the patient's earlier credentials, since a new one usually replaces a lost one.
+    pub async fn issue_credential(&self, caller: &Caller, new: IssueCredential) -> Result<Issued> {
+        let days = checked_days(new.days, self.settings()?.consent_days)?;
+        let check: &str = new.identity_check.into();
+        let note = match (checked_note("note", new.note)?, new.identity_check) {
+            (None, IdentityCheck::Guardian | IdentityCheck::Other) => {
+                return Err(FilmError::invalid("note", "this check needs a note on who was identified, and how").into());
+            }
+            (None, _) => check.to_owned(),
+            (Some(note), _) => format!("{check}: {note}"),
+        };
+        let patient = self.input.for_consent(caller, &self.input.qualify(caller, &new.patient)).await?;
+        let _replacing = self.replacing.lock().await;
+        let earlier = self.credentials_of(caller, &patient)?.into_iter().filter(|link| !link.is_revoked);
+        let (site, replaced) = (caller.site.clone(), earlier.map(|link| link.id).collect());
+        self.issue(caller, Draft { site, subject: Subject::Consent(patient), days, note: Some(note), replaced }).await
+    }
+
+    async fn issue(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
+        let Draft { site, subject, days, note, replaced } = draft;
+        let runtime = &self.links.runtime;
+        let (id, issued_ms) = (hex::encode(runtime.random::<10>()), self.links.now_ms());
+        let (token, code) = (Token::new(&id, &**runtime), new_code(&**runtime));
+        let link = Link {
+            id,
+            site,
+            subject,
+            token: token.digest(),
+            code: token.code_digest(&code),
+            issued_ms,
+            issued_by: caller.user.clone(),
+            expires_ms: issued_ms + u64::from(days) * DAY_MS,
+            note,
+            wrong_codes: 0,
+            is_revoked: false,
+            experts: Vec::new(),
+        };
+        self.links.insert(&link, &replaced).await?;
+        let replacing: String = replaced.iter().map(|id| format!(", replacing {id}")).collect();
+        let note = link.note.as_ref().map(|note| format!("; {note}")).unwrap_or_default();
+        self.record(caller, &link, format!("issued {} for {days} days{replacing}{note}", link.id)).await;
+        Ok(Issued { hospital: self.links.hospital(&link), status: self.status(link)?, token, code, study: None })
+    }
+
+    /// A study's films, newest first.
+    pub fn films(&self, caller: &Caller, study: &str) -> Result<Vec<LinkStatus>> {
+        let films = self.links.of(self.own_study(caller, study)?.description.study.as_bytes())?;
+        films.into_iter().rev().map(|film| self.status(film)).collect()
+    }
+
+    /// A patient's consent credentials, newest first.
+    pub async fn credentials(&self, caller: &Caller, typed: &str) -> Result<Vec<LinkStatus>> {
+        let typed = self.input.qualify(caller, typed);
+        let credentials = self.credentials_of(caller, &self.input.parse(&typed)?)?;
+        let (audit, detail) = (&self.links.audit, "consent credentials".to_owned());
+        audit.record_access(caller, Action::Search, Concerning::Patient(typed), detail).await?;
+        credentials.into_iter().map(|link| self.status(link)).collect()
+    }
+
+    fn credentials_of(&self, caller: &Caller, patient: &Identifier) -> Result<Vec<Link>> {
+        let mut links = Vec::new();
+        for alias in self.input.aliases(patient)? {
+            links.extend(self.links.of(&Subject::Consent(alias).name())?);
+        }
+        links.retain(|link| caller.may_see(link.site.as_str()));
+        links.sort_by_key(|link| std::cmp::Reverse(link.issued_ms));
+        Ok(links)
+    }
+
+    /// A link of the caller's site, and of `kind` if one is given.
+    fn managed(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<Link> {
+        let link = self.links.get(id.trim()).map_err(FilmError::UnknownId.if_not_found())?;
+        let is_found = caller.may_see(link.site.as_str()) && kind.is_none_or(|kind| kind == link.kind());
+        if is_found && (link.kind() == LinkKind::Film || is_registrar(caller)) {
+            Ok(link)
+        } else {
+            Err(FilmError::UnknownId.into())
+        }
+    }
+
+    /// Revokes a film, a credential or an expert link. For an expert link it returns the film.
+    pub async fn revoke(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<LinkStatus> {
+        let (id, link) = (id.trim(), self.managed(caller, id.split('-').next().unwrap_or_default(), kind)?);
+        let revoke = |link: &mut Link| {
+            link.is_revoked |= link.id == id;
+            if link.id == id { Ok(()) } else { experts::revoke(link, id) }
+        };
+        let link = self.links.update(&link.id, revoke).await.map_err(FilmError::UnknownId.if_not_found())?;
+        self.record(caller, &link, format!("revoked {id}")).await;
+        self.status(link)
+    }
+
+    pub async fn unlock(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<LinkStatus> {
+        let link = self.links.clear_wrong_codes(&self.managed(caller, id, kind)?.id).await?;
+        self.record(caller, &link, format!("unlocked {}", link.id)).await;
+        self.status(link)
+    }
+
+    async fn record(&self, caller: &Caller, link: &Link, change: String) {
+        let kind = if link.kind() == LinkKind::Film { "film" } else { "consent credential" };
+        self.links.record(caller, link, Action::PortalLinkChanged, format!("{kind}: {change}")).await;
+    }
+
+    fn status(&self, link: Link) -> Result<LinkStatus> {
+        Ok(LinkStatus { state: self.links.state(&link)?, experts: experts::statuses(&link, self.links.now_ms()), link })
+    }
+}

@@ -1,0 +1,43 @@
+//! Which study a film's session opens, and which of its objects.
+
+use std::collections::BTreeSet;
+
+use tessera_clinical::facts::is_report;
+use tessera_consensus::UnixMillis;
+
+use super::{FilmError, Portal, Visit};
+use crate::Result;
+use crate::catalogue::{ObjectRecord, StudyRecord};
+
+/// Leaves out the reports that are preliminary, replaced or unreadable. For a final report, `predecessors` returns the
+/// SOP Instance UIDs of those that it replaces; for any other, `None`.
+pub fn without_drafts(
+    mut objects: Vec<ObjectRecord>,
+    predecessors: impl Fn(&ObjectRecord) -> Option<Vec<String>>,
+) -> Vec<ObjectRecord> {
+    let mut replaced = BTreeSet::new();
+    objects
+        .retain(|it| !is_report(&it.description.sop_class) || predecessors(it).map(|of| replaced.extend(of)).is_some());
+    objects.retain(|it| !(is_report(&it.description.sop_class) && replaced.contains(&it.description.sop_instance)));
+    objects
+}
+
+impl Portal {
+    /// The legal name of the hospital that issued the link.
+    pub fn hospital(&self, visit: &Visit) -> String {
+        self.links.hospital(&visit.link)
+    }
+
+    pub fn study(&self, visit: &Visit) -> Result<StudyRecord> {
+        Ok(self.links.study(&visit.link.subject)?.ok_or(FilmError::NoSession)?)
+    }
+
+    /// Audits a download before it begins, and returns the time for its sharing mark. An error must refuse it.
+    pub async fn record_download(&self, visit: &Visit, objects: usize) -> Result<UnixMillis> {
+        // An expert must not use up the allowance with which the patient signs in to revoke the link.
+        self.admit_costly(visit.sharing_id())?;
+        let detail = format!("cloud film download: {objects} objects");
+        self.links.audit.record_export(&visit.caller(), &visit.link.subject.concerning(), detail).await?;
+        Ok(UnixMillis(self.links.now_ms()))
+    }
+}

@@ -1,0 +1,42 @@
+//! Gives their handles to the cloud film's services, which a process constructs with its own settings.
+
+use std::sync::Arc;
+
+use super::Site;
+use crate::Result;
+use crate::features::film::{Desk, Links, Portal, Settings, Throttle};
+
+impl Site {
+    /// Without settings, the portal is off. A process constructs one desk, because it serialises the changes of links.
+    pub fn film_desk(&self, settings: Option<Settings>) -> Desk {
+        let links = Arc::new(Links {
+            config: self.base.config.clone(),
+            classifier: self.base.classifier.clone(),
+            registrations: self.registration.registrations.clone(),
+            audit: self.users.audit.clone(),
+            catalogue: self.base.catalogue.clone(),
+            store: self.base.store.clone(),
+            clock: self.base.clock.clone(),
+            runtime: self.base.ports.runtime.clone(),
+            changing: Default::default(),
+        });
+        if let Err(error) = links.note_first_start() {
+            tracing::warn!(%error, "failed to note since when accesses are indexed; will retry at the next start");
+        }
+        let (sensitivity, input) = (self.access.sensitivity.clone(), self.identity.input.clone());
+        Desk { settings, links, sensitivity, input, replacing: Default::default() }
+    }
+
+    /// The portal for a desk's links. It fails if the desk has no settings.
+    pub fn portal(&self, desk: &Desk, throttle: Throttle) -> Result<Portal> {
+        Ok(Portal {
+            settings: desk.settings()?,
+            links: desk.links.clone(),
+            ledger: self.base.ledger.clone(),
+            codes: self.consent.codes.clone(),
+            consents: self.consent.consents.clone(),
+            throttle,
+            sessions: Default::default(),
+        })
+    }
+}

@@ -1,0 +1,111 @@
+//! Links, sessions, accesses and consents as the desk and the patient's page get them.
+
+use openidconnect::url::Url;
+use qrcode::QrCode;
+use qrcode::render::svg;
+use serde_json::{Value, json};
+use tessera_api::film::{ExpertLink, ExpertState, LinkKind, LinkState, PortalLink};
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339;
+use tessera_policy::{Grantee, PurposeScope, StudyScope};
+use tessera_site::features::consent::ConsentEntry;
+use tessera_site::features::film::{
+    self, AccessEntry, ExpertStatus, GRANT_DAYS_MAX, GrantState, LinkStatus, Recorded, Token, Visit,
+};
+use tessera_site::ledger::Ledger;
+
+use super::{PortalError, Result};
+
+/// A link's URL and its QR code as SVG. Browsers send a fragment neither to proxies nor as a referrer.
+pub fn publish(portal: &Url, kind: char, token: &Token) -> Result<(String, String)> {
+    let url = format!("{portal}#{kind}={}", token.reveal());
+    let picture = QrCode::new(&url).map_err(PortalError::internal)?.render::<svg::Color<'_>>().build();
+    Ok((url, picture))
+}
+
+pub fn link(LinkStatus { link, state, experts }: LinkStatus) -> PortalLink {
+    PortalLink {
+        kind: if link.kind() == film::LinkKind::Film { LinkKind::Film } else { LinkKind::Consent },
+        id: link.id,
+        site: link.site.to_string(),
+        study: link.subject.study().map(str::to_owned),
+        state: match state {
+            film::LinkState::Active => LinkState::Active,
+            film::LinkState::Locked => LinkState::Locked,
+            film::LinkState::Expired => LinkState::Expired,
+            film::LinkState::Revoked => LinkState::Revoked,
+            film::LinkState::Closed => LinkState::Closed,
+        },
+        issued: rfc3339(link.issued_ms),
+        issued_by: link.issued_by,
+        expires: rfc3339(link.expires_ms),
+        wrong_codes: link.wrong_codes,
+        note: link.note,
+        expert_links: experts.into_iter().map(expert_link).collect(),
+    }
+}
+
+pub fn expert_link(ExpertStatus { id, created_ms, expires_ms, state }: ExpertStatus) -> ExpertLink {
+    let state = match state {
+        film::ExpertState::Waiting => ExpertState::Waiting,
+        film::ExpertState::Opened => ExpertState::Opened,
+        film::ExpertState::Expired => ExpertState::Expired,
+        film::ExpertState::Revoked => ExpertState::Revoked,
+    };
+    ExpertLink { id, created: rfc3339(created_ms), expires: rfc3339(expires_ms), state }
+}
+
+pub fn film_session(visit: &Visit) -> Value {
+    let role = if visit.is_expert() { "expert" } else { "patient" };
+    let (study, expires) = (visit.link.subject.study(), rfc3339(visit.expires_ms()));
+    json!({"role": role, "study": study, "sharing_id": visit.sharing_id(), "expires": expires})
+}
+
+/// The patient's identifier is masked.
+pub fn consent_session(portal: &film::Portal, visit: &Visit) -> Result<Value> {
+    let others = portal.other_hospitals()?.into_iter();
+    Ok(json!({
+        "hospital": portal.hospital(visit),
+        "patient": visit.patient()?.to_string(),
+        "expires": rfc3339(visit.expires_ms()),
+        "hospitals": Vec::from_iter(others.map(|site| json!({"id": site.id.as_str(), "name": site.legal_name}))),
+        "days_max": GRANT_DAYS_MAX,
+    }))
+}
+
+pub fn access(entry: &AccessEntry) -> Value {
+    json!({
+        "time": rfc3339(entry.time.0),
+        "who": <&str>::from(entry.who),
+        "hospital": entry.hospital,
+        "role": entry.role.map(role_name),
+        "purpose": entry.purpose.map(|purpose| purpose.to_string()),
+        "action": <&str>::from(entry.kind),
+    })
+}
+
+pub fn grant(ledger: &Ledger, entry: &ConsentEntry) -> Value {
+    let (terms, state) = (&entry.details.terms, GrantState::of(entry));
+    let hospital = match terms.grantee() {
+        Grantee::Site(site) => Some(site.to_string()),
+        Grantee::AllTreatingSites => None,
+    };
+    let purposes: Vec<String> = match terms.purposes() {
+        PurposeScope::Any => Vec::new(),
+        PurposeScope::Only(purposes) => purposes.iter().map(ToString::to_string).collect(),
+    };
+    json!({
+        "id": entry.details.consent.to_string(),
+        "hospital": hospital,
+        "hospital_name": hospital.as_ref().and_then(|id| id.parse().ok()).map(|site| ledger.site_name(&site)),
+        "purposes": purposes,
+        "all_studies": *terms.studies() == StudyScope::All,
+        "until": terms.not_after().map(|time| rfc3339(time.as_u64())),
+        "state": <&str>::from(state),
+        "can_withdraw": state.can_withdraw(),
+    })
+}
+
+pub fn recorded(Recorded { consent, is_certified }: Recorded) -> Value {
+    json!({"id": consent.to_string(), "certified": is_certified})
+}
