@@ -46,7 +46,7 @@ const BRANCHES: [&str; 25] = [
 ];
 
 /// The same for the site services, which a capacity run does not have.
-pub const SERVICE_BRANCHES: [&str; 36] = [
+pub const SERVICE_BRANCHES: [&str; 41] = [
     "study corrected",
     "working copy closed",
     "fetch refused by the requester",
@@ -57,6 +57,11 @@ pub const SERVICE_BRANCHES: [&str; 36] = [
     "break-glass at a holder that is cut off",
     "break-glass over budget",
     "break-glass reviewed",
+    "copy open to a device",
+    "limited copy closed to a device",
+    "film opened",
+    "revoked film refused",
+    "locked film refused",
     "study accepted after viewing",
     "acceptance reported",
     "examination repeated",

@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 
 use tessera_simnet::mutation::{TRIALS, find_breach};
-use tessera_simnet::plan::{Fault, Plan, Size, kinds};
+use tessera_simnet::network::Host;
+use tessera_simnet::plan::{Fault, Plan, Size, Timed, Who, kinds};
 use tessera_simnet::world::{Report, run, run_capacity};
 
 /// As in the program: a run spends much of its time allocating.
@@ -141,6 +142,19 @@ fn faults_of_the_site_services_stay_fixed() {
     for (seed, what) in SERVICE_REGRESSIONS {
         let report = run(&Plan::swarm(seed, Size { core: 4, members: 4 }, 1));
         assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
+    }
+}
+
+/// Desks work in this seed. Besides a power cut and a partition, one clock jumps past the end of its hospital's films.
+#[test]
+fn revoked_expired_and_locked_films_stay_closed() {
+    let mut plan = Plan::first_page(4);
+    let fault = Fault::ClockJump { who: Who::Host(Host(4)), by_ms: 2 * 86_400_000 };
+    plan.faults.push(Timed { at_ms: 6_000, lasts_ms: 6_000, fault });
+    let report = run(&plan);
+    must_pass(&report);
+    for event in ["film opened", "revoked film refused", "expired film refused", "locked film refused"] {
+        assert!(report.record.counters.contains_key(event), "not met: {event}; met {:?}", report.record.counters);
     }
 }
 

@@ -52,7 +52,11 @@ impl Services {
                 8 => self.change_site_rules().await,
                 _ => Ok(()),
             };
-            [governed, done].iter().filter_map(|result| result.as_ref().err()).for_each(|error| self.judge(error));
+            let asked = self.ask_as_device(study);
+            [governed, done, asked]
+                .iter()
+                .filter_map(|result| result.as_ref().err())
+                .for_each(|error| self.judge(error));
         }
     }
 

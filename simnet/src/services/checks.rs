@@ -290,6 +290,7 @@ impl Services {
         for copy in copies::all(base.catalogue.view())?.iter().filter(|copy| copy.state == CopyState::Complete) {
             let uid = copy.study.description.study.parse()?;
             let study = Examination::of_uid(&uid).expect("a generated study");
+            self.ask_as_device(study)?;
             let door =
                 Door { patient: patient_of(self.world.plan.size, study), holder: study.host, requester: self.host };
             let is_closed = self.world.truth.is_closed_in(door, base.ledger.replica().certified_size());

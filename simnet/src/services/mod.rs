@@ -7,6 +7,7 @@
 //! - `orders`, `order_checks`, `recorded`: doctors' order checks and decisions, and that each is counted once
 //! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
 //! - `consultations`, `consultation_checks`, `readings`: consultations, and their four invariants
+//! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
 //! - `regulator`: an observer that counts what hospitals seal to it
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
@@ -23,7 +24,9 @@ mod checks;
 mod consultation_checks;
 mod consultations;
 mod desk;
+mod devices;
 mod fetch;
+mod films;
 mod harvest;
 mod operator;
 mod order_checks;
@@ -286,7 +289,8 @@ impl Services {
             if !this.site.base.ledger.is_observer() {
                 let rng = |who: &str| stream(this.world.plan.seed, &format!("{who} of {}, run {run}", this.host));
                 let staff = this.clone().run_staff(rng("staff"));
-                futures::join!(staff, this.run_doctor(rng("doctor")), this.run_reviews(rng("reviewers")));
+                let films = this.run_films(rng("film desk"));
+                futures::join!(staff, films, this.run_doctor(rng("doctor")), this.run_reviews(rng("reviewers")));
             }
             this.is_staff_at_work.store(false, Ordering::SeqCst);
         });

@@ -15,6 +15,7 @@ use tessera_storage::engine::Engine;
 use tessera_storage::memory::MemoryEngine;
 
 use super::casebook::Casebook;
+use super::films::Film;
 use super::recorded::Recorded;
 use super::{TABLES, pacs};
 use crate::clock::true_time;
@@ -64,6 +65,7 @@ struct Done {
     withdrawn: BTreeMap<RecordId, UnixMillis>,
     /// Patients whose crosswalk row is removed, and since when.
     unlinked: BTreeMap<u16, UnixMillis>,
+    films: Vec<Film>,
 }
 
 #[derive(Default)]
@@ -188,6 +190,10 @@ impl Witness {
 
     fn with_done<T>(&self, host: Host, read_or_change: impl FnOnce(&mut Done) -> T) -> T {
         read_or_change(lock(&self.seen).done.entry(host).or_default())
+    }
+
+    pub(super) fn with_films<T>(&self, host: Host, read_or_change: impl FnOnce(&mut Vec<Film>) -> T) -> T {
+        self.with_done(host, |done| read_or_change(&mut done.films))
     }
 
     pub fn promise(&self, host: Host, promised: Promised) {
