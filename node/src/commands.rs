@@ -28,11 +28,13 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
+use tessera_api::archive::{EraseCall, EraseDone, ImportCall, ImportDone};
 use tessera_api::client::call;
-use tessera_api::wire::{
-    ContractCall, ContractShown, EraseCall, EraseDone, HistoryCall, HistoryDone, ImportCall, ImportDone, LookupsCall,
-    LookupsDone, MembershipCall, Progress, ProposeCall, StatusDone,
-};
+use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
+use tessera_api::history::{HistoryCall, HistoryDone, LookupsCall, LookupsDone};
+use tessera_api::membership::MembershipCall;
+use tessera_api::progress::Progress;
+use tessera_api::status::StatusDone;
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
@@ -250,7 +252,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         count => say!("{}: {count} studies, as of {}", done.patient, done.as_of.as_deref().unwrap_or("never")),
     }
     if done.names_disagree {
-        say!("attention: {}", tessera_api::wire::NAMES_DISAGREE);
+        say!("attention: {}", tessera_api::history::NAMES_DISAGREE);
     }
     for study in &done.studies {
         if study.study_uid.is_empty() {

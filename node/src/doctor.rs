@@ -18,7 +18,7 @@ use anyhow::ensure;
 use futures::{StreamExt, stream};
 use serde::Serialize;
 use tessera_api::client::call;
-use tessera_api::wire::{PeerShown, RelayShown, StatusDone};
+use tessera_api::status::{PeerShown, RelayShown, StatusDone};
 use tessera_base::config::{Config, is_everywhere};
 use tessera_base::home::{Home, Secrets};
 use tessera_base::say;

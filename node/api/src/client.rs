@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 
-use crate::wire::{Line, Progress};
+use crate::progress::{Line, Progress};
 
 /// One line of an answer (a long history is the largest).
 const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;

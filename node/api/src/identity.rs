@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use tessera_table::crosswalk::wire::{CrosswalkDone, CrosswalkLine};
+
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IdentityListCall {
     pub limit: u32,
@@ -88,4 +90,17 @@ pub struct IdentityDecideDone {
     pub outcome: String,
     /// What else the operator should know or do.
     pub notes: Vec<String>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CrosswalkCall {
+    /// Rows as CSV text, with the columns of [`CrosswalkLine::fields`].
+    pub csv: String,
+    /// Rows that the caller has read already. All rows of one patient ID belong in one call.
+    pub lines: Vec<CrosswalkLine>,
+    /// Remove the rows instead of adding them.
+    pub remove: bool,
+    /// Report what would happen, and change nothing.
+    pub dry_run: bool,
 }

@@ -1,8 +1,8 @@
 //! How a long operation reports its progress.
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
-
-use crate::wire::{Line, Progress};
+use utoipa::ToSchema;
 
 /// Where a long call tells how far it is. Dropping steps is harmless, so a slow reader never holds up the work.
 #[derive(Clone)]
@@ -24,4 +24,27 @@ impl Reporter {
             tracing::trace!(full, "progress");
         }
     }
+}
+
+/// One line of an answer.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Line {
+    Progress(Progress),
+    Done(serde_json::Value),
+    Error(String),
+}
+
+/// How far a long call is.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct Progress {
+    /// What is being done, in words.
+    pub stage: String,
+    pub objects_done: u64,
+    pub objects_total: u64,
+    pub bytes_done: u64,
+    pub bytes_total: u64,
+    /// An estimate, once there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remaining_s: Option<u64>,
 }

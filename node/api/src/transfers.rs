@@ -1,5 +1,7 @@
 //! Transfers, as the control socket, `--json` and the API show them. Fields are added, never renamed.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -80,4 +82,29 @@ pub struct Transfer {
 pub struct Transfers {
     /// The unfinished ones first, and then the newest.
     pub transfers: Vec<Transfer>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FetchCall {
+    pub study: String,
+    pub id: String,
+    pub purpose: String,
+    pub user: String,
+    /// The site to fetch it from, where several hold it.
+    #[serde(default)]
+    pub holder: Option<String>,
+    pub to: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct FetchDone {
+    pub study: String,
+    pub holder: String,
+    pub disclosure: String,
+    pub objects: u64,
+    pub bytes: u64,
+    /// Bytes that were here already, from an earlier attempt.
+    pub resumed_bytes: u64,
+    pub elapsed_ms: u64,
+    pub files: Vec<PathBuf>,
 }

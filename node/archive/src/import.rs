@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::{Stream, StreamExt};
 use input::{Input, Object};
-use tessera_api::progress::Reporter;
-use tessera_api::wire::{ImportCall, ImportDone, Progress};
+use tessera_api::archive::{ImportCall, ImportDone};
+use tessera_api::progress::{Progress, Reporter};
 use tessera_site::catalogue::Disposition;
 use tokio::task::spawn_blocking;
 use tokio_stream::wrappers::ReceiverStream;

@@ -7,12 +7,11 @@ use std::fs::File;
 use std::sync::Arc;
 
 use anyhow::Context;
-use tessera_api::progress::Reporter;
-use tessera_api::wire::{
-    DecisionShown, Progress, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall,
-    QuarantineDecisionsDone, QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone,
-    QuarantineShown,
+use tessera_api::archive::{
+    DecisionShown, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall, QuarantineDecisionsDone,
+    QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone, QuarantineShown,
 };
+use tessera_api::progress::{Progress, Reporter};
 use tessera_base::time::rfc3339;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};

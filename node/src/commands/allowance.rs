@@ -3,7 +3,7 @@
 use anyhow::{anyhow, ensure};
 use tessera_api::client::call;
 use tessera_api::policy::PolicyQuery;
-use tessera_api::wire::{LookupBudgetShown, PoolShown, StatusDone};
+use tessera_api::status::{LookupBudgetShown, PoolShown, StatusDone};
 use tessera_base::time::now_ms;
 use tessera_clinical::Day;
 use tessera_site::features::policy::PolicyDocument;

@@ -3,7 +3,7 @@
 use anyhow::ensure;
 use tessera_api::access::OptOut;
 use tessera_api::client::call;
-use tessera_api::wire::{
+use tessera_api::consent::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
 use tessera_base::say::say;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use tessera_api::client::call;
-use tessera_api::wire::{CrosswalkCall, CrosswalkDone};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 use tessera_base::say;
 use tessera_base::say::say;
 use tessera_table::crosswalk::{self, Export, Options, Report};

@@ -1,9 +1,9 @@
 //! `tessera hl7`: calls the running node and prints its answers.
 
 use anyhow::ensure;
+use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder};
 use tessera_base::say;
 use tessera_base::say::say;
-use tessera_services::hl7::review::{Hl7Message, Hl7Retry, ImagingOrder};
 
 use super::access::print_all;
 use super::{call_as_operator, json};

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use anyhow::{Context, ensure};
 use data_encoding::BASE64;
 use tessera_api::client::call;
-use tessera_api::wire::WitnessesDone;
+use tessera_api::ledger::WitnessesDone;
 use tessera_base::home;
 use tessera_base::say::say;
 use tessera_base::time::rfc3339;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use tessera_api::client::call;
-use tessera_api::wire::{ChangeDone, MembersDone, MembershipCall, ProposalShown};
+use tessera_api::membership::{ChangeDone, MembersDone, MembershipCall, ProposalShown};
 use tessera_base::say::say;
 
 use super::{ignore, json, socket};

@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{IsTerminal, Write};
 
-use tessera_api::client::call;
-use tessera_api::wire::{
+use tessera_api::archive::{
     DecisionShown, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall, QuarantineDecisionsDone,
     QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone, QuarantineShown,
 };
+use tessera_api::client::call;
 use tessera_base::say;
 use tessera_base::say::say;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::bail;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use tessera_api::client::call;
-use tessera_api::transfers::{Transfer, TransferPriority, TransferState, Transfers};
-use tessera_api::wire::{FetchCall, FetchDone, Progress};
+use tessera_api::progress::Progress;
+use tessera_api::transfers::{FetchCall, FetchDone, Transfer, TransferPriority, TransferState, Transfers};
 use tessera_base::say;
 use tessera_base::say::say;
 

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use tessera_api::wire::PeerShown;
+use tessera_api::status::PeerShown;
 use tessera_base::config::Config;
 use tessera_base::config::address::{Endpoint, known, multiaddress, overlap};
 use tessera_federation::net::HANDSHAKE_TIMEOUT_MS;

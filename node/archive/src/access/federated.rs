@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tessera_api::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
+use tessera_api::history::{HistoryCall, HistoryDone};
+use tessera_api::status::StatusDone;
+use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_consensus::SiteId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tessera_api::wire::{FetchCall, FetchDone};
+use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::audit::Action;
 

@@ -25,7 +25,8 @@ pub mod testing;
 
 use std::sync::Arc;
 
-use tessera_api::wire::{HistoryCall, HistoryDone, StatusDone};
+use tessera_api::history::{HistoryCall, HistoryDone};
+use tessera_api::status::StatusDone;
 use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::StudyRecord;

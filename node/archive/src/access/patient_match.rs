@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use hashlink::LinkedHashMap;
-use tessera_api::wire::{HistoryCall, HistoryDone, HistoryStudy};
+use tessera_api::history::{HistoryCall, HistoryDone, HistoryStudy};
 use tessera_base::locked;
 use tessera_site::catalogue::copies::{self, CopyId, OfPatient};
 use tessera_site::catalogue::{CatalogueError, StudyRecord};

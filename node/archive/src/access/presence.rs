@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tessera_api::wire::HistoryStudy;
+use tessera_api::history::HistoryStudy;
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{self, CopyRecord, CopyState};

@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tessera_api::wire::{FetchCall, FetchDone, HistoryCall, HistoryDone, StatusDone};
+use tessera_api::history::{HistoryCall, HistoryDone};
+use tessera_api::status::StatusDone;
+use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_base::time::now_ms;
 use tessera_policy::Purpose;
 use tessera_site::Caller;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tessera_api::wire::HistoryDone;
+use tessera_api::history::HistoryDone;
 use tessera_site::catalogue::copies::{self, CopyState};
 use tessera_site::catalogue::{self, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};

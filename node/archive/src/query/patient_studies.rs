@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tessera_api::wire::{HistoryDone, HistoryStudy};
+use tessera_api::history::{HistoryDone, HistoryStudy};
 use tessera_policy::IdentifierKind;
 use tessera_site::catalogue::copies::{CopyRecord, OfPatient, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};

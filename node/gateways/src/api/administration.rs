@@ -2,11 +2,10 @@
 
 use axum::Json;
 use serde::Deserialize;
+use tessera_api::archive::{QuarantineDecideCall, QuarantineDecideDone, QuarantineListCall, QuarantineShown};
+use tessera_api::membership::{ChangeDone, MembersDone, MembershipCall};
 use tessera_api::progress::Reporter;
-use tessera_api::wire::{
-    ChangeDone, MembersDone, MembershipCall, QuarantineDecideCall, QuarantineDecideDone, QuarantineListCall,
-    QuarantineShown, StatusDone,
-};
+use tessera_api::status::StatusDone;
 use tessera_site::features::audit::{Action, Concerning};
 use utoipa::ToSchema;
 

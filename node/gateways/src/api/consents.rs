@@ -3,7 +3,7 @@
 use axum::Json;
 use serde::Deserialize;
 use tessera_api::access::OptOut;
-use tessera_api::wire::{
+use tessera_api::consent::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
 use tessera_consensus::SiteId;

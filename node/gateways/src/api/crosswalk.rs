@@ -8,7 +8,7 @@ use axum::extract::{Query, Request};
 use axum::http::StatusCode;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
-use tessera_api::wire::{CrosswalkDone, CrosswalkLine};
+use tessera_api::identity::{CrosswalkDone, CrosswalkLine};
 use tessera_table::crosswalk::upload::{self, FILE_BYTES_MAX, Upload};
 use tessera_table::crosswalk::{Cause, Class, Finding, Options, Outline, Report};
 use tokio::sync::{Semaphore, SemaphorePermit};

@@ -2,8 +2,9 @@
 
 use axum::Json;
 use axum::http::StatusCode;
+use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder};
 use tessera_api::recognition::Prompt;
-use tessera_services::hl7::review::{self, Hl7Message, Hl7Retry, ImagingOrder, NotKept};
+use tessera_services::hl7::review::{self, NotKept};
 
 use super::Result;
 use super::context::{Context, PathText};

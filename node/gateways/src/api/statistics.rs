@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use serde::Serialize;
-use tessera_api::wire::VolumeShown;
+use tessera_api::status::VolumeShown;
 use tessera_policy::{BasisKind, Purpose};
 use tessera_site::features::activity::{CaseCounts, DisclosureGroup, Flow};
 use utoipa::ToSchema;

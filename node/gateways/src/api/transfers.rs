@@ -7,8 +7,7 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use serde::Deserialize;
-use tessera_api::transfers::{Transfer, Transfers};
-use tessera_api::wire::FetchCall;
+use tessera_api::transfers::{FetchCall, Transfer, Transfers};
 use tessera_archive::access::RequestContext;
 use utoipa::{IntoParams, ToSchema};
 

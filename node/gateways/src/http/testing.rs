@@ -8,7 +8,7 @@ use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, Request, StatusCode};
 use bytes::Bytes;
 use futures::FutureExt;
-use tessera_api::wire::HistoryStudy;
+use tessera_api::history::HistoryStudy;
 use tessera_archive::access::testing::Told;
 use tessera_archive::access::{Access, Federated, HolderRefused};
 use tessera_archive::ingest::Origin;

@@ -1,7 +1,7 @@
 //! Collects the metrics. A label holds a word of this program or a node's name, never anything from a patient, a user
 //! or a request.
 
-use tessera_api::wire::{LookupBudgetShown, StatusDone};
+use tessera_api::status::{LookupBudgetShown, StatusDone};
 use tessera_base::exposition::Exposition;
 use tessera_member::Member;
 use tessera_member::backup::schedule::{self, BackupState};

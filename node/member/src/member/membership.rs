@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use tessera_api::wire::{ChangeDone, MemberShown, MembersDone, MembershipCall, ProposalShown};
+use tessera_api::membership::{ChangeDone, MemberShown, MembersDone, MembershipCall, ProposalShown};
 use tessera_base::locked;
 use tessera_consensus::kernel::membership::{
     Change, NextCore, NextSeat, Proposal, Proposed, approved_at, changed_at, proposals,

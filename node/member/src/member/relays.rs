@@ -3,7 +3,7 @@
 //! The configuration names members; which nodes these are the ledger says, and may say later. Waiting there, and telling the
 //! others, is the network's matter (`federation/src/net/`).
 
-use tessera_api::wire::{CarriedShown, RelayShown};
+use tessera_api::status::{CarriedShown, RelayShown};
 use tessera_consensus::{NodeId, kernel};
 use tessera_federation::net::Reservation;
 

@@ -1,6 +1,6 @@
 //! What the status shows of the ledger, the core and the peers.
 
-use tessera_api::wire::PeerShown;
+use tessera_api::status::PeerShown;
 use tessera_base::locked;
 use tessera_base::time::monotonic;
 use tessera_consensus::kernel;

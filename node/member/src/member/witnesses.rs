@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::StreamExt;
-use tessera_api::wire::{NoWitness, WitnessesDone};
+use tessera_api::ledger::{NoWitness, WitnessesDone};
 use tessera_base::time::now_ms;
 use tessera_consensus::checkpoint::{CORE_MEMBERS_MAX, COSIGNATURES_MAX, Core, Cosignature, SignedCheckpoint};
 use tessera_consensus::witness::{self, WitnessFault, WitnessRefusal};

@@ -9,6 +9,7 @@ use anyhow::{Context, bail, ensure};
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
 use tessera_api::client::call;
+use tessera_api::ledger::{Position, SurveyAnswers};
 use tessera_base::home::{Home, replace};
 use tessera_base::locked;
 use tessera_base::say::say;
@@ -31,25 +32,8 @@ const QUIET: Duration = Duration::from_secs(12);
 const TIMEOUT: Duration = Duration::from_secs(45);
 const VALID_MS: u64 = 24 * 3_600_000;
 
-/// How far a ledger is certified. A later epoch is always newer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Position {
-    epoch: u32,
-    entries: u64,
-}
-
-impl Position {
-    fn of(checkpoint: &Checkpoint) -> Self {
-        Self { epoch: checkpoint.epoch.0, entries: checkpoint.size.0 }
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-pub struct Answers {
-    own: Position,
-    certified_at_ms: u64,
-    /// By node name; `None` if the node did not answer.
-    peers: Vec<(String, Option<Position>)>,
+fn position_of(checkpoint: &Checkpoint) -> Position {
+    Position { epoch: checkpoint.epoch.0, entries: checkpoint.size.0 }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -59,7 +43,7 @@ struct Completed {
 }
 
 /// Asks every active node for its newest certificate. The connection also lets the follower download from that node.
-pub async fn ask_peers(member: &Member, tickets: Vec<Vec<u8>>) -> anyhow::Result<Answers> {
+pub async fn ask_peers(member: &Member, tickets: Vec<Vec<u8>>) -> anyhow::Result<SurveyAnswers> {
     let tickets = tickets.iter().map(|ticket| SignedJoin::from_bytes(ticket)).collect::<Result<Vec<_>, _>>()?;
     if std::mem::replace(&mut *locked(&member.surveyed), tickets.clone()) != tickets {
         membership::admit(member).await?;
@@ -69,8 +53,8 @@ pub async fn ask_peers(member: &Member, tickets: Vec<Vec<u8>>) -> anyhow::Result
     let asked: Vec<_> = nodes.map(|(node, name)| async move { (name, position_at(member, node).await) }).collect();
     let peers = futures::stream::iter(asked).buffered(PEERS_AT_ONCE).collect().await;
     let own = member.replica.certificate();
-    Ok(Answers {
-        own: own.as_ref().map(|own| Position::of(own.checkpoint())).unwrap_or_default(),
+    Ok(SurveyAnswers {
+        own: own.as_ref().map(|own| position_of(own.checkpoint())).unwrap_or_default(),
         certified_at_ms: own.map_or(0, |own| own.time().0),
         peers,
     })
@@ -80,7 +64,7 @@ async fn position_at(member: &Member, node: NodeId) -> Option<Position> {
     let reply = member.peers().ok()?.follow(node, FollowRequest::Checkpoint).await;
     let Ok(FollowReply::Checkpoint { note }) = reply else { return None };
     let Some(note) = note else { return Some(Position::default()) };
-    Some(Position::of(SignedCheckpoint::parse(&note).ok()?.checkpoint()))
+    Some(position_of(SignedCheckpoint::parse(&note).ok()?.checkpoint()))
 }
 
 pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
@@ -110,10 +94,10 @@ pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
 }
 
 /// Polls until no node is ahead and nothing more is certified.
-async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyhow::Result<Answers> {
+async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyhow::Result<SurveyAnswers> {
     let (mut seen, mut changed, mut heartbeats) = (None, Instant::now(), 0);
     loop {
-        let answers: Answers = call(&home.socket(), "/recovery/survey", &tickets, |_| {}).await?;
+        let answers: SurveyAnswers = call(&home.socket(), "/recovery/survey", &tickets, |_| {}).await?;
         if let Some(name) = ignored.iter().find(|name| answers.peers.iter().all(|(peer, _)| peer != *name)) {
             bail!("--ignore {name}: no other node has this name; `tessera members` lists them");
         }
@@ -143,7 +127,7 @@ async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyho
 pub(super) fn check_done(home: &Home, certified: &Certificate) -> anyhow::Result<()> {
     let done = std::fs::read(home.survey()).ok().and_then(|json| serde_json::from_slice::<Completed>(&json).ok());
     let is_current = |done: Completed| {
-        now_ms().abs_diff(done.at_ms) < VALID_MS && done.position <= Position::of(certified.checkpoint())
+        now_ms().abs_diff(done.at_ms) < VALID_MS && done.position <= position_of(certified.checkpoint())
     };
     ensure!(
         done.is_some_and(is_current),

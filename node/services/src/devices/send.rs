@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use tessera_api::devices::{FailedObject, SendCall, SendDone};
-use tessera_api::progress::Reporter;
-use tessera_api::wire::Progress;
+use tessera_api::progress::{Progress, Reporter};
 use tessera_archive::access::{Access, RequestContext};
 use tessera_archive::devices::Devices;
 use tessera_base::locked;

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder};
 use tessera_base::time::rfc3339;
 use tessera_hl7::Message;
 use tessera_site::Caller;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders;
-use utoipa::ToSchema;
 
 use super::Gateway;
 use super::intake::{self, Outcome};
@@ -20,58 +19,6 @@ const LINE_CHARS_MAX: usize = 20_000;
 #[derive(Debug, thiserror::Error)]
 #[error("no such HL7 message is kept; it may have been applied, discarded or expired")]
 pub struct NotKept;
-
-/// A message that is kept for review, or until its study arrives.
-#[derive(Serialize, Deserialize, ToSchema)]
-pub struct Hl7Message {
-    pub id: String,
-    /// `rejected`, `disputed` (applied, but the patient has two numbers of one kind) or `waiting`.
-    pub state: String,
-    pub received: String,
-    pub address: String,
-    pub application: String,
-    /// Such as `ADT^A01`.
-    pub kind: String,
-    pub control_id: String,
-    pub cause: String,
-    pub bytes: u64,
-    /// The message with one segment a line. Lists leave it out.
-    pub text: Option<String>,
-}
-
-/// The result of a retry.
-#[derive(Serialize, Deserialize, ToSchema)]
-pub struct Hl7Retry {
-    pub accepted: bool,
-    /// The error, or the warnings.
-    pub remarks: Vec<String>,
-    /// The message, if it is still kept.
-    pub kept: Option<Hl7Message>,
-}
-
-/// An imaging order from the hospital information system.
-#[derive(Serialize, Deserialize, ToSchema)]
-pub struct ImagingOrder {
-    pub site: String,
-    /// `scheduled`, `cancelled`, `completed` or `performed` (its study has arrived).
-    pub state: String,
-    pub patient: String,
-    pub patient_name: String,
-    pub placer_number: String,
-    pub accession: String,
-    pub study_uid: String,
-    pub procedure: String,
-    pub modality: String,
-    /// In the hospital's time, as `YYYYMMDDHHMMSS`.
-    pub scheduled: String,
-    /// The name of the ordering clinician's account.
-    pub clinician: String,
-    /// The next background step: `check`, `prefetch` or `done`.
-    pub step: String,
-    /// Study Instance UIDs.
-    pub prefetched: Vec<String>,
-    pub expires: String,
-}
 
 impl From<&Kept> for Hl7Message {
     fn from(it: &Kept) -> Self {

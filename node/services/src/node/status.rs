@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tessera_api::wire::StatusDone;
+use tessera_api::status::StatusDone;
 use tessera_archive::{aside, flags, missed};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::warnings::Warnings;

@@ -1,8 +1,7 @@
 //! What people are told. `tessera-site` tests the typed results behind these texts.
 
-use tessera_api::wire::{
-    ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, HistoryCall, IdCall,
-};
+use tessera_api::consent::{ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall};
+use tessera_api::history::HistoryCall;
 use tessera_base::rng;
 use tessera_consensus::kernel::{KIND_NOTHING, Rejection};
 use tessera_consensus::wire::v1::Kind;

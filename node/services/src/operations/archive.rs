@@ -1,9 +1,9 @@
 //! `tessera import` and `tessera quarantine`: the archive does the work, and these add the audit records.
 
-use tessera_api::progress::Reporter;
-use tessera_api::wire::{
+use tessera_api::archive::{
     ImportCall, ImportDone, QuarantineDecideCall, QuarantineDecideDone, QuarantineShowCall, QuarantineShowDone,
 };
+use tessera_api::progress::Reporter;
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::{Operations, joined};

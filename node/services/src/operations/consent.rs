@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use tessera_api::access::OptOut;
-use tessera_api::wire::{
+use tessera_api::consent::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
 use tessera_base::time::rfc3339;

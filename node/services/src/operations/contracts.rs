@@ -1,7 +1,7 @@
 //! `tessera contract`.
 
 use anyhow::{Context, anyhow};
-use tessera_api::wire::{ContractCall, ContractShown, ProposeCall};
+use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
 use tessera_base::time::rfc3339;
 use tessera_federation::ContractId;
 use tessera_policy::Purpose;

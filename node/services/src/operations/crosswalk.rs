@@ -1,6 +1,6 @@
 //! Loads crosswalk rows for `tessera crosswalk` and for uploads.
 
-use tessera_api::wire::{CrosswalkCall, CrosswalkDone};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 use tessera_policy::{CrosswalkRowError, Defect};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::{Contradiction, CrosswalkReport, IdentityError, LoadCrosswalk, RowWarning};

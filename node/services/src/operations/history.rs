@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tessera_api::wire::{
+use tessera_api::history::{
     HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
 };
 use tessera_base::time::rfc3339;

@@ -1,6 +1,6 @@
 //! The lookup budget in `tessera status`.
 
-use tessera_api::wire::{LookupBudgetShown, PoolShown};
+use tessera_api::status::{LookupBudgetShown, PoolShown};
 use tessera_base::time::rfc3339;
 use tessera_site::features::registration::BackfillPause;
 use tessera_site::patient_keys::PoolUsage;

@@ -35,7 +35,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use tessera_api::wire::Progress;
+use tessera_api::progress::Progress;
 use tessera_archive::Archive;
 use tessera_base::config::Config;
 use tessera_base::time::rfc3339;

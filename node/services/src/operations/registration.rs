@@ -1,6 +1,7 @@
 //! `tessera erase`, `tessera import --wait`, and a regulator's totals of registered studies.
 
-use tessera_api::wire::{EraseCall, EraseDone, VolumeShown};
+use tessera_api::archive::{EraseCall, EraseDone};
+use tessera_api::status::VolumeShown;
 use tessera_site::catalogue::{self, RECEIVING_MAX};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::registration::{EraseStudy, Erased};

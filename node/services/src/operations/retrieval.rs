@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use tessera_api::access::{OfferedStudy, RestrictedQuery};
-use tessera_api::progress::Reporter;
-use tessera_api::wire::{FetchCall, FetchDone, Progress};
+use tessera_api::progress::{Progress, Reporter};
+use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_archive::export::export;
 use tessera_policy::{Identifier, Uid};
 use tessera_site::catalogue::StudyGuard;

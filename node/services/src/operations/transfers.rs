@@ -1,7 +1,6 @@
 //! `tessera transfer`, and the lists of transfers on the web pages.
 
-use tessera_api::transfers::{Transfer, TransferKind, TransferPriority, TransferState, Transfers};
-use tessera_api::wire::FetchCall;
+use tessera_api::transfers::{FetchCall, Transfer, TransferKind, TransferPriority, TransferState, Transfers};
 use tessera_base::time::{monotonic, now_ms, rfc3339};
 use tessera_policy::Uid;
 use tessera_site::Caller;

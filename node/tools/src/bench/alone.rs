@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use serde::de::DeserializeOwned;
 use tessera_api::client;
-use tessera_api::wire::StatusDone;
+use tessera_api::status::StatusDone;
 use tessera_base::ending::node_until_we_end;
 use tokio::process::{Child, Command};
 

@@ -12,7 +12,8 @@ use serde_json::json;
 use tessera_api::consultation::{
     CaseAction, CaseChanges, CaseList, Consultation, NewConsultation, ReportSubmission, ReportText, SubmissionOutcome,
 };
-use tessera_api::wire::{MembersDone, StatusDone};
+use tessera_api::membership::MembersDone;
+use tessera_api::status::StatusDone;
 
 use super::recognition::{patient_seeds, store};
 use super::{machine, scratch};

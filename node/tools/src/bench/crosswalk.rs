@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use tessera_api::wire::CrosswalkDone;
+use tessera_api::identity::CrosswalkDone;
 
 use super::alone::{Alone, measured, peak_megabytes};
 use super::{machine, scratch};

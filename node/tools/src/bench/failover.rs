@@ -72,7 +72,7 @@ pub async fn run(kills: usize) -> anyhow::Result<()> {
         gaps.push(killed.elapsed().as_secs_f64() * 1e3);
         federation.start(victim)?;
         let written = client.next;
-        let is_back = |all: &[tessera_api::wire::StatusDone]| {
+        let is_back = |all: &[tessera_api::status::StatusDone]| {
             all.iter().all(|status| status.certified_size >= written && status.leader.is_some())
         };
         federation.wait("the killed node has caught up", is_back).await?;

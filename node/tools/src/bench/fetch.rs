@@ -10,10 +10,11 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use tessera_api::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, CrosswalkCall, CrosswalkDone, FetchCall, FetchDone,
-    HistoryCall, HistoryDone, ImportCall, ImportDone,
-};
+use tessera_api::archive::{ImportCall, ImportDone};
+use tessera_api::consent::{ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall};
+use tessera_api::history::{HistoryCall, HistoryDone};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
+use tessera_api::transfers::{FetchCall, FetchDone};
 
 use super::spread::Spread;
 use super::study::{self, SLICE_BYTES, SLICES_MAX, Study};
@@ -93,7 +94,7 @@ async fn register(federation: &mut Federation, study: &Study, files: &Path) -> a
 
 /// Waits until everything is registered and certified everywhere.
 async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
-    let settled = |all: &[tessera_api::wire::StatusDone]| {
+    let settled = |all: &[tessera_api::status::StatusDone]| {
         let longest = all.iter().map(|status| status.certified_size).max().unwrap_or(0);
         all.iter().all(|s| s.outbox_pending == 0 && s.receiving == 0 && s.certified_size == longest)
     };

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use anyhow::ensure;
 use rustix::process::{Pid, Signal, kill_process};
 use tessera_api::client;
-use tessera_api::wire::StatusDone;
+use tessera_api::status::StatusDone;
 use tessera_base::config::{Config, SiteConfig};
 use tessera_base::ending::node_until_we_end;
 use tessera_base::home::Home;

@@ -7,9 +7,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use tessera_api::archive::{ImportCall, ImportDone};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 use tessera_api::quality::StudyQuality;
 use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionStatistics};
-use tessera_api::wire::{CrosswalkCall, CrosswalkDone, ImportCall, ImportDone};
 use tessera_base::home::Home;
 use tessera_member::databases;
 

@@ -3,8 +3,8 @@
 use anyhow::ensure;
 use data_encoding::BASE64;
 use tessera_api::consultation::RosterImport;
+use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
 use tessera_api::policy::PolicyOutcome;
-use tessera_api::wire::{ContractCall, ContractShown, ProposeCall};
 
 use super::federation::Federation;
 

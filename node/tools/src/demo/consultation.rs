@@ -9,7 +9,7 @@ use tessera_api::consultation::{
     CaseAction, CaseList, Consultation, ConsultationFigures, ConsultationStatistics, NewConsultation, ReportSubmission,
     ReportText, SubmissionOutcome,
 };
-use tessera_api::wire::{CrosswalkCall, CrosswalkDone};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 
 use super::account::{Account, Session};
 use super::agreements;

@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tessera_api::client;
-use tessera_api::wire::StatusDone;
+use tessera_api::status::StatusDone;
 use tessera_base::ending::node_until_we_end;
 use tokio::process::{Child, Command};
 

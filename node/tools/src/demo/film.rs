@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::Context;
 use tessera_api::film::{IdentityCheck, IssuedLink, NewConsentCredential, NewFilm};
-use tessera_api::wire::{HistoryCall, HistoryDone};
+use tessera_api::history::{HistoryCall, HistoryDone};
 
 use super::federation::Federation;
 use super::story::A;

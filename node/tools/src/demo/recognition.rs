@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 use tessera_api::quality::{AttachedReport, NewReport, Report, ReportQuery, StudyQuality};
 use tessera_api::recognition::{
     Candidate, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionCounts, RecognitionStatistics,
 };
-use tessera_api::wire::{CrosswalkCall, CrosswalkDone, FetchCall, FetchDone};
+use tessera_api::transfers::{FetchCall, FetchDone};
 
 use super::federation::{Federation, until};
 use super::scans::{Patient, Scan};

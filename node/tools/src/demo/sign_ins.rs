@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use tessera_api::policy::{PolicyDraft, PolicyOutcome};
-use tessera_api::wire::{
+use tessera_api::consent::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
+use tessera_api::policy::{PolicyDraft, PolicyOutcome};
 use tessera_site::features::policy::AccessSettings;
 
 use super::account::Account;

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, bail, ensure};
-use tessera_api::wire::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, CrosswalkCall, CrosswalkDone,
-    FetchCall, FetchDone, HistoryCall, HistoryDone, HistoryStudy, ImportCall, ImportDone, StatusDone,
-};
+use tessera_api::archive::{ImportCall, ImportDone};
+use tessera_api::consent::{ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall};
+use tessera_api::history::{HistoryCall, HistoryDone, HistoryStudy};
+use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
+use tessera_api::status::StatusDone;
+use tessera_api::transfers::{FetchCall, FetchDone};
 use tokio::process::Command;
 
 use super::account::Account;

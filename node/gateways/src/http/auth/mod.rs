@@ -3,7 +3,6 @@
 
 mod credentials;
 mod error;
-mod permission;
 
 use std::sync::Arc;
 
@@ -16,7 +15,7 @@ use tessera_site::Caller;
 
 pub use credentials::{Authenticator, Identity, bearer_token};
 pub use error::AuthError;
-pub use permission::Permission;
+pub use tessera_api::permission::Permission;
 
 use tessera_archive::access::Access;
 

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use tessera_api::wire::{FetchDone, HistoryDone, HistoryStudy, NAMES_DISAGREE};
+use tessera_api::history::{HistoryDone, HistoryStudy, NAMES_DISAGREE};
+use tessera_api::transfers::FetchDone;
 use tessera_archive::messages::COLLIDES;
 
 use super::html::{count, date, escape, moment, name, size, span};

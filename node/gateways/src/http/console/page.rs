@@ -2,7 +2,7 @@
 //! regulator's node has neither archive nor search; its page counts.
 //! Not here: where the values come from, and a patient's history. Every value goes through [`escape`].
 
-use tessera_api::wire::{PeerShown, StatusDone, VolumeShown};
+use tessera_api::status::{PeerShown, StatusDone, VolumeShown};
 use tessera_site::catalogue::{Phase, StudyRecord};
 
 use super::html::{count, date, escape, moment, name, size, span};
@@ -263,7 +263,7 @@ pub fn view_link(study: &str, what: &str) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
-    use tessera_api::wire::{HistoryDone, HistoryStudy};
+    use tessera_api::history::{HistoryDone, HistoryStudy};
 
     use super::super::history::history;
     use super::*;

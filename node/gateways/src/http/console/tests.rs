@@ -1,7 +1,7 @@
 //! The console's answers through the whole router.
 
 use axum::http::StatusCode;
-use tessera_api::wire::{HistoryDone, HistoryStudy};
+use tessera_api::history::{HistoryDone, HistoryStudy};
 
 use crate::http::testing::{Sample, Web, cut_off, no_consent};
 

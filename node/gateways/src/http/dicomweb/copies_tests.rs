@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use futures::StreamExt;
 use serde_json::{Value, json};
-use tessera_api::wire::HistoryStudy;
+use tessera_api::history::HistoryStudy;
 use tessera_archive::testing::{arrive, authorisation, copy_id, data_set, manifest, whole};
 use tessera_base::time::now_ms;
 use tessera_dicom::syntax::EXPLICIT_LITTLE;

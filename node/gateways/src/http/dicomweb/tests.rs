@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
-use tessera_api::wire::{HistoryDone, HistoryStudy};
+use tessera_api::history::{HistoryDone, HistoryStudy};
 use tessera_dicom::part10::Part10;
 use tessera_dicom::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE};
 use tessera_dicom::testing::deflate;

@@ -1,0 +1,109 @@
+//! A patient's consents.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A code for the patient, for what the patient agrees to.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ConsentCodeCall {
+    pub id: String,
+    pub to_site: String,
+    pub purpose: String,
+    /// As in [`ConsentGrantCall`].
+    pub study: Option<String>,
+    /// From the recording of the grant.
+    pub days: u32,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ConsentCode {
+    pub code: String,
+    /// Days within which it must be used.
+    pub valid_days: u32,
+    pub to_site: String,
+    pub purpose: String,
+    /// The latest end of what it confirms, RFC 3339.
+    pub until: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ConsentGrantCall {
+    pub id: String,
+    pub to_site: String,
+    pub purpose: String,
+    /// Study Instance UID, where the patient allows one examination only.
+    pub study: Option<String>,
+    pub patient_code: Option<String>,
+    pub days: u32,
+    /// The number of a form that the patient signed here.
+    #[serde(default)]
+    pub form: Option<String>,
+}
+
+/// How far a consent or its revocation has come.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = ConsentOutcome)]
+pub struct ConsentDone {
+    pub consent: String,
+    /// Absent: it is kept here and waits for the ledger.
+    pub ledger_index: Option<u64>,
+    pub certified: bool,
+    /// Time of the certified ledger entry, RFC 3339 (revocations only).
+    pub recorded_at: Option<String>,
+    /// From then on no holder sends anything on it, whether it could be reached or not (revocations only).
+    pub effective_at_latest: Option<String>,
+    /// What was revoked is a denial: what it forbade may be allowed again.
+    #[serde(default)]
+    pub denied: bool,
+    /// After the revocation of a denial: whether access is open again, as a sentence.
+    #[serde(default)]
+    pub access: Option<String>,
+    /// The denial that was recorded because another site recorded the consent; figures above are the denial's.
+    pub denial: Option<String>,
+    /// What was not done, and who can do it.
+    pub undone: Vec<String>,
+    /// After an opt-out: the same denial under the patient's other identity numbers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_denials: Vec<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ConsentRevokeCall {
+    pub consent: String,
+    /// Whose; needed when another site recorded it.
+    pub id: Option<String>,
+    /// In whose name; empty when nobody is named.
+    #[serde(default)]
+    pub user: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IdCall {
+    pub id: String,
+    /// In whose name; empty when nobody is named.
+    #[serde(default)]
+    pub user: String,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Consent)]
+pub struct ConsentShown {
+    pub consent: String,
+    pub decision: String,
+    pub to_site: String,
+    pub purposes: Vec<String>,
+    /// Study Instance UIDs; none: all examinations.
+    pub studies: Vec<String>,
+    pub recorded_by: String,
+    pub evidence: String,
+    pub until: Option<String>,
+    pub state: String,
+    /// The state for programs: `in-force`, `unverified` (until the holder checks the code), `ineffective`, `overridden`,
+    /// `denial`, `pending`, `rejected`, `expired` or `revoked`.
+    #[serde(default)]
+    pub state_code: String,
+    /// Of the revocation, or of a denial: time of its ledger entry, and from when on no holder acts against it. A
+    /// revoked denial has only the first.
+    pub recorded_at: Option<String>,
+    pub effective_at_latest: Option<String>,
+}

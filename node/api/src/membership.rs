@@ -1,0 +1,84 @@
+//! The federation's members, and changes to them.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// What an operator wants of the membership; nodes by their names.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum MembershipCall {
+    Admit {
+        ticket: Vec<u8>,
+    },
+    /// By its number, as [`ProposalShown::id`].
+    Approve {
+        proposal: String,
+    },
+    Suspend {
+        node: String,
+    },
+    Resume {
+        node: String,
+    },
+    Remove {
+        node: String,
+    },
+    /// So many times as much as a node may usually write in a day.
+    Quota {
+        node: String,
+        times: u16,
+    },
+    /// The version by which entries are applied.
+    Protocol {
+        version: u32,
+    },
+    /// Into the core, in the place of another where one is named.
+    Promote {
+        node: String,
+        instead_of: Option<String>,
+    },
+    /// Out of it.
+    Demote {
+        node: String,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = MembershipChange)]
+pub struct ChangeDone {
+    pub what: String,
+    /// `None`: it is in effect.
+    pub waits: Option<ProposalShown>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Members)]
+pub struct MembersDone {
+    /// The version of the protocol that entries are applied by, and the newest that this program knows.
+    pub protocol: u32,
+    pub known_protocol: u32,
+    pub members: Vec<MemberShown>,
+    pub proposals: Vec<ProposalShown>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Member)]
+pub struct MemberShown {
+    pub name: String,
+    pub node: String,
+    pub role: String,
+    /// `active`, `suspended` or `removed`.
+    pub standing: String,
+    pub sites: Vec<String>,
+    /// How it broke its word, in words.
+    pub convicted: Vec<String>,
+}
+
+/// A change that waits for approvals.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Proposal)]
+pub struct ProposalShown {
+    pub id: String,
+    pub what: String,
+    pub approved_by: Vec<String>,
+    pub waits_for: Vec<String>,
+}

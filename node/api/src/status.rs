@@ -1,0 +1,120 @@
+//! The node's health.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// What the node is and does.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Status)]
+pub struct StatusDone {
+    pub name: String,
+    pub node: String,
+    pub role: String,
+    pub sites: Vec<String>,
+    pub federation: String,
+    pub federation_id: String,
+    pub ledger_size: u64,
+    pub certified_size: u64,
+    /// Older entries are not kept here.
+    #[serde(default)]
+    pub kept_from: u64,
+    pub certified_at: Option<String>,
+    pub freshness_ms: Option<u64>,
+    pub state_digest: String,
+    pub leader: Option<String>,
+    pub outbox_pending: u64,
+    pub studies: u64,
+    pub objects: u64,
+    pub bytes: u64,
+    pub receiving: u64,
+    pub quarantined: u64,
+    pub copies: u64,
+    pub peers: Vec<PeerShown>,
+    /// Through which others reach this node, where the operator named some.
+    #[serde(default)]
+    pub relays: Vec<RelayShown>,
+    /// On a relay.
+    #[serde(default)]
+    pub carried: Option<CarriedShown>,
+    /// Absent on a node on its own, and on an observer.
+    #[serde(default)]
+    pub lookup_budget: Option<LookupBudgetShown>,
+    #[serde(default)]
+    pub harvests: Vec<crate::harvest::Harvest>,
+    /// Entries of the ledger by kind.
+    pub entries: Vec<(String, u64)>,
+    /// On an observer: what the sites hold, by month, newest first.
+    pub volumes: Vec<VolumeShown>,
+    /// What needs a person's attention.
+    pub warnings: Vec<String>,
+}
+
+/// Today's identifier keys, counted under the yearly key that was used most.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = LookupBudget)]
+pub struct LookupBudgetShown {
+    pub live: PoolShown,
+    pub backfill: PoolShown,
+    /// For revocations and emergencies, once the live keys are used up.
+    pub reserve: PoolShown,
+    pub resets_at: String,
+    /// Key requests of live work that failed for lack of budget since the node started.
+    pub refusals: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = BudgetPool)]
+pub struct PoolShown {
+    pub used: u64,
+    pub allowed: u64,
+    pub remaining: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Relay)]
+pub struct RelayShown {
+    pub name: String,
+    /// `held`: others reach this node through it; `spare`: it is there for when another fails; `failed`.
+    pub state: String,
+    /// And what to do.
+    pub why: String,
+}
+
+/// What a relay has to do.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Relaying)]
+pub struct CarriedShown {
+    /// Members that others reach through it.
+    pub members: usize,
+    /// Connections that it carries.
+    pub circuits: usize,
+}
+
+/// One site's examinations of one month.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Volume)]
+pub struct VolumeShown {
+    /// `yyyy-mm` of the examinations.
+    pub month: String,
+    pub site: String,
+    pub site_name: String,
+    pub examinations: u64,
+    pub objects: u64,
+    pub bytes: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Peer)]
+pub struct PeerShown {
+    pub node: String,
+    pub name: String,
+    pub sites: Vec<String>,
+    /// The identifiers of `sites`, in the same order.
+    #[serde(default)]
+    pub site_ids: Vec<String>,
+    /// Where it can be dialled (libp2p).
+    #[serde(default)]
+    pub addresses: Vec<String>,
+    pub role: String,
+    pub connected: bool,
+}
