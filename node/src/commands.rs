@@ -28,13 +28,15 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use indicatif::{ProgressBar, ProgressStyle};
+use serde::de::DeserializeOwned;
 use tessera_api::archive::{EraseCall, EraseDone, ImportCall, ImportDone};
-use tessera_api::client::call;
 use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
 use tessera_api::history::{HistoryCall, HistoryDone, LookupsCall, LookupsDone};
 use tessera_api::membership::MembershipCall;
 use tessera_api::progress::Progress;
-use tessera_api::status::StatusDone;
+use tessera_api::sensitivity::Visibility;
+use tessera_api::status::{RelayState, StatusDone};
+use tessera_api::{self as api, Call, client};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
@@ -130,12 +132,8 @@ fn socket(dir: &cli::Dir) -> PathBuf {
 }
 
 /// Calls the node in the name of the operating system's user, for the audit trail.
-async fn call_as_operator<A: serde::Serialize, R: serde::de::DeserializeOwned>(
-    dir: &cli::Dir,
-    path: &str,
-    argument: A,
-) -> anyhow::Result<R> {
-    call(&socket(dir), path, &(own_name().unwrap_or_else(|_| "operator".into()), argument), ignore).await
+async fn call<R: DeserializeOwned>(dir: &cli::Dir, call: Call<R>) -> anyhow::Result<R> {
+    client::call(&socket(dir), call.by(&own_name().unwrap_or_else(|_| "operator".into())), ignore).await
 }
 
 fn ignore(_: Progress) {}
@@ -157,7 +155,7 @@ fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
 }
 
 async fn status(options: cli::Status) -> anyhow::Result<()> {
-    let status: StatusDone = call(&socket(&options.dir), "/status", &(), ignore).await?;
+    let status: StatusDone = call(&options.dir, api::status::status()).await?;
     if options.json {
         return json(&status);
     }
@@ -182,10 +180,10 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
         say!("node        {:<20} {:<9} {:<14} {}", peer.name, peer.role, state, sites.join(", "));
     }
     for relay in &status.relays {
-        let state = match relay.state.as_str() {
-            "held" => "active: other nodes reach this node through it",
-            "spare" => "standby: used if another relay fails",
-            _ => relay.why.as_str(),
+        let state = match relay.state {
+            RelayState::Held => "active: other nodes reach this node through it",
+            RelayState::Spare => "standby: used if another relay fails",
+            RelayState::Failed => relay.why.as_str(),
         };
         say!("relay       {:<20} {state}", relay.name);
     }
@@ -212,7 +210,7 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
     let paths =
         options.paths.iter().map(|path| std::fs::canonicalize(path).with_context(|| path.display().to_string()));
     let request = ImportCall { paths: paths.collect::<anyhow::Result<_>>()? };
-    let done: ImportDone = call(&socket(&options.dir), "/import", &request, bar()).await?;
+    let done: ImportDone = client::call(&socket(&options.dir), api::archive::import(request), bar()).await?;
     for (path, why) in &done.refused {
         say::error(&format!("not imported: {}: {why}", path.display()));
     }
@@ -226,7 +224,7 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
         done.bytes as f64 / 1e6
     );
     if options.wait {
-        call::<_, ()>(&socket(&options.dir), "/registered", &(), ignore).await?;
+        call(&options.dir, api::archive::await_registered()).await?;
     }
     if let Some(why) = &done.no_room {
         anyhow::bail!("{} files were skipped: {why}. Then import the same paths again", done.without_room);
@@ -239,7 +237,7 @@ async fn import(options: cli::Import) -> anyhow::Result<()> {
 
 async fn history(options: cli::History) -> anyhow::Result<()> {
     let request = HistoryCall { id: options.id, user: options.user.or_else(|| own_name().ok()).unwrap_or_default() };
-    let done: HistoryDone = call(&socket(&options.dir), "/history", &request, ignore).await?;
+    let done: HistoryDone = call(&options.dir, api::history::history(request)).await?;
     if options.json {
         return json(&done);
     }
@@ -276,8 +274,8 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         );
         say!("           {}", study.study_uid);
         study.assessment.iter().for_each(|it| say!("           {}", recognition::assessment_text(it)));
-        if study.here && (study.visibility != "open" || !study.marks.is_empty()) {
-            say!("           {}", [std::slice::from_ref(&study.visibility), &study.marks].concat().join(", "));
+        if study.here && (study.visibility != Visibility::Open || !study.marks.is_empty()) {
+            say!("           {}", access::class_text(study.visibility, &study.marks));
         }
         if let Some(link) = study.by_link(&study.under) {
             say!("           {link}");
@@ -298,11 +296,12 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
 
 async fn lookups(options: cli::Lookups) -> anyhow::Result<()> {
     let request = LookupsCall { id: options.id };
-    let done: LookupsDone = call(&socket(&options.dir), "/lookups", &request, ignore).await?;
+    let names_patient = request.id.is_some();
+    let done: LookupsDone = call(&options.dir, api::history::lookups(request)).await?;
     if options.json {
         return json(&done);
     }
-    if request.id.is_some() {
+    if names_patient {
         say!("{}: looked up here {} times", done.patient, done.lookups.len());
     }
     for lookup in &done.lookups {
@@ -325,7 +324,7 @@ async fn lookups(options: cli::Lookups) -> anyhow::Result<()> {
 async fn erase(options: cli::Erase) -> anyhow::Result<()> {
     let by = options.user.map_or_else(own_name, Ok)?;
     let request = EraseCall { study: options.study, reason: options.reason, by };
-    let done: EraseDone = call(&socket(&options.dir), "/erase", &request, ignore).await?;
+    let done: EraseDone = call(&options.dir, api::archive::erase(request)).await?;
     say!(
         "This hospital no longer discloses the study. Its registration ({} records) is erased at every hospital as \
          soon as the ledger reaches it. The images remain in this hospital's archive.",
@@ -345,16 +344,16 @@ async fn contract(options: Contract) -> anyhow::Result<()> {
     let shown: Vec<ContractShown> = match options {
         Contract::Propose { dir, with, purposes, hours, days } => {
             let call_for = ProposeCall { with, purposes, hours, days };
-            vec![call(&socket(&dir), "/contract/propose", &call_for, ignore).await?]
+            vec![call(&dir, api::contracts::propose_contract(call_for)).await?]
         }
         Contract::Agree { dir, contract } => {
-            vec![call(&socket(&dir), "/contract/agree", &ContractCall { contract }, ignore).await?]
+            vec![call(&dir, api::contracts::agree_to_contract(ContractCall { contract })).await?]
         }
         Contract::End { dir, contract } => {
-            vec![call(&socket(&dir), "/contract/end", &ContractCall { contract }, ignore).await?]
+            vec![call(&dir, api::contracts::end_contract(ContractCall { contract })).await?]
         }
         Contract::List { dir, json: as_json } => {
-            let shown = call(&socket(&dir), "/contract/list", &(), ignore).await?;
+            let shown = call(&dir, api::contracts::contracts()).await?;
             if as_json {
                 return json(&shown);
             }

@@ -17,8 +17,10 @@ use std::time::{Duration, SystemTime};
 use anyhow::ensure;
 use futures::{StreamExt, stream};
 use serde::Serialize;
+use tessera_api as api;
 use tessera_api::client::call;
-use tessera_api::status::{PeerShown, RelayShown, StatusDone};
+use tessera_api::membership::NodeRole;
+use tessera_api::status::{PeerShown, RelayShown, RelayState, StatusDone};
 use tessera_base::config::{Config, is_everywhere};
 use tessera_base::home::{Home, Secrets};
 use tessera_base::say;
@@ -146,7 +148,7 @@ async fn examine(home: &Home) -> Vec<Check> {
 /// What the node says of itself, or why it does not; `None`: it does not run.
 async fn ask(socket: &Path) -> Option<Result<StatusDone, String>> {
     let is_absent = |error: &io::Error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused);
-    match timeout(STATUS_TIME, call(socket, "/status", &(), |_| {})).await {
+    match timeout(STATUS_TIME, call(socket, api::status::status(), |_| {})).await {
         Ok(Ok(status)) => Some(Ok(status)),
         Ok(Err(error)) if error.downcast_ref().is_some_and(is_absent) => None,
         Ok(Err(error)) => Some(Err(format!("{error:#}"))),
@@ -283,16 +285,16 @@ fn listens((key, (host, port), runs): (&'static str, Place, bool)) -> Check {
 /// How it stands with a relay that the configuration names, as the running node has found out.
 fn relay(relay: RelayShown) -> Check {
     let RelayShown { name, state, why } = relay;
-    match state.as_str() {
-        "held" => found("relay", Finding::Good, format!("other nodes reach this node through {name}")),
-        "spare" => found("relay", Finding::Good, format!("{name} is on standby in case another relay fails")),
-        _ => found("relay", Finding::Attention, format!("{name}: {why}")),
+    match state {
+        RelayState::Held => found("relay", Finding::Good, format!("other nodes reach this node through {name}")),
+        RelayState::Spare => found("relay", Finding::Good, format!("{name} is on standby in case another relay fails")),
+        RelayState::Failed => found("relay", Finding::Attention, format!("{name}: {why}")),
     }
 }
 
 /// Two that nobody can dial can't reach each other.
 fn needs_relays(config: &Config, others: &[PeerShown]) -> Option<Check> {
-    let hidden = others.iter().filter(|other| other.addresses.is_empty() && other.role != "observer").count();
+    let hidden = others.iter().filter(|other| other.addresses.is_empty() && other.role != NodeRole::Observer).count();
     (hidden > 0 && config.peer.listen.is_empty() && config.peer.relays.is_empty()).then(|| {
         let says = format!(
             "neither this node nor {hidden} others accept inbound connections, so they cannot fetch from it: set \
@@ -306,7 +308,7 @@ fn others_at_founding(genesis: &Genesis, own: &SignedJoin) -> Vec<PeerShown> {
     let others = genesis.joins.iter().filter(|join| join.node_id() != own.node_id());
     let other = |join: &SignedJoin| PeerShown {
         name: join.join.name.clone(),
-        role: format!("{:?}", join.join.role).to_lowercase(),
+        role: join.join.role.into(),
         addresses: join.join.peer_addresses.clone(),
         ..PeerShown::default()
     };
@@ -421,9 +423,12 @@ mod tests {
 
     #[test]
     fn relays_are_named_with_what_is_wrong_and_missed_where_they_are_needed() {
-        let say = |state: &str| relay(RelayShown { name: "a".into(), state: state.into(), why: "it is off".into() });
-        assert_eq!([say("held").finding, say("spare").finding], [Finding::Good; 2]);
-        assert_eq!((say("failed").finding, say("failed").says.as_str()), (Finding::Attention, "a: it is off"));
+        let say = |state| relay(RelayShown { name: "a".into(), state, why: "it is off".into() });
+        assert_eq!([say(RelayState::Held).finding, say(RelayState::Spare).finding], [Finding::Good; 2]);
+        assert_eq!(
+            (say(RelayState::Failed).finding, say(RelayState::Failed).says.as_str()),
+            (Finding::Attention, "a: it is off")
+        );
         let config = |peer: &str| {
             let text = format!("name = 'a'\n[[site]]\nid = 'aa'\nlegal_name = 'A'\nissuer = 'A'\n[peer]\n{peer}");
             toml::from_str::<Config>(&text).expect("a configuration")

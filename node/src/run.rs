@@ -18,11 +18,9 @@ use tessera_base::config::Config;
 use tessera_base::ending::{self, Ending};
 use tessera_base::home::Home;
 use tessera_base::{accounts_marker, connections};
-use tessera_gateways::control::routes;
-use tessera_gateways::control::server::serve;
 use tessera_gateways::dicom::listeners;
 use tessera_gateways::monitoring::Endpoints;
-use tessera_gateways::{portal, web};
+use tessera_gateways::{control, portal, web};
 use tessera_member::rotation::{self, BeginAnew};
 use tessera_member::{Member, core, databases, following, founding, membership, recovery, retention};
 use tessera_services::audit_export::Exporter;
@@ -116,9 +114,6 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     recovery::finish(&home, &secrets, &own, &genesis, &**archive.engine())?;
     let member = Member::open(home.clone(), config.clone(), secrets, &own, genesis, archive.clone())?;
     let node = Node::open(member.clone())?;
-    let desk = Arc::new(portal::Desk::new(config.portal.clone(), node.site.clone()));
-    let watched = desk.clone();
-    node.portal_warning.get_or_init(|| Box::new(move || watched.warning()));
     member.advanced();
     let mut tasks = JoinSet::new();
     let part = core::settle(&member).await?;
@@ -142,17 +137,17 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
     start_workers(&node, stop.clone())?;
-    desk.service.start(&node.site.supervisor);
+    node.films.service.start(&node.site.supervisor);
     let endpoints = Endpoints::start(&node, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
     let gateway = listeners::start(&node, endpoints.traffic.clone(), stop.clone()).await?;
     tessera_services::hl7::start(&node.hl7, stop.clone()).await?;
     accounts_marker::update(&home, &node.site);
-    serve(&home.socket(), routes::router(node.clone(), desk.clone()))
+    control::serve(&home.socket(), control::router(node.clone()))
         .with_context(|| home.socket().display().to_string())?;
-    portal::start(&node, &desk).await?;
-    web::start(&node, desk, &endpoints).await?;
+    portal::start(&node).await?;
+    web::start(&node, &endpoints).await?;
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
     Ok(Running { member, tasks, gateway, stop })
 }

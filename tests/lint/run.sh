@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints the shell, Python, JavaScript and TypeScript files below a directory: `run.sh [DIR]`, by default the repository.
+# Lints the shell, Python, JavaScript, TypeScript and OpenAPI files below a directory: `run.sh [DIR]`, by default the repository.
 # JavaScript and TypeScript outside tests are also type-checked. Files listed in exempt.txt are skipped.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -33,6 +33,7 @@ project_of() {
 scripts='\.([cm]?[jt]s|[jt]sx)$'
 check shellcheck < <(files_matching '\.sh$|^\.ci/')
 check "$tools/python/bin/ruff" check --quiet --no-cache --config "$here/ruff.toml" < <(files_matching '\.py$')
+check "$tools/python/bin/openapi-spec-validator" < <(files_matching '(^|/)openapi\.json$')
 # Copied next to the packages that it imports.
 cmp -s "$here/eslint.config.mjs" "$tools/eslint.config.mjs" || cp "$here/eslint.config.mjs" "$tools/"
 check "$tools/node_modules/.bin/eslint" --max-warnings 0 --config "$tools/eslint.config.mjs" < <(files_matching "$scripts")

@@ -7,6 +7,60 @@ use tessera_federation::wire::v2;
 use tessera_site::features::encounters;
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// Which clinician is treating which patient at present.
+    pub trait EncounterApi {
+        /// Open an encounter. Repeating the request renews it, and keeps its ID.
+        #[socket("/encounter/open")]
+        #[http(Post "/encounters", Encounters)]
+        async fn open_encounter(body: NewEncounter) -> Encounter;
+
+        /// List open encounters, newest first. A clinician sees only their own.
+        #[socket("/encounter/list")]
+        #[http(Post "/encounters/search", Encounters, Paged)]
+        async fn search_encounters(body: EncounterQuery) -> Vec<Encounter>;
+
+        /// Close an encounter. The images that it opened close with it.
+        #[socket("/encounter/close")]
+        #[http(Delete "/encounters/{id}", Encounters, NoContent)]
+        async fn close_encounter(id: String) -> ();
+    }
+
+    /// Emergency access without consent, and its review.
+    pub trait BreakGlassApi {
+        /// Record an emergency, and ask one holder for the patient's studies. This needs no connection to the core.
+        ///
+        /// The case is returned also if the holder refuses or cannot be reached; its `state` says so.
+        #[http(Post "/break-glass", BreakGlass)]
+        async fn break_glass(body: NewBreakGlass) -> BreakGlassCase;
+
+        /// The caller's own cases that have not expired, newest first.
+        #[http(Get "/break-glass", BreakGlass)]
+        blocking fn own_cases() -> Vec<BreakGlassCase>;
+
+        /// Ask the holder again, for the same case.
+        #[http(Post "/break-glass/{id}/lookup", BreakGlass)]
+        async fn repeat_lookup(id: String) -> BreakGlassCase;
+
+        /// The review queue.
+        #[socket("/break-glass/list")]
+        async fn break_glass_cases(with_reviewed: bool) -> Vec<BreakGlassCase>;
+
+        /// Review a case. At the holder, this frees the requester's budget.
+        #[socket("/break-glass/review")]
+        #[http(Post "/break-glass-reviews/{id}", Audit)]
+        async fn review_case(id: String, body: NewReview) -> BreakGlassCase;
+    }
+}
+
+states! {
+    /// A case is `unanswered` while the holder has not been reached.
+    BreakGlassState { Answered, Refused, Unanswered }
+}
+
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewEncounter {
@@ -115,8 +169,7 @@ pub struct BreakGlassCase {
     pub opened: String,
     /// The images can be fetched and viewed until then.
     pub expires: String,
-    /// `answered`, `refused`, or `unanswered` while the holder has not been reached.
-    pub state: String,
+    pub state: BreakGlassState,
     /// The refusal codes, such as `break-glass-budget`.
     pub refusal: Vec<String>,
     pub studies: Vec<OfferedStudy>,

@@ -5,6 +5,44 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+
+operations! {
+    /// Importing files, and reviewing the quarantine.
+    pub trait ArchiveApi {
+        /// Import DICOM files and directories.
+        #[socket("/import", anonymous)]
+        async fn import(call: ImportCall) -> ImportDone;
+
+        /// List quarantined objects, newest first.
+        #[socket("/quarantine/list", anonymous)]
+        async fn list_quarantined(call: QuarantineListCall) -> QuarantineListDone;
+
+        /// Describe one quarantined object, and write it to a file if asked.
+        #[socket("/quarantine/show", anonymous)]
+        async fn show_quarantined(call: QuarantineShowCall) -> QuarantineShowDone;
+
+        /// Release or discard quarantined objects.
+        #[socket("/quarantine/decide", anonymous)]
+        async fn decide_quarantined(call: QuarantineDecideCall) -> QuarantineDecideDone;
+
+        /// List the decisions so far.
+        #[socket("/quarantine/decisions", anonymous)]
+        async fn quarantine_decisions(call: QuarantineDecisionsCall) -> QuarantineDecisionsDone;
+    }
+
+    /// The ledger's records of this site's studies.
+    pub trait RegistrationApi {
+        /// Erase a study's records.
+        #[socket("/erase", anonymous)]
+        async fn erase(call: EraseCall) -> EraseDone;
+
+        /// Wait until the stored studies are registered and assessed.
+        #[socket("/registered", anonymous)]
+        async fn await_registered() -> ();
+    }
+}
+
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ImportCall {
     pub paths: Vec<PathBuf>,

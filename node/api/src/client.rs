@@ -10,22 +10,31 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper_util::rt::TokioIo;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 
+use crate::operation::{Call, Json};
 use crate::progress::{Line, Progress};
 
 /// One line of an answer (a long history is the largest).
 const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Calls `path` of the node whose control socket is `socket`; `progress` sees each step.
-pub async fn call<A: Serialize, R: DeserializeOwned>(
+/// Calls the node whose control socket is `socket`; `progress` sees each step.
+pub async fn call<R: DeserializeOwned>(
+    socket: &Path,
+    call: Call<R>,
+    mut progress: impl FnMut(Progress) + Send,
+) -> anyhow::Result<R> {
+    let (path, body) = call.pack()?;
+    Ok(serde_json::from_str(exchange(socket, path, body, &mut progress).await?.get())?)
+}
+
+async fn exchange(
     socket: &Path,
     path: &str,
-    argument: &A,
-    mut progress: impl FnMut(Progress),
-) -> anyhow::Result<R> {
+    body: String,
+    progress: &mut (dyn FnMut(Progress) + Send),
+) -> anyhow::Result<Json> {
     let stream = UnixStream::connect(socket).await.map_err(|error| {
         let why = match error.kind() {
             ErrorKind::NotFound | ErrorKind::ConnectionRefused => {
@@ -41,7 +50,7 @@ pub async fn call<A: Serialize, R: DeserializeOwned>(
     let request = hyper::Request::post(path)
         .header("host", "node")
         .header("content-type", "application/json")
-        .body(Full::new(Bytes::from(serde_json::to_vec(argument)?)))?;
+        .body(Full::new(Bytes::from(body)))?;
     let response = sender.send_request(request).await.context("the node did not answer")?;
     let status = response.status();
     let mut body = response.into_body();
@@ -56,7 +65,7 @@ pub async fn call<A: Serialize, R: DeserializeOwned>(
             let line: Vec<u8> = buffer.drain(..=end).collect();
             match serde_json::from_slice(&line).context("cannot parse the node's response")? {
                 Line::Progress(step) => progress(step),
-                Line::Done(value) => return Ok(serde_json::from_value(value)?),
+                Line::Done(value) => return Ok(value),
                 Line::Error(message) => bail!(message),
             }
         }

@@ -3,6 +3,47 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::access::OptOut;
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// Recording, listing and revoking consents.
+    pub trait ConsentApi {
+        /// Issue a code that the patient takes to another site.
+        #[socket("/consent/code", anonymous)]
+        async fn issue_code(call: ConsentCodeCall) -> ConsentCode;
+
+        /// Record a consent.
+        #[socket("/consent/grant", anonymous)]
+        async fn grant(call: ConsentGrantCall) -> ConsentDone;
+
+        /// Record that the patient opts out. The denial overrides consents and encounters at every holder until it is
+        /// revoked.
+        #[socket("/consent/opt-out")]
+        #[http(Post "/consents/opt-outs", Desk)]
+        async fn opt_out(body: OptOut) -> ConsentDone;
+
+        /// Revoke a consent, or lift a denial.
+        #[socket("/consent/revoke", anonymous)]
+        async fn revoke(call: ConsentRevokeCall) -> ConsentDone;
+
+        /// List a patient's consents and denials.
+        #[socket("/consent/list", anonymous)]
+        async fn consents(call: IdCall) -> Vec<ConsentShown>;
+    }
+}
+
+states! {
+    #[derive(Default)]
+    ConsentDecision from tessera_policy::ConsentDecision { Grant, #[default] Deny }
+    /// The state for programs. A consent is `unverified` until the holder checks its code.
+    #[derive(Default)]
+    ConsentStatus {
+        InForce, Unverified, Ineffective, Overridden, Denial, #[default] Pending, Rejected, Expired, Revoked
+    }
+}
+
 /// A code for the patient, for what the patient agrees to.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ConsentCodeCall {
@@ -89,7 +130,7 @@ pub struct IdCall {
 #[schema(as = Consent)]
 pub struct ConsentShown {
     pub consent: String,
-    pub decision: String,
+    pub decision: ConsentDecision,
     pub to_site: String,
     pub purposes: Vec<String>,
     /// Study Instance UIDs; none: all examinations.
@@ -98,10 +139,8 @@ pub struct ConsentShown {
     pub evidence: String,
     pub until: Option<String>,
     pub state: String,
-    /// The state for programs: `in-force`, `unverified` (until the holder checks the code), `ineffective`, `overridden`,
-    /// `denial`, `pending`, `rejected`, `expired` or `revoked`.
     #[serde(default)]
-    pub state_code: String,
+    pub state_code: ConsentStatus,
     /// Of the revocation, or of a denial: time of its ledger entry, and from when on no holder acts against it. A
     /// revoked denial has only the first.
     pub recorded_at: Option<String>,

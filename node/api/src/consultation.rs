@@ -1,10 +1,127 @@
 //! The requests and answers of consultations, for the control socket and the API. Times are RFC 3339.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use tessera_clinical::consultation as clinical;
+use tessera_site::features::consultation as site;
 use tessera_site::features::consultation::wire::Text;
 use utoipa::ToSchema;
+
+use crate::operation::operations;
+use crate::policy::PolicyOutcome;
+use crate::states::states;
+
+operations! {
+    /// Requests, steps and reports.
+    pub trait ConsultationApi {
+        /// Request a consultation. The answer names the expert, or says why there is none.
+        #[socket("/consult/request")]
+        #[http(Post "/consultations", Consultations)]
+        async fn request_consultation(upload: NewConsultation) -> Consultation;
+
+        /// Add text, priors or attachments to one of this site's open cases.
+        #[socket("/consult/supplement")]
+        #[http(Post "/consultations/material", Consultations)]
+        async fn supplement_case(upload: NewMaterial) -> Consultation;
+
+        /// Take a step in a case.
+        #[socket("/consult/act")]
+        #[http(Post "/consultations/{id}/actions", Consultations)]
+        async fn act_on_case(id: String, body: CaseAction) -> Consultation;
+
+        /// One case, with its reports and its timeline.
+        #[socket("/consult/show")]
+        #[http(Get "/consultations/{id}", Consultations)]
+        async fn consultation(id: String) -> Consultation;
+
+        /// A page of this site's cases.
+        #[socket("/consult/list")]
+        async fn requested_cases(all: bool, cursor: Option<u64>) -> CaseList;
+
+        /// Save the caller's draft.
+        #[http(Put "/consultations/{id}/draft", Readings)]
+        async fn save_draft(id: String, body: ReportDraft) -> ReportDraft;
+
+        /// Submit a report, an opinion or a correction. The assignment decides whether it is preliminary or signed.
+        #[http(Post "/consultations/{id}/reports", Readings)]
+        async fn submit_report(id: String, body: ReportSubmission) -> SubmissionOutcome;
+
+        /// A report as `html`, `fhir` or `dicom`, in base64. By default the newest signed version.
+        #[socket("/consult/report")]
+        async fn report_file(id: String, version: Option<u32>, format: String) -> String;
+
+        /// Write each version that was read into a directory of its own.
+        #[socket("/consult/evidence")]
+        async fn export_case_evidence(id: String, to: PathBuf) -> Vec<PathBuf>;
+    }
+
+    /// Rosters, hosting, and the settings that forms need.
+    pub trait RosterApi {
+        /// The specialties, the list of critical findings and the report templates.
+        #[http(Get "/consultations/settings", Catalogue)]
+        blocking fn consultation_settings() -> ConsultationSettings;
+
+        /// The rosters in force.
+        #[socket("/consult/experts")]
+        #[http(Get "/consultations/experts", Catalogue)]
+        blocking fn rosters() -> Vec<SiteRoster>;
+
+        /// Propose this site's roster from a CSV or Excel file.
+        #[socket("/consult/roster")]
+        #[http(Post "/consultations/roster", Administration)]
+        async fn import_roster(upload: RosterImport) -> PolicyOutcome;
+
+        /// Which of this site's new studies are sent for hosted reading.
+        #[socket("/consult/hosting")]
+        #[http(Get "/consultations/hosting", Administration)]
+        blocking fn hosting(site: Option<String>) -> Vec<HostingEntry>;
+
+        /// Replace this site's hosting entries. The first that matches a study counts.
+        #[socket("/consult/host")]
+        #[http(Put "/consultations/hosting", Administration)]
+        async fn set_hosting(site: Option<String>, body: Vec<HostingEntry>) -> Vec<HostingEntry>;
+    }
+
+    /// The figures of consultations.
+    pub trait ConsultationFigureApi {
+        /// This hospital's figures, or the federation's on a regulator's node.
+        #[socket("/consult/statistics")]
+        #[http(Get "/consultations/statistics", Indicators)]
+        blocking fn consultation_statistics() -> ConsultationStatistics;
+    }
+}
+
+states! {
+    CaseState from site::Phase { Unassigned, Offered, Reading, AwaitingMaterial, Auditing, Reported, Cancelled }
+    CaseService from clinical::Service { Emergency, PublicWelfare, Hosted, Difficult, Special }
+    Urgency from clinical::Urgency { Emergency, Urgent, Routine }
+    /// What needs attention.
+    CaseAlert from site::Alert {
+        CriticalEscalated, Critical, Corrected, StudyChanged, Overdue, Unassigned, Material, Cancelled, Report
+    }
+    Duty from clinical::Duty { Write, Audit, Advise }
+    ExpertTitle from clinical::Title { Trainee, Resident, Attending, AssociateChief, Chief }
+    HospitalLevel from clinical::HospitalLevel { Township, County, City, Province }
+    ReadingState from site::AssignmentState {
+        Offered, Reading, AwaitingMaterial, Done, Declined, Unanswered, Late, Unreachable, AccessEnded, Closed
+    }
+    ExclusionCode from clinical::routing::Obstacle {
+        NoContract, SameNode, AccessRefused, NoAccount, Title, HospitalGrade, LicenceExpired, NoCertificate,
+        CertificateExpired, Specialty, AlreadyAsked, OffDuty, AtCapacity, NoSpareCapacity
+    }
+    /// A reply to a superseded assignment is `late`.
+    ReportStatus from site::ReportStatus { Preliminary, Final, Corrected, Opinion, Late }
+    /// How the patient agreed. A request that a hosting contract made has `notice`.
+    Agreement from site::wire::Agreement { Notice, Verbal, SignedForm }
+    HostingMode from clinical::hosting::Mode { Whole, Half }
+    CaseEventKind {
+        Requested, Supplemented, Assigned, Unassigned, Accepted, Declined, MaterialRequested, Unanswered, Late, Overdue,
+        AssignmentEnded, Reported, Received, Reopened, Cancelled, Note, ImagesAdded, StudyCorrected, StudyWithdrawn,
+        Critical, CriticalEscalated, CriticalAcknowledged, Phoned
+    }
+}
 
 /// A request for a consultation. If it is incomplete, the error names every missing field.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
@@ -166,16 +283,15 @@ pub struct Participant {
     pub site_name: String,
     pub user: String,
     pub name: String,
-    pub title: Option<String>,
+    pub title: Option<ExpertTitle>,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct CaseSummary {
     pub id: String,
-    /// `unassigned`, `offered`, `reading`, `awaiting-material`, `auditing`, `reported` or `cancelled`.
-    pub state: String,
-    pub service: String,
-    pub urgency: String,
+    pub state: CaseState,
+    pub service: CaseService,
+    pub urgency: Urgency,
     pub specialty: String,
     pub requester: Participant,
     pub patient_name: String,
@@ -192,9 +308,7 @@ pub struct CaseSummary {
     pub expert: Option<Participant>,
     /// The caller's newest assignment.
     pub own: Option<CaseAssignment>,
-    /// What needs attention: `critical`, `critical-escalated`, `overdue`, `unassigned`, `material`, `report`,
-    /// `corrected`, `study-changed` or `cancelled`.
-    pub alerts: Vec<String>,
+    pub alerts: Vec<CaseAlert>,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
@@ -220,14 +334,11 @@ pub struct CaseChanges {
 pub struct CaseAssignment {
     /// From 1.
     pub number: u32,
-    /// `write`, `audit` or `advise`.
-    pub duty: String,
+    pub duty: Duty,
     /// The expert's report is final. Otherwise it is preliminary, and is audited.
     pub signs: bool,
     pub expert: Participant,
-    /// `offered`, `reading`, `awaiting-material`, `done`, `declined`, `unanswered`, `late`, `unreachable`,
-    /// `access-ended` or `closed`.
-    pub state: String,
+    pub state: ReadingState,
     pub assigned: String,
     pub answer_by: String,
     pub due: String,
@@ -241,8 +352,7 @@ pub struct RoutingChoice {
     /// The hosting provider, or the hospital of the report to audit.
     pub preferred_site: bool,
     pub reachable: bool,
-    /// `township`, `county`, `city` or `province`.
-    pub level: String,
+    pub level: HospitalLevel,
     pub specialty_rank: Option<u8>,
     pub load: u32,
     pub capacity: u32,
@@ -253,10 +363,7 @@ pub struct RoutingChoice {
 /// How many experts were left out for one reason.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct Exclusion {
-    /// `no-contract`, `same-node`, `access-refused`, `no-account`, `title`, `hospital-grade`, `licence-expired`,
-    /// `no-certificate`, `certificate-expired`, `specialty`, `already-asked`, `off-duty`, `at-capacity` or
-    /// `no-spare-capacity`.
-    pub code: String,
+    pub code: ExclusionCode,
     pub message: String,
     pub experts: u32,
 }
@@ -264,7 +371,7 @@ pub struct Exclusion {
 /// A reading for which nobody is eligible or available. Routing is tried again by itself.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct Vacancy {
-    pub duty: String,
+    pub duty: Duty,
     /// Empty if no roster lists an expert.
     pub excluded: Vec<Exclusion>,
     /// Why the access rules refuse, if they do.
@@ -300,8 +407,7 @@ pub struct CaseAttachment {
 pub struct CaseReport {
     /// From 1. An opinion and a late reply have none.
     pub version: Option<u32>,
-    /// `preliminary`, `final`, `corrected`, `opinion`, or `late` for a reply to a superseded assignment.
-    pub status: String,
+    pub status: ReportStatus,
     pub text: ReportText,
     /// Of a correction.
     pub reason: String,
@@ -334,11 +440,7 @@ pub struct CriticalAlert {
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct CaseEvent {
-    /// `requested`, `supplemented`, `assigned`, `unassigned`, `accepted`, `declined`, `material-requested`,
-    /// `unanswered`, `late`, `overdue`, `assignment-ended`, `reported`, `received`, `reopened`, `cancelled`, `note`,
-    /// `images-added`, `study-corrected`, `study-withdrawn`, `critical`, `critical-escalated`, `critical-acknowledged`
-    /// or `phoned`.
-    pub kind: String,
+    pub kind: CaseEventKind,
     pub time: String,
     /// Absent for what a node did by itself.
     pub by: Option<Participant>,
@@ -361,10 +463,8 @@ pub struct Consultation {
     pub history: String,
     pub department: String,
     pub phone: String,
-    /// `verbal`, `signed-form`, or `notice` for a request that a hosting contract made.
-    pub agreement: String,
-    /// `whole` or `half`.
-    pub hosting: Option<String>,
+    pub agreement: Agreement,
+    pub hosting: Option<HostingMode>,
     pub panel: u8,
     pub studies: Vec<ConsultedStudy>,
     pub attachments: Vec<CaseAttachment>,
@@ -420,8 +520,8 @@ pub struct SiteRoster {
 pub struct RosterExpert {
     pub user: String,
     pub name: String,
-    pub title: String,
-    pub level: String,
+    pub title: ExpertTitle,
+    pub level: HospitalLevel,
     pub hospital_grade: String,
     /// The last valid day or `permanent`; empty if there is none. The same for `ct` and `mr`.
     pub licence: String,
@@ -473,7 +573,7 @@ pub struct ConsultationFigures {
     pub month: String,
     pub requester: String,
     pub provider: Option<String>,
-    pub service: String,
+    pub service: CaseService,
     /// Unknown to a regulator.
     pub expert: Option<String>,
     pub requested: u64,

@@ -2,6 +2,29 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::operation::operations;
+
+operations! {
+    /// Making and ending contracts.
+    pub trait ContractApi {
+        /// Propose a contract to other sites.
+        #[socket("/contract/propose", anonymous)]
+        async fn propose_contract(call: ProposeCall) -> ContractShown;
+
+        /// Agree to a proposed contract.
+        #[socket("/contract/agree", anonymous)]
+        async fn agree_to_contract(call: ContractCall) -> ContractShown;
+
+        /// End a contract.
+        #[socket("/contract/end", anonymous)]
+        async fn end_contract(call: ContractCall) -> ContractShown;
+
+        /// List this site's contracts.
+        #[socket("/contract/list", anonymous)]
+        blocking fn contracts() -> Vec<ContractShown>;
+    }
+}
+
 /// A standing contract with other sites.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ProposeCall {

@@ -5,6 +5,46 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::progress::Progress;
+
+operations! {
+    /// The DICOM devices of the caller's site, and sending a study to one.
+    pub trait DeviceApi {
+        /// List the devices, including the senders in the configuration file.
+        #[socket("/ae/list")]
+        #[http(Get "/devices", Administration, Paged)]
+        async fn list_devices() -> Vec<DeviceShown>;
+
+        /// Register or replace a device. It applies at once, also to open associations.
+        #[socket("/ae/add")]
+        #[http(Post "/devices", Administration)]
+        async fn add_device(body: NewDevice) -> DeviceShown;
+
+        /// Remove a device.
+        #[socket("/ae/remove")]
+        #[http(Delete "/devices/{title}", Administration, NoContent)]
+        async fn remove_device(title: String) -> ();
+
+        /// Test the connection to a device with C-ECHO.
+        #[socket("/ae/echo")]
+        #[http(Post "/devices/{title}/echo", Administration)]
+        async fn echo_device(title: String) -> EchoDone;
+
+        /// The AE titles that a study can be sent to.
+        #[http(Get "/destinations", Images)]
+        async fn destinations() -> Vec<String>;
+
+        /// Send a study to a device, after fetching it if necessary.
+        #[socket("/send")]
+        async fn send(call: SendCall) -> SendDone;
+
+        /// How far the caller's send of a study has come; null if none is running.
+        #[http(Get "/sends/{study}", Images)]
+        async fn send_progress(study: String) -> Option<Progress>;
+    }
+}
+
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewDevice {

@@ -4,6 +4,65 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+
+operations! {
+    /// Cloud films and consent credentials, at the desk.
+    pub trait FilmApi {
+        /// Whether the patient portal is on, and its address.
+        #[http(Get "/portal", Films)]
+        async fn portal_status() -> PortalStatus;
+
+        /// Issue a QR code and an access code for one of this site's studies.
+        #[socket("/film/issue")]
+        #[http(Post "/films", Films)]
+        async fn issue_film(body: NewFilm) -> IssuedLink;
+
+        /// List a study's films, newest first.
+        #[socket("/film/list")]
+        async fn films(study: String) -> Vec<PortalLink>;
+
+        /// Revoke a film, and issue another with a new QR code and access code.
+        #[socket("/film/reissue")]
+        #[http(Post "/films/{id}/reissue", Films)]
+        async fn reissue_film(id: String) -> IssuedLink;
+
+        /// Revoke a film, or one of its expert links. Running sessions and downloads end.
+        #[http(Post "/films/{id}/revoke", Films)]
+        async fn revoke_film(id: String) -> PortalLink;
+
+        /// Unlock a film after wrong codes.
+        #[http(Post "/films/{id}/unlock", Films)]
+        async fn unlock_film(id: String) -> PortalLink;
+
+        /// After an identity check, issue the credential with which a patient manages consents. It revokes earlier
+        /// ones.
+        #[socket("/film/issue-credential")]
+        #[http(Post "/consent-credentials", Desk)]
+        async fn issue_credential(body: NewConsentCredential) -> IssuedLink;
+
+        /// List a patient's consent credentials, newest first.
+        #[socket("/film/credentials")]
+        async fn credentials(patient: String) -> Vec<PortalLink>;
+
+        /// Revoke a consent credential. Consents that were granted with it stay in force.
+        #[http(Post "/consent-credentials/{id}/revoke", Desk)]
+        async fn revoke_credential(id: String) -> PortalLink;
+
+        /// Unlock a consent credential after wrong codes.
+        #[http(Post "/consent-credentials/{id}/unlock", Desk)]
+        async fn unlock_credential(id: String) -> PortalLink;
+
+        /// Revoke a film, an expert link or a consent credential.
+        #[socket("/film/revoke")]
+        async fn revoke_link(id: String) -> PortalLink;
+
+        /// Unlock a film or a consent credential.
+        #[socket("/film/unlock")]
+        async fn unlock_link(id: String) -> PortalLink;
+    }
+}
+
 #[derive(Serialize, ToSchema)]
 pub struct PortalStatus {
     pub enabled: bool,

@@ -3,6 +3,28 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+
+operations! {
+    /// The harvests of this hospital's PACS.
+    pub trait HarvestApi {
+        /// The harvests and their progress.
+        #[socket("/harvest/list", anonymous)]
+        #[http(Get "/harvests", Administration)]
+        blocking fn list_harvests() -> Vec<Harvest>;
+
+        /// Start indexing a registered PACS, or change its harvest's settings.
+        #[socket("/harvest/start")]
+        #[http(Post "/harvests", Administration)]
+        async fn start_harvest(body: StartHarvest) -> Harvest;
+
+        /// Pause or resume a harvest, or have it list the whole PACS again.
+        #[socket("/harvest/change")]
+        #[http(Post "/harvests/changes", Administration)]
+        async fn change_harvest(body: ChangeHarvest) -> Harvest;
+    }
+}
+
 /// An absent setting keeps its value, or gets its default.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

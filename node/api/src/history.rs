@@ -3,6 +3,31 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::sensitivity::{SensitiveMark, Visibility};
+use crate::states::states;
+
+operations! {
+    /// Looking a patient up.
+    pub trait HistoryApi {
+        /// List a patient's studies at all sites.
+        #[socket("/history", anonymous)]
+        async fn history(call: HistoryCall) -> HistoryDone;
+
+        /// List who has looked a patient up, and verify the log.
+        #[socket("/lookups", anonymous)]
+        async fn lookups(call: LookupsCall) -> LookupsDone;
+    }
+}
+
+states! {
+    /// Empty if the ledger does not describe the study.
+    #[derive(Default)]
+    StudyState from tessera_policy::ReleaseState {
+        Receiving, Complete, Released, Amended, Withdrawn; #[default] Undescribed = ""
+    }
+}
+
 #[derive(Debug, Serialize, Deserialize)]
 pub struct HistoryCall {
     pub id: String,
@@ -56,7 +81,7 @@ pub struct HistoryStudy {
     pub body_region: String,
     pub objects: u32,
     pub revision: u32,
-    pub state: String,
+    pub state: StudyState,
     /// Held by this very node.
     pub here: bool,
     /// A fetched copy is here.
@@ -82,12 +107,10 @@ pub struct HistoryStudy {
     pub under: String,
     #[serde(default)]
     pub linked_by: Vec<String>,
-    /// `open`; `existence-only`, of which other sites see no details; or `hidden`, which other sites do not list.
     #[serde(default)]
-    pub visibility: String,
-    /// The sensitive marks of this site's own study.
+    pub visibility: Visibility,
     #[serde(default)]
-    pub marks: Vec<String>,
+    pub marks: Vec<SensitiveMark>,
 }
 
 impl HistoryStudy {

@@ -3,7 +3,29 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+
 pub use tessera_table::crosswalk::wire::{CrosswalkDone, CrosswalkLine};
+
+operations! {
+    /// Identity conflicts and their resolution.
+    pub trait IdentityApi {
+        /// List the open issues, or the decisions so far.
+        #[socket("/identity/list", anonymous)]
+        async fn list_identities(call: IdentityListCall) -> IdentityListDone;
+
+        /// Resolve an issue, or correct or move a study.
+        #[socket("/identity/decide", anonymous)]
+        async fn decide_identity(call: IdentityDecideCall) -> IdentityDecideDone;
+    }
+
+    /// The crosswalk.
+    pub trait CrosswalkApi {
+        /// Add or remove rows.
+        #[socket("/crosswalk", anonymous)]
+        async fn load_crosswalk(call: CrosswalkCall) -> CrosswalkDone;
+    }
+}
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IdentityListCall {

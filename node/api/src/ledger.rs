@@ -1,6 +1,38 @@
 //! The ledger's checkpoints and tiles, for exports, backups and recovery.
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::replica::tiles::Tile;
+
+use crate::operation::operations;
+
+operations! {
+    /// What the commands that read the ledger need of a running node.
+    pub trait LedgerApi {
+        /// Wait until more entries than these are certified, and return how many are.
+        #[socket("/certified", anonymous)]
+        async fn await_certified(beyond: u64) -> u64;
+
+        /// The newest certified checkpoint, as a signed note.
+        #[socket("/checkpoint", anonymous)]
+        blocking fn checkpoint() -> String;
+
+        /// One tile of the log, in base64.
+        #[socket("/tile", anonymous)]
+        blocking fn tile(tile: Tile) -> String;
+
+        /// Ask the other members to cosign a checkpoint.
+        #[socket("/witnesses", anonymous)]
+        async fn gather_witnesses(note: String) -> WitnessesDone;
+
+        /// Ask the peers, and the nodes with these tickets, how far their ledgers are certified.
+        #[socket("/recovery/survey", anonymous)]
+        async fn survey(tickets: Vec<Vec<u8>>) -> SurveyAnswers;
+
+        /// Write checkpoints of the databases, for a backup.
+        #[socket("/backup/checkpoints", anonymous)]
+        blocking fn write_checkpoints() -> ();
+    }
+}
 
 /// A certified checkpoint with the signatures of witnesses.
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -1,4 +1,6 @@
-//! The requests and answers of the node's operations, and the client of its control socket.
+//! The node's operations: their definitions, requests, answers and error, and the client of the control socket.
+//!
+//! [`operation`] explains how one is defined. Users script against the field names, so these are never changed.
 
 pub mod access;
 pub mod archive;
@@ -7,6 +9,7 @@ pub mod consent;
 pub mod consultation;
 pub mod contracts;
 pub mod devices;
+mod error;
 pub mod film;
 pub mod harvest;
 pub mod history;
@@ -14,12 +17,18 @@ pub mod hl7;
 pub mod identity;
 pub mod ledger;
 pub mod membership;
+pub mod operation;
 pub mod permission;
 pub mod policy;
 pub mod progress;
 pub mod quality;
 pub mod recognition;
 pub mod sensitivity;
+mod site_errors;
+mod states;
 pub mod status;
 pub mod transfers;
 pub mod users;
+
+pub use error::{Error, HolderRefused, Kind, Result};
+pub use operation::Call;

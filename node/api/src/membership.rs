@@ -3,6 +3,37 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// Listing and changing the members.
+    pub trait MembershipApi {
+        /// The federation's nodes, and the changes that await approval.
+        #[socket("/members", anonymous)]
+        #[http(Get "/members", Administration)]
+        blocking fn members() -> MembersDone;
+
+        /// Propose or approve a change.
+        #[socket("/membership", anonymous)]
+        async fn change_membership(call: MembershipCall) -> ChangeDone;
+
+        /// Approve a proposed change in the name of this core node.
+        #[http(Post "/proposals/{id}/approval", Administration)]
+        async fn approve(id: String) -> ChangeDone;
+
+        /// Replace this node's keys. The answer is a sentence.
+        #[socket("/rotate-keys", anonymous)]
+        async fn rotate_keys() -> String;
+    }
+}
+
+states! {
+    #[derive(Default)]
+    NodeRole from tessera_consensus::wire::v1::Role { Core, #[default] Member, Observer }
+    Standing from tessera_consensus::kernel::Standing { Active, Suspended, Removed }
+}
+
 /// What an operator wants of the membership; nodes by their names.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum MembershipCall {
@@ -65,9 +96,8 @@ pub struct MembersDone {
 pub struct MemberShown {
     pub name: String,
     pub node: String,
-    pub role: String,
-    /// `active`, `suspended` or `removed`.
-    pub standing: String,
+    pub role: NodeRole,
+    pub standing: Standing,
     pub sites: Vec<String>,
     /// How it broke its word, in words.
     pub convicted: Vec<String>,

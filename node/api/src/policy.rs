@@ -3,6 +3,50 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// Reading, proposing and approving access rules and settings.
+    pub trait PolicyApi {
+        /// The documents in force, and the proposals that await approval.
+        #[socket("/policy/list", anonymous)]
+        #[http(Get "/policies", Policies)]
+        blocking fn list_policies() -> PolicyOverview;
+
+        /// The text of a document.
+        #[socket("/policy/text", anonymous)]
+        #[http(Post "/policies/text", Policies)]
+        blocking fn policy_text(body: PolicyQuery) -> PolicyText;
+
+        /// Validate a new version and propose it. A site's own rules need no approval.
+        #[socket("/policy/propose")]
+        #[http(Post "/policy-proposals", Administration)]
+        async fn propose_policy(body: PolicyDraft) -> PolicyOutcome;
+
+        /// Approve a proposal in the name of this core node.
+        #[socket("/policy/approve")]
+        #[http(Post "/policy-proposals/{id}/approval", Administration)]
+        async fn approve_policy(id: String) -> PolicyOutcome;
+
+        /// Withdraw one of this node's proposals.
+        #[socket("/policy/withdraw")]
+        #[http(Delete "/policy-proposals/{id}", Administration)]
+        async fn withdraw_policy(id: String) -> PolicyOutcome;
+
+        /// Explain who may see one of this site's studies, and why.
+        #[socket("/policy/explain")]
+        #[http(Post "/studies/explanation", Sensitivity)]
+        async fn explain(body: ExplanationQuery) -> Explanation;
+    }
+}
+
+states! {
+    /// A dry run ends as `valid`.
+    ProposalState { Valid, Proposed, InForce, Withdrawn }
+    RuleLevel from tessera_policy::Level { National, Provincial, Federation, Site }
+}
+
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct PolicyOverview {
     /// Documents can be proposed once the federation has activated protocol 2.
@@ -104,8 +148,7 @@ pub struct PolicyDraft {
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct PolicyOutcome {
     pub name: String,
-    /// `valid` after a dry run, or else `proposed`, `in-force` or `withdrawn`.
-    pub state: String,
+    pub state: ProposalState,
     /// The proposal's ID.
     pub id: Option<String>,
     /// The version that it has, or would get.
@@ -167,8 +210,7 @@ pub struct Ruling {
 pub struct RulingReason {
     /// If allowed, a basis such as `patient-consent` or `encounter`. If not, a refusal code such as `no-basis`.
     pub code: String,
-    /// `national`, `provincial`, `federation` or `site`.
-    pub level: Option<String>,
+    pub level: Option<RuleLevel>,
     /// The rule's `@id`.
     pub rule: Option<String>,
     /// The IDs of the consents that the rule rests on.

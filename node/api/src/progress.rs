@@ -31,7 +31,7 @@ impl Reporter {
 #[serde(rename_all = "lowercase")]
 pub enum Line {
     Progress(Progress),
-    Done(serde_json::Value),
+    Done(crate::operation::Json),
     Error(String),
 }
 

@@ -4,7 +4,87 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::recognition::ItemName;
+use crate::operation::operations;
+use crate::recognition::{Doubt, Grade, ItemName, QualityResult};
+use crate::states::states;
+
+operations! {
+    /// Quality checks and grades.
+    pub trait QualityApi {
+        /// The studies that were checked last, or those of one date.
+        #[socket("/quality/list")]
+        async fn quality_list(date: Option<String>) -> Vec<StudyQuality>;
+
+        /// One study's checks and grades.
+        #[socket("/quality/show")]
+        #[http(Get "/quality/studies/{study}", Quality)]
+        async fn study_quality(study: String, again: Option<bool>) -> StudyQuality;
+
+        /// Check a study now, with the rules in force.
+        #[http(Post "/quality/studies/{study}/check", Quality)]
+        async fn check_quality(study: String) -> StudyQuality;
+
+        /// Give or change a study's grade.
+        #[socket("/quality/grade")]
+        #[http(Post "/quality/studies/{study}/grade", Grading)]
+        async fn grade_study(study: String, body: NewGrade) -> StudyQuality;
+    }
+
+    /// Attaching and reading reports.
+    pub trait ReportApi {
+        /// Attach a report to one of this site's studies. Other sites can read it once the study is registered again.
+        #[socket("/report/attach")]
+        #[http(Post "/reports", Reports)]
+        async fn attach_report(upload: NewReport) -> AttachedReport;
+
+        /// Read a study's reports, newest first. Another site's are fetched without its images, under the same
+        /// authorisation.
+        #[socket("/report/show")]
+        #[http(Post "/reports/search", Images)]
+        async fn read_reports(body: ReportQuery) -> Vec<Report>;
+    }
+
+    /// Peer review between sites.
+    pub trait PeerReviewApi {
+        /// Draw some of this site's studies at random, and assign them to reviewers at other sites.
+        #[socket("/peer-review/draw")]
+        #[http(Post "/peer-review/draws", PeerReview)]
+        async fn draw_studies(body: NewDraw) -> Draw;
+
+        /// The assignments of this site's studies, and those to the caller. Open work comes first, and then the newest.
+        #[socket("/peer-review/list")]
+        #[http(Get "/peer-review/assignments", PeerReview)]
+        blocking fn list_assignments() -> Vec<Assignment>;
+
+        /// Cancel an open assignment of one of this site's studies.
+        #[socket("/peer-review/cancel")]
+        #[http(Delete "/peer-review/assignments/{id}", PeerReview)]
+        async fn cancel_assignment(id: String) -> Assignment;
+
+        /// Send the finding to the holder. This ends the reviewer's access.
+        #[http(Post "/peer-review/assignments/{id}/finding", PeerReview)]
+        async fn submit_finding(id: String, body: NewFinding) -> Assignment;
+
+        /// Close a rectification item, and tell the reviewer's site.
+        #[socket("/peer-review/rectify")]
+        async fn rectify(id: String, action: String) -> Assignment;
+    }
+}
+
+states! {
+    QualityLevel from tessera_clinical::quality::Level { National, Alliance, Site }
+    QualityCheck from tessera_clinical::quality::Check {
+        RequiredAttributes, SliceThickness, SliceGaps, Duplicates, Laterality, ProtocolName, BlankPixels,
+        SaturatedPixels, Readable
+    }
+    Severity from tessera_clinical::quality::Severity { Fail, Warning, NotRun }
+    /// A structured report is `text`.
+    ReportFormat { Text, Pdf, Unreadable }
+    /// `declined`: the reviewer's site has no such quality reviewer.
+    AssignmentState from tessera_site::features::peer_review::AssignmentState {
+        Open, Expired, Cancelled, Declined, Reviewed
+    }
+}
 
 pub const REPORT_BYTES_MAX: usize = 16 << 20;
 pub const TABLE_BYTES_MAX: usize = 4 << 20;
@@ -31,16 +111,16 @@ pub struct StudyQuality {
     pub receiving: bool,
     /// Empty if the study is not mapped.
     pub items: Vec<ItemName>,
-    /// Why the study is on the review list; see `Unmapped`.
-    pub doubt: Option<String>,
-    /// `pass`, `warning` or `fail`; null if the images were not checked.
-    pub result: Option<String>,
+    /// Why the study is on the review list.
+    pub doubt: Option<Doubt>,
+    /// Null if the images were not checked.
+    pub result: Option<QualityResult>,
     pub checked: Option<String>,
     pub findings: Vec<QualityFinding>,
     /// Oldest first. The last one counts, unless it is outdated.
     pub grades: Vec<GivenGrade>,
-    /// The grade that counts: `A` to `D`, for 甲 to 丁.
-    pub grade: Option<String>,
+    /// The grade that counts.
+    pub grade: Option<Grade>,
     pub reports: u32,
 }
 
@@ -48,13 +128,9 @@ pub struct StudyQuality {
 pub struct QualityFinding {
     /// The rule's ID.
     pub rule: String,
-    /// `national`, `alliance` or `site`.
-    pub level: String,
-    /// `required-attributes`, `slice-thickness`, `slice-gaps`, `duplicates`, `laterality`, `protocol-name`,
-    /// `blank-pixels`, `saturated-pixels` or `readable`.
-    pub check: String,
-    /// `warning`, `fail` or `not-run`.
-    pub severity: String,
+    pub level: QualityLevel,
+    pub check: QualityCheck,
+    pub severity: Severity,
     /// The series' number and description; empty if it concerns the whole study.
     pub series: String,
     /// How many images it concerns.
@@ -65,7 +141,7 @@ pub struct QualityFinding {
 
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct GivenGrade {
-    pub grade: String,
+    pub grade: Grade,
     pub by: String,
     pub time: String,
     pub note: String,
@@ -121,8 +197,7 @@ pub struct ReportQuery {
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct Report {
     pub sop_instance_uid: String,
-    /// `text` for a structured report, `pdf`, or `unreadable`.
-    pub format: String,
+    pub format: ReportFormat,
     pub title: String,
     pub author: String,
     /// YYYY-MM-DD HH:MM, as the document states it; empty if it does not.
@@ -185,8 +260,7 @@ pub struct Assignment {
     pub assigned: String,
     /// When the reviewer's access ends.
     pub expires: String,
-    /// `open`, `expired`, `cancelled`, `reviewed`, or `declined` if the reviewer's site has no such quality reviewer.
-    pub state: String,
+    pub state: AssignmentState,
     /// A message about it has not reached the other site yet.
     pub undelivered: bool,
     pub finding: Option<PeerFinding>,

@@ -1,7 +1,115 @@
 //! Mutual recognition, as the control socket, `--json` and the API show it. Fields are added, never renamed.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::operation::operations;
+use crate::policy::PolicyOutcome;
+use crate::states::states;
+
+operations! {
+    /// Order checks, decisions and alerts.
+    pub trait RecognitionApi {
+        /// Check an order against the patient's studies at all sites.
+        #[socket("/recognition/check")]
+        #[http(Post "/recognition/checks", OrderChecks)]
+        async fn check_order(body: OrderQuery) -> OrderCheck;
+
+        /// The undecided prompts for the caller's own open orders, newest first.
+        #[http(Get "/recognition/pending", Decisions)]
+        async fn pending_prompts() -> Vec<Prompt>;
+
+        /// One of this site's prompts.
+        #[socket("/recognition/show")]
+        #[http(Get "/recognition/prompts/{id}", Decisions)]
+        async fn prompt(id: String) -> Prompt;
+
+        /// Record that the caller opened a candidate's images, which must have been fetched.
+        #[http(Post "/recognition/prompts/{id}/views", Decisions)]
+        async fn record_view(id: String, body: ViewedStudy) -> Prompt;
+
+        /// Accept a candidate, whose images must be open, or repeat the examination. Repeating the request changes
+        /// nothing.
+        #[socket("/recognition/decide")]
+        #[http(Post "/recognition/prompts/{id}/decision", Decisions)]
+        async fn decide_order(id: String, body: NewDecision) -> Prompt;
+
+        /// The acceptances whose study has since been corrected or withdrawn, until someone acknowledges that.
+        #[socket("/recognition/alerts")]
+        #[http(Get "/recognition/alerts", Decisions)]
+        async fn recognition_alerts() -> Vec<Prompt>;
+
+        /// Acknowledge a prompt's alerts.
+        #[socket("/recognition/acknowledge")]
+        #[http(Post "/recognition/prompts/{id}/acknowledgement", Decisions)]
+        async fn acknowledge_alerts(id: String) -> Prompt;
+
+        /// Write the evidence copy of an accepted study to a directory.
+        #[socket("/recognition/evidence")]
+        async fn export_evidence(id: String, to: PathBuf) -> Vec<PathBuf>;
+    }
+
+    /// The examination catalogue and the accreditation list.
+    pub trait CatalogueApi {
+        /// The catalogue, the accreditation list and the reasons for repeating, as they are in force.
+        #[socket("/recognition/catalogue")]
+        #[http(Get "/recognition/catalogue", Catalogue)]
+        blocking fn catalogue() -> RecognitionCatalogue;
+
+        /// Propose a file as the new catalogue or accreditation list. The core approves it like any policy proposal.
+        #[socket("/recognition/import")]
+        #[http(Post "/recognition/imports", Administration)]
+        async fn import_table(upload: TableImport) -> PolicyOutcome;
+    }
+
+    /// Mapping descriptions and order codes to items.
+    pub trait MappingApi {
+        /// The review list, and this site's mappings.
+        #[socket("/recognition/unmapped")]
+        #[http(Get "/recognition/mappings", Mapping)]
+        blocking fn mapping_review() -> MappingReview;
+
+        /// Decide what a description, an order code or a single study means.
+        #[socket("/recognition/map")]
+        #[http(Post "/recognition/mappings", Mapping, NoContent)]
+        async fn put_mapping(body: NewMapping) -> ();
+
+        /// Load a table of local codes. Returns how many rows it had.
+        #[socket("/recognition/import-codes")]
+        #[http(Post "/recognition/mapping-imports", Mapping)]
+        async fn import_mappings(upload: MappingImport) -> u64;
+    }
+
+    /// The figures of recognition and quality, which name no patient.
+    pub trait IndicatorApi {
+        /// This hospital's figures, or the federation's on a regulator's node.
+        #[socket("/recognition/statistics")]
+        #[http(Get "/recognition/statistics", Indicators)]
+        blocking fn recognition_statistics() -> RecognitionStatistics;
+    }
+}
+
+states! {
+    QualityResult from tessera_clinical::Outcome { Pass, Warning, Fail }
+    /// 甲 to 丁.
+    Grade from tessera_clinical::Grade { A = "A", B = "B", C = "C", D = "D" }
+    Laterality from tessera_clinical::catalogue::Side { None, Left, Right, Both }
+    Contrast from tessera_clinical::catalogue::Contrast { Plain, Enhanced, Both }
+    /// `recognisable` if a candidate is; `none` if none is; `unknown` if none is, and something could not be found out;
+    /// `unknown-item` if the order matches no single item.
+    CheckState from tessera_site::features::recognition::CheckState { Recognisable, None, Unknown, UnknownItem }
+    Obstacle from tessera_clinical::recognition::Obstacle {
+        OwnSite, SameNode, NotAssessed, NotMapped, OtherSide, OtherContrast, NotCovered, NoHrMark, DateUnknown, Expired,
+        NotAccredited, AccreditationLapsed, QualityNotChecked, QualityFailed, GradeMissing, GradeTooLow
+    }
+    /// `revised` (objects changed), `reassessed` (now another item, or below the required quality), `withdrawn` (also
+    /// after a correction of the patient's data) or `unlinked` (it may be another person's).
+    AlertKind from tessera_site::features::recognition::AlertKind { Revised, Reassessed, Withdrawn, Unlinked }
+    Doubt from tessera_clinical::mapping::Doubt { NoDescription, NoMatch, Ambiguous, SideMissing, Conflict }
+    StatisticsScope { Hospital, Federation }
+}
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ItemName {
@@ -18,13 +126,10 @@ pub struct CatalogueItem {
     /// `CT`, `MR`, `DX`, `MG`, `US` or another DICOM modality.
     pub modality: String,
     pub body_part: String,
-    /// `none`, `left`, `right` or `both`.
-    pub laterality: String,
-    /// `plain`, `enhanced` or `both`.
-    pub contrast: String,
+    pub laterality: Laterality,
+    pub contrast: Contrast,
     pub validity_days: u16,
-    /// `A`, `B` or `C`, for 甲, 乙 and 丙.
-    pub required_grade: String,
+    pub required_grade: Grade,
     /// For example `本省HR`. An item without one is not recognised.
     pub hr_mark: Option<String>,
     /// In fen, which is 0.01 yuan.
@@ -95,9 +200,7 @@ pub struct OrderQuery {
 /// The answer to an order check. It never forbids an order.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct OrderCheck {
-    /// `recognisable` if a candidate is; `none` if none is; `unknown` if none is, and something could not be found out;
-    /// `unknown-item` if the order matches no single item.
-    pub state: String,
+    pub state: CheckState,
     /// The identifier, masked.
     pub patient: String,
     pub item: Option<ItemName>,
@@ -119,11 +222,8 @@ pub struct OrderCheck {
 pub struct Candidate {
     pub study_uid: String,
     pub recognisable: bool,
-    /// Why not; empty if it is recognisable. The codes are `own-site`, `same-node`,
-    /// `not-assessed`, `not-mapped`, `other-side`,
-    /// `other-contrast`, `not-covered`, `no-hr-mark`, `date-unknown`, `expired`, `not-accredited`,
-    /// `accreditation-lapsed`, `quality-not-checked`, `quality-failed`, `grade-missing` and `grade-too-low`.
-    pub reasons: Vec<String>,
+    /// Why not; empty if it is recognisable.
+    pub reasons: Vec<Obstacle>,
     /// The reasons in words.
     pub explanations: Vec<String>,
     pub site: String,
@@ -145,10 +245,10 @@ pub struct Candidate {
 pub struct StudyAssessment {
     /// Empty if the study is not mapped.
     pub items: Vec<ItemName>,
-    /// `pass`, `warning` or `fail`; null if the images were not checked.
-    pub result: Option<String>,
-    /// A reviewer's grade: `A` to `D`, for 甲 to 丁.
-    pub grade: Option<String>,
+    /// Null if the images were not checked.
+    pub result: Option<QualityResult>,
+    /// A reviewer's grade.
+    pub grade: Option<Grade>,
     pub has_report: bool,
 }
 
@@ -198,8 +298,8 @@ pub struct RecognitionDecision {
     pub citation_en: Option<String>,
     /// The objects in the evidence copy; null if there is none.
     pub evidence_objects: Option<u32>,
-    /// At the deciding site: the kind of the newest alert about the accepted study.
-    pub alert: Option<String>,
+    /// At the deciding site: the newest alert about the accepted study.
+    pub alert: Option<AlertKind>,
     /// The decision is in the certified ledger. Until then it is stored here, and sent when the core is reachable.
     pub certified: bool,
 }
@@ -220,9 +320,7 @@ pub struct NewDecision {
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct RecognitionAlert {
-    /// `revised` (objects changed), `reassessed` (now another item, or below the required quality), `withdrawn` (also
-    /// after a correction of the patient's data) or `unlinked` (it may be another person's).
-    pub kind: String,
+    pub kind: AlertKind,
     pub time: String,
     pub acknowledged_by: Option<String>,
 }
@@ -235,8 +333,7 @@ pub struct Unmapped {
     pub modality: String,
     /// The description or order code; empty if the studies have none.
     pub text: String,
-    /// `no-description`, `no-match`, `ambiguous`, `side-missing` or `conflict`.
-    pub doubt: String,
+    pub doubt: Doubt,
     pub suggestions: Vec<ItemName>,
     /// How many studies, or how often it was ordered.
     pub count: u64,
@@ -299,8 +396,7 @@ pub struct MappingImport {
 /// numerator and denominator is visible.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct RecognitionStatistics {
-    /// `hospital` or `federation`.
-    pub scope: String,
+    pub scope: StatisticsScope,
     pub recognition: Vec<RecognitionCounts>,
     pub quality: Vec<QualityCounts>,
     pub reasons: Vec<RepeatReason>,
@@ -348,4 +444,11 @@ pub struct QualityCounts {
     pub grade_b: u64,
     pub grade_c: u64,
     pub grade_d: u64,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ViewedStudy {
+    /// Study Instance UID.
+    pub study: String,
 }

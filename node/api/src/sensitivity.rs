@@ -3,12 +3,49 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// Classifying this site's studies. Only the operator can name a site.
+    pub trait SensitivityApi {
+        /// The rules that classify this site's studies.
+        #[socket("/sensitive/rules", anonymous)]
+        #[http(Get "/sensitivity-rules", Audit)]
+        blocking fn list_rules(site: Option<String>) -> SensitivityRules;
+
+        /// Add a rule, or replace the one with this name. It also applies to stored studies.
+        #[socket("/sensitive/add-rule")]
+        #[http(Post "/sensitivity-rules", Audit)]
+        async fn put_rule(site: Option<String>, body: SensitivityRule) -> SensitivityRules;
+
+        /// Remove a rule. The studies that only this rule concealed are listed in the ledger again.
+        #[socket("/sensitive/remove-rule")]
+        #[http(Delete "/sensitivity-rules/{name}", Audit)]
+        async fn remove_rule(site: Option<String>, name: String) -> SensitivityRules;
+
+        /// List a patient's studies at this site, each with its classification.
+        #[socket("/sensitive/list")]
+        async fn classified_studies(patient: String) -> Vec<ClassifiedStudy>;
+
+        /// Set one study's visibility and marks by hand.
+        #[socket("/sensitive/set")]
+        #[http(Post "/studies/classification", Sensitivity)]
+        async fn classify(body: SensitivityOverride) -> ClassifiedStudy;
+    }
+}
+
+states! {
+    /// Other sites see no details of an `existence-only` study, and do not list a `hidden` one.
+    #[derive(Default)]
+    Visibility from tessera_policy::VisibilityClass { #[default] Open, ExistenceOnly, Hidden }
+    SensitiveMark from tessera_policy::SensitiveMark { Psychiatry, Hiv, Reproduction, SexualHealth, Genetics, Violence }
+}
+
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct Classification {
-    /// `open`, `existence-only` or `hidden`.
-    pub visibility: String,
-    /// Of `psychiatry`, `hiv`, `reproduction`, `sexual-health`, `genetics` and `violence`.
-    pub marks: Vec<String>,
+    pub visibility: Visibility,
+    pub marks: Vec<SensitiveMark>,
     /// The names of the site's rules that match the study.
     pub rules: Vec<String>,
     /// Set if a manual override replaces the rules.

@@ -3,13 +3,33 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::membership::NodeRole;
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// The node's status.
+    pub trait StatusApi {
+        /// The node's health, as `tessera status` shows it.
+        #[socket("/status", anonymous)]
+        #[http(Get "/status", Administration)]
+        blocking fn status() -> StatusDone;
+    }
+}
+
+states! {
+    /// Others reach this node through a `held` relay. A `spare` one is used when another fails.
+    #[derive(Default)]
+    RelayState { Held, Spare, #[default] Failed }
+}
+
 /// What the node is and does.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = Status)]
 pub struct StatusDone {
     pub name: String,
     pub node: String,
-    pub role: String,
+    pub role: NodeRole,
     pub sites: Vec<String>,
     pub federation: String,
     pub federation_id: String,
@@ -74,8 +94,7 @@ pub struct PoolShown {
 #[schema(as = Relay)]
 pub struct RelayShown {
     pub name: String,
-    /// `held`: others reach this node through it; `spare`: it is there for when another fails; `failed`.
-    pub state: String,
+    pub state: RelayState,
     /// And what to do.
     pub why: String,
 }
@@ -115,6 +134,6 @@ pub struct PeerShown {
     /// Where it can be dialled (libp2p).
     #[serde(default)]
     pub addresses: Vec<String>,
-    pub role: String,
+    pub role: NodeRole,
     pub connected: bool,
 }

@@ -5,6 +5,57 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::access::{OfferedStudy, RestrictedQuery};
+use crate::operation::operations;
+use crate::progress::Progress;
+
+operations! {
+    /// Fetches that the caller waits for.
+    pub trait FetchApi {
+        /// Fetch another site's study, and write it to a directory if asked.
+        #[socket("/fetch", anonymous)]
+        async fn fetch(call: FetchCall) -> FetchDone;
+
+        /// How far a running fetch has come; null if none is running.
+        #[http(Get "/fetches/{study}", Images)]
+        async fn fetch_progress(study: String) -> Option<Progress>;
+
+        /// Fetch the study of one of the caller's assignments. When this returns, the caller can open it by its UID.
+        #[http(Post "/peer-review/assignments/{id}/fetches", PeerReview, NoContent)]
+        async fn fetch_for_review(id: String) -> ();
+
+        /// Ask one holder for the studies that the ledger does not describe, and that the patient's consent covers.
+        #[http(Post "/patients/restricted-studies", Images)]
+        async fn restricted_studies(body: RestrictedQuery) -> Vec<OfferedStudy>;
+    }
+
+    /// The queue of transfers.
+    pub trait TransferApi {
+        /// Queue a fetch in the background, and answer once that is durable.
+        #[socket("/transfer/start", anonymous)]
+        async fn start_transfer(call: FetchCall) -> Transfer;
+
+        /// The transfers that the caller may see.
+        #[socket("/transfer/list")]
+        async fn transfers(unfinished_only: Option<bool>) -> Transfers;
+
+        /// One transfer.
+        #[socket("/transfer/show")]
+        #[http(Get "/transfers/{id}", Images)]
+        async fn transfer(id: String) -> Transfer;
+
+        /// Stop one of the caller's transfers.
+        #[socket("/transfer/cancel")]
+        #[http(Post "/transfers/{id}/cancel", Images)]
+        async fn cancel_transfer(id: String) -> Transfer;
+
+        /// Try one of the caller's transfers again now, also a failed or cancelled one.
+        #[socket("/transfer/retry")]
+        #[http(Post "/transfers/{id}/retry", Images)]
+        async fn retry_transfer(id: String) -> Transfer;
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum TransferState {

@@ -9,6 +9,48 @@ use tessera_policy::Role;
 use tessera_site::features::accounts::{Account, Token};
 use utoipa::ToSchema;
 
+use crate::operation::operations;
+use crate::states::states;
+
+operations! {
+    /// The accounts and tokens of the caller's site.
+    pub trait UserApi {
+        /// List the accounts.
+        #[socket("/user/list", anonymous)]
+        #[http(Get "/users", Administration, Paged)]
+        blocking fn list_users() -> Vec<User>;
+
+        /// Create an account.
+        #[socket("/user/add", anonymous)]
+        #[http(Post "/users", Administration)]
+        async fn add_user(body: NewUser) -> User;
+
+        /// Change an account.
+        #[socket("/user/change", anonymous)]
+        #[http(Patch "/users/{name}", Administration)]
+        async fn change_user(name: String, body: UserChange) -> User;
+
+        /// List the tokens.
+        #[socket("/token/list", anonymous)]
+        #[http(Get "/tokens", Administration, Paged)]
+        blocking fn list_tokens() -> Vec<ApiToken>;
+
+        /// Create a token for a program. Only this answer has its secret.
+        #[socket("/token/add", anonymous)]
+        #[http(Post "/tokens", Administration)]
+        async fn create_token(body: NewApiToken) -> ApiToken;
+
+        /// Revoke a token.
+        #[socket("/token/revoke", anonymous)]
+        #[http(Delete "/tokens/{id}", Administration, NoContent)]
+        async fn revoke_token(id: String) -> ApiToken;
+    }
+}
+
+states! {
+    Title from tessera_policy::Title { Trainee, Resident, Attending, AssociateChief, Chief }
+}
+
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewUser {
@@ -45,7 +87,7 @@ pub struct User {
     pub display_name: String,
     pub site: String,
     pub roles: Vec<String>,
-    pub title: Option<String>,
+    pub title: Option<Title>,
     pub disabled: bool,
     /// After too many failed sign-ins.
     pub locked: bool,
@@ -86,7 +128,7 @@ impl From<Account> for User {
         Self {
             roles: role_names(&principal.roles),
             site: principal.site.to_string(),
-            title: principal.title.map(|title| title.to_string()),
+            title: principal.title.map(Into::into),
             name: principal.name,
             display_name,
             disabled: is_disabled,

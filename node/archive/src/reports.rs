@@ -3,7 +3,8 @@
 use std::io::Read;
 use std::sync::Arc;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::Context;
+use tessera_api::{Error, Kind, Result, require};
 use tessera_clinical::facts::is_report;
 use tessera_dicom::charset::CharsetPolicy;
 use tessera_dicom::facts::ObjectFacts;
@@ -61,13 +62,14 @@ fn subject_of(study: &StudyRecord) -> Subject {
     }
 }
 
+/// The report itself is at fault, and not the node.
+fn invalid(cause: impl Into<anyhow::Error>) -> Error {
+    Error::invalid("file", tessera_base::say::whole(&cause.into()))
+}
+
 impl Archive {
     /// Returns the report's SOP Instance UID, and whether it is new. The same title, author and content are one report.
-    pub async fn attach_document(
-        self: &Arc<Self>,
-        study: &StudyRecord,
-        document: &Document,
-    ) -> anyhow::Result<(String, bool)> {
+    pub async fn attach_document(self: &Arc<Self>, study: &StudyRecord, document: &Document) -> Result<(String, bool)> {
         let content = match &document.content {
             Content::Text(text) => text.as_bytes(),
             Content::Pdf(bytes) => bytes,
@@ -81,21 +83,24 @@ impl Archive {
         if catalogue::object(self.catalogue.view(), &sop)?.is_some() {
             return Ok((sop, false));
         }
-        let data_set = report::write(&subject_of(study), &derived_uid(&[sop.as_bytes()]), &sop, document)?;
-        Ok((sop, self.take_report(Uid::parse(EXPLICIT_LITTLE)?, data_set).await?))
+        let data_set =
+            report::write(&subject_of(study), &derived_uid(&[sop.as_bytes()]), &sop, document).map_err(invalid)?;
+        Ok((sop, self.take_report(Uid::parse(EXPLICIT_LITTLE).map_err(Error::internal)?, data_set).await?))
     }
 
     /// The same for a DICOM file, which is stored as it is and must name the study and its patient.
-    pub async fn attach_file(self: &Arc<Self>, study: &StudyRecord, file: &[u8]) -> anyhow::Result<(String, bool)> {
-        let Part10 { transfer_syntax, data_set_offset, .. } = Part10::locate(file)?;
+    pub async fn attach_file(self: &Arc<Self>, study: &StudyRecord, file: &[u8]) -> Result<(String, bool)> {
+        let Part10 { transfer_syntax, data_set_offset, .. } = Part10::locate(file).map_err(invalid)?;
         let (data_set, syntax) =
             (file.get(data_set_offset as usize..).unwrap_or_default(), TransferSyntax::of(&transfer_syntax));
-        let found =
-            describe::from_facts(&ObjectFacts::of(data_set, &syntax, &CharsetPolicy::Detect)?, &study.patient.issuer);
-        ensure!(is_report(&found.sop_class), "this DICOM file is neither a structured report nor an encapsulated PDF");
-        report::read(data_set, &syntax, &CharsetPolicy::Detect)?;
-        ensure!(found.study == study.description.study, "this report belongs to the study {}", found.study);
-        ensure!(
+        let found = describe::from_facts(
+            &ObjectFacts::of(data_set, &syntax, &CharsetPolicy::Detect).map_err(invalid)?,
+            &study.patient.issuer,
+        );
+        require!(is_report(&found.sop_class), "this DICOM file is neither a structured report nor an encapsulated PDF");
+        report::read(data_set, &syntax, &CharsetPolicy::Detect).map_err(invalid)?;
+        require!(found.study == study.description.study, "this report belongs to the study {}", found.study);
+        require!(
             summary::is_same_patient(self.catalogue.view(), study, &found)?,
             "this report names another patient than the study"
         );
@@ -127,14 +132,22 @@ impl Archive {
         Ok(file)
     }
 
-    async fn take_report(self: &Arc<Self>, syntax: Uid, data_set: Vec<u8>) -> anyhow::Result<bool> {
-        match self.take(Origin::Import, syntax, None, data_set.into()).await?.disposition {
+    async fn take_report(self: &Arc<Self>, syntax: Uid, data_set: Vec<u8>) -> Result<bool> {
+        let taken = self.take(Origin::Import, syntax, None, data_set.into()).await;
+        let taken = taken.map_err(|error| match error {
+            _ if error.is_of_the_bytes() => invalid(error),
+            _ if error.is_for_want_of_room() => Error::new(Kind::Unavailable, "storage.disk_full", error),
+            _ => Error::internal(error),
+        })?;
+        match taken.disposition {
             Disposition::New => Ok(true),
             Disposition::Known => Ok(false),
             Disposition::Variant => {
-                bail!("the study has another report with this SOP Instance UID; both are kept for review")
+                Err(Error::refused("the study has another report with this SOP Instance UID; both are kept for review"))
             }
-            Disposition::Quarantined(why) => bail!("the report was quarantined ({why:?}); see the quarantine list"),
+            Disposition::Quarantined(why) => {
+                Err(Error::refused(format!("the report was quarantined ({why:?}); see the quarantine list")))
+            }
         }
     }
 

@@ -12,6 +12,7 @@ use tessera_api::archive::{
     QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone, QuarantineShown,
 };
 use tessera_api::progress::{Progress, Reporter};
+use tessera_api::{Error, Result, require};
 use tessera_base::time::rfc3339;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
@@ -24,18 +25,18 @@ use crate::releasing::Action;
 /// Items that one call shows, or decides about.
 pub const ITEMS_MAX: usize = 10_000;
 
-fn ids(texts: &[String]) -> anyhow::Result<BTreeSet<ItemId>> {
+fn ids(texts: &[String]) -> Result<BTreeSet<ItemId>> {
     let parsed: Result<BTreeSet<_>, _> = texts.iter().map(|text| ItemId::parse(text)).collect();
-    let ids = parsed.map_err(|error| anyhow::anyhow!("{error}; `tessera quarantine` lists the IDs"))?;
-    anyhow::ensure!(ids.len() <= ITEMS_MAX, "at most {ITEMS_MAX} items at a time");
+    let ids = parsed.map_err(|error| Error::refused(format!("{error}; `tessera quarantine` lists the IDs")))?;
+    require!(ids.len() <= ITEMS_MAX, "at most {ITEMS_MAX} items at a time");
     Ok(ids)
 }
 
 impl Archive {
-    pub async fn aside(self: &Arc<Self>, call: QuarantineListCall) -> anyhow::Result<QuarantineListDone> {
+    pub async fn aside(self: &Arc<Self>, call: QuarantineListCall) -> Result<QuarantineListDone> {
         let selection = match (call.all_from, call.items.is_empty()) {
             (Some(title), true) => Selection::From(title),
-            (Some(_), false) => anyhow::bail!("specify items or a sender, not both"),
+            (Some(_), false) => return Err(Error::refused("specify items or a sender, not both")),
             (None, true) => Selection::All,
             (None, false) => Selection::Items(ids(&call.items)?),
         };
@@ -61,7 +62,7 @@ impl Archive {
         .await?
     }
 
-    fn items(&self, texts: &[String]) -> anyhow::Result<Vec<Item>> {
+    fn items(&self, texts: &[String]) -> Result<Vec<Item>> {
         Ok(quarantine::selected(self.catalogue.view(), &Selection::Items(ids(texts)?), ITEMS_MAX)?.0)
     }
 
@@ -104,8 +105,8 @@ impl Archive {
         self: &Arc<Self>,
         call: QuarantineDecideCall,
         reporter: Reporter,
-    ) -> anyhow::Result<QuarantineDecideDone> {
-        let justification = Justification::new(&call.by, &call.reason)?;
+    ) -> Result<QuarantineDecideDone> {
+        let justification = Justification::new(&call.by, &call.reason).map_err(Error::refused)?;
         let action = if call.release { Action::Release } else { Action::Discard };
         let archive = self.clone();
         let done =
@@ -119,7 +120,7 @@ impl Archive {
         action: Action,
         justification: &Justification,
         reporter: &Reporter,
-    ) -> anyhow::Result<QuarantineDecideDone> {
+    ) -> Result<QuarantineDecideDone> {
         let mut done = QuarantineDecideDone::default();
         let mut items = self.items(numbers)?;
         // As they came, so that the first of several resends is the one that is filed.
@@ -143,7 +144,8 @@ impl Archive {
             let stage = if action == Action::Release { "releasing" } else { "discarding" };
             let (objects_done, objects_total) = (count, total);
             reporter.step(Progress { stage: stage.into(), objects_done, objects_total, ..Progress::default() });
-        })?;
+        })
+        .map_err(Error::internal)?;
         let QuarantineDecideDone { filed, known_already, variants, replaced, discarded, refused } = &done;
         let stay = refused.len();
         tracing::info!(

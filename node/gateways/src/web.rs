@@ -14,7 +14,7 @@ use crate::oidc::Oidc;
 use crate::{api, cds};
 
 /// Serves the console, the API, CDS Hooks, DICOMweb and the viewer, if the configuration says so.
-pub async fn start(node: &Arc<Node>, portal: Arc<crate::portal::Desk>, monitoring: &Endpoints) -> anyhow::Result<()> {
+pub async fn start(node: &Arc<Node>, monitoring: &Endpoints) -> anyhow::Result<()> {
     let config = &node.config.http;
     let Some(listen) = config.listen else { return Ok(()) };
     let tls = tls::acceptor(config, node.home.root())?;
@@ -32,7 +32,7 @@ pub async fn start(node: &Arc<Node>, portal: Arc<crate::portal::Desk>, monitorin
     }
     let gate = Gate::new(node.access.clone(), Some(authenticator.clone()));
     let metrics = monitoring.metrics_route(Some(authenticator.clone()));
-    let api = api::router(api::Backend { node: node.clone(), portal, authenticator, oidc }, &gate)?;
+    let api = api::router(api::Backend { node: node.clone(), authenticator, oidc }, &gate)?;
     let api = api.merge(cds::router(node, &gate)?).merge(crate::fhir::router(node, &gate)).merge(metrics);
     let counting = from_fn_with_state(monitoring.traffic.clone(), count_request);
     let viewer = config.viewer.clone().or_else(crate::web_files::viewer);

@@ -3,6 +3,7 @@
 pub mod audit_export;
 pub mod devices;
 pub mod dimse;
+pub mod film;
 pub mod harvest;
 pub mod hl7;
 mod node;
@@ -11,4 +12,4 @@ pub mod reporting;
 pub mod transfers;
 pub mod webhook;
 
-pub use node::Node;
+pub use node::{Context, Node, operations};

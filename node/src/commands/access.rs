@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 use tessera_api::access::{BreakGlassCase, Encounter, EncounterQuery, NewEncounter, NewReview};
-use tessera_api::client::call;
 use tessera_api::sensitivity::{
-    Classification, ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules,
+    Classification, ClassifiedStudy, SensitiveMark, SensitivityOverride, SensitivityRule, SensitivityRules, Visibility,
 };
+use tessera_api::{self as api};
 use tessera_base::say::say;
 
-use super::{call_as_operator, ignore, json, socket};
+use super::{call, json};
 use crate::cli::{self, BreakGlass, Class, Listing, NewRule, Overriding, Sensitive};
 
 pub(super) fn print_all<T: Serialize>(
@@ -34,30 +34,30 @@ fn visibility_of(class: &Class) -> String {
 pub async fn sensitive(options: Sensitive) -> anyhow::Result<()> {
     match options {
         Sensitive::List { listing, id } => {
-            let studies = call_as_operator(&listing.dir, "/sensitive/list", id).await?;
+            let studies = call(&listing.dir, api::sensitivity::classified_studies(id)).await?;
             print_all(&listing, &studies, "this hospital holds no study of this patient", print_study)
         }
         Sensitive::Set { study, class } => classify(study, Some(visibility_of(&class)), class.marks).await,
         Sensitive::Clear(study) => classify(study, None, Vec::new()).await,
         Sensitive::Rules { listing, site } => {
-            let rules: SensitivityRules = call(&socket(&listing.dir), "/sensitive/rules", &site, ignore).await?;
+            let rules: SensitivityRules = call(&listing.dir, api::sensitivity::list_rules(site)).await?;
             if listing.json { json(&rules) } else { print_rules(&rules) }
         }
         Sensitive::AddRule(new) => {
             let NewRule { rule: named, description, modality, body_part, referrer, sender, class } = *new;
             let (name, visibility, marks) = (named.name, visibility_of(&class), class.marks);
             let rule = SensitivityRule { name, description, modality, body_part, referrer, sender, visibility, marks };
-            print_rules(&call_as_operator(&named.dir, "/sensitive/add-rule", (named.site, rule)).await?)
+            print_rules(&call(&named.dir, api::sensitivity::put_rule(named.site, rule)).await?)
         }
         Sensitive::RemoveRule(it) => {
-            print_rules(&call_as_operator(&it.dir, "/sensitive/remove-rule", (it.site, it.name)).await?)
+            print_rules(&call(&it.dir, api::sensitivity::remove_rule(it.site, it.name)).await?)
         }
     }
 }
 
 async fn classify(options: Overriding, visibility: Option<String>, marks: Vec<String>) -> anyhow::Result<()> {
     let change = SensitivityOverride { study: options.study, visibility, marks, reason: options.reason };
-    print_study(&call_as_operator(&options.dir, "/sensitive/set", change).await?);
+    print_study(&call(&options.dir, api::sensitivity::classify(change)).await?);
     Ok(())
 }
 
@@ -67,7 +67,11 @@ pub(super) fn classification_text(it: &Classification) -> String {
         (None, false) => format!(" (rule {})", it.rules.join(", ")),
         (None, true) => String::new(),
     };
-    [std::slice::from_ref(&it.visibility), &it.marks].concat().join(", ") + &source
+    class_text(it.visibility, &it.marks) + &source
+}
+
+pub(super) fn class_text(visibility: Visibility, marks: &[SensitiveMark]) -> String {
+    marks.iter().fold(visibility.to_string(), |text, mark| format!("{text}, {mark}"))
 }
 
 fn print_study(it: &ClassifiedStudy) {
@@ -103,14 +107,14 @@ pub async fn encounter(options: cli::Encounter) -> anyhow::Result<()> {
     match options {
         cli::Encounter::Open { dir, id, clinician, notice_given, hours, reference } => {
             let request = NewEncounter { patient: id, clinician: Some(clinician), notice_given, hours, reference };
-            print_encounter(&call_as_operator(&dir, "/encounter/open", request).await?);
+            print_encounter(&call(&dir, api::access::open_encounter(request)).await?);
         }
         cli::Encounter::List { listing, id } => {
-            let open = call_as_operator(&listing.dir, "/encounter/list", EncounterQuery { patient: id }).await?;
+            let open = call(&listing.dir, api::access::search_encounters(EncounterQuery { patient: id })).await?;
             print_all(&listing, &open, "no encounter is open", print_encounter)?;
         }
         cli::Encounter::Close { dir, encounter } => {
-            call_as_operator::<_, ()>(&dir, "/encounter/close", &encounter).await?;
+            call(&dir, api::access::close_encounter(encounter.clone())).await?;
             say!("encounter {encounter} is closed");
         }
     }
@@ -128,12 +132,12 @@ fn print_encounter(it: &Encounter) {
 pub async fn break_glass(options: BreakGlass) -> anyhow::Result<()> {
     match options {
         BreakGlass::List { listing, all } => {
-            let cases = call_as_operator(&listing.dir, "/break-glass/list", all).await?;
+            let cases = call(&listing.dir, api::access::break_glass_cases(all)).await?;
             print_all(&listing, &cases, "no case awaits review", print_case)
         }
         BreakGlass::Review { dir, case, justified, note, .. } => {
             let review = NewReview { justified, note: note.unwrap_or_default() };
-            print_case(&call_as_operator(&dir, "/break-glass/review", (case, review)).await?);
+            print_case(&call(&dir, api::access::review_case(case, review)).await?);
             Ok(())
         }
     }

@@ -1,20 +1,20 @@
 //! `tessera allowance`: proposes a change to the document `lookup-allowances`.
 
 use anyhow::{anyhow, ensure};
-use tessera_api::client::call;
 use tessera_api::policy::PolicyQuery;
 use tessera_api::status::{LookupBudgetShown, PoolShown, StatusDone};
+use tessera_api::{self as api};
 use tessera_base::time::now_ms;
 use tessera_clinical::Day;
 use tessera_site::features::policy::PolicyDocument;
 use tessera_site::patient_keys::{ExtraAllowance, LookupAllowances};
 
-use super::{ignore, policy, socket};
+use super::{call, policy};
 use crate::cli::Allowance;
 
 pub async fn run(Allowance { draft, node, live, backfill, days }: Allowance) -> anyhow::Result<()> {
     let (live, backfill) = (live.unwrap_or(0), backfill.unwrap_or(0));
-    let status: StatusDone = call(&socket(&draft.dir), "/status", &(), ignore).await?;
+    let status: StatusDone = call(&draft.dir, api::status::status()).await?;
     // The allowance of a node that has left can still be removed.
     let is_known = (live, backfill) == (0, 0) || status.peers.iter().any(|peer| peer.name == node);
     ensure!(is_known, "no active node is named {node}: `tessera members` lists them");

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, bail, ensure};
 use indicatif::{HumanBytes, ProgressBar, ProgressFinish, ProgressStyle};
-use tessera_api::client::call;
+use tessera_api::{self as api, client};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
@@ -49,7 +49,8 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let target = target(options, &config)?;
     let is_running = std::os::unix::net::UnixStream::connect(home.socket()).is_ok();
     let _stopped = if is_running { None } else { lock_stopped(&home)? };
-    let checkpoints = || Handle::current().block_on(call(&home.socket(), "/backup/checkpoints", &(), |_| {}));
+    let checkpoints =
+        || Handle::current().block_on(client::call(&home.socket(), api::ledger::write_checkpoints(), |_| {}));
     let running = is_running.then_some::<Checkpointing>(&checkpoints);
     let outcome = create::run(&home, &config, &secrets.site, &target, running, &progress());
     schedule::record(&home, &config, &target.directory, began_ms, &outcome);

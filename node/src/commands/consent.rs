@@ -2,27 +2,27 @@
 
 use anyhow::ensure;
 use tessera_api::access::OptOut;
-use tessera_api::client::call;
 use tessera_api::consent::{
     ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
+use tessera_api::{self as api};
 use tessera_base::say::say;
 
-use super::{call_as_operator, ignore, json, own_name, socket};
+use super::{call, json, own_name};
 use crate::cli::Consent;
 
 pub async fn run(options: Consent) -> anyhow::Result<()> {
     match options {
         Consent::Code { dir, id, to_site, purpose, study, days } => {
             let request = ConsentCodeCall { id, to_site, purpose, study, days };
-            print_code(&call(&socket(&dir), "/consent/code", &request, ignore).await?);
+            print_code(&call(&dir, api::consent::issue_code(request)).await?);
         }
         Consent::Grant { dir, id, to_site, purpose, study, patient_code, form, days } => {
             let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days, form };
-            print_state("consent", &call(&socket(&dir), "/consent/grant", &request, ignore).await?);
+            print_state("consent", &call(&dir, api::consent::grant(request)).await?);
         }
         Consent::OptOut { dir, id, site } => {
-            let done: ConsentDone = call_as_operator(&dir, "/consent/opt-out", OptOut { patient: id, site }).await?;
+            let done: ConsentDone = call(&dir, api::consent::opt_out(OptOut { patient: id, site })).await?;
             print_state("opt-out", &done);
             if let Some(effective) = &done.effective_at_latest {
                 say!("effective at the latest {effective}, even at hospitals that cannot be reached");
@@ -34,7 +34,7 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
         }
         Consent::Revoke { dir, consent, id } => {
             let request = ConsentRevokeCall { consent, id, user: own_name().unwrap_or_default() };
-            let done: ConsentDone = call(&socket(&dir), "/consent/revoke", &request, ignore).await?;
+            let done: ConsentDone = call(&dir, api::consent::revoke(request)).await?;
             if done.denied {
                 print_lifted(&done)
             } else {
@@ -44,7 +44,7 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
         }
         Consent::List { dir, id, json: as_json } => {
             let request = IdCall { id, user: own_name().unwrap_or_default() };
-            let shown: Vec<ConsentShown> = call(&socket(&dir), "/consent/list", &request, ignore).await?;
+            let shown: Vec<ConsentShown> = call(&dir, api::consent::consents(request)).await?;
             if as_json {
                 return json(&shown);
             }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use data_encoding::BASE64;
+use tessera_api as api;
 use tessera_api::consultation::{
     CaseAction, CaseList, CaseSummary, Consultation, ConsultationFigures, ConsultationStatistics, Exclusion,
     HostingEntry, NewAttachment, NewConsultation, NewMaterial, Participant, RosterImport, SiteRoster,
@@ -18,24 +19,24 @@ use tessera_services::operations::settlement_table;
 use tessera_site::features::consultation::ATTACHMENT_BYTES_MAX;
 
 use super::access::print_all;
-use super::call_as_operator;
+use super::call;
 use super::policy::print_outcome;
-use super::recognition::{call_as, print_one, read_base64};
+use super::recognition::{call_as, print_one, read_base64, show_as};
 use crate::cli::{Acting, Consult, Material, OnCase, Requesting, TableFile};
 
 pub async fn run(options: Consult) -> anyhow::Result<()> {
     match options {
         Consult::Request(options) => request(*options).await,
         Consult::List { acting, all, cursor } => {
-            print_one(&acting.listing, &call_as(&acting, "/consult/list", (all, cursor)).await?, print_list)
+            show_as(&acting, api::consultation::requested_cases(all, cursor), print_list).await
         }
         Consult::Show(OnCase { acting, case }) => {
-            print_one(&acting.listing, &call_as(&acting, "/consult/show", case).await?, print_case)
+            show_as(&acting, api::consultation::consultation(case), print_case).await
         }
         Consult::Supplement { on: OnCase { acting, case }, text, material } => {
             let (attachments, priors) = (attachments(&material)?, material.priors);
             let new = NewMaterial { case, text: text.unwrap_or_default(), priors, attachments };
-            print_one(&acting.listing, &call_as(&acting, "/consult/supplement", new).await?, print_standing)
+            show_as(&acting, api::consultation::supplement_case(new), print_standing).await
         }
         Consult::Note { on, text } => act(on, CaseAction::Note { text, key_image: None }).await,
         Consult::Cancel { on, reason } => act(on, CaseAction::Cancel { reason }).await,
@@ -49,11 +50,12 @@ pub async fn run(options: Consult) -> anyhow::Result<()> {
         }
         Consult::Report { on, format, number, to } => save_report(on, number, &format, &to).await,
         Consult::Evidence { on: OnCase { acting, case }, to } => {
-            let files: Vec<PathBuf> = call_as(&acting, "/consult/evidence", (case, std::path::absolute(&to)?)).await?;
+            let files: Vec<PathBuf> =
+                call_as(&acting, api::consultation::export_case_evidence(case, std::path::absolute(&to)?)).await?;
             print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))
         }
         Consult::Experts(listing) => {
-            let rosters = call_as_operator(&listing.dir, "/consult/experts", ()).await?;
+            let rosters = call(&listing.dir, api::consultation::rosters()).await?;
             print_all(&listing, &rosters, "no hospital has a roster; see `tessera consult roster`", print_roster)
         }
         Consult::Roster { draft, table: TableFile { file, sheet }, site } => {
@@ -64,7 +66,7 @@ pub async fn run(options: Consult) -> anyhow::Result<()> {
                 note: draft.note,
                 dry_run: draft.dry_run,
             };
-            print_outcome(&call_as_operator(&draft.dir, "/consult/roster", import).await?)
+            print_outcome(&call(&draft.dir, api::consultation::import_roster(import)).await?)
         }
         Consult::Hosting { acting, provider, mode, modalities, responsible, end, site } => {
             let new = provider.zip(mode).zip(responsible);
@@ -72,12 +74,14 @@ pub async fn run(options: Consult) -> anyhow::Result<()> {
                 new.map(|((provider, mode), responsible)| HostingEntry { provider, mode, modalities, responsible });
             hosting(&acting, site, new, end).await
         }
-        Consult::Statistics(listing) => {
-            print_one(&listing, &call_as_operator(&listing.dir, "/consult/statistics", ()).await?, print_statistics)
-        }
+        Consult::Statistics(listing) => print_one(
+            &listing,
+            &call(&listing.dir, api::consultation::consultation_statistics()).await?,
+            print_statistics,
+        ),
         Consult::Settlement { dir, month } => {
             let (head, rows) =
-                settlement_table(&call_as_operator(&dir, "/consult/statistics", ()).await?, month.as_deref())?;
+                settlement_table(&call(&dir, api::consultation::consultation_statistics()).await?, month.as_deref())?;
             Ok(std::io::stdout().write_all(&tessera_gateways::api::csv::encode(&head, rows.iter())?)?)
         }
     }
@@ -114,11 +118,11 @@ async fn request(it: Requesting) -> anyhow::Result<()> {
         panel: it.panel,
         accepts_associate: it.accept_associate,
     };
-    print_one(&it.acting.listing, &call_as(&it.acting, "/consult/request", new).await?, print_standing)
+    show_as(&it.acting, api::consultation::request_consultation(new), print_standing).await
 }
 
 async fn act(OnCase { acting, case }: OnCase, action: CaseAction) -> anyhow::Result<()> {
-    print_one(&acting.listing, &call_as(&acting, "/consult/act", (case, action)).await?, print_standing)
+    show_as(&acting, api::consultation::act_on_case(case, action), print_standing).await
 }
 
 async fn save_report(
@@ -127,7 +131,7 @@ async fn save_report(
     format: &str,
     to: &Path,
 ) -> anyhow::Result<()> {
-    let file: String = call_as(&acting, "/consult/report", (&case, (version, format))).await?;
+    let file: String = call_as(&acting, api::consultation::report_file(case.clone(), version, format.into())).await?;
     let mut out = OpenOptions::new()
         .write(true)
         .create_new(true)
@@ -136,7 +140,7 @@ async fn save_report(
         .with_context(|| to.display().to_string())?;
     out.write_all(&BASE64.decode(file.as_bytes())?)?;
     if version.is_none() {
-        call_as::<Consultation>(&acting, "/consult/act", (case, CaseAction::Seen)).await?;
+        call_as(&acting, api::consultation::act_on_case(case, CaseAction::Seen)).await?;
     }
     print_one(&acting.listing, &to, |to| say!("the report is in {}", to.display()))
 }
@@ -147,14 +151,14 @@ async fn hosting(
     new: Option<HostingEntry>,
     end: Option<String>,
 ) -> anyhow::Result<()> {
-    let mut entries: Vec<HostingEntry> = call_as(acting, "/consult/hosting", &site).await?;
+    let mut entries: Vec<HostingEntry> = call_as(acting, api::consultation::hosting(site.clone())).await?;
     if let Some(changed) = end.or_else(|| new.as_ref().map(|it| it.provider.clone())) {
         ensure!(new.is_some() || entries.iter().any(|it| it.provider == changed), "no studies are sent to {changed}");
         entries.retain(|it| it.provider != changed);
         entries.extend(new);
         // The first entry that matches counts, so one for all modalities goes last.
         entries.sort_by_key(|it| it.modalities.is_empty());
-        entries = call_as(acting, "/consult/host", (site, entries)).await?;
+        entries = call_as(acting, api::consultation::set_hosting(site, entries)).await?;
     }
     print_all(&acting.listing, &entries, "no studies are sent for hosted reading", |it| {
         let studies = if it.modalities.is_empty() { "all".into() } else { it.modalities.join(", ") };
@@ -174,7 +178,11 @@ fn print_text(label: &str, text: &str) {
 
 fn print_summary(it: &CaseSummary) {
     let expert = it.expert.as_ref().map(|expert| format!(", {}", who(expert))).unwrap_or_default();
-    let alerts = if it.alerts.is_empty() { String::new() } else { format!("  [{}]", it.alerts.join(", ")) };
+    let alerts = if it.alerts.is_empty() {
+        String::new()
+    } else {
+        format!("  [{}]", Vec::from_iter(it.alerts.iter().map(<&str>::from)).join(", "))
+    };
     say!("{}  {} {} {} {}{alerts}", it.id, it.patient_id, it.patient_name, it.modality, it.description);
     say!("    {} service, {} urgency, due {}: {}{expert}", it.service, it.urgency, it.due, it.state);
 }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use tessera_api::client::call;
-use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
+use tessera_api::identity::CrosswalkCall;
+use tessera_api::{self as api};
 use tessera_base::say;
 use tessera_base::say::say;
 use tessera_table::crosswalk::{self, Export, Options, Report};
 
-use super::{ignore, socket};
+use super::call;
 use crate::cli;
 
 impl From<&cli::Crosswalk> for Options {
@@ -67,7 +67,7 @@ async fn send(options: &cli::Crosswalk, export: &Export, dry_run: bool) -> anyho
     for part in export.rows.parts() {
         let lines = export.evidence.complete_all(part.rows(), &mut report);
         let request = CrosswalkCall { lines, remove: options.remove, dry_run, ..CrosswalkCall::default() };
-        let done = call::<_, CrosswalkDone>(&socket(&options.dir), "/crosswalk", &request, ignore).await;
+        let done = call(&options.dir, api::identity::load_crosswalk(request)).await;
         report.add(match done {
             Ok(done) => done,
             Err(error) if sent == 0 || dry_run => return Err(error),

@@ -2,19 +2,19 @@
 
 use std::path::PathBuf;
 
-use tessera_api::client::call;
 use tessera_api::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone, TlsFiles};
+use tessera_api::{self as api, client};
 use tessera_base::say;
 use tessera_base::say::say;
 
-use super::{bar, call_as_operator, json, own_name, socket};
+use super::{bar, call, json, own_name, socket};
 use crate::cli::{self, Ae, AeNamed};
 
 pub async fn ae(command: Ae) -> anyhow::Result<()> {
     match command {
         Ae::Add(options) => add(*options).await?,
         Ae::List { dir, json: as_json } => {
-            let devices: Vec<DeviceShown> = call_as_operator(&dir, "/ae/list", ()).await?;
+            let devices: Vec<DeviceShown> = call(&dir, api::devices::list_devices()).await?;
             if as_json {
                 return json(&devices);
             }
@@ -24,11 +24,11 @@ pub async fn ae(command: Ae) -> anyhow::Result<()> {
             }
         }
         Ae::Remove(AeNamed { dir, title }) => {
-            call_as_operator::<_, ()>(&dir, "/ae/remove", &title).await?;
+            call(&dir, api::devices::remove_device(title.clone())).await?;
             say!("removed {title}");
         }
         Ae::Echo(AeNamed { dir, title }) => {
-            let done: EchoDone = call_as_operator(&dir, "/ae/echo", &title).await?;
+            let done: EchoDone = call(&dir, api::devices::echo_device(title.clone())).await?;
             say!("{title} answered in {} ms", done.elapsed_ms);
         }
     }
@@ -45,7 +45,7 @@ async fn add(options: cli::AeAdd) -> anyhow::Result<()> {
     let files = TlsFiles { ca: ca?, certificate: certificate?, key: key? };
     let tls = Some(files).filter(|files| options.tls || files.ca.is_some() || files.key.is_some());
     let new = NewDevice { title, address, allow, site, character_set, tls, replace };
-    show(&call_as_operator(&dir, "/ae/add", new).await?);
+    show(&call(&dir, api::devices::add_device(new)).await?);
     Ok(())
 }
 
@@ -61,7 +61,8 @@ fn show(device: &DeviceShown) {
 pub async fn send(options: cli::SendStudy) -> anyhow::Result<()> {
     let cli::SendStudy { dir, study, to: device, id, purpose, user, from: holder, json: as_json } = options;
     let request = SendCall { study, device, patient: id.unwrap_or_default(), purpose, holder };
-    let done: SendDone = call(&socket(&dir), "/send", &(user.map_or_else(own_name, Ok)?, request), bar()).await?;
+    let done: SendDone =
+        client::call(&socket(&dir), api::devices::send(request).by(&user.map_or_else(own_name, Ok)?), bar()).await?;
     if as_json {
         json(&done)?;
     } else {

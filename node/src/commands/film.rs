@@ -4,32 +4,32 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 
 use anyhow::Context;
-use serde::Serialize;
 use tessera_api::film::{IssuedLink, NewConsentCredential, NewFilm, PortalLink};
+use tessera_api::{self as api, Call};
 use tessera_base::say::say;
 
-use super::{call_as_operator, json};
+use super::{call, json};
 use crate::cli::{Film, FilmOutput, FilmSlip};
 
 pub async fn run(command: Film) -> anyhow::Result<()> {
     match command {
         Film::Issue { study, days, sensitive_reason, slip } => {
-            issue(slip, "/film/issue", NewFilm { study, days, sensitive_reason }).await
+            issue(slip, api::film::issue_film(NewFilm { study, days, sensitive_reason })).await
         }
-        Film::Reissue { id, slip } => issue(slip, "/film/reissue", id).await,
+        Film::Reissue { id, slip } => issue(slip, api::film::reissue_film(id)).await,
         Film::IssueCredential { id, identity_check, note, days, slip } => {
-            issue(slip, "/film/issue-credential", NewConsentCredential { patient: id, identity_check, note, days })
+            issue(slip, api::film::issue_credential(NewConsentCredential { patient: id, identity_check, note, days }))
                 .await
         }
-        Film::List { study, output } => list(output, "/film/list", study).await,
-        Film::Credentials { id, output } => list(output, "/film/credentials", id).await,
-        Film::Revoke { id, output } => change(output, "/film/revoke", id).await,
-        Film::Unlock { id, output } => change(output, "/film/unlock", id).await,
+        Film::List { study, output } => list(output, api::film::films(study)).await,
+        Film::Credentials { id, output } => list(output, api::film::credentials(id)).await,
+        Film::Revoke { id, output } => change(output, api::film::revoke_link(id)).await,
+        Film::Unlock { id, output } => change(output, api::film::unlock_link(id)).await,
     }
 }
 
-async fn issue(FilmSlip { output, qr }: FilmSlip, path: &str, request: impl Serialize) -> anyhow::Result<()> {
-    let issued: IssuedLink = call_as_operator(&output.dir, path, request).await?;
+async fn issue(FilmSlip { output, qr }: FilmSlip, request: Call<IssuedLink>) -> anyhow::Result<()> {
+    let issued: IssuedLink = call(&output.dir, request).await?;
     if output.json {
         json(&issued)?;
     } else {
@@ -49,8 +49,8 @@ async fn issue(FilmSlip { output, qr }: FilmSlip, path: &str, request: impl Seri
     written.with_context(|| format!("the link is issued, but its QR code cannot be written to {}", qr.display()))
 }
 
-async fn list(output: FilmOutput, path: &str, subject: String) -> anyhow::Result<()> {
-    let links: Vec<PortalLink> = call_as_operator(&output.dir, path, subject).await?;
+async fn list(output: FilmOutput, request: Call<Vec<PortalLink>>) -> anyhow::Result<()> {
+    let links: Vec<PortalLink> = call(&output.dir, request).await?;
     if output.json {
         return json(&links);
     }
@@ -61,8 +61,8 @@ async fn list(output: FilmOutput, path: &str, subject: String) -> anyhow::Result
     Ok(())
 }
 
-async fn change(output: FilmOutput, path: &str, id: String) -> anyhow::Result<()> {
-    let link: PortalLink = call_as_operator(&output.dir, path, id).await?;
+async fn change(output: FilmOutput, request: Call<PortalLink>) -> anyhow::Result<()> {
+    let link: PortalLink = call(&output.dir, request).await?;
     if output.json {
         return json(&link);
     }

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use tessera_api::client::call;
 use tessera_api::harvest::{ChangeHarvest, Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
+use tessera_api::{self as api};
 use tessera_base::say::say;
 
-use super::{call_as_operator, ignore, json, socket};
+use super::{call, json};
 use crate::cli::{self, Dir, OfDevice};
 
 const POLL_PAUSE: Duration = Duration::from_millis(200);
@@ -17,17 +17,17 @@ pub async fn run(command: cli::Harvest) -> anyhow::Result<()> {
         cli::Harvest::Status(options) => return status(options).await,
         cli::Harvest::Start { of: OfDevice { dir, device }, rate, hours, poll_seconds, rescan_hours, wait } => {
             let request = StartHarvest { device, rate, hours, poll_seconds, rescan_hours };
-            return follow(&dir, call_as_operator(&dir, "/harvest/start", request).await?, wait).await;
+            return follow(&dir, call(&dir, api::harvest::start_harvest(request)).await?, wait).await;
         }
         cli::Harvest::Pause(of) => (of, HarvestChange::Pause, false),
         cli::Harvest::Resume(of) => (of, HarvestChange::Resume, false),
         cli::Harvest::Rescan { of, wait } => (of, HarvestChange::Rescan, wait),
     };
-    follow(&dir, call_as_operator(&dir, "/harvest/change", ChangeHarvest { device, change }).await?, wait).await
+    follow(&dir, call(&dir, api::harvest::change_harvest(ChangeHarvest { device, change })).await?, wait).await
 }
 
 async fn list(dir: &Dir) -> anyhow::Result<Vec<Harvest>> {
-    call(&socket(dir), "/harvest/list", &(), ignore).await
+    call(dir, api::harvest::list_harvests()).await
 }
 
 async fn follow(dir: &Dir, mut harvest: Harvest, wait: bool) -> anyhow::Result<()> {

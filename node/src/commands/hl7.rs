@@ -1,22 +1,23 @@
 //! `tessera hl7`: calls the running node and prints its answers.
 
 use anyhow::ensure;
-use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder};
+use tessera_api as api;
+use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
 use tessera_base::say;
 use tessera_base::say::say;
 
 use super::access::print_all;
-use super::{call_as_operator, json};
+use super::{call, json};
 use crate::cli::{Dir, Hl7};
 
 pub async fn run(command: Hl7) -> anyhow::Result<()> {
     match command {
         Hl7::List(listing) => {
-            let messages = call_as_operator(&listing.dir, "/hl7/list", ()).await?;
+            let messages = call(&listing.dir, api::hl7::list_hl7_messages()).await?;
             print_all(&listing, &messages, "no HL7 message is kept", print_message)
         }
         Hl7::Show { listing, id } => {
-            let message: Hl7Message = call_as_operator(&listing.dir, "/hl7/show", id).await?;
+            let message: Hl7Message = call(&listing.dir, api::hl7::hl7_message(id)).await?;
             if listing.json {
                 return json(&message);
             }
@@ -27,13 +28,13 @@ pub async fn run(command: Hl7) -> anyhow::Result<()> {
         Hl7::Retry { dir, ids, all } => retry(&dir, chosen(&dir, ids, all).await?).await,
         Hl7::Discard { dir, ids, all } => {
             for id in chosen(&dir, ids, all).await? {
-                call_as_operator::<_, ()>(&dir, "/hl7/discard", &id).await?;
+                call(&dir, api::hl7::discard_hl7_message(id.clone())).await?;
                 say!("{id}  discarded");
             }
             Ok(())
         }
         Hl7::Orders(listing) => {
-            let orders = call_as_operator(&listing.dir, "/hl7/orders", ()).await?;
+            let orders = call(&listing.dir, api::hl7::list_orders()).await?;
             print_all(&listing, &orders, "there are no orders", print_order)
         }
     }
@@ -43,8 +44,9 @@ async fn chosen(dir: &Dir, ids: Vec<String>, all: bool) -> anyhow::Result<Vec<St
     if !all {
         return Ok(ids);
     }
-    let kept: Vec<Hl7Message> = call_as_operator(dir, "/hl7/list", ()).await?;
-    let rejected: Vec<String> = kept.into_iter().filter(|it| it.state == "rejected").map(|it| it.id).collect();
+    let kept: Vec<Hl7Message> = call(dir, api::hl7::list_hl7_messages()).await?;
+    let rejected: Vec<String> =
+        kept.into_iter().filter(|it| it.state == MessageState::Rejected).map(|it| it.id).collect();
     if rejected.is_empty() {
         say!("no rejected message is kept");
     }
@@ -54,8 +56,8 @@ async fn chosen(dir: &Dir, ids: Vec<String>, all: bool) -> anyhow::Result<Vec<St
 async fn retry(dir: &Dir, ids: Vec<String>) -> anyhow::Result<()> {
     let mut rejected = 0;
     for id in &ids {
-        let Hl7Retry { accepted, remarks, kept } = call_as_operator(dir, "/hl7/retry", id).await?;
-        say!("{id}  {}", kept.map_or("applied".into(), |it| it.state));
+        let Hl7Retry { accepted, remarks, kept } = call(dir, api::hl7::retry_hl7_message(id.clone())).await?;
+        say!("{id}  {}", kept.map_or("applied", |it| it.state.into()));
         remarks.iter().for_each(|remark| say!("    {remark}"));
         rejected += usize::from(!accepted);
     }

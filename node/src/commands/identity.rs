@@ -1,12 +1,12 @@
 //! `tessera identity`: lists patient identities that need review, and sends the operator's decisions to the node.
 
-use tessera_api::client::call;
 use tessera_api::identity::{
     Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityListCall, IdentityListDone, IssueKind,
 };
+use tessera_api::{self as api, client};
 use tessera_base::say::say;
 
-use super::{bar, ignore, json, own_name, socket};
+use super::{bar, call, json, own_name, socket};
 use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
 
 pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
@@ -28,7 +28,8 @@ pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
 
 async fn decide(action: IdentityAction, options: IdentityDecision) -> anyhow::Result<()> {
     let request = IdentityDecideCall { action, by: options.user.map_or_else(own_name, Ok)?, reason: options.reason };
-    let done: IdentityDecideDone = call(&socket(&options.dir), "/identity/decide", &request, bar()).await?;
+    let done: IdentityDecideDone =
+        client::call(&socket(&options.dir), api::identity::decide_identity(request), bar()).await?;
     if options.json {
         return json(&done);
     }
@@ -61,7 +62,7 @@ fn explanation(kind: IssueKind) -> [&'static str; 2] {
 
 async fn list(options: IdentityList) -> anyhow::Result<()> {
     let request = IdentityListCall { limit: options.limit, decided: options.decided };
-    let done: IdentityListDone = call(&socket(&options.dir), "/identity/list", &request, ignore).await?;
+    let done: IdentityListDone = call(&options.dir, api::identity::list_identities(request)).await?;
     if options.json {
         return json(&done);
     }

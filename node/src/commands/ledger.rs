@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use data_encoding::BASE64;
-use tessera_api::client::call;
 use tessera_api::ledger::WitnessesDone;
+use tessera_api::{self as api, client};
 use tessera_base::home;
 use tessera_base::say::say;
 use tessera_base::time::rfc3339;
@@ -59,7 +59,7 @@ fn read_checkpoint(dir: &Path) -> anyhow::Result<SignedCheckpoint> {
 pub async fn export(options: cli::Export) -> anyhow::Result<()> {
     let cli::Export { dir, to, witnesses } = options;
     let socket = socket(&dir);
-    let note: String = call(&socket, "/checkpoint", &(), ignore).await?;
+    let note: String = client::call(&socket, api::ledger::checkpoint(), ignore).await?;
     let newest = SignedCheckpoint::parse(&note).context("cannot parse the node's checkpoint")?;
     let newest = newest.checkpoint();
     let from = match to.join(CHECKPOINT).try_exists()? {
@@ -79,13 +79,13 @@ pub async fn export(options: cli::Export) -> anyhow::Result<()> {
         false => LedgerSize(0),
     };
     for tile in tiles(from, newest.size) {
-        let bytes: String = call(&socket, "/tile", &tile, ignore).await?;
+        let bytes: String = client::call(&socket, api::ledger::tile(tile), ignore).await?;
         home::replace(&to.join(tile.path()), &BASE64.decode(bytes.as_bytes())?, 0o644)?;
     }
     home::replace(&to.join(GENESIS), &read(&home::Home::new(&dir.dir).genesis(), GENESIS_BYTES_MAX)?, 0o644)?;
     // Who was a little behind has had time to catch up.
     let witnessed = match witnesses {
-        true => Some(call::<_, WitnessesDone>(&socket, "/witnesses", &note, ignore).await?),
+        true => Some(client::call(&socket, api::ledger::gather_witnesses(note.clone()), ignore).await?),
         false => None,
     };
     let note = witnessed.as_ref().map_or(&note, |witnessed| &witnessed.note);

@@ -5,15 +5,15 @@
 use std::path::Path;
 
 use anyhow::Context;
-use tessera_api::client::call;
 use tessera_api::membership::{ChangeDone, MembersDone, MembershipCall, ProposalShown};
+use tessera_api::{self as api};
 use tessera_base::say::say;
 
-use super::{ignore, json, socket};
+use super::{call, json};
 use crate::cli;
 
 pub async fn members(options: cli::Status) -> anyhow::Result<()> {
-    let done: MembersDone = call(&socket(&options.dir), "/members", &(), ignore).await?;
+    let done: MembersDone = call(&options.dir, api::membership::members()).await?;
     if options.json {
         return json(&done);
     }
@@ -32,7 +32,7 @@ pub async fn members(options: cli::Status) -> anyhow::Result<()> {
 }
 
 pub async fn rotate_keys(dir: &cli::Dir) -> anyhow::Result<()> {
-    let done: String = call(&socket(dir), "/rotate-keys", &(), ignore).await?;
+    let done: String = call(dir, api::membership::rotate_keys()).await?;
     say!("{done}");
     Ok(())
 }
@@ -56,7 +56,7 @@ fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
 }
 
 pub async fn change(dir: &cli::Dir, wanted: MembershipCall) -> anyhow::Result<()> {
-    let done: ChangeDone = call(&socket(dir), "/membership", &wanted, ignore).await?;
+    let done: ChangeDone = call(dir, api::membership::change_membership(wanted)).await?;
     match done.waits {
         None => say!("{}: done", done.what),
         Some(proposal) => {

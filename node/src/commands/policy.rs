@@ -4,16 +4,17 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail, ensure};
-use tessera_api::client::call;
 use tessera_api::policy::{
-    Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText, Ruling,
+    Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyQuery, PolicyText, ProposalState,
+    Ruling,
 };
+use tessera_api::{self as api};
 use tessera_base::say;
 use tessera_base::say::say;
 use tessera_policy::RULE_BASE_BYTES_MAX;
 use tessera_site::features::policy::AccessSettings;
 
-use super::{call_as_operator, ignore, json, socket};
+use super::{call, json};
 use crate::cli::{Dir, Drafting, Listing, Policy, Proposal};
 
 const SETTINGS: &str = "access-settings";
@@ -52,11 +53,11 @@ pub async fn run(options: Policy) -> anyhow::Result<()> {
             };
             propose(draft, (SETTINGS.into(), None), new.to_text(), Some(present.version)).await
         }
-        Policy::Approve(it) => print_outcome(&call_as_operator(&it.dir, "/policy/approve", it.proposal).await?),
-        Policy::Withdraw(it) => print_outcome(&call_as_operator(&it.dir, "/policy/withdraw", it.proposal).await?),
+        Policy::Approve(it) => print_outcome(&call(&it.dir, api::policy::approve_policy(it.proposal)).await?),
+        Policy::Withdraw(it) => print_outcome(&call(&it.dir, api::policy::withdraw_policy(it.proposal)).await?),
         Policy::Explain { listing, study, role, title, purpose } => {
             let query = ExplanationQuery { study, role: Some(role), title, purpose: Some(purpose) };
-            let explained: Explanation = call_as_operator(&listing.dir, "/policy/explain", query).await?;
+            let explained: Explanation = call(&listing.dir, api::policy::explain(query)).await?;
             if listing.json { json(&explained) } else { print_explanation(&explained) }
         }
     }
@@ -72,11 +73,11 @@ fn read(file: &Path) -> anyhow::Result<String> {
 }
 
 async fn overview(dir: &Dir) -> anyhow::Result<PolicyOverview> {
-    call(&socket(dir), "/policy/list", &(), ignore).await
+    call(dir, api::policy::list_policies()).await
 }
 
 pub(super) async fn text(dir: &Dir, query: PolicyQuery) -> anyhow::Result<PolicyText> {
-    call(&socket(dir), "/policy/text", &query, ignore).await
+    call(dir, api::policy::policy_text(query)).await
 }
 
 pub(super) async fn propose(
@@ -86,18 +87,20 @@ pub(super) async fn propose(
     replaces: Option<u32>,
 ) -> anyhow::Result<()> {
     let draft = PolicyDraft { name, site, text, note: options.note, replaces, dry_run: options.dry_run };
-    print_outcome(&call_as_operator(&options.dir, "/policy/propose", draft).await?)
+    print_outcome(&call(&options.dir, api::policy::propose_policy(draft)).await?)
 }
 
 pub(super) fn print_outcome(outcome: &PolicyOutcome) -> anyhow::Result<()> {
     let (name, version, id) = (&outcome.name, outcome.version, outcome.id.as_deref().unwrap_or_default());
     say::lines(&outcome.diff);
-    match outcome.state.as_str() {
-        "valid" if outcome.diff.is_empty() => say!("the text is valid, and the same as the {name} in force"),
-        "valid" => say!("the text is valid; nothing was proposed"),
-        "in-force" => say!("{name} version {version} is in force"),
-        "withdrawn" => say!("proposal {id} is withdrawn"),
-        _ => say!(
+    match outcome.state {
+        ProposalState::Valid if outcome.diff.is_empty() => {
+            say!("the text is valid, and the same as the {name} in force")
+        }
+        ProposalState::Valid => say!("the text is valid; nothing was proposed"),
+        ProposalState::InForce => say!("{name} version {version} is in force"),
+        ProposalState::Withdrawn => say!("proposal {id} is withdrawn"),
+        ProposalState::Proposed => say!(
             "{name} version {version} needs {} more of the core nodes to run: tessera policy approve {id}",
             outcome.approvals_missing
         ),

@@ -7,26 +7,32 @@ use std::path::Path;
 
 use anyhow::Context;
 use data_encoding::BASE64;
+use tessera_api as api;
 use tessera_api::quality::{
-    Assignment, AttachedReport, Draw, NewDraw, NewGrade, NewReport, REPORT_BYTES_MAX, Report, ReportQuery, StudyQuality,
+    Assignment, AssignmentState, AttachedReport, Draw, NewDraw, NewGrade, NewReport, REPORT_BYTES_MAX, Report,
+    ReportFormat, ReportQuery, StudyQuality,
 };
 use tessera_base::say::say;
 use tessera_policy::Uid;
 
 use super::access::print_all;
-use super::recognition::{call_as, grade_text, items_text, print_one, read_base64};
+use super::recognition::{call_as, grade_text, items_text, print_one, read_base64, show_as};
 use crate::cli::{self, PeerReview, Quality};
 
 pub async fn quality(options: Quality) -> anyhow::Result<()> {
     let (study, acting) = match options {
         Quality::List { acting, date } => {
-            let studies = call_as(&acting, "/quality/list", date).await?;
+            let studies = call_as(&acting, api::quality::quality_list(date)).await?;
             return print_all(&acting.listing, &studies, "no checked study was found", print_study);
         }
-        Quality::Show { acting, study } => (call_as(&acting, "/quality/show", (study, false)).await?, acting),
-        Quality::Check { acting, study } => (call_as(&acting, "/quality/show", (study, true)).await?, acting),
+        Quality::Show { acting, study } => {
+            (call_as(&acting, api::quality::study_quality(study, Some(false))).await?, acting)
+        }
+        Quality::Check { acting, study } => {
+            (call_as(&acting, api::quality::study_quality(study, Some(true))).await?, acting)
+        }
         Quality::Grade { acting, study, grade, note } => {
-            (call_as(&acting, "/quality/grade", (study, NewGrade { grade, note })).await?, acting)
+            (call_as(&acting, api::quality::grade_study(study, NewGrade { grade, note })).await?, acting)
         }
     };
     print_one(&acting.listing, &study, print_study)
@@ -34,7 +40,7 @@ pub async fn quality(options: Quality) -> anyhow::Result<()> {
 
 fn print_study(it: &StudyQuality) {
     let arriving = if it.receiving { " (still arriving)" } else { "" };
-    let result = it.result.as_deref().unwrap_or("unchecked");
+    let result = it.result.map_or("unchecked", Into::into);
     say!(
         "{result:<9} {} {} {}  {}  {} objects{arriving}",
         it.study_date,
@@ -55,13 +61,7 @@ fn print_study(it: &StudyQuality) {
     }
     for given in &it.grades {
         let outdated = if given.outdated { " (the images have changed since)" } else { "" };
-        say!(
-            "          grade {} by {} at {}{outdated}  {}",
-            grade_text(&given.grade),
-            given.by,
-            given.time,
-            given.note
-        );
+        say!("          grade {} by {} at {}{outdated}  {}", grade_text(given.grade), given.by, given.time, given.note);
     }
 }
 
@@ -70,19 +70,18 @@ pub async fn report(options: cli::Report) -> anyhow::Result<()> {
         cli::Report::Attach { acting, study, file, title, author } => {
             let report =
                 NewReport { study, text: None, file: Some(read_base64(&file, REPORT_BYTES_MAX)?), title, author };
-            print_one(&acting.listing, &call_as(&acting, "/report/attach", report).await?, |it: &AttachedReport| {
-                match it.is_new {
-                    true => say!(
-                        "attached as {}; other hospitals can read it once the study is registered again",
-                        it.sop_instance_uid
-                    ),
-                    false => say!("the study has this report already, as {}", it.sop_instance_uid),
-                }
+            show_as(&acting, api::quality::attach_report(report), |it: &AttachedReport| match it.is_new {
+                true => say!(
+                    "attached as {}; other hospitals can read it once the study is registered again",
+                    it.sop_instance_uid
+                ),
+                false => say!("the study has this report already, as {}", it.sop_instance_uid),
             })
+            .await
         }
         cli::Report::Show { acting, study, id, purpose, holder, to } => {
             let query = ReportQuery { study, patient: id.unwrap_or_default(), purpose, holder };
-            let reports: Vec<Report> = call_as(&acting, "/report/show", query).await?;
+            let reports: Vec<Report> = call_as(&acting, api::quality::read_reports(query)).await?;
             if let Some(directory) = &to {
                 reports
                     .iter()
@@ -113,7 +112,9 @@ fn save_pdf(report: &Report, directory: &Path) -> anyhow::Result<()> {
 fn print_report(it: &Report, directory: Option<&Path>) {
     say!("{}  {}  {}", it.title, it.author, it.time);
     match (&it.text, directory) {
-        (Some(why), _) if it.format == "unreadable" => say!("    {} cannot be read: {why}", it.sop_instance_uid),
+        (Some(why), _) if it.format == ReportFormat::Unreadable => {
+            say!("    {} cannot be read: {why}", it.sop_instance_uid)
+        }
         (Some(text), _) => text.lines().for_each(|line| say!("    {}", line.replace('\t', "    "))),
         (None, Some(directory)) => say!("    {}.pdf", directory.join(&it.sop_instance_uid).display()),
         (None, None) => say!("    a PDF file; save it with --to DIR"),
@@ -124,28 +125,27 @@ pub async fn peer_review(options: PeerReview) -> anyhow::Result<()> {
     match options {
         PeerReview::Draw { acting, from, until, count, reviewers, modality, seed, days, dry_run } => {
             let draw = NewDraw { from, until, count, reviewers, modality, seed, days, dry_run };
-            print_one(&acting.listing, &call_as(&acting, "/peer-review/draw", draw).await?, |draw: &Draw| {
+            show_as(&acting, api::quality::draw_studies(draw), |draw: &Draw| {
                 let verb = if dry_run { "would be assigned" } else { "are assigned" };
                 say!("{} of {} studies {verb}, with the seed {}", draw.assignments.len(), draw.population, draw.seed);
                 draw.assignments
                     .iter()
                     .for_each(|it| say!("{}  {}  {}@{}", it.id, it.study_uid, it.reviewer, it.reviewer_site));
             })
+            .await
         }
         PeerReview::List(acting) => print_all(
             &acting.listing,
-            &call_as(&acting, "/peer-review/list", ()).await?,
+            &call_as(&acting, api::quality::list_assignments()).await?,
             "there is no assignment",
             print_assignment,
         ),
         PeerReview::Cancel { acting, assignment } => {
-            print_one(&acting.listing, &call_as(&acting, "/peer-review/cancel", assignment).await?, print_assignment)
+            show_as(&acting, api::quality::cancel_assignment(assignment), print_assignment).await
         }
-        PeerReview::Rectify { acting, assignment, action } => print_one(
-            &acting.listing,
-            &call_as(&acting, "/peer-review/rectify", (assignment, action)).await?,
-            print_assignment,
-        ),
+        PeerReview::Rectify { acting, assignment, action } => {
+            show_as(&acting, api::quality::rectify(assignment, action), print_assignment).await
+        }
     }
 }
 
@@ -162,7 +162,7 @@ fn print_assignment(it: &Assignment) {
         it.state
     );
     say!("    {}", it.study_uid);
-    if it.state == "declined" {
+    if it.state == AssignmentState::Declined {
         say!("    that site has no enabled quality reviewer of this name");
     }
     it.finding.iter().for_each(|finding| say!("    grade {}  {}", grade_text(&finding.grade), finding.problem));

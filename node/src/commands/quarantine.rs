@@ -9,11 +9,11 @@ use tessera_api::archive::{
     DecisionShown, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall, QuarantineDecisionsDone,
     QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone, QuarantineShown,
 };
-use tessera_api::client::call;
+use tessera_api::{self as api, client};
 use tessera_base::say;
 use tessera_base::say::say;
 
-use super::{bar, ignore, json, own_name, socket};
+use super::{bar, call, ignore, json, own_name, socket};
 use crate::cli::{self, Decide, QuarantineCommand, QuarantineList};
 
 /// Items that one call decides about.
@@ -31,7 +31,7 @@ pub async fn run(options: cli::Quarantine) -> anyhow::Result<()> {
 
 async fn list(options: QuarantineList) -> anyhow::Result<()> {
     let request = QuarantineListCall { limit: options.limit, ..Default::default() };
-    let done: QuarantineListDone = call(&socket(&options.dir), "/quarantine/list", &request, ignore).await?;
+    let done: QuarantineListDone = call(&options.dir, api::archive::list_quarantined(request)).await?;
     if options.json {
         return json(&done);
     }
@@ -71,7 +71,7 @@ fn line(item: &QuarantineShown) {
 
 async fn decisions(options: QuarantineList) -> anyhow::Result<()> {
     let request = QuarantineDecisionsCall { limit: options.limit };
-    let done: QuarantineDecisionsDone = call(&socket(&options.dir), "/quarantine/decisions", &request, ignore).await?;
+    let done: QuarantineDecisionsDone = call(&options.dir, api::archive::quarantine_decisions(request)).await?;
     if options.json {
         return json(&done);
     }
@@ -86,7 +86,7 @@ async fn decisions(options: QuarantineList) -> anyhow::Result<()> {
 async fn show(dir: cli::Dir, item: String, to: Option<std::path::PathBuf>, as_json: bool) -> anyhow::Result<()> {
     let to = to.map(std::path::absolute).transpose()?;
     let request = QuarantineShowCall { item, to: to.clone() };
-    let done: QuarantineShowDone = call(&socket(&dir), "/quarantine/show", &request, ignore).await?;
+    let done: QuarantineShowDone = call(&dir, api::archive::show_quarantined(request)).await?;
     if as_json {
         return json(&done);
     }
@@ -121,7 +121,7 @@ async fn decide(options: Decide, release: bool) -> anyhow::Result<()> {
     let mut items = options.items;
     if let Some(title) = options.all_from {
         let request = QuarantineListCall { all_from: Some(title.clone()), items: Vec::new(), limit: DECIDED_AT_ONCE };
-        let found: QuarantineListDone = call(&socket, "/quarantine/list", &request, ignore).await?;
+        let found: QuarantineListDone = client::call(&socket, api::archive::list_quarantined(request), ignore).await?;
         count(&found, &title);
         if found.items.is_empty() {
             return Ok(());
@@ -131,7 +131,7 @@ async fn decide(options: Decide, release: bool) -> anyhow::Result<()> {
         items = found.items.into_iter().map(|item| item.item).collect();
     }
     let request = QuarantineDecideCall { items, release, by, reason: options.reason };
-    let done: QuarantineDecideDone = call(&socket, "/quarantine/decide", &request, bar()).await?;
+    let done: QuarantineDecideDone = client::call(&socket, api::archive::decide_quarantined(request), bar()).await?;
     if options.json {
         json(&done)?;
     } else {

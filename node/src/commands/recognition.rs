@@ -7,28 +7,33 @@ use anyhow::{Context, bail, ensure};
 use data_encoding::BASE64;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tessera_api::client::call;
 use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::recognition::{
-    Candidate, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery, Prompt,
-    RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment, TableImport,
+    Candidate, CheckState, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery,
+    Prompt, RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment, TableImport,
 };
+use tessera_api::{self as api, Call, client};
 use tessera_base::say::say;
 use tessera_clinical::Grade;
 use tessera_services::operations::{quality_table, recognition_table};
 
 use super::access::print_all;
 use super::policy::print_outcome;
-use super::{call_as_operator, ignore, json, own_name, socket};
+use super::{call, ignore, json, own_name, socket};
 use crate::cli::{Acting, Deciding, Listing, Mapping, Recognition, TableFile};
 
-pub(super) async fn call_as<R: DeserializeOwned>(
-    acting: &Acting,
-    path: &str,
-    argument: impl Serialize,
-) -> anyhow::Result<R> {
+pub(super) async fn call_as<R: DeserializeOwned>(acting: &Acting, call: Call<R>) -> anyhow::Result<R> {
     let user = acting.user.clone().map_or_else(own_name, Ok)?;
-    call(&socket(&acting.listing.dir), path, &(user, argument), ignore).await
+    client::call(&socket(&acting.listing.dir), call.by(&user), ignore).await
+}
+
+/// Calls the node, and prints its answer.
+pub(super) async fn show_as<R: Serialize + DeserializeOwned>(
+    acting: &Acting,
+    call: Call<R>,
+    print: impl Fn(&R),
+) -> anyhow::Result<()> {
+    print_one(&acting.listing, &call_as(acting, call).await?, print)
 }
 
 pub(super) fn print_one<T: Serialize>(listing: &Listing, value: &T, print: impl Fn(&T)) -> anyhow::Result<()> {
@@ -55,28 +60,27 @@ pub async fn run(options: Recognition) -> anyhow::Result<()> {
     match options {
         Recognition::Check { acting, id, item } => {
             let check =
-                call_as(&acting, "/recognition/check", OrderQuery { patient: id, item, clinician: None }).await?;
+                call_as(&acting, api::recognition::check_order(OrderQuery { patient: id, item, clinician: None }))
+                    .await?;
             print_one(&acting.listing, &check, print_check)
         }
-        Recognition::Show { acting, prompt } => {
-            print_one(&acting.listing, &call_as(&acting, "/recognition/show", prompt).await?, print_prompt)
-        }
+        Recognition::Show { acting, prompt } => show_as(&acting, api::recognition::prompt(prompt), print_prompt).await,
         Recognition::Accept(deciding) => decide(deciding, None).await,
         Recognition::Repeat { deciding, reason } => decide(deciding, Some(reason)).await,
         Recognition::Alerts(acting) => {
-            let prompts = call_as(&acting, "/recognition/alerts", ()).await?;
+            let prompts = call_as(&acting, api::recognition::recognition_alerts()).await?;
             print_all(&acting.listing, &prompts, "no accepted study has an unacknowledged change", print_prompt)
         }
         Recognition::Acknowledge { acting, prompt } => {
-            print_one(&acting.listing, &call_as(&acting, "/recognition/acknowledge", prompt).await?, print_prompt)
+            show_as(&acting, api::recognition::acknowledge_alerts(prompt), print_prompt).await
         }
         Recognition::Evidence { acting, prompt, to } => {
             let files: Vec<PathBuf> =
-                call_as(&acting, "/recognition/evidence", (prompt, std::path::absolute(&to)?)).await?;
+                call_as(&acting, api::recognition::export_evidence(prompt, std::path::absolute(&to)?)).await?;
             print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))
         }
         Recognition::Catalogue(listing) => {
-            print_one(&listing, &call_as_operator(&listing.dir, "/recognition/catalogue", ()).await?, print_catalogue)
+            print_one(&listing, &call(&listing.dir, api::recognition::catalogue()).await?, print_catalogue)
         }
         Recognition::Import { draft, document: name, table: TableFile { file, sheet } } => {
             let import = TableImport {
@@ -86,18 +90,18 @@ pub async fn run(options: Recognition) -> anyhow::Result<()> {
                 note: draft.note,
                 dry_run: draft.dry_run,
             };
-            print_outcome(&call_as_operator(&draft.dir, "/recognition/import", import).await?)
+            print_outcome(&call(&draft.dir, api::recognition::import_table(import)).await?)
         }
         Recognition::ImportCodes { acting, table: TableFile { file, sheet }, site } => {
             let import = MappingImport { file: read_base64(&file, TABLE_BYTES_MAX)?, sheet, site };
-            let count: u64 = call_as(&acting, "/recognition/import-codes", import).await?;
+            let count: u64 = call_as(&acting, api::recognition::import_mappings(import)).await?;
             print_one(&acting.listing, &count, |count| say!("{count} codes are mapped"))
         }
         Recognition::Unmapped(listing) => {
-            print_one(&listing, &call_as_operator(&listing.dir, "/recognition/unmapped", ()).await?, print_review)
+            print_one(&listing, &call(&listing.dir, api::recognition::mapping_review()).await?, print_review)
         }
         Recognition::Map(Mapping { acting, text, modality, study, items, remove, site, .. }) => {
-            call_as::<()>(&acting, "/recognition/map", NewMapping { text, modality, study, items, remove, site })
+            call_as(&acting, api::recognition::put_mapping(NewMapping { text, modality, study, items, remove, site }))
                 .await?;
             print_one(&acting.listing, &(), |()| say!("the mapping is {}", if remove { "removed" } else { "stored" }))
         }
@@ -107,7 +111,7 @@ pub async fn run(options: Recognition) -> anyhow::Result<()> {
 
 async fn decide(Deciding { acting, prompt, study, note }: Deciding, reason: Option<String>) -> anyhow::Result<()> {
     let decision = NewDecision { accept: reason.is_none(), study, reason, note };
-    let prompt: Prompt = call_as(&acting, "/recognition/decide", (prompt, decision)).await?;
+    let prompt: Prompt = call_as(&acting, api::recognition::decide_order(prompt, decision)).await?;
     print_one(&acting.listing, &prompt, |prompt| prompt.decision.iter().for_each(print_decision))
 }
 
@@ -115,15 +119,16 @@ pub(super) fn items_text(items: &[ItemName]) -> String {
     items.iter().map(|item| format!("{} {}", item.code, item.name)).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn grade_text(letter: &str) -> &str {
-    letter.parse::<Grade>().map_or(letter, |grade| grade.chinese())
+pub(super) fn grade_text(letter: impl ToString) -> String {
+    let letter = letter.to_string();
+    letter.parse::<Grade>().map_or(letter, |grade| grade.chinese().into())
 }
 
 pub(super) fn assessment_text(it: &StudyAssessment) -> String {
     let items = if it.items.is_empty() { "not mapped".into() } else { items_text(&it.items) };
-    let grade = it.grade.as_deref().map(|grade| format!(", grade {}", grade_text(grade))).unwrap_or_default();
+    let grade = it.grade.map(|grade| format!(", grade {}", grade_text(grade))).unwrap_or_default();
     let report = if it.has_report { "with" } else { "no" };
-    format!("{items}; quality: {}{grade}; {report} report", it.result.as_deref().unwrap_or("not checked"))
+    format!("{items}; quality: {}{grade}; {report} report", it.result.map_or("not checked", Into::into))
 }
 
 fn print_candidate(it: &Candidate) {
@@ -138,11 +143,11 @@ fn print_candidate(it: &Candidate) {
 }
 
 fn print_check(check: &OrderCheck) {
-    let verdict = match check.state.as_str() {
-        "recognisable" => "another hospital's study can be recognised",
-        "none" => "no recognisable study was found under this identifier",
-        "unknown-item" => "the order is not one item of the catalogue, so it was not checked",
-        _ => "cannot tell whether a recognisable study exists",
+    let verdict = match check.state {
+        CheckState::Recognisable => "another hospital's study can be recognised",
+        CheckState::None => "no recognisable study was found under this identifier",
+        CheckState::UnknownItem => "the order is not one item of the catalogue, so it was not checked",
+        CheckState::Unknown => "cannot tell whether a recognisable study exists",
     };
     let item = check.item.as_ref().map(|item| format!(", {} {}", item.code, item.name)).unwrap_or_default();
     say!("{}{item}: {verdict}", check.patient);
@@ -213,7 +218,7 @@ fn print_catalogue(catalogue: &RecognitionCatalogue) {
             "  {:<20} {:>3} days  {}  {mark}  {yuan:>8.2}  {}",
             it.code,
             it.validity_days,
-            grade_text(&it.required_grade),
+            grade_text(it.required_grade),
             it.name
         );
     }
@@ -253,7 +258,7 @@ fn print_review(review: &MappingReview) {
 }
 
 async fn statistics(listing: &Listing, csv: Option<&str>) -> anyhow::Result<()> {
-    let figures: RecognitionStatistics = call_as_operator(&listing.dir, "/recognition/statistics", ()).await?;
+    let figures: RecognitionStatistics = call(&listing.dir, api::recognition::recognition_statistics()).await?;
     let (head, rows) = match csv {
         None => return print_one(listing, &figures, print_statistics),
         Some("recognition") => recognition_table(&figures),

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use anyhow::bail;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use tessera_api::client::call;
 use tessera_api::progress::Progress;
 use tessera_api::transfers::{FetchCall, FetchDone, Transfer, TransferPriority, TransferState, Transfers};
+use tessera_api::{self as api, client};
 use tessera_base::say;
 use tessera_base::say::say;
 
-use super::{call_as_operator, ignore, json, own_name, socket};
+use super::{call, json, own_name, socket};
 use crate::cli::{self, OneTransfer};
 
 const POLL_PAUSE: Duration = Duration::from_millis(250);
@@ -47,14 +47,14 @@ pub async fn fetch(options: cli::Fetch) -> anyhow::Result<()> {
     let cli::Fetch { study, id, purpose, user, from: holder, .. } = options;
     let request = FetchCall { study, id, purpose, user: user.map_or_else(own_name, Ok)?, holder, to };
     if options.background {
-        return show(&call(&socket(&options.dir), "/transfer/start", &request, ignore).await?, options.json);
+        return show(&call(&options.dir, api::transfers::start_transfer(request)).await?, options.json);
     }
     let bar = bar();
     let step = move |it: Progress| {
         let text = amounts((it.objects_done, it.objects_total), (it.bytes_done, it.bytes_total), it.remaining_s);
         draw(&bar, it.bytes_done, it.bytes_total, if it.objects_total == 0 { &it.stage } else { &text });
     };
-    let done: FetchDone = call(&socket(&options.dir), "/fetch", &request, step).await?;
+    let done: FetchDone = client::call(&socket(&options.dir), api::transfers::fetch(request), step).await?;
     if options.json {
         return json(&done);
     }
@@ -71,17 +71,17 @@ pub async fn fetch(options: cli::Fetch) -> anyhow::Result<()> {
 }
 
 pub async fn run(command: cli::Transfer) -> anyhow::Result<()> {
-    let (path, one) = match command {
+    let (request, one) = match command {
         cli::Transfer::List(options) => return list(options).await,
         cli::Transfer::Watch(one) => return watch(one).await,
-        cli::Transfer::Cancel(one) => ("/transfer/cancel", one),
-        cli::Transfer::Retry(one) => ("/transfer/retry", one),
+        cli::Transfer::Cancel(one) => (api::transfers::cancel_transfer(one.id.clone()), one),
+        cli::Transfer::Retry(one) => (api::transfers::retry_transfer(one.id.clone()), one),
     };
-    show(&call_as_operator(&one.dir, path, &one.id).await?, one.json)
+    show(&call(&one.dir, request).await?, one.json)
 }
 
 async fn list(options: cli::Status) -> anyhow::Result<()> {
-    let listed: Transfers = call_as_operator(&options.dir, "/transfer/list", ()).await?;
+    let listed: Transfers = call(&options.dir, api::transfers::transfers(None)).await?;
     if options.json {
         return json(&listed);
     }
@@ -94,7 +94,7 @@ async fn list(options: cli::Status) -> anyhow::Result<()> {
 async fn watch(one: OneTransfer) -> anyhow::Result<()> {
     let bar = bar();
     let ended = loop {
-        let transfer: Transfer = call_as_operator(&one.dir, "/transfer/show", &one.id).await?;
+        let transfer: Transfer = call(&one.dir, api::transfers::transfer(one.id.clone())).await?;
         if transfer.ended.is_some() {
             break transfer;
         }

@@ -4,13 +4,13 @@ use std::io::{BufRead, IsTerminal, Read};
 
 use anyhow::{Context, ensure};
 use rand::seq::IndexedRandom;
-use tessera_api::client::call;
 use tessera_api::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
+use tessera_api::{self as api};
 use tessera_base::password::random_password;
 use tessera_base::say;
 use tessera_base::say::say;
 
-use super::{ignore, json, socket};
+use super::{call, json};
 use crate::cli;
 
 const LINE_BYTES_MAX: u64 = 4096;
@@ -39,7 +39,7 @@ fn show(user: &User) {
         (user.has_totp, "authenticator"),
     ];
     let states = states.into_iter().filter(|(is_so, _)| *is_so).map(|(_, state)| state);
-    let notes: Vec<&str> = user.title.as_deref().into_iter().chain(states).collect();
+    let notes: Vec<&str> = user.title.map(<&str>::from).into_iter().chain(states).collect();
     let line = format!(
         "{:<20} {:<16} {:<24} {}  {}",
         user.name,
@@ -57,8 +57,8 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
             let password = if password_stdin { read_password()? } else { random_password() };
             let display_name = display_name.unwrap_or_default();
             let new = NewUser { name, display_name, site, roles, title, password: password.clone() };
-            let before: Vec<User> = call(&socket(&dir), "/user/list", &(), ignore).await?;
-            show(&call(&socket(&dir), "/user/add", &new, ignore).await?);
+            let before: Vec<User> = call(&dir, api::users::list_users()).await?;
+            show(&call(&dir, api::users::add_user(new)).await?);
             if !password_stdin {
                 say!("password: {password}");
             }
@@ -77,10 +77,10 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
                 remove_totp: options.remove_totp,
                 unlock: options.unlock,
             };
-            show(&call(&socket(&options.dir), "/user/change", &(options.name, change), ignore).await?);
+            show(&call(&options.dir, api::users::change_user(options.name, change)).await?);
         }
         cli::User::List { dir, json: as_json } => {
-            let users: Vec<User> = call(&socket(&dir), "/user/list", &(), ignore).await?;
+            let users: Vec<User> = call(&dir, api::users::list_users()).await?;
             if as_json {
                 return json(&users);
             }
@@ -96,13 +96,12 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
 pub async fn token(command: cli::Token) -> anyhow::Result<()> {
     match command {
         cli::Token::Add { dir, name, roles, site, days } => {
-            let token: ApiToken =
-                call(&socket(&dir), "/token/add", &NewApiToken { name, site, roles, days }, ignore).await?;
+            let token: ApiToken = call(&dir, api::users::create_token(NewApiToken { name, site, roles, days })).await?;
             say!("{}", token.secret.unwrap_or_default());
             say::error(&format!("Send it as `Authorization: Bearer TOKEN`. It expires at {}.", token.expires));
         }
         cli::Token::List { dir, json: as_json } => {
-            let tokens: Vec<ApiToken> = call(&socket(&dir), "/token/list", &(), ignore).await?;
+            let tokens: Vec<ApiToken> = call(&dir, api::users::list_tokens()).await?;
             if as_json {
                 return json(&tokens);
             }
@@ -111,7 +110,7 @@ pub async fn token(command: cli::Token) -> anyhow::Result<()> {
             }
         }
         cli::Token::Revoke { dir, token } => {
-            let token: ApiToken = call(&socket(&dir), "/token/revoke", &token, ignore).await?;
+            let token: ApiToken = call(&dir, api::users::revoke_token(token.clone())).await?;
             say!("revoked {} ({})", token.name, token.id);
         }
     }

@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use tessera_api::membership::NodeRole;
 use tessera_api::status::PeerShown;
 use tessera_base::config::Config;
 use tessera_base::config::address::{Endpoint, known, multiaddress, overlap};
@@ -42,7 +43,7 @@ pub async fn checks(config: &Config, others: &[PeerShown]) -> Vec<Check> {
     let mut checks: Vec<Check> = config.peer.sockets().filter_map(|own| shared_port(own, &listeners)).collect();
     checks.extend(addresses(config, others));
     if config.core.listen.is_some() {
-        let core = others.iter().filter(|other| other.role == "core");
+        let core = others.iter().filter(|other| other.role == NodeRole::Core);
         let measured = join_all(core.map(|other| async move { Some((round_trip(other).await?, &other.name)) })).await;
         let longest = measured.into_iter().flatten().max();
         checks.extend(longest.and_then(|(time, name)| distance(name, time, config.core.round_trip_ms)));

@@ -174,3 +174,21 @@ fn every_route_admits_exactly_its_roles() {
     }
     assert_eq!(clients[0].1.get("/dicom-web/studies").code(), "account.session_ended");
 }
+
+#[test]
+fn a_storage_fault_is_not_reported_as_the_clients_mistake() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    let client = Client::new_user(&node, "admin", &["--role", "administrator"]);
+    let obstacle = node.directory.join("sensitivity.new");
+    std::fs::create_dir_all(obstacle.join("file")).expect("a writable directory");
+    let rule = json!({"name": "hiv", "description": ["HIV"], "visibility": "hidden"});
+    let reply = client.post("/api/v1/sensitivity-rules", &rule);
+    assert_eq!(reply.status, 500, "{}", reply.text);
+    assert!(reply.text.contains("was not saved") && !reply.text.contains("sensitivity.new"), "{}", reply.text);
+    let mistake =
+        client.post("/api/v1/quarantine/decisions", &json!({"items": ["x"], "release": true, "reason": "checked"}));
+    assert_eq!((mistake.status, mistake.code().as_str()), (422, "request.failed"));
+    assert!(mistake.text.contains("lists the IDs"), "{}", mistake.text);
+}

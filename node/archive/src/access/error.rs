@@ -1,10 +1,16 @@
 //! The reasons for which a study is not shown.
 
+use tessera_api::{Error, Kind};
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::copies::Closed;
 
 use super::HolderRefused;
 use crate::messages::COLLIDES;
+
+/// How a request asks for a study of another site.
+const HOW_TO_FETCH: &str = "specify the patient, purpose and user to fetch it: \
+                            ?patient=resident:NUMBER&purpose=treatment&user=NAME (or the headers Tessera-Patient, \
+                            Tessera-Purpose and Tessera-User)";
 
 /// Why a working copy cannot be shown.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -48,8 +54,8 @@ pub enum AccessError {
     Incomplete,
     #[error(transparent)]
     HolderRefused(HolderRefused),
-    #[error("cannot fetch the study: {0:#}")]
-    FetchFailed(anyhow::Error),
+    #[error("cannot fetch the study: {0}")]
+    FetchFailed(Error),
     #[error("the study was fetched, but access has since ended: {0}")]
     ClosedAfterFetch(CopyUnavailable),
     #[error("the study was fetched but is not in the catalogue; see the node's log")]
@@ -62,6 +68,19 @@ pub enum AccessError {
 }
 
 impl AccessError {
+    /// The text for HTTP clients, with how they state what is missing.
+    pub fn with_advice(&self) -> String {
+        match self {
+            Self::AmbiguousStudy => {
+                format!("{self}: specify the patient (?patient=resident:NUMBER) or the holder (?holder=SITE)")
+            }
+            Self::NotHeld => format!("{self}. If another site does, {HOW_TO_FETCH}"),
+            Self::CopyClosed(_) => format!("{self}; {HOW_TO_FETCH}"),
+            Self::Internal(_) => "cannot read the archive; see the node's log".into(),
+            _ => self.to_string(),
+        }
+    }
+
     /// A stable code for programs.
     pub fn code(&self) -> &'static str {
         match self {
@@ -86,5 +105,23 @@ impl AccessError {
 impl From<CatalogueError> for AccessError {
     fn from(error: CatalogueError) -> Self {
         Self::Internal(error.to_string())
+    }
+}
+
+impl From<AccessError> for Error {
+    fn from(error: AccessError) -> Self {
+        use AccessError as E;
+        let kind = match error {
+            E::HolderRefused(refused) => return refused.into(),
+            E::FetchFailed(error) => return error,
+            E::UnknownPurpose(_) => Kind::Malformed,
+            E::AmbiguousStudy | E::UidCollision => Kind::Conflict,
+            E::OtherPatient | E::ObjectNotFound | E::NotHeld => Kind::NotFound,
+            E::CopyClosed(_) | E::ClosedAfterFetch(_) => Kind::Forbidden,
+            E::Incomplete => Kind::Unavailable,
+            E::PatientUnverified(_) | E::MissingAfterFetch => Kind::Elsewhere,
+            E::Internal(_) => Kind::Internal,
+        };
+        Self::new(kind, error.code(), error.with_advice()).for_operator(error)
     }
 }

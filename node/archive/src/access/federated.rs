@@ -7,7 +7,6 @@ use tessera_api::history::{HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
 use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_consensus::SiteId;
-use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
@@ -23,7 +22,7 @@ pub trait Federated: Send + Sync + 'static {
     /// Fetches another site's study into this archive. `guard` is the lock on that study. A refusal by the holder is
     /// a [`HolderRefused`]; any other error is a failure of this node, the holder's node or the network.
     /// Once polled, the transfer goes on even if the future is dropped.
-    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>>;
+    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, tessera_api::Result<FetchDone>>;
     /// Takes a study's lock for [`Self::fetch`], or a guard with which that joins a running transfer.
     fn lock_for_reader<'a>(
         &'a self,
@@ -69,17 +68,4 @@ pub trait Federated: Send + Sync + 'static {
     }
     /// Reports this node's status.
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>>;
-}
-
-/// The holder refused a study, temporarily or permanently, or this site refused to ask it.
-#[derive(Debug, thiserror::Error)]
-#[error("refused by {by}: {}", [std::slice::from_ref(.why), .reasons].concat().join("; "))]
-pub struct HolderRefused {
-    pub code: RefusalCode,
-    /// The legal name of the site that refused.
-    pub by: String,
-    /// The kind of refusal.
-    pub why: String,
-    /// The site's own reasons. Each may start with a code and a colon.
-    pub reasons: Vec<String>,
 }

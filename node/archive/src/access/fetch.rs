@@ -11,7 +11,7 @@ use tessera_site::features::audit::Action;
 
 use super::patient_match::lists_copy;
 use super::presence::{Extent, Presence};
-use super::{Access, AccessError, CopyUnavailable, HolderRefused, RequestContext, StudyAccess};
+use super::{Access, AccessError, CopyUnavailable, RequestContext, StudyAccess};
 
 impl Access {
     /// Returns the proof that a study is complete here and may be shown. If it is not, and the request states patient,
@@ -210,6 +210,9 @@ impl Access {
     }
 }
 
-fn fetch_error(error: anyhow::Error) -> AccessError {
-    error.downcast::<HolderRefused>().map_or_else(AccessError::FetchFailed, AccessError::HolderRefused)
+fn fetch_error(error: tessera_api::Error) -> AccessError {
+    match error.refusal {
+        Some(refused) => AccessError::HolderRefused(*refused),
+        None => AccessError::FetchFailed(error),
+    }
 }

@@ -37,10 +37,11 @@ use crate::Archive;
 use crate::headers::HeaderCache;
 
 pub use error::{AccessError, CopyUnavailable};
-pub use federated::{Federated, HolderRefused};
+pub use federated::Federated;
 pub use preview::{ArrivalStatus, Listed};
 pub use priors::{PRIORS_MAX, PriorsGap};
 pub use proof::StudyAccess;
+pub use tessera_api::HolderRefused;
 
 /// The access checks of one node. All gateways share one instance, and with it the lookup cache.
 pub struct Access {

@@ -19,7 +19,7 @@ impl Archive {
                 let why = "the images cannot be shown now".to_owned();
                 AccessError::HolderRefused(HolderRefused { code: RefusalCode::BUSY, by, why, reasons })
             }
-            PinError::Failed(why) => AccessError::FetchFailed(anyhow::Error::msg(why)),
+            PinError::Failed(why) => AccessError::FetchFailed(tessera_api::Error::refused(why)),
         })
     }
 }

@@ -28,7 +28,7 @@ pub struct Told {
     pub keyless: Mutex<bool>,
     pub asked: Mutex<Vec<String>>,
     /// The refusal or failure of every fetch; `None`: the objects below arrive, as a copy from county-b.
-    pub fetch_error: Mutex<Option<fn() -> anyhow::Error>>,
+    pub fetch_error: Mutex<Option<fn() -> tessera_api::Error>>,
     pub arrives: Mutex<Option<Arrival>>,
     /// Why no copy may be shown.
     pub closed: Mutex<Option<Closed>>,
@@ -44,7 +44,7 @@ impl Federated for Told {
         async move { if keyless { Err(anyhow::anyhow!("no core node answered")) } else { Ok(history) } }.boxed()
     }
 
-    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
+    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, tessera_api::Result<FetchDone>> {
         assert_eq!(guard.uid(), call.study);
         self.asked.lock().expect("a lock").push(format!("{} {} {} {}", call.study, call.id, call.purpose, call.user));
         let error = *self.fetch_error.lock().expect("a lock");

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_api::history::{HistoryDone, HistoryStudy};
+use tessera_api::sensitivity::Visibility;
 use tessera_policy::IdentifierKind;
 use tessera_site::catalogue::copies::{CopyRecord, OfPatient, Shown};
 use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
@@ -123,7 +124,8 @@ async fn list(
     };
     let (access, HistoryDone { mut studies, as_of, missing, .. }) = (access.clone(), history);
     // A hidden study is listed only because of its copy, and has no ledger record to give it a visibility.
-    let is_public = |study: &HistoryStudy| study.visibility == "open" && (study.certified || !study.copy_here);
+    let is_public =
+        |study: &HistoryStudy| study.visibility == Visibility::Open && (study.certified || !study.copy_here);
     studies.retain(|study| !query.omits_concealed || is_public(study));
     let merge = move |cancellation: &Cancellation| {
         Merge { access: &access, query: &query, patient: &patient }.run(&studies, cancellation)

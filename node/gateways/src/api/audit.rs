@@ -4,15 +4,17 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
+use tessera_api::permission::Permission;
 use tessera_api::policy::PolicyUsed;
 use tessera_base::roles::role_name;
 use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
+use tessera_services::Context;
 use tessera_services::operations::policies_used;
 use tessera_site::features::audit::{Action, AuditFilter, AuditRecord, Concerning};
 use utoipa::ToSchema;
 
-use super::context::{Body, Context};
+use super::context::Body;
 use super::paging::{Page, PageParameters, Paging};
 use super::{Result, csv};
 use crate::http::problem::Problem;
@@ -112,8 +114,8 @@ async fn admitted(context: &Context, query: AuditQuery, action: Action, what: &s
 }
 
 /// Search the audit trail, newest first.
-#[utoipa::path(post, path = "/audit/search", params(PageParameters), request_body = AuditQuery,
-    responses((status = OK, body = Page<AuditEntry>)))]
+#[utoipa::path(post, path = "/audit/search", extensions(("x-permission" = json!(Permission::Audit))),
+    params(PageParameters), request_body = AuditQuery, responses((status = OK, body = Page<AuditEntry>)))]
 pub async fn search_audit(
     context: Context,
     paging: Paging,
@@ -127,7 +129,8 @@ pub async fn search_audit(
 }
 
 /// Download the matching audit records.
-#[utoipa::path(post, path = "/audit/export", request_body = AuditQuery, responses((status = OK, content_type = "text/csv", body = String)))]
+#[utoipa::path(post, path = "/audit/export", extensions(("x-permission" = json!(Permission::Audit))),
+    request_body = AuditQuery, responses((status = OK, content_type = "text/csv", body = String)))]
 pub async fn export_audit(context: Context, Body(query): Body<AuditQuery>) -> Result<Response> {
     let (filter, mut records) = (admitted(&context, query, Action::AuditExport, "audit trail").await?, Vec::new());
     let mut before = Some(u64::MAX);
@@ -158,7 +161,8 @@ pub async fn export_audit(context: Context, Body(query): Body<AuditQuery>) -> Re
 }
 
 /// Recompute the hash chain, and compare it with its anchors in the ledger.
-#[utoipa::path(post, path = "/audit/verification", responses((status = OK, body = AuditVerification)))]
+#[utoipa::path(post, path = "/audit/verification", extensions(("x-permission" = json!(Permission::Audit))),
+    responses((status = OK, body = AuditVerification)))]
 pub async fn verify_audit(context: Context) -> Result<Json<AuditVerification>> {
     let chain = context.site().lookups.log.report(&context.caller, None).await?.chain;
     let dates = |days: Vec<tessera_consensus::UnixMillis>| days.into_iter().map(|day| rfc3339(day.0)).collect();
@@ -192,8 +196,8 @@ async fn disclosures(context: &Context, query: AuditQuery, action: Action) -> Re
 }
 
 /// List the studies that this site has disclosed to others, newest first.
-#[utoipa::path(post, path = "/disclosures/search", params(PageParameters), request_body = AuditQuery,
-    responses((status = OK, body = Page<Disclosure>)))]
+#[utoipa::path(post, path = "/disclosures/search", extensions(("x-permission" = json!(Permission::Audit))),
+    params(PageParameters), request_body = AuditQuery, responses((status = OK, body = Page<Disclosure>)))]
 pub async fn search_disclosures(
     context: Context,
     paging: Paging,
@@ -204,8 +208,8 @@ pub async fn search_disclosures(
 }
 
 /// Download the matching disclosures.
-#[utoipa::path(post, path = "/disclosures/export", request_body = AuditQuery,
-    responses((status = OK, content_type = "text/csv", body = String)))]
+#[utoipa::path(post, path = "/disclosures/export", extensions(("x-permission" = json!(Permission::Audit))),
+    request_body = AuditQuery, responses((status = OK, content_type = "text/csv", body = String)))]
 pub async fn export_disclosures(context: Context, Body(query): Body<AuditQuery>) -> Result<Response> {
     let (found, is_truncated) = disclosures(&context, query, Action::AuditExport).await?;
     if is_truncated {

@@ -2,16 +2,17 @@
 
 use axum::Json;
 use serde::Deserialize;
-use tessera_api::access::OptOut;
 use tessera_api::consent::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+    ConsentApi, ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
 };
+use tessera_api::permission::Permission;
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
+use tessera_services::Context;
 use utoipa::ToSchema;
 
 use super::Result;
-use super::context::{Body, Context, PathText};
+use super::context::{Body, PathText};
 use super::patients::PatientRequest;
 use crate::http::problem::Problem;
 
@@ -49,19 +50,22 @@ impl ConsentTerms {
 }
 
 /// List a patient's consents and denials.
-#[utoipa::path(post, path = "/consents/search", request_body = PatientRequest, responses((status = OK, body = Vec<ConsentShown>)))]
+#[utoipa::path(post, path = "/consents/search", extensions(("x-permission" = json!(Permission::Consents))),
+    request_body = PatientRequest, responses((status = OK, body = Vec<ConsentShown>)))]
 pub async fn list_consents(context: Context, Body(request): Body<PatientRequest>) -> Result<Json<Vec<ConsentShown>>> {
     Ok(Json(context.operations.consents(IdCall { id: request.patient, user: String::new() }).await?))
 }
 
 /// Record a consent with the code that the patient received at the holder. The holder verifies it at the first fetch.
-#[utoipa::path(post, path = "/consents", request_body = CodeRedemption, responses((status = OK, body = ConsentDone)))]
+#[utoipa::path(post, path = "/consents", extensions(("x-permission" = json!(Permission::Consents))),
+    request_body = CodeRedemption, responses((status = OK, body = ConsentDone)))]
 pub async fn redeem_code(context: Context, Body(request): Body<CodeRedemption>) -> Result<Json<ConsentDone>> {
     Ok(Json(context.operations.grant(request.terms.grant(Some(request.code))?).await?))
 }
 
 /// Record that the patient agreed in person. It covers only this site's own images.
-#[utoipa::path(post, path = "/consents/attestations", request_body = ConsentTerms, responses((status = OK, body = ConsentDone)))]
+#[utoipa::path(post, path = "/consents/attestations", extensions(("x-permission" = json!(Permission::Desk))),
+    request_body = ConsentTerms, responses((status = OK, body = ConsentDone)))]
 pub async fn attest_consent(context: Context, Body(terms): Body<ConsentTerms>) -> Result<Json<ConsentDone>> {
     Ok(Json(context.operations.grant(terms.grant(None)?).await?))
 }
@@ -75,28 +79,24 @@ pub struct SignedForm {
 }
 
 /// Record a consent form that the patient signed here. It covers this site's own images, sensitive ones included.
-#[utoipa::path(post, path = "/consents/forms", request_body = SignedForm, responses((status = OK, body = ConsentDone)))]
+#[utoipa::path(post, path = "/consents/forms", extensions(("x-permission" = json!(Permission::Desk))),
+    request_body = SignedForm, responses((status = OK, body = ConsentDone)))]
 pub async fn record_form(context: Context, Body(signed): Body<SignedForm>) -> Result<Json<ConsentDone>> {
     let call = ConsentGrantCall { form: Some(signed.form), ..signed.terms.grant(None)? };
     Ok(Json(context.operations.grant(call).await?))
 }
 
-/// Record that the patient opts out. The denial overrides consents and encounters at every holder until it is revoked.
-#[utoipa::path(post, path = "/consents/opt-outs", request_body = OptOut, responses((status = OK, body = ConsentDone)))]
-pub async fn opt_out(context: Context, Body(request): Body<OptOut>) -> Result<Json<ConsentDone>> {
-    Ok(Json(context.operations.opt_out("", request).await?))
-}
-
 /// Issue a code that the patient takes to another site.
-#[utoipa::path(post, path = "/consent-codes", request_body = ConsentTerms, responses((status = OK, body = ConsentCode)))]
+#[utoipa::path(post, path = "/consent-codes", extensions(("x-permission" = json!(Permission::Desk))),
+    request_body = ConsentTerms, responses((status = OK, body = ConsentCode)))]
 pub async fn issue_code(context: Context, Body(terms): Body<ConsentTerms>) -> Result<Json<ConsentCode>> {
     let ConsentGrantCall { id, to_site, purpose, study, days, .. } = terms.grant(None)?;
     Ok(Json(context.operations.issue_code(ConsentCodeCall { id, to_site, purpose, study, days }).await?))
 }
 
 /// Revoke a consent, or lift a denial. Another site's consent is overridden with a denial.
-#[utoipa::path(post, path = "/consents/{id}/revocation", params(("id" = String, Path)), request_body = PatientRequest,
-    responses((status = OK, body = ConsentDone)))]
+#[utoipa::path(post, path = "/consents/{id}/revocation", extensions(("x-permission" = json!(Permission::Desk))),
+    params(("id" = String, Path)), request_body = PatientRequest, responses((status = OK, body = ConsentDone)))]
 pub async fn revoke_consent(
     context: Context,
     PathText(id): PathText,

@@ -1,4 +1,4 @@
-//! Consultations: requests, steps, reports, rosters and figures.
+//! The lists, files and fetches of consultations.
 
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -6,17 +6,15 @@ use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use tessera_api::consultation::{
-    CaseAction, CaseChanges, CaseList, Consultation, ConsultationSettings, ConsultationStatistics, HostingEntry,
-    NewConsultation, NewMaterial, ReportDraft, ReportSubmission, RosterImport, SiteRoster, SubmissionOutcome,
-};
-use tessera_api::policy::PolicyOutcome;
+use tessera_api::consultation::{CaseChanges, CaseList, ConsultationFigureApi};
+use tessera_api::permission::Permission;
 use tessera_archive::access::RequestContext;
+use tessera_services::Context;
 use tessera_services::operations::settlement_table;
 use tessera_services::reporting::PAGE_POLICY;
 use utoipa::{IntoParams, ToSchema};
 
-use super::context::{Body, Context, FileBody, PathText, blocking};
+use super::context::{Body, PathText, blocking, invalid_path};
 use super::transfers::Wait;
 use super::{Result, csv};
 use crate::http::problem::Problem;
@@ -31,7 +29,7 @@ fn query<T>(parameters: Parameters<T>) -> Result<T> {
 }
 
 fn pair<T>(path: Pair<T>) -> Result<(String, T)> {
-    path.map(|it| it.0).map_err(|it| Problem::new(it.status(), "request.invalid_path", it.body_text()))
+    path.map(|it| it.0).map_err(invalid_path)
 }
 
 /// A file that the browser saves and never shows, whatever its name or content.
@@ -54,14 +52,9 @@ pub struct ListParameters {
     cursor: Option<u64>,
 }
 
-/// Request a consultation. The answer names the expert, or says why there is none.
-#[utoipa::path(post, path = "/consultations", request_body = NewConsultation, responses((status = OK, body = Consultation)))]
-pub async fn request_consultation(context: Context, request: FileBody<NewConsultation>) -> Result<Json<Consultation>> {
-    Ok(Json(context.operations.request_consultation("", request.body).await?))
-}
-
 /// Up to 50 cases that are open or need attention, the most pressing first.
-#[utoipa::path(get, path = "/consultations", params(ListParameters), responses((status = OK, body = CaseList)))]
+#[utoipa::path(get, path = "/consultations", extensions(("x-permission" = json!(Permission::Consultations))),
+    params(ListParameters), responses((status = OK, body = CaseList)))]
 pub async fn list_consultations(context: Context, parameters: Parameters<ListParameters>) -> Result<Json<CaseList>> {
     let ListParameters { list, all, cursor } = query(parameters)?;
     let list = list
@@ -69,7 +62,7 @@ pub async fn list_consultations(context: Context, parameters: Parameters<ListPar
         .unwrap_or("requested")
         .parse()
         .map_err(|_| Problem::invalid("list", "list must be requested or worklist"))?;
-    Ok(Json(context.operations.case_list("", list, all == Some(true), cursor).await?))
+    Ok(Json(context.operations.case_list(list, all == Some(true), cursor).await?))
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -80,7 +73,8 @@ pub struct ChangeParameters {
 }
 
 /// The caller's alerts, at once or after the next change.
-#[utoipa::path(get, path = "/consultations/changes", params(ChangeParameters), responses((status = OK, body = CaseChanges)))]
+#[utoipa::path(get, path = "/consultations/changes", extensions(("x-permission" = json!(Permission::Consultations))),
+    params(ChangeParameters), responses((status = OK, body = CaseChanges)))]
 pub async fn consultation_changes(
     context: Context,
     parameters: Parameters<ChangeParameters>,
@@ -88,31 +82,10 @@ pub async fn consultation_changes(
     Ok(Json(context.operations.case_changes(query(parameters)?.after).await?))
 }
 
-/// One case, with its reports and its timeline.
-#[utoipa::path(get, path = "/consultations/{id}", params(("id" = String, Path)), responses((status = OK, body = Consultation)))]
-pub async fn consultation(context: Context, PathText(id): PathText) -> Result<Json<Consultation>> {
-    Ok(Json(context.operations.consultation("", &id).await?))
-}
-
-/// Take a step in a case.
-#[utoipa::path(post, path = "/consultations/{id}/actions", params(("id" = String, Path)), request_body = CaseAction,
-    responses((status = OK, body = Consultation)))]
-pub async fn act_on_case(
-    context: Context,
-    PathText(id): PathText,
-    Body(action): Body<CaseAction>,
-) -> Result<Json<Consultation>> {
-    Ok(Json(context.operations.act_on_case("", &id, action).await?))
-}
-
-/// Add text, priors or attachments to one of this site's open cases.
-#[utoipa::path(post, path = "/consultations/material", request_body = NewMaterial, responses((status = OK, body = Consultation)))]
-pub async fn supplement_case(context: Context, material: FileBody<NewMaterial>) -> Result<Json<Consultation>> {
-    Ok(Json(context.operations.supplement_case("", material.body).await?))
-}
-
 /// Download an attachment.
-#[utoipa::path(get, path = "/consultations/{id}/attachments/{attachment}", params(("id" = String, Path), ("attachment" = String, Path)),
+#[utoipa::path(get, path = "/consultations/{id}/attachments/{attachment}",
+    extensions(("x-permission" = json!(Permission::Consultations))),
+    params(("id" = String, Path), ("attachment" = String, Path)),
     responses((status = OK, content_type = "application/octet-stream", body = String)))]
 pub async fn case_attachment(context: Context, path: Pair<String>) -> Result<Response> {
     let (id, attachment) = pair(path)?;
@@ -121,21 +94,25 @@ pub async fn case_attachment(context: Context, path: Pair<String>) -> Result<Res
 }
 
 /// One version of the report, as a printable page in Chinese.
-#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/page", params(("id" = String, Path), ("version" = u32, Path)),
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/page",
+    extensions(("x-permission" = json!(Permission::Consultations))),
+    params(("id" = String, Path), ("version" = u32, Path)),
     responses((status = OK, content_type = "text/html", body = String)))]
 pub async fn report_page(context: Context, path: Pair<u32>) -> Result<Response> {
     let (id, version) = pair(path)?;
-    let page = context.operations.issued_report("", &id, Some(version)).await?.page();
+    let page = context.operations.issued_report(&id, Some(version)).await?.page();
     Ok(([(header::CONTENT_TYPE, "text/html; charset=utf-8"), (header::CONTENT_SECURITY_POLICY, PAGE_POLICY)], page)
         .into_response())
 }
 
 /// One version of the report, as a FHIR R4 DiagnosticReport.
-#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/fhir", params(("id" = String, Path), ("version" = u32, Path)),
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/fhir",
+    extensions(("x-permission" = json!(Permission::Consultations))),
+    params(("id" = String, Path), ("version" = u32, Path)),
     responses((status = OK, content_type = "application/fhir+json", body = Object)))]
 pub async fn report_fhir(context: Context, path: Pair<u32>) -> Result<Response> {
     let (id, version) = pair(path)?;
-    let issued = context.operations.issued_report("", &id, Some(version)).await?;
+    let issued = context.operations.issued_report(&id, Some(version)).await?;
     Ok(download(
         &format!("{}-{version}.json", issued.case),
         "application/fhir+json",
@@ -144,11 +121,13 @@ pub async fn report_fhir(context: Context, path: Pair<u32>) -> Result<Response> 
 }
 
 /// One signed version of the report, as the DICOM structured report that the requester filed with the study.
-#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/dicom", params(("id" = String, Path), ("version" = u32, Path)),
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/dicom",
+    extensions(("x-permission" = json!(Permission::Consultations))),
+    params(("id" = String, Path), ("version" = u32, Path)),
     responses((status = OK, content_type = "application/dicom", body = String)))]
 pub async fn report_dicom(context: Context, path: Pair<u32>) -> Result<Response> {
     let (id, version) = pair(path)?;
-    let file = context.operations.filed_report("", &id, Some(version)).await?;
+    let file = context.operations.filed_report(&id, Some(version)).await?;
     Ok(download(&format!("{}-{version}.dcm", id.trim()), "application/dicom", file))
 }
 
@@ -162,8 +141,8 @@ pub struct CaseFetch {
 }
 
 /// Fetch a study of a case that is assigned to the caller. When this returns, the caller can open it by its UID.
-#[utoipa::path(post, path = "/consultations/{id}/fetches", params(("id" = String, Path)), request_body = CaseFetch,
-    responses((status = NO_CONTENT)))]
+#[utoipa::path(post, path = "/consultations/{id}/fetches", extensions(("x-permission" = json!(Permission::Readings))),
+    params(("id" = String, Path)), request_body = CaseFetch, responses((status = NO_CONTENT)))]
 pub async fn fetch_for_case(
     context: Context,
     PathText(id): PathText,
@@ -175,64 +154,6 @@ pub async fn fetch_for_case(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Save the caller's draft.
-#[utoipa::path(put, path = "/consultations/{id}/draft", params(("id" = String, Path)), request_body = ReportDraft,
-    responses((status = OK, body = ReportDraft)))]
-pub async fn save_draft(
-    context: Context,
-    PathText(id): PathText,
-    Body(draft): Body<ReportDraft>,
-) -> Result<Json<ReportDraft>> {
-    Ok(Json(context.operations.save_draft(&id, draft).await?))
-}
-
-/// Submit a report, an opinion or a correction. The assignment decides whether it is preliminary or signed.
-#[utoipa::path(post, path = "/consultations/{id}/reports", params(("id" = String, Path)), request_body = ReportSubmission,
-    responses((status = OK, body = SubmissionOutcome)))]
-pub async fn submit_report(
-    context: Context,
-    PathText(id): PathText,
-    Body(report): Body<ReportSubmission>,
-) -> Result<Json<SubmissionOutcome>> {
-    Ok(Json(context.operations.submit_report(&id, report).await?))
-}
-
-/// The specialties, the list of critical findings and the report templates.
-#[utoipa::path(get, path = "/consultations/settings", responses((status = OK, body = ConsultationSettings)))]
-pub async fn consultation_settings(context: Context) -> Result<Json<ConsultationSettings>> {
-    blocking(move || context.operations.consultation_settings()).await.map(Json)
-}
-
-/// The rosters in force.
-#[utoipa::path(get, path = "/consultations/experts", responses((status = OK, body = Vec<SiteRoster>)))]
-pub async fn rosters(context: Context) -> Result<Json<Vec<SiteRoster>>> {
-    blocking(move || context.operations.rosters()).await.map(Json)
-}
-
-/// Propose this site's roster from a CSV or Excel file.
-#[utoipa::path(post, path = "/consultations/roster", request_body = RosterImport, responses((status = OK, body = PolicyOutcome)))]
-pub async fn import_roster(context: Context, import: FileBody<RosterImport>) -> Result<Json<PolicyOutcome>> {
-    Ok(Json(context.operations.import_roster("", import.body).await?))
-}
-
-/// Which of this site's new studies are sent for hosted reading.
-#[utoipa::path(get, path = "/consultations/hosting", responses((status = OK, body = Vec<HostingEntry>)))]
-pub async fn hosting(context: Context) -> Result<Json<Vec<HostingEntry>>> {
-    Ok(Json(context.operations.hosting(None)?))
-}
-
-/// Replace this site's hosting entries. The first that matches a study counts.
-#[utoipa::path(put, path = "/consultations/hosting", request_body = Vec<HostingEntry>, responses((status = OK, body = Vec<HostingEntry>)))]
-pub async fn set_hosting(context: Context, Body(entries): Body<Vec<HostingEntry>>) -> Result<Json<Vec<HostingEntry>>> {
-    Ok(Json(context.operations.set_hosting("", None, entries).await?))
-}
-
-/// This hospital's figures, or the federation's on a regulator's node.
-#[utoipa::path(get, path = "/consultations/statistics", responses((status = OK, body = ConsultationStatistics)))]
-pub async fn consultation_statistics(context: Context) -> Result<Json<ConsultationStatistics>> {
-    blocking(move || context.operations.consultation_statistics()).await.map(Json)
-}
-
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct SettlementParameters {
@@ -241,8 +162,8 @@ pub struct SettlementParameters {
 }
 
 /// Readings and fees by month, requester, provider, service and expert, as CSV.
-#[utoipa::path(get, path = "/consultations/settlement", params(SettlementParameters),
-    responses((status = OK, content_type = "text/csv", body = String)))]
+#[utoipa::path(get, path = "/consultations/settlement", extensions(("x-permission" = json!(Permission::Indicators))),
+    params(SettlementParameters), responses((status = OK, content_type = "text/csv", body = String)))]
 pub async fn export_settlement(context: Context, parameters: Parameters<SettlementParameters>) -> Result<Response> {
     let month = query(parameters)?.month;
     let table =

@@ -9,13 +9,15 @@ use axum::http::StatusCode;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
 use tessera_api::identity::{CrosswalkDone, CrosswalkLine};
+use tessera_api::permission::Permission;
+use tessera_services::Context;
 use tessera_table::crosswalk::upload::{self, FILE_BYTES_MAX, Upload};
 use tessera_table::crosswalk::{Cause, Class, Finding, Options, Outline, Report};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa::{IntoParams, ToSchema};
 
 use super::Result;
-use super::context::{Context, blocking};
+use super::context::blocking;
 use crate::http::problem::Problem;
 
 /// Uploads that are being received, read or applied.
@@ -244,8 +246,8 @@ async fn receive(context: &Context, request: Request) -> Result<Received> {
 }
 
 /// Show how a crosswalk file is read and what loading it would do. Nothing is changed.
-#[utoipa::path(post, path = "/crosswalk/preview", params(FileParameters),
-    request_body(content = CrosswalkFile, content_type = "application/octet-stream"),
+#[utoipa::path(post, path = "/crosswalk/preview", extensions(("x-permission" = json!(Permission::Desk))),
+    params(FileParameters), request_body(content = CrosswalkFile, content_type = "application/octet-stream"),
     responses((status = OK, body = CrosswalkPreview)))]
 pub async fn preview_crosswalk(context: Context, request: Request) -> Result<Json<CrosswalkPreview>> {
     let Received { upload: Upload { outline, rows }, remove, place: _place } = receive(&context, request).await?;
@@ -260,8 +262,8 @@ pub async fn preview_crosswalk(context: Context, request: Request) -> Result<Jso
 }
 
 /// Load or remove the rows of a crosswalk file. Refused rows are reported; the others take effect.
-#[utoipa::path(post, path = "/crosswalk", params(FileParameters),
-    request_body(content = CrosswalkFile, content_type = "application/octet-stream"),
+#[utoipa::path(post, path = "/crosswalk", extensions(("x-permission" = json!(Permission::Desk))),
+    params(FileParameters), request_body(content = CrosswalkFile, content_type = "application/octet-stream"),
     responses((status = OK, body = CrosswalkResult)))]
 pub async fn load_crosswalk(context: Context, request: Request) -> Result<Json<CrosswalkResult>> {
     let Received { upload, remove, place: _place } = receive(&context, request).await?;

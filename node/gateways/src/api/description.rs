@@ -1,9 +1,11 @@
 //! The parts of the OpenAPI description that all routes share.
 
+use axum::http::StatusCode;
+use serde_json::json;
 use utoipa::OpenApi;
 use utoipa::openapi::extensions::Extensions;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{Content, Paths, Ref, ResponseBuilder};
+use utoipa::openapi::{Content, Paths, Ref, RefOr, ResponseBuilder};
 
 use crate::http::auth::Permission;
 use crate::http::problem::Problem;
@@ -30,17 +32,30 @@ pub fn base() -> utoipa::openapi::OpenApi {
     description
 }
 
-/// Adds the permission and the error response to each operation.
-pub fn annotate(paths: &mut Paths, permission: Permission) {
-    for item in paths.paths.values_mut() {
-        let operations = [&mut item.get, &mut item.post, &mut item.put, &mut item.patch, &mut item.delete];
-        for operation in operations.into_iter().flatten() {
-            let problem = Content::new(Some(Ref::from_schema_name("Problem")));
-            let failure = ResponseBuilder::new().description("An error").content("application/json", problem);
-            operation.responses.responses.insert("default".into(), failure.build().into());
-            operation.extensions = Some(Extensions::from_iter([("x-permission", serde_json::json!(permission))]));
-            let takes_tokens = !matches!(permission, Permission::Public | Permission::OwnAccount);
-            operation.security = takes_tokens.then(|| vec![SecurityRequirement::new(BEARER, [""; 0])]);
+const PERMISSION: &str = "x-permission";
+
+pub fn requires(permission: Permission) -> Extensions {
+    Extensions::from_iter([(PERMISSION, json!(permission))])
+}
+
+/// Adds the credentials, the error and the descriptions of the responses to one route, and returns its permission.
+/// Panics if it names none, which the test of the API reference shows.
+pub fn complete(paths: &mut Paths) -> Permission {
+    let items = paths.paths.values_mut();
+    let entries = items.flat_map(|it| [&mut it.get, &mut it.post, &mut it.put, &mut it.patch, &mut it.delete]);
+    let [entry] = &mut Vec::from_iter(entries.flatten())[..] else { panic!("list each handler by itself") };
+    let named = entry.extensions.as_ref().and_then(|it| it.get(PERMISSION));
+    let permission = Permission::ALL.into_iter().find(|it| Some(&json!(it)) == named);
+    let permission = permission.unwrap_or_else(|| panic!("{:?} names no permission", entry.operation_id));
+    for (status, response) in &mut entry.responses.responses {
+        if let (RefOr::T(response), Ok(status)) = (response, status.parse::<StatusCode>()) {
+            response.description = status.canonical_reason().unwrap_or_default().into();
         }
     }
+    let problem = Content::new(Some(Ref::from_schema_name("Problem")));
+    let failure = ResponseBuilder::new().description("An error").content("application/json", problem);
+    entry.responses.responses.insert("default".into(), failure.build().into());
+    let takes_tokens = !matches!(permission, Permission::Public | Permission::OwnAccount);
+    entry.security = takes_tokens.then(|| vec![SecurityRequirement::new(BEARER, [""; 0])]);
+    permission
 }

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use openidconnect::url::form_urlencoded;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tessera_api::permission::Permission;
 use tessera_base::accounts_marker;
 use tessera_site::features::accounts::SignedIn;
 use utoipa::IntoParams;
@@ -58,7 +59,8 @@ pub struct StartParameters {
 }
 
 /// Send the browser to the identity provider.
-#[utoipa::path(get, path = "/session/oidc", params(StartParameters), responses((status = SEE_OTHER)))]
+#[utoipa::path(get, path = "/session/oidc", extensions(("x-permission" = json!(Permission::Public))),
+    params(StartParameters), responses((status = SEE_OTHER)))]
 pub async fn begin_oidc(State(backend): State<Backend>, headers: HeaderMap, uri: Uri) -> Result<Response> {
     let (oidc, StartParameters { route, reauthenticate }) = (configured(&backend)?, parameters(&uri)?);
     // The tabs of a browser share one secret, so that a second sign-in does not cancel the first.
@@ -81,7 +83,8 @@ pub struct CallbackParameters {
 }
 
 /// Receive the browser from the identity provider, set the session cookie, and go on to the console.
-#[utoipa::path(get, path = "/session/oidc/callback", params(CallbackParameters), responses((status = SEE_OTHER)))]
+#[utoipa::path(get, path = "/session/oidc/callback", extensions(("x-permission" = json!(Permission::Public))),
+    params(CallbackParameters), responses((status = SEE_OTHER)))]
 pub async fn finish_oidc(
     State(backend): State<Backend>,
     Extension(ClientAddress(address)): Extension<ClientAddress>,

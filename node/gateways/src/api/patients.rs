@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tessera_api::access::{OfferedStudy, RestrictedQuery};
-use tessera_api::history::{HistoryCall, HistoryDone};
-use tessera_api::progress::Progress;
+use tessera_api::history::{HistoryApi, HistoryCall, HistoryDone};
+use tessera_api::permission::Permission;
 use tessera_archive::access::{AccessError, RequestContext};
 use tessera_archive::query::{self, LocalStudy, Query, StudyMatch};
 use tessera_policy::{Purpose, Uid};
+use tessera_services::Context;
 use tessera_site::{Site, catalogue};
 use utoipa::ToSchema;
 
 use super::Result;
-use super::context::{Body, Context, PathText, blocking};
+use super::context::{Body, blocking};
 use super::paging::{Page, PageParameters, Paging};
 use super::transfers::Wait;
 use crate::http::problem::Problem;
@@ -33,12 +33,13 @@ pub struct SiteName {
 }
 
 /// The federation's active hospitals.
-#[utoipa::path(get, path = "/sites", responses((status = OK, body = Vec<SiteName>)))]
+#[utoipa::path(get, path = "/sites", extensions(("x-permission" = json!(Permission::Patients))),
+    responses((status = OK, body = Vec<SiteName>)))]
 pub async fn sites(context: Context) -> Result<Json<Vec<SiteName>>> {
     blocking(move || hospitals(&context)).await.map(Json)
 }
 
-pub(super) fn hospitals(context: &Context) -> anyhow::Result<Vec<SiteName>> {
+pub(super) fn hospitals(context: &Context) -> tessera_api::Result<Vec<SiteName>> {
     let sites = context.site().base.ledger.hospitals()?.into_iter();
     Ok(sites
         .map(|it| SiteName { is_own: it.id == context.caller.site, id: it.id.to_string(), name: it.legal_name })
@@ -83,8 +84,8 @@ fn name_pattern(typed: &str) -> Result<String> {
 }
 
 /// Find this site's own patients by name, the most recently examined first.
-#[utoipa::path(post, path = "/patients/search", params(PageParameters), request_body = NameSearch,
-    responses((status = OK, body = Page<LocalPatient>)))]
+#[utoipa::path(post, path = "/patients/search", extensions(("x-permission" = json!(Permission::Patients))),
+    params(PageParameters), request_body = NameSearch, responses((status = OK, body = Page<LocalPatient>)))]
 pub async fn search_patients(
     context: Context,
     paging: Paging,
@@ -100,7 +101,7 @@ pub async fn search_patients(
 }
 
 /// The patients of the own studies among `studies`, in the order of their first study.
-fn patients_of(site: &Site, studies: Vec<StudyMatch>) -> anyhow::Result<Vec<LocalPatient>> {
+fn patients_of(site: &Site, studies: Vec<StudyMatch>) -> tessera_api::Result<Vec<LocalPatient>> {
     let (mut listed, mut patients) = (BTreeSet::new(), Vec::new());
     for study in studies {
         let StudyMatch::Local(LocalStudy { description: it, .. }) = study else { continue };
@@ -137,18 +138,9 @@ pub struct HistoryRequest {
     encounter: Option<String>,
 }
 
-/// Ask one holder for the studies that the ledger does not describe, and that the patient's consent covers.
-#[utoipa::path(post, path = "/patients/restricted-studies", request_body = RestrictedQuery,
-    responses((status = OK, body = Vec<OfferedStudy>)))]
-pub async fn restricted_studies(
-    context: Context,
-    Body(query): Body<RestrictedQuery>,
-) -> Result<Json<Vec<OfferedStudy>>> {
-    Ok(Json(context.operations.restricted_studies(&context.caller.user, query).await?))
-}
-
 /// List a patient's studies at all sites.
-#[utoipa::path(post, path = "/patients/history", request_body = HistoryRequest, responses((status = OK, body = HistoryDone)))]
+#[utoipa::path(post, path = "/patients/history", extensions(("x-permission" = json!(Permission::Patients))),
+    request_body = HistoryRequest, responses((status = OK, body = HistoryDone)))]
 pub async fn history(context: Context, Body(request): Body<HistoryRequest>) -> Result<Json<HistoryDone>> {
     let context = context.acting_in(request.encounter.as_deref(), &request.patient).await?;
     Ok(Json(context.operations.history(HistoryCall { id: request.patient, user: context.caller.user }).await?))
@@ -174,7 +166,8 @@ pub struct FetchRequest {
 }
 
 /// Fetch another site's study. When this returns, DICOMweb and the viewer can open it by its UID.
-#[utoipa::path(post, path = "/fetches", request_body = FetchRequest, responses((status = NO_CONTENT)))]
+#[utoipa::path(post, path = "/fetches", extensions(("x-permission" = json!(Permission::Images))),
+    request_body = FetchRequest, responses((status = NO_CONTENT)))]
 pub async fn fetch(context: Context, Body(request): Body<FetchRequest>) -> Result<StatusCode> {
     let FetchRequest { study, patient, purpose, holder, refresh, wait, encounter } = request;
     Uid::parse(&study).map_err(|error| Problem::invalid("study", error))?;
@@ -190,12 +183,6 @@ pub async fn fetch(context: Context, Body(request): Body<FetchRequest>) -> Resul
         true => Err(AccessError::UidCollision.into()),
         false => Ok(StatusCode::NO_CONTENT),
     }
-}
-
-/// How far a running fetch has come; null if none is running.
-#[utoipa::path(get, path = "/fetches/{study}", params(("study" = String, Path)), responses((status = OK, body = Option<Progress>)))]
-pub async fn fetch_progress(context: Context, PathText(study): PathText) -> Json<Option<Progress>> {
-    Json(context.operations.fetch_progress(&study))
 }
 
 #[cfg(test)]

@@ -6,13 +6,14 @@ use axum::response::IntoResponse;
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use tessera_api::users::User;
+use tessera_services::Context;
 use tessera_site::features::accounts::{Credentials, SignedIn};
 use utoipa::ToSchema;
 
-use super::context::{Body, Context};
+use super::context::Body;
 use super::{Backend, Result};
 use crate::http::ClientAddress;
-use crate::http::auth::Permission;
+use crate::http::auth::{AuthError, Permission};
 
 #[derive(Serialize, ToSchema)]
 pub struct SessionState {
@@ -48,6 +49,10 @@ struct Session {
     expires_in_s: u64,
 }
 
+fn session_of(context: &Context) -> Result<&SignedIn> {
+    Ok(context.session.as_ref().ok_or(AuthError::Required)?)
+}
+
 fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
     let base = &backend.node.site.base;
     let site = session.as_ref().map_or("", |session| session.account.principal.site.as_str());
@@ -70,7 +75,8 @@ fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
 }
 
 /// Who is signed in. Asking does not keep the session open.
-#[utoipa::path(get, path = "/session", responses((status = OK, body = SessionState)))]
+#[utoipa::path(get, path = "/session", extensions(("x-permission" = json!(Permission::Public))),
+    responses((status = OK, body = SessionState)))]
 pub async fn current(State(backend): State<Backend>, headers: HeaderMap) -> Json<SessionState> {
     state(&backend, backend.authenticator.session(&headers))
 }
@@ -85,7 +91,8 @@ pub struct SignInRequest {
 }
 
 /// Sign in, and receive the session cookie.
-#[utoipa::path(post, path = "/session", request_body = SignInRequest, responses((status = OK, body = SessionState)))]
+#[utoipa::path(post, path = "/session", extensions(("x-permission" = json!(Permission::Public))),
+    request_body = SignInRequest, responses((status = OK, body = SessionState)))]
 pub async fn sign_in(
     State(backend): State<Backend>,
     Extension(ClientAddress(address)): Extension<ClientAddress>,
@@ -103,20 +110,22 @@ pub async fn sign_in(
 }
 
 /// Sign out.
-#[utoipa::path(delete, path = "/session", responses((status = NO_CONTENT)))]
+#[utoipa::path(delete, path = "/session", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    responses((status = NO_CONTENT)))]
 pub async fn sign_out(
     State(backend): State<Backend>,
     headers: HeaderMap,
     context: Context,
 ) -> Result<impl IntoResponse> {
-    context.site().users.sign_in.sign_out(context.session()?).await;
+    context.site().users.sign_in.sign_out(session_of(&context)?).await;
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, backend.authenticator.cookie(None, &headers))]))
 }
 
 /// Restart the idle timeout, because the user is at work.
-#[utoipa::path(post, path = "/session/activity", responses((status = OK, body = SessionState)))]
+#[utoipa::path(post, path = "/session/activity", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    responses((status = OK, body = SessionState)))]
 pub async fn keep_alive(State(backend): State<Backend>, context: Context) -> Result<Json<SessionState>> {
-    Ok(state(&backend, Some(context.session()?.clone())))
+    Ok(state(&backend, Some(session_of(&context)?.clone())))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -127,10 +136,11 @@ pub struct PasswordChange {
 }
 
 /// Change your password, which ends your other sessions.
-#[utoipa::path(put, path = "/account/password", request_body = PasswordChange, responses((status = NO_CONTENT)))]
+#[utoipa::path(put, path = "/account/password", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    request_body = PasswordChange, responses((status = NO_CONTENT)))]
 pub async fn change_password(context: Context, Body(change): Body<PasswordChange>) -> Result<StatusCode> {
     let (current, new) = (change.current_password.into(), change.password.into());
-    context.site().users.sign_in.change_password(context.session()?, current, new).await?;
+    context.site().users.sign_in.change_password(session_of(&context)?, current, new).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -151,9 +161,10 @@ pub struct TotpSecret {
 }
 
 /// Start setting up an authenticator app.
-#[utoipa::path(post, path = "/account/totp", request_body = TotpRequest, responses((status = OK, body = TotpSecret)))]
+#[utoipa::path(post, path = "/account/totp", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    request_body = TotpRequest, responses((status = OK, body = TotpSecret)))]
 pub async fn begin_totp(context: Context, Body(request): Body<TotpRequest>) -> Result<Json<TotpSecret>> {
-    let setup = context.site().users.sign_in.begin_totp(context.session()?, request.current_password.into()).await?;
+    let setup = context.site().users.sign_in.begin_totp(session_of(&context)?, request.current_password.into()).await?;
     Ok(Json(TotpSecret { secret: setup.secret, uri: setup.uri }))
 }
 
@@ -164,8 +175,9 @@ pub struct TotpConfirmation {
 }
 
 /// Finish the setup with the app's first code. From then on, signing in with a password needs a code.
-#[utoipa::path(put, path = "/account/totp", request_body = TotpConfirmation, responses((status = NO_CONTENT)))]
+#[utoipa::path(put, path = "/account/totp", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    request_body = TotpConfirmation, responses((status = NO_CONTENT)))]
 pub async fn confirm_totp(context: Context, Body(confirmation): Body<TotpConfirmation>) -> Result<StatusCode> {
-    context.site().users.sign_in.confirm_totp(context.session()?, &confirmation.code).await?;
+    context.site().users.sign_in.confirm_totp(session_of(&context)?, &confirmation.code).await?;
     Ok(StatusCode::NO_CONTENT)
 }

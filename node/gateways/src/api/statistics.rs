@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use serde::Serialize;
+use tessera_api::permission::Permission;
 use tessera_api::status::VolumeShown;
 use tessera_policy::{BasisKind, Purpose};
+use tessera_services::Context;
 use tessera_site::features::activity::{CaseCounts, DisclosureGroup, Flow};
 use utoipa::ToSchema;
 
 use super::Result;
-use super::context::{Context, blocking};
+use super::context::blocking;
 use super::patients::{SiteName, hospitals};
 
 #[derive(Serialize, ToSchema)]
@@ -73,7 +75,8 @@ fn break_glass_count((flow, CaseCounts { cases, reviewed, unjustified }): (Flow,
 }
 
 /// The sites, their volumes, and the federation's totals.
-#[utoipa::path(get, path = "/statistics", responses((status = OK, body = Statistics)))]
+#[utoipa::path(get, path = "/statistics", extensions(("x-permission" = json!(Permission::Statistics))),
+    responses((status = OK, body = Statistics)))]
 pub async fn statistics(context: Context) -> Result<Json<Statistics>> {
     blocking(move || {
         let (status, sites) = (context.node.status()?, hospitals(&context)?);

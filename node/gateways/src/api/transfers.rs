@@ -7,12 +7,14 @@ use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use serde::Deserialize;
-use tessera_api::transfers::{FetchCall, Transfer, Transfers};
+use tessera_api::permission::Permission;
+use tessera_api::transfers::{FetchCall, Transfer, TransferApi, Transfers};
 use tessera_archive::access::RequestContext;
+use tessera_services::Context;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Result;
-use super::context::{Body, Context, PathText};
+use super::context::Body;
 use crate::http::problem::Problem;
 
 const VIEWABLE_POLL: Duration = Duration::from_millis(50);
@@ -71,13 +73,14 @@ pub struct ListParameters {
 }
 
 /// The caller's transfers, and its site's ordinary ones for patients whom the caller may look up.
-#[utoipa::path(get, path = "/transfers", params(ListParameters), responses((status = OK, body = Transfers)))]
+#[utoipa::path(get, path = "/transfers", extensions(("x-permission" = json!(Permission::Images))),
+    params(ListParameters), responses((status = OK, body = Transfers)))]
 pub async fn list_transfers(
     context: Context,
     parameters: std::result::Result<Query<ListParameters>, QueryRejection>,
 ) -> Result<Json<Transfers>> {
     let Query(parameters) = parameters.map_err(|rejection| Problem::invalid("unfinished", rejection.body_text()))?;
-    Ok(Json(context.operations.transfers(&context.caller.user, parameters.unfinished.unwrap_or(false)).await?))
+    Ok(Json(context.operations.transfers(parameters.unfinished).await?))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -95,7 +98,8 @@ pub struct NewTransfer {
 }
 
 /// Fetch another site's study in the background.
-#[utoipa::path(post, path = "/transfers", request_body = NewTransfer, responses((status = ACCEPTED, body = Transfer)))]
+#[utoipa::path(post, path = "/transfers", extensions(("x-permission" = json!(Permission::Images))),
+    request_body = NewTransfer, responses((status = ACCEPTED, body = Transfer)))]
 pub async fn start_transfer(
     context: Context,
     Body(request): Body<NewTransfer>,
@@ -104,22 +108,4 @@ pub async fn start_transfer(
     let Context { operations, caller, .. } = context.acting_in(encounter.as_deref(), &patient).await?;
     let call = FetchCall { study, id: patient, purpose, user: caller.user, holder, to: None };
     Ok((StatusCode::ACCEPTED, Json(operations.start_transfer(call).await?)))
-}
-
-/// One transfer.
-#[utoipa::path(get, path = "/transfers/{id}", params(("id" = String, Path)), responses((status = OK, body = Transfer)))]
-pub async fn transfer(context: Context, PathText(id): PathText) -> Result<Json<Transfer>> {
-    Ok(Json(context.operations.transfer(&context.caller.user, &id).await?))
-}
-
-/// Stop one of the caller's transfers.
-#[utoipa::path(post, path = "/transfers/{id}/cancel", params(("id" = String, Path)), responses((status = OK, body = Transfer)))]
-pub async fn cancel_transfer(context: Context, PathText(id): PathText) -> Result<Json<Transfer>> {
-    Ok(Json(context.operations.cancel_transfer(&context.caller.user, &id).await?))
-}
-
-/// Try one of the caller's transfers again now, also a failed or cancelled one.
-#[utoipa::path(post, path = "/transfers/{id}/retry", params(("id" = String, Path)), responses((status = OK, body = Transfer)))]
-pub async fn retry_transfer(context: Context, PathText(id): PathText) -> Result<Json<Transfer>> {
-    Ok(Json(context.operations.retry_transfer(&context.caller.user, &id).await?))
 }

@@ -7,6 +7,7 @@ use anyhow::Context;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, header};
+use tessera_api::progress::Reporter;
 use tessera_base::config::{CdsClientConfig, CdsConfig};
 use tessera_policy::Role;
 use tessera_services::Node;
@@ -100,8 +101,9 @@ impl FromRequestParts<Arc<Gateway>> for Client {
 
     async fn from_request_parts(request: &mut Parts, gateway: &Arc<Gateway>) -> Result<Self> {
         let (node, caller) = (&gateway.node.operations, gateway.admission.caller(request)?);
-        let operations = caller.map_or_else(|| node.clone(), |caller| node.for_caller(&caller));
         let claimed = request.headers.get("tessera-user").map(|name| String::from_utf8_lossy(name.as_bytes()));
-        Ok(Self { caller: operations.caller(claimed.unwrap_or_default().trim()), operations })
+        let anonymous = || node.for_user(claimed.unwrap_or_default().trim(), Reporter::silent());
+        let operations = caller.map_or_else(anonymous, |caller| node.for_caller(&caller));
+        Ok(Self { caller: operations.caller(), operations })
     }
 }

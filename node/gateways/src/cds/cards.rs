@@ -1,7 +1,9 @@
 //! Words the answers of order checks as cards. Only an open prompt's card has a UUID, so only that gets feedback.
 
 use serde_json::{Value, json};
-use tessera_api::recognition::{Candidate, ItemName, OrderCheck, Prompt, RecognitionDecision, RepeatReason};
+use tessera_api::recognition::{
+    Candidate, CheckState, ItemName, OrderCheck, Prompt, RecognitionDecision, RepeatReason,
+};
 
 use super::checks::{Answer, ORDERS_MAX};
 use super::language::Language;
@@ -127,7 +129,7 @@ impl Cards {
             facts.extend(until.map(|day| format!("{} {day}", language.pick("有效期至", "valid until"))));
             facts.extend(assessment.has_report.then(|| language.pick("有报告", "with a report").to_owned()));
         }
-        facts.extend(study.reasons.iter().map(|code| language.obstacle(code).to_owned()));
+        facts.extend(study.reasons.iter().map(|code| language.obstacle(code.into()).to_owned()));
         facts.retain(|fact| !fact.is_empty());
         escaped(&facts.join(language.pick("，", ", ")))
     }
@@ -218,17 +220,17 @@ impl Cards {
         let unmatched =
             pick("未能对应到互认项目，未做互认查询", "not checked, because it matches no single catalogue item");
         let (statement, detail) = match answer {
-            Answer::Checked(check, _) if check.state == "none" => {
+            Answer::Checked(check, _) if check.state == CheckState::None => {
                 let statement =
                     pick("有相关检查，但不符合互认条件", "related studies exist, but none can be recognised");
                 let card = || self.card(&self.about(&order.label, statement), &[self.studies(&check.candidates)]);
                 return (!check.candidates.is_empty()).then(card);
             }
-            Answer::Checked(check, _) if check.state == "unknown-item" => {
+            Answer::Checked(check, _) if check.state == CheckState::UnknownItem => {
                 let names: Vec<&str> = check.suggestions.iter().map(|item| self.item(item)).collect();
                 (unmatched, vec![self.field("可能是", "Possibly", &names.join(pick("、", ", ")))])
             }
-            Answer::Checked(check, _) if check.state == "recognisable" => (
+            Answer::Checked(check, _) if check.state == CheckState::Recognisable => (
                 pick(
                     "有可互认的检查，但暂时无法记录决定",
                     "a study can be recognised, but no decision can be recorded now",
@@ -313,7 +315,7 @@ mod tests {
 
     #[test]
     fn every_answer_but_a_prompt_gives_at_most_an_info_card() {
-        let expired = Candidate { reasons: vec!["expired".into()], ..Candidate::default() };
+        let expired = Candidate { reasons: vec![tessera_api::recognition::Obstacle::Expired], ..Candidate::default() };
         for (answer, expected) in [
             (checked("none", vec![]), None),
             (checked("none", vec![expired]), Some("none can be recognised")),

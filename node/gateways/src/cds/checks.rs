@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionCatalogue, RepeatReason};
-use tessera_services::operations::{Failure, InvalidField};
+use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionApi, RecognitionCatalogue, RepeatReason};
+use tessera_api::{Error, Result};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
 
@@ -38,16 +38,8 @@ impl Default for Checks {
     }
 }
 
-pub fn error_code(error: &anyhow::Error) -> &'static str {
-    match error.downcast_ref::<Failure>() {
-        Some(failure) => failure.error.code(),
-        None if error.is::<InvalidField>() => "request.invalid_field",
-        None => "request.failed",
-    }
-}
-
-fn failed(error: &anyhow::Error) -> Answer {
-    let code = error_code(error);
+fn failed(error: &Error) -> Answer {
+    let code = error.code;
     tracing::warn!(code, "an order check for CDS Hooks failed");
     Answer::Failed(code)
 }
@@ -55,12 +47,12 @@ fn failed(error: &anyhow::Error) -> Answer {
 /// An order code hides its side until it has been resolved.
 fn contradicts(side: Side, check: &OrderCheck, catalogue: &RecognitionCatalogue) -> bool {
     let item = check.item.as_ref().and_then(|name| catalogue.items.iter().find(|item| item.code == name.code));
-    item.and_then(|item| Side::of_text(&item.laterality)).is_some_and(|ordered| ordered != side)
+    item.and_then(|item| Side::of_text(item.laterality.into())).is_some_and(|ordered| ordered != side)
 }
 
-async fn check(client: &Client, query: OrderQuery, side: Option<Side>) -> anyhow::Result<Answer> {
+async fn check(client: &Client, query: OrderQuery, side: Option<Side>) -> Result<Answer> {
     let catalogue = super::catalogue(client).await?;
-    let check = client.operations.check_order(&client.caller.user, query).await?;
+    let check = client.operations.check_order(query).await?;
     if side.is_some_and(|side| contradicts(side, &check, &catalogue)) {
         return Ok(Answer::SideConflict);
     }

@@ -7,7 +7,6 @@ use tessera_api::recognition::{NewDecision, RepeatReason};
 
 use super::admission::Client;
 use super::cards::REASON_SYSTEM;
-use super::checks::error_code;
 use super::fhir::text;
 use super::{Result, malformed};
 use crate::http::problem::Problem;
@@ -87,7 +86,7 @@ impl Entry {
             (Outcome::Accepted, _) => return Err("recognition.unknown_suggestion"),
         };
         let decided = client.operations.decide_for_program(None, &prompt, record.as_deref(), decision).await;
-        decided.map(drop).map_err(|error| error_code(&error))
+        decided.map(drop).map_err(|error| error.code)
     }
 }
 
@@ -113,7 +112,7 @@ impl Batch {
             tracing::error!(code, "cannot store CDS Hooks feedback; the HIS is asked to retry");
             not_stored()
         };
-        let reasons = super::catalogue(&client).await.map_err(|error| give_up(error_code(&error)))?.reasons;
+        let reasons = super::catalogue(&client).await.map_err(|error| give_up(error.code))?.reasons;
         let mut results = Vec::new();
         for entry in &self.feedback {
             results.push(match entry.record(&client, &reasons).await {

@@ -23,7 +23,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::{Value, json};
-use tessera_api::recognition::RecognitionCatalogue;
+use tessera_api::recognition::{CatalogueApi, RecognitionCatalogue};
 use tessera_base::config::CdsConfig;
 use tessera_services::Node;
 
@@ -76,9 +76,9 @@ fn parsed<T>(body: Body<T>) -> Result<T> {
     })
 }
 
-async fn catalogue(client: &Client) -> anyhow::Result<RecognitionCatalogue> {
+async fn catalogue(client: &Client) -> tessera_api::Result<RecognitionCatalogue> {
     let operations = client.operations.clone();
-    tokio::task::spawn_blocking(move || operations.recognition_catalogue()).await?
+    tokio::task::spawn_blocking(move || operations.catalogue()).await?
 }
 
 async fn discover(State(gateway): State<Arc<Gateway>>, _: Client, headers: HeaderMap) -> Json<Value> {

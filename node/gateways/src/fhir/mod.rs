@@ -17,6 +17,7 @@ use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::Value;
+use tessera_api::progress::Reporter;
 use tessera_api::quality::ReportQuery;
 use tessera_archive::access::{Access, RequestContext};
 use tessera_archive::query::{self, Query};
@@ -178,7 +179,7 @@ async fn read_report(request: Request, Path(id): Path<String>) -> Result<Resourc
         None => {
             let RequestContext { patient, purpose, user, holder } = context.clone();
             let asked = ReportQuery { study: id.clone(), patient, purpose: Some(purpose), holder };
-            let reports = request.operations.reports(access, &user, asked).await?;
+            let reports = request.operations.for_user(&user, Reporter::silent()).reports(access, asked).await?;
             (search::in_history(&request, &id, &context).await?.ok_or_else(|| not_found(UNKNOWN_STUDY))?, reports)
         }
     };

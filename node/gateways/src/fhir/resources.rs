@@ -2,7 +2,7 @@
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
-use tessera_api::quality::Report;
+use tessera_api::quality::{Report, ReportFormat};
 use tessera_archive::query::{LocalStudy, StudyMatch};
 use tessera_dicom::charset::display_name;
 use tessera_services::reporting::fhir::{IDENTIFIER_TYPES, SERVICE_SECTIONS};
@@ -134,7 +134,7 @@ impl Study {
 
 /// The newest report's text. An older text would misrepresent a newer PDF.
 pub fn conclusion(reports: &[Report]) -> Option<&str> {
-    reports.first().filter(|report| report.format == "text")?.text.as_deref()
+    reports.first().filter(|report| report.format == ReportFormat::Text)?.text.as_deref()
 }
 
 fn modality(code: &str) -> Value {
@@ -170,7 +170,7 @@ fn attachment(report: &Report) -> Value {
     let (title, creation) = (title.collect::<Vec<_>>().join(" · "), iso_date(&date.replace('-', "")));
     let (media_type, data) = match &report.pdf {
         Some(pdf) => ("application/pdf", pdf.clone()),
-        None if report.format == "text" => ("text/plain; charset=utf-8", BASE64.encode(text.as_bytes())),
+        None if report.format == ReportFormat::Text => ("text/plain; charset=utf-8", BASE64.encode(text.as_bytes())),
         None => return json!({"title": format!("unreadable report {}: {text}", report.sop_instance_uid)}),
     };
     json!({"contentType": media_type, "data": data, "title": title, "creation": creation})

@@ -5,6 +5,7 @@
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use tessera_api::Kind;
 use tessera_archive::ArchiveError;
 use tessera_archive::access::{AccessError, HolderRefused};
 use tessera_archive::query::QueryError;
@@ -14,11 +15,6 @@ use tessera_storage::pixels::StoreError;
 
 /// When a transfer is likely to have ended.
 const BUSY_SECONDS: u32 = 5;
-/// How a request asks for a study of another site.
-const HOW_TO_FETCH: &str = "specify the patient, purpose and user to fetch it: \
-                            ?patient=resident:NUMBER&purpose=treatment&user=NAME (or the headers Tessera-Patient, \
-                            Tessera-Purpose and Tessera-User)";
-
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
     #[error("{0}")]
@@ -103,23 +99,20 @@ impl From<ArchiveError> for HttpError {
 impl From<AccessError> for HttpError {
     fn from(error: AccessError) -> Self {
         tracing::debug!(code = error.code(), "study not served");
-        let text = error.to_string();
+        let text = error.with_advice();
         match error {
             AccessError::UnknownPurpose(_) => Self::BadRequest(text),
-            AccessError::AmbiguousStudy => Self::Conflict(format!(
-                "{text}: specify the patient (?patient=resident:NUMBER) or the holder (?holder=SITE)"
-            )),
-            AccessError::UidCollision => Self::Conflict(text),
-            AccessError::OtherPatient | AccessError::ObjectNotFound => Self::NotFound(text),
-            AccessError::NotHeld => Self::NotFound(format!("{text}. If another site does, {HOW_TO_FETCH}")),
-            AccessError::CopyClosed(_) => Self::Refused(format!("{text}; {HOW_TO_FETCH}")),
+            AccessError::AmbiguousStudy | AccessError::UidCollision => Self::Conflict(text),
+            AccessError::OtherPatient | AccessError::ObjectNotFound | AccessError::NotHeld => Self::NotFound(text),
+            AccessError::CopyClosed(_) | AccessError::ClosedAfterFetch(_) => Self::Refused(text),
             AccessError::Incomplete => Self::Incomplete(text),
-            AccessError::ClosedAfterFetch(_) => Self::Refused(text),
+            // The cause may name files.
+            AccessError::FetchFailed(error) if error.kind == Kind::Internal => Self::Internal(error.to_string()),
             AccessError::HolderRefused(refused) => Self::HolderRefused(refused),
             AccessError::PatientUnverified(_) | AccessError::FetchFailed(_) | AccessError::MissingAfterFetch => {
                 Self::Elsewhere(text)
             }
-            AccessError::Internal(_) => Self::Internal(text),
+            AccessError::Internal(cause) => Self::Internal(cause),
         }
     }
 }

@@ -1,16 +1,13 @@
-//! The API's error body, and the one table from error codes to HTTP statuses and form fields.
+//! The API's error body, and the status of each kind of error.
 
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use tessera_api::{Error, Kind};
 use tessera_archive::access::{AccessError, HolderRefused};
 use tessera_archive::query::QueryError;
-use tessera_federation::retrieve::wire::v1::RefusalCode;
-use tessera_services::operations::{Continues, Failure, InvalidField};
 use tessera_site::SiteError;
-use tessera_site::features::consultation::ConsultationError;
-use tessera_site::features::transfers::TransferError;
 use utoipa::ToSchema;
 
 use super::error::HttpError;
@@ -46,95 +43,6 @@ struct RefusalReason {
     message: String,
 }
 
-fn status_of(code: &str) -> StatusCode {
-    match code.split_once('.').unwrap_or_default() {
-        ("account", "wrong_credentials" | "code_required" | "session_ended" | "invalid_token") => {
-            StatusCode::UNAUTHORIZED
-        }
-        ("account", "locked") | ("keys", "budget_exhausted") => StatusCode::TOO_MANY_REQUESTS,
-        ("account", "name_taken")
-        | ("document", "outdated" | "not_active")
-        | ("break_glass", "already_reviewed")
-        | ("recognition", "already_decided" | "outdated" | "not_viewed")
-        | ("peer_review", "closed")
-        | ("send", "no_local_id" | "several_local_ids")
-        | ("disclosure", "copy_incomplete")
-        | ("transfer", "completed" | "cancelled")
-        | (
-            "consultation",
-            "not_active" | "not_allowed" | "already_open" | "attachment_pending" | "not_viewed" | "draft_changed"
-            | "case_full",
-        )
-        | ("assessment", "still_changing") => StatusCode::CONFLICT,
-        ("policy", "lookup_denied")
-        | ("document", "observer" | "not_core" | "not_proposer" | "shared_node")
-        | ("send", "not_for_care")
-        | ("encounter", "other_clinician" | "not_a_program")
-        | ("transfer", "not_yours" | "user_changed")
-        | ("break_glass", "not_a_clinician" | "own_case" | "ended") => StatusCode::FORBIDDEN,
-        ("policy" | "assessment", "unloadable") | ("message" | "transfer", "queue_full") | ("document", "pending") => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
-        (_, name) if name.ends_with("not_found") => StatusCode::NOT_FOUND,
-        ("consultation", "attachment_too_large") => StatusCode::PAYLOAD_TOO_LARGE,
-        ("keys", "observer") => StatusCode::FORBIDDEN,
-        ("storage", "disk_full" | "outbox_full") | ("keys", _) => StatusCode::SERVICE_UNAVAILABLE,
-        ("storage" | "lookup", _) | ("transfer", "crashed") => StatusCode::INTERNAL_SERVER_ERROR,
-        ("disclosure", "transfer_failed" | "incomplete" | "holder_inactive" | "holder_unreachable") => {
-            StatusCode::BAD_GATEWAY
-        }
-        _ => StatusCode::UNPROCESSABLE_ENTITY,
-    }
-}
-
-fn field_of(code: &str) -> Option<&'static str> {
-    Some(match code {
-        "input.invalid_identifier"
-        | "identity.ambiguous_patient_id"
-        | "identity.mistyped"
-        | "identity.not_identifying" => "patient",
-        "input.invalid_justification" => "reason",
-        "input.invalid_uid" => "study",
-        "input.unknown_site" | "consent.own_site" => "to_site",
-        "input.foreign_caller" => "site",
-        "input.invalid_user" | "account.name_taken" | "account.name_reserved" => "name",
-        "consent.invalid_code" | "consent.code_revoked" | "account.code_required" | "account.wrong_code" => "code",
-        "consent.invalid_days" | "account.invalid_days" => "days",
-        "account.password_length" | "account.password_guessable" | "account.external" => "password",
-        "account.wrong_password" => "current_password",
-        "account.role_required" | "account.own_access" => "roles",
-        "account.invalid_display_name" => "display_name",
-        "identity.invalid_birth_date" => "birth_date",
-        "identity.invalid_sex" => "sex",
-        "consent.invalid_form" => "form",
-        "document.invalid_text" | "document.unchanged" => "text",
-        "document.invalid_note"
-        | "break_glass.invalid_note"
-        | "recognition.invalid_note"
-        | "assessment.invalid_note" => "note",
-        "recognition.invalid_item" => "item",
-        "recognition.invalid_reason" => "reason",
-        "peer_review.invalid_finding" => "problem",
-        "peer_review.invalid_action" => "action",
-        "peer_review.no_contract" => "reviewers",
-        "consultation.needs_signed_form" => "agreement",
-        "consultation.attachment_too_large" => "attachments",
-        "consultation.no_contract" => "provider",
-        "sensitivity.invalid_name" => "name",
-        "sensitivity.invalid_condition" => "description",
-        "sensitivity.no_effect" => "visibility",
-        "sensitivity.invalid_reason" | "break_glass.invalid_reason" => "reason",
-        "encounter.clinician_required" | "encounter.invalid_clinician" | "encounter.other_clinician" => "clinician",
-        "encounter.invalid_hours" => "hours",
-        "encounter.invalid_reference" => "reference",
-        "break_glass.no_authenticator" => "code",
-        "break_glass.wrong_second_person" | "break_glass.second_person_code" | "break_glass.invalid_second_person" => {
-            "second_person"
-        }
-        _ => return None,
-    })
-}
-
 impl Problem {
     pub fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
         Self { status, code, message: message.into(), field: None, refusal: None }
@@ -150,72 +58,57 @@ impl Problem {
     pub fn with_field(self, field: &'static str) -> Self {
         Self { field: Some(field), ..self }
     }
+}
 
-    fn of_code(code: &'static str, message: String) -> Self {
-        Self { field: field_of(code), ..Self::new(status_of(code), code, message) }
+fn status_of(kind: Kind) -> StatusCode {
+    match kind {
+        Kind::Malformed => StatusCode::BAD_REQUEST,
+        Kind::Unauthenticated => StatusCode::UNAUTHORIZED,
+        Kind::Forbidden => StatusCode::FORBIDDEN,
+        Kind::NotFound => StatusCode::NOT_FOUND,
+        Kind::Conflict => StatusCode::CONFLICT,
+        Kind::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+        Kind::Refused => StatusCode::UNPROCESSABLE_ENTITY,
+        Kind::TooMany => StatusCode::TOO_MANY_REQUESTS,
+        Kind::Internal => StatusCode::INTERNAL_SERVER_ERROR,
+        Kind::Elsewhere => StatusCode::BAD_GATEWAY,
+        Kind::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
-impl From<SiteError> for Problem {
-    fn from(error: SiteError) -> Self {
-        let problem = Self::of_code(error.code(), error.to_string());
-        match error {
-            SiteError::Consultation(ConsultationError::Invalid { field, .. }) => problem.with_field(field),
-            SiteError::Consultation(ConsultationError::Incomplete(fields)) => {
-                Self { field: fields.first().copied(), ..problem }
-            }
-            _ => problem,
-        }
-    }
-}
-
-impl From<HolderRefused> for Problem {
-    fn from(refused: HolderRefused) -> Self {
+impl From<HolderRefused> for Refusal {
+    fn from(HolderRefused { code, by, reasons, .. }: HolderRefused) -> Self {
         let is_code = |text: &str| text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-');
         let reason = |text: &String| match text.split_once(": ").filter(|(code, _)| is_code(code)) {
             Some((code, message)) => RefusalReason { code: Some(code.to_owned()), message: message.to_owned() },
             None => RefusalReason { code: None, message: text.clone() },
         };
-        let (retry_in_s, reasons) = (refused.code.passes_in_s(), refused.reasons.iter().map(reason).collect());
-        let code = match refused.code {
-            _ if retry_in_s.is_some() => "holder.cannot_decide",
-            RefusalCode::DENIED => "holder.denied",
-            RefusalCode::NOT_HERE => "holder.not_here",
-            _ => "holder.refused",
-        };
-        let refusal = Some(Box::new(Refusal { by: refused.by.clone(), retry_in_s, reasons }));
-        let error = HttpError::HolderRefused(refused);
-        Self { refusal, ..Self::new(error.status(), code, error.to_string()) }
+        Self { by, retry_in_s: code.passes_in_s(), reasons: reasons.iter().map(reason).collect() }
     }
 }
 
-impl From<anyhow::Error> for Problem {
-    fn from(error: anyhow::Error) -> Self {
-        if let Some(failure) = error.downcast_ref::<Failure>() {
-            let mut problem = Self::from(failure.error.clone());
-            error.downcast_ref::<Continues>().iter().for_each(|it| problem.message += &format!("; {it}"));
-            return problem;
+impl From<Error> for Problem {
+    fn from(error: Error) -> Self {
+        if error.kind == Kind::Internal {
+            tracing::error!(cause = error.to_string(), "API request failed");
         }
-        if let Some(error) = error.downcast_ref::<TransferError>() {
-            return Self::of_code(error.code(), error.to_string());
-        }
-        if let Some(InvalidField { field, message }) = error.downcast_ref() {
-            return Self::invalid(field, message);
-        }
-        let uncoded = |error| Self::new(StatusCode::UNPROCESSABLE_ENTITY, "request.failed", format!("{error:#}"));
-        error.downcast::<HolderRefused>().map_or_else(uncoded, Self::from)
+        let Error { kind, code, message, field, refusal, .. } = error;
+        Self { status: status_of(kind), code, message, field, refusal: refusal.map(|it| Box::new((*it).into())) }
     }
 }
 
-impl From<AccessError> for Problem {
-    fn from(error: AccessError) -> Self {
-        match error {
-            AccessError::HolderRefused(refused) => refused.into(),
-            AccessError::FetchFailed(error) => error.into(),
-            error => (error.code(), HttpError::from(error)).into(),
+/// Lets `?` convert an error as an operation does.
+macro_rules! from_operation {
+    ($($source:ty),+) => {$(
+        impl From<$source> for Problem {
+            fn from(error: $source) -> Self {
+                Error::from(error).into()
+            }
         }
-    }
+    )+};
 }
+
+from_operation!(SiteError, AccessError, anyhow::Error);
 
 impl From<QueryError> for Problem {
     fn from(error: QueryError) -> Self {
@@ -233,12 +126,7 @@ impl From<(&'static str, HttpError)> for Problem {
 }
 
 impl IntoResponse for Problem {
-    fn into_response(mut self) -> Response {
-        // The cause of a storage fault may name files.
-        if self.status == StatusCode::INTERNAL_SERVER_ERROR && self.code.starts_with("storage.") {
-            tracing::error!(cause = self.message, "API request failed");
-            self.message = "the node's storage failed; see its log".into();
-        }
+    fn into_response(self) -> Response {
         let mut response = (self.status, Json(&self)).into_response();
         if self.status == StatusCode::UNAUTHORIZED {
             response
@@ -249,5 +137,29 @@ impl IntoResponse for Problem {
             response.headers_mut().insert(header::RETRY_AFTER, seconds.into());
         }
         response
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tessera_storage::engine::EngineError;
+
+    use super::*;
+
+    #[test]
+    fn only_the_operator_sees_the_cause_of_a_fault() {
+        let fault = || EngineError::Io { detail: "/srv/secret".into() };
+        for (error, status, code) in [
+            (Error::from(fault()), 500, "storage.disk_failed"),
+            (anyhow::Error::new(fault()).into(), 500, "request.failed"),
+            (AccessError::Internal(fault().to_string()).into(), 500, "access.internal"),
+            (AccessError::FetchFailed(fault().into()).into(), 500, "storage.disk_failed"),
+            (Error::refused("/srv/secret is no report"), 422, "request.failed"),
+        ] {
+            assert!(error.to_string().contains("/srv/secret"), "{error}");
+            let problem = Problem::from(error);
+            assert_eq!((problem.status.as_u16(), problem.code), (status, code));
+            assert_eq!(problem.message.contains("/srv/secret"), status == 422, "{}", problem.message);
+        }
     }
 }

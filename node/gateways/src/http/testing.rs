@@ -26,7 +26,7 @@ use super::auth::Gate;
 const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// What the holder of a study says when its rules are against it.
-pub fn no_consent() -> anyhow::Error {
+pub fn no_consent() -> tessera_api::Error {
     refused(
         RefusalCode::DENIED,
         "the rules or the patient's consent do not allow it",
@@ -35,17 +35,17 @@ pub fn no_consent() -> anyhow::Error {
 }
 
 /// What it says when it is cut off from the core.
-pub fn cut_off() -> anyhow::Error {
+pub fn cut_off() -> tessera_api::Error {
     refused(RefusalCode::STALE, "its knowledge is too old to decide", &[])
 }
 
 /// What it says when its disk failed.
-pub fn faulty() -> anyhow::Error {
+pub fn faulty() -> tessera_api::Error {
     refused(RefusalCode::HOLDER_FAULT, "it could not record the disclosure", &[])
 }
 
 /// What it says of a revision that it no longer has.
-pub fn gone() -> anyhow::Error {
+pub fn gone() -> tessera_api::Error {
     refused(RefusalCode::NOT_HERE, "it no longer has this revision", &[])
 }
 
@@ -61,7 +61,7 @@ pub fn record_at(holder: &str, record: u8) -> HistoryStudy {
     }
 }
 
-fn refused(code: RefusalCode, why: &str, reasons: &[&str]) -> anyhow::Error {
+fn refused(code: RefusalCode, why: &str, reasons: &[&str]) -> tessera_api::Error {
     let reasons = reasons.iter().map(|reason| (*reason).to_owned()).collect();
     HolderRefused { code, by: "乙县医院".into(), why: why.into(), reasons }.into()
 }

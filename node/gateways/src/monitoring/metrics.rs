@@ -15,7 +15,7 @@ pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: boo
     let member = &*node.member;
     let ((status, warnings), mut out) = (node.status_and_warning_counts()?, Exposition::default());
     out.family("gauge", "node_info", "The node's name, its role and the program's version.");
-    let info = [("name", status.name.as_str()), ("role", &status.role), ("version", env!("CARGO_PKG_VERSION"))];
+    let info = [("name", status.name.as_str()), ("role", status.role.into()), ("version", env!("CARGO_PKG_VERSION"))];
     out.sample("node_info", &info, 1);
     out.gauge("start_time_seconds", "When the node started, in Unix time.", started_ms / 1000);
     let checks = health::checks(member, is_stopping).map(|check| (check.name, u8::from(check.passes)));

@@ -1,4 +1,4 @@
-//! Why the desk or the portal refuses a request.
+//! Why the portal refuses a request.
 
 use tessera_archive::access::AccessError;
 use tessera_site::SiteError;
@@ -8,7 +8,7 @@ use crate::http::HttpError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum PortalError {
-    #[error("{0}{remedy}", remedy = remedy(.0))]
+    #[error(transparent)]
     Film(FilmError),
     #[error("this image cannot be displayed here; download the study instead")]
     Unrenderable,
@@ -21,16 +21,6 @@ pub enum PortalError {
     Internal(String),
     #[error(transparent)]
     Site(SiteError),
-}
-
-/// What follows the error's own text.
-const fn remedy(error: &FilmError) -> &'static str {
-    match error {
-        FilmError::Disabled => "; add a [portal] section to tessera.toml, and restart the node",
-        FilmError::UnknownId => "; see `tessera film list` or `tessera film credentials`",
-        FilmError::StudyUnavailable => "; see `tessera identity list`",
-        _ => "",
-    }
 }
 
 impl PortalError {

@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 use super::rates::client_address;
 use super::routes::{self, Client};
 use super::workload::Workload;
-use super::{Desk, Portal, PortalError, page};
+use super::{Portal, PortalError, page};
 use crate::http::{ClientAddress, Limits, serve};
 
 /// One address, and so a proxy, can use half of them.
@@ -49,14 +49,14 @@ pub fn acceptor(config: &PortalConfig, directory: &Path) -> anyhow::Result<Optio
 }
 
 /// Serves the portal, if the configuration says so.
-pub async fn start(node: &Node, desk: &Arc<Desk>) -> anyhow::Result<()> {
+pub async fn start(node: &Node) -> anyhow::Result<()> {
     let Some(config) = node.config.portal.clone() else { return Ok(()) };
     let (listen, url, tls) = (config.listen, config.url()?, acceptor(&config, node.home.root())?);
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[portal] listen {listen}"))?;
     tracing::info!(%listen, %url, "the patient portal is listening");
-    let workload = Arc::new(Workload::new(desk.clone()));
+    let workload = Arc::new(Workload::new(node.films.clone()));
     let limits = workload.clone();
-    let service = node.site.portal(&desk.service, Arc::new(move |link| limits.admit_costly(link).is_ok()))?;
+    let service = node.site.portal(&node.films.service, Arc::new(move |link| limits.admit_costly(link).is_ok()))?;
     let (ledger, access) = (node.site.base.ledger.clone(), node.access.clone());
     let routes = router(Arc::new(Portal { config, url, service, ledger, access, workload }));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));

@@ -1,10 +1,9 @@
 //! The cloud film's gateway, on a listener of its own. [`tessera_site::features::film`] makes the decisions.
 //!
-//! - [`Desk`] and [`shown`] convert calls and answers
+//! - [`shown`] converts answers
 //! - [`listener`] and [`routes`] translate HTTP, and [`workload`] bounds it
 //! - [`study`] renders images, reports and downloads
 
-mod desk;
 mod error;
 mod listener;
 mod page;
@@ -22,7 +21,6 @@ use tessera_base::config::PortalConfig;
 use tessera_site::features::film;
 use tessera_site::ledger::Ledger;
 
-pub use self::desk::Desk;
 pub use self::error::PortalError;
 pub use self::listener::{acceptor, start};
 

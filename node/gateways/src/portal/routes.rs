@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tessera_base::time::rfc3339;
 use tessera_dicom::render::Window;
+use tessera_services::film::{expert_link as expert_link_shown, publish};
 use tessera_site::features::film::{FilmError, LinkKind, NewGrant, Token, Visit};
 
 use super::study::FrameRequest;
@@ -197,12 +198,12 @@ async fn create_expert_link(
 ) -> Result<Response> {
     parsed(body)?;
     let (link, token) = portal.service.create_expert_link(&visit).await?;
-    let (url, qr_svg) = shown::publish(&portal.url, 'e', &token)?;
+    let (url, qr_svg) = publish(&portal.url, 'e', &token).map_err(PortalError::internal)?;
     Ok(Json(json!({"id": link.id, "url": url, "qr_svg": qr_svg, "expires": rfc3339(link.expires_ms)})).into_response())
 }
 
 async fn expert_links(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
-    Ok(Json(Vec::from_iter(portal.service.expert_links(&visit)?.into_iter().map(shown::expert_link))).into_response())
+    Ok(Json(Vec::from_iter(portal.service.expert_links(&visit)?.into_iter().map(expert_link_shown))).into_response())
 }
 
 async fn revoke_expert_link(State(portal): Shared, Viewer(visit, path): Viewer) -> Result<StatusCode> {

@@ -1,59 +1,14 @@
-//! Links, sessions, accesses and consents as the desk and the patient's page get them.
+//! Sessions, accesses and consents as the patient's page gets them.
 
-use openidconnect::url::Url;
-use qrcode::QrCode;
-use qrcode::render::svg;
 use serde_json::{Value, json};
-use tessera_api::film::{ExpertLink, ExpertState, LinkKind, LinkState, PortalLink};
 use tessera_base::roles::role_name;
 use tessera_base::time::rfc3339;
 use tessera_policy::{Grantee, PurposeScope, StudyScope};
 use tessera_site::features::consent::ConsentEntry;
-use tessera_site::features::film::{
-    self, AccessEntry, ExpertStatus, GRANT_DAYS_MAX, GrantState, LinkStatus, Recorded, Token, Visit,
-};
+use tessera_site::features::film::{self, AccessEntry, GRANT_DAYS_MAX, GrantState, Recorded, Visit};
 use tessera_site::ledger::Ledger;
 
-use super::{PortalError, Result};
-
-/// A link's URL and its QR code as SVG. Browsers send a fragment neither to proxies nor as a referrer.
-pub fn publish(portal: &Url, kind: char, token: &Token) -> Result<(String, String)> {
-    let url = format!("{portal}#{kind}={}", token.reveal());
-    let picture = QrCode::new(&url).map_err(PortalError::internal)?.render::<svg::Color<'_>>().build();
-    Ok((url, picture))
-}
-
-pub fn link(LinkStatus { link, state, experts }: LinkStatus) -> PortalLink {
-    PortalLink {
-        kind: if link.kind() == film::LinkKind::Film { LinkKind::Film } else { LinkKind::Consent },
-        id: link.id,
-        site: link.site.to_string(),
-        study: link.subject.study().map(str::to_owned),
-        state: match state {
-            film::LinkState::Active => LinkState::Active,
-            film::LinkState::Locked => LinkState::Locked,
-            film::LinkState::Expired => LinkState::Expired,
-            film::LinkState::Revoked => LinkState::Revoked,
-            film::LinkState::Closed => LinkState::Closed,
-        },
-        issued: rfc3339(link.issued_ms),
-        issued_by: link.issued_by,
-        expires: rfc3339(link.expires_ms),
-        wrong_codes: link.wrong_codes,
-        note: link.note,
-        expert_links: experts.into_iter().map(expert_link).collect(),
-    }
-}
-
-pub fn expert_link(ExpertStatus { id, created_ms, expires_ms, state }: ExpertStatus) -> ExpertLink {
-    let state = match state {
-        film::ExpertState::Waiting => ExpertState::Waiting,
-        film::ExpertState::Opened => ExpertState::Opened,
-        film::ExpertState::Expired => ExpertState::Expired,
-        film::ExpertState::Revoked => ExpertState::Revoked,
-    };
-    ExpertLink { id, created: rfc3339(created_ms), expires: rfc3339(expires_ms), state }
-}
+use super::Result;
 
 pub fn film_session(visit: &Visit) -> Value {
     let role = if visit.is_expert() { "expert" } else { "patient" };

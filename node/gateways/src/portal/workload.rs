@@ -9,12 +9,13 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use tessera_archive::Archive;
 use tessera_base::locked;
+use tessera_services::film::Desk;
 use tessera_site::catalogue::StudyRecord;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::rates::{Rate, subscriber};
-use super::{Desk, PortalError, Result};
+use super::{PortalError, Result};
 use crate::http::{FrameTables, Streams};
 
 /// Threads that render and read: a quarter of the machine's, and at most this many.

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
 use tessera_api::membership::{ChangeDone, MemberShown, MembersDone, MembershipCall, ProposalShown};
+use tessera_api::{Error, Result, require};
 use tessera_base::locked;
 use tessera_consensus::kernel::membership::{
     Change, NextCore, NextSeat, Proposal, Proposed, approved_at, changed_at, proposals,
@@ -78,14 +78,6 @@ pub async fn announce_protocol(member: Arc<Member>) -> anyhow::Result<()> {
     }
 }
 
-fn standing(record: &NodeRecord) -> &'static str {
-    match record.standing {
-        Standing::Active => "active",
-        Standing::Suspended => "suspended",
-        Standing::Removed => "removed",
-    }
-}
-
 fn describe(join: &SignedJoin) -> String {
     let sites: Vec<String> = join.join.sites.iter().map(|site| format!("{} [{}]", site.legal_name, site.id)).collect();
     format!(
@@ -125,8 +117,8 @@ impl Member {
             anyhow::Ok(MemberShown {
                 name: record.join.join.name.clone(),
                 node: record.join.node_id().to_string(),
-                role: format!("{:?}", record.role).to_lowercase(),
-                standing: standing(record).to_owned(),
+                role: record.role.into(),
+                standing: record.standing.into(),
                 sites: record.join.join.sites.iter().map(|site| site.legal_name.clone()).collect(),
                 convicted: self.convicted_of(&record.join.node_id())?,
             })
@@ -188,19 +180,19 @@ impl Member {
     }
 
     /// What is to be written: the same as others wrote, if somebody has proposed it.
-    fn proposed(&self, call: &MembershipCall) -> anyhow::Result<Proposed> {
+    fn proposed(&self, call: &MembershipCall) -> Result<Proposed> {
         let open: Vec<Proposed> = proposals(self.replica.view())?.into_iter().map(|open| open.proposed).collect();
         let change = match call {
-            MembershipCall::Admit { ticket } => {
-                Change::Admit(Box::new(SignedJoin::from_bytes(ticket).context("invalid ticket")?))
-            }
+            MembershipCall::Admit { ticket } => Change::Admit(Box::new(
+                SignedJoin::from_bytes(ticket).map_err(|error| Error::refused(format!("invalid ticket: {error}")))?,
+            )),
             MembershipCall::Suspend { node } => Change::Suspend(self.node_named(node)?),
             MembershipCall::Resume { node } => Change::Resume(self.node_named(node)?),
             MembershipCall::Remove { node } => Change::Remove(self.node_named(node)?),
             MembershipCall::Quota { node, times } => Change::Quota { node: self.node_named(node)?, times: *times },
             MembershipCall::Protocol { version } => {
                 let present = gates::protocol(self.replica.view())?;
-                ensure!(
+                require!(
                     *version == present + 1,
                     "the current protocol version is {present}; the next one is {}",
                     present + 1
@@ -213,11 +205,11 @@ impl Member {
             MembershipCall::Demote { node } => self.next_core(None, Some(node), open.clone())?,
             MembershipCall::Approve { proposal } => {
                 let named = open.into_iter().find(|open| number(open) == *proposal);
-                return named.with_context(|| {
-                    format!(
+                return named.ok_or_else(|| {
+                    Error::refused(format!(
                         "{proposal} is neither a ticket file nor the ID of a pending proposal: `tessera members` lists \
                          the proposals"
-                    )
+                    ))
                 });
             }
         };
@@ -226,19 +218,19 @@ impl Member {
     }
 
     /// The present core with one more, with one less, or both.
-    fn next_core(&self, comes: Option<NodeId>, leaves: Option<&str>, open: Vec<Proposed>) -> anyhow::Result<Change> {
+    fn next_core(&self, comes: Option<NodeId>, leaves: Option<&str>, open: Vec<Proposed>) -> Result<Change> {
         let core = kernel::core(self.replica.view())?;
         let seat = |CoreSeat { node, address, .. }: CoreSeat| NextSeat { node, address };
         let mut members: Vec<NextSeat> = core.seats.into_iter().map(seat).collect();
         if let Some(name) = leaves {
             let leaving = self.node_named(name)?;
             let place = members.iter().position(|member| member.node == leaving);
-            members.remove(place.with_context(|| format!("{name} is not a core node"))?);
+            members.remove(place.ok_or_else(|| Error::refused(format!("{name} is not a core node")))?);
         }
-        ensure!(comes.is_some() || !members.is_empty(), "the core would be empty: promote another node first");
+        require!(comes.is_some() || !members.is_empty(), "the core would be empty: promote another node first");
         if let Some(node) = comes.filter(|node| members.iter().all(|member| member.node != *node)) {
             if node == self.node {
-                self.config.check_announced(Role::Core)?;
+                self.config.check_announced(Role::Core).map_err(Error::refused)?;
             }
             // Only that node knows where it can be reached; others approve what it says.
             let told = open.into_iter().filter_map(|open| match open.change {
@@ -247,7 +239,8 @@ impl Member {
             });
             let told = told.flatten().find(|member| member.node == node).map(|member| member.address);
             let address = if node == self.node { self.config.core_address() } else { told };
-            members.push(NextSeat { node, address: address.with_context(|| self.no_core_address(&node))? });
+            members
+                .push(NextSeat { node, address: address.ok_or_else(|| Error::refused(self.no_core_address(&node)))? });
         }
         Ok(Change::Core(NextCore { ends: core.epoch, members }))
     }
@@ -268,35 +261,37 @@ impl Member {
     }
 
     /// Before it agrees to come into the core, this node makes its seat.
-    fn prepare_for(&self, next: &NextCore) -> anyhow::Result<()> {
+    fn prepare_for(&self, next: &NextCore) -> Result<()> {
         if !next.has(&self.node) || self.core().is_some() {
             return Ok(());
         }
-        ensure!(self.config.core.listen.is_some(), self.no_core_address(&self.node));
+        require!(self.config.core.listen.is_some(), "{}", self.no_core_address(&self.node));
         // A node that was put back from a copy may have signed in that epoch already, and does not know it yet.
-        ensure!(
+        require!(
             self.ledger().progress().caught_up,
             "this node has not caught up with the federation yet; retry when it has"
         );
-        self.prepare_seat(next.epoch(), &epochs::directory(&self.home, self.replica.federation(), next.epoch()))
+        Ok(self.prepare_seat(next.epoch(), &epochs::directory(&self.home, self.replica.federation(), next.epoch()))?)
     }
 
     /// A node by its name; of several that had it, the one that belongs to the federation.
-    fn node_named(&self, name: &str) -> anyhow::Result<NodeId> {
+    fn node_named(&self, name: &str) -> Result<NodeId> {
         let nodes = kernel::nodes(self.replica.view())?;
         let mut named: Vec<_> = nodes.iter().filter(|node| node.join.join.name == name).collect();
         named.sort_by_key(|node| node.standing == Standing::Removed);
         let belong = named.iter().filter(|node| node.standing != Standing::Removed).count();
-        ensure!(belong < 2, "{belong} nodes are named {name}: the one that stays needs a different name");
-        let node = named.first().with_context(|| format!("no node is named {name}: `tessera members` lists them"))?;
+        require!(belong < 2, "{belong} nodes are named {name}: the one that stays needs a different name");
+        let node = named
+            .first()
+            .ok_or_else(|| Error::refused(format!("no node is named {name}: `tessera members` lists them")))?;
         Ok(node.join.node_id())
     }
 
     /// Writes this hospital's approval, and says how far the change has come.
-    pub async fn change_membership(&self, call: MembershipCall) -> anyhow::Result<ChangeDone> {
-        ensure!(self.role != Role::Observer, "an observer cannot propose or approve membership changes");
+    pub async fn change_membership(&self, call: MembershipCall) -> Result<ChangeDone> {
+        require!(self.role != Role::Observer, "an observer cannot propose or approve membership changes");
         let concerns_others = !matches!(call, MembershipCall::Quota { .. } | MembershipCall::Protocol { .. });
-        ensure!(
+        require!(
             !concerns_others || self.replica.genesis().joins.len() > 1,
             "this hospital runs a single-node federation: found one with other hospitals first (`tessera ticket`, \
              `found`, `join`)"
@@ -310,7 +305,7 @@ impl Member {
             };
             let names: Vec<String> = lacking.iter().map(|node| self.peer_name(node)).collect();
             let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
-            bail!("cannot {what}: {}{names}", rejections::sentence(obstacle));
+            return Err(Error::refused(format!("cannot {what}: {}{names}", rejections::sentence(obstacle))));
         }
         if let Change::Core(next) = &proposed.change {
             self.prepare_for(next)?;
@@ -324,7 +319,7 @@ impl Member {
         }
         let deadline = tokio::time::Instant::now() + CERTIFICATION_WAIT;
         while !approved()?.is_some_and(|index| self.ledger().is_certified(index)) {
-            ensure!(
+            require!(
                 tokio::time::Instant::now() < deadline,
                 "the approval is pending in the outbox; `tessera members` shows its progress"
             );

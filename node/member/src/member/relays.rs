@@ -3,7 +3,7 @@
 //! The configuration names members; which nodes these are the ledger says, and may say later. Waiting there, and telling the
 //! others, is the network's matter (`federation/src/net/`).
 
-use tessera_api::status::{CarriedShown, RelayShown};
+use tessera_api::status::{CarriedShown, RelayShown, RelayState};
 use tessera_consensus::{NodeId, kernel};
 use tessera_federation::net::Reservation;
 
@@ -34,16 +34,19 @@ impl Member {
         let shown = |(name, node): (&str, Option<NodeId>)| {
             let reservation = reservations.iter().find(|(relay, _)| Some(*relay) == node).map(|(_, how)| how);
             let (state, why) = match reservation {
-                None => ("failed", "no other active member has that name: `tessera members` lists them".to_owned()),
-                Some(Reservation::Held) => ("held", String::new()),
-                Some(Reservation::Spare) => ("spare", String::new()),
+                None => (
+                    RelayState::Failed,
+                    "no other active member has that name: `tessera members` lists them".to_owned(),
+                ),
+                Some(Reservation::Held) => (RelayState::Held, String::new()),
+                Some(Reservation::Spare) => (RelayState::Spare, String::new()),
                 Some(Reservation::NoRelay) => {
                     let why = "it is not a relay: its operator must set carries = true under [peer]";
-                    ("failed", why.to_owned())
+                    (RelayState::Failed, why.to_owned())
                 }
-                Some(Reservation::Failed(why)) => ("failed", why.clone()),
+                Some(Reservation::Failed(why)) => (RelayState::Failed, why.clone()),
             };
-            RelayShown { name: name.to_owned(), state: state.to_owned(), why }
+            RelayShown { name: name.to_owned(), state, why }
         };
         Ok(self.named_relays()?.into_iter().map(shown).collect())
     }
@@ -57,7 +60,7 @@ impl Member {
     /// Said when the operator named relays, and nobody can reach this node by any.
     pub fn relays_sentence(&self) -> anyhow::Result<Option<String>> {
         let relays = self.relays_shown()?;
-        let is_cut_off = !relays.is_empty() && relays.iter().all(|relay| relay.state == "failed");
+        let is_cut_off = !relays.is_empty() && relays.iter().all(|relay| relay.state == RelayState::Failed);
         Ok(is_cut_off.then(|| {
             "none of this node's relays is available: hospitals that are not connected to this node cannot fetch from \
              it. Run `tessera doctor` for details"

@@ -79,7 +79,7 @@ impl Member {
                 sites: node.join.join.sites.iter().map(|site| site.legal_name.clone()).collect(),
                 site_ids: node.join.join.sites.iter().map(|site| site.id.to_string()).collect(),
                 addresses: self.peer_addresses(&node)?,
-                role: format!("{:?}", node.role).to_lowercase(),
+                role: node.role.into(),
                 connected: id == self.node || connected.contains(&id),
             })
         });

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
+use tessera_api as api;
 use tessera_api::client::call;
 use tessera_api::ledger::{Position, SurveyAnswers};
 use tessera_base::home::{Home, replace};
@@ -97,7 +98,7 @@ pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
 async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyhow::Result<SurveyAnswers> {
     let (mut seen, mut changed, mut heartbeats) = (None, Instant::now(), 0);
     loop {
-        let answers: SurveyAnswers = call(&home.socket(), "/recovery/survey", &tickets, |_| {}).await?;
+        let answers: SurveyAnswers = call(&home.socket(), api::ledger::survey(tickets.to_vec()), |_| {}).await?;
         if let Some(name) = ignored.iter().find(|name| answers.peers.iter().all(|(peer, _)| peer != *name)) {
             bail!("--ignore {name}: no other node has this name; `tessera members` lists them");
         }

@@ -9,6 +9,10 @@ mod tls;
 pub use self::address::peer;
 pub use self::registry::Registry;
 pub use self::send::{SendError, Sends};
+
+use tessera_api::{Error, Kind};
+
+use self::outgoing::ExportError;
 use crate::dimse::scu::ScuError;
 
 #[derive(Debug, thiserror::Error)]
@@ -36,5 +40,42 @@ pub enum DeviceError {
 impl DeviceError {
     fn invalid(field: &'static str, message: impl ToString) -> Self {
         Self::Invalid { field, message: message.to_string() }
+    }
+}
+
+fn kind_of_call(error: &ScuError) -> Kind {
+    if error.is_retryable() { Kind::Unavailable } else { Kind::Elsewhere }
+}
+
+impl From<DeviceError> for Error {
+    fn from(error: DeviceError) -> Self {
+        let message = error.to_string();
+        let refused = |code| Self::new(Kind::Refused, code, &message);
+        match error {
+            DeviceError::Invalid { field, message } => Self::invalid(field, message),
+            DeviceError::Unknown(_) => Self::new(Kind::NotFound, "device.not_found", message),
+            DeviceError::Exists(_) => Self::new(Kind::Conflict, "device.exists", message).with_field("title"),
+            DeviceError::Configured(_) => refused("device.configured"),
+            DeviceError::NoPort(_) => refused("device.no_port"),
+            DeviceError::Full(_) => refused("device.too_many"),
+            DeviceError::Tls(_) => refused("device.tls_files").with_field("tls"),
+            DeviceError::Call(error) => Self::new(kind_of_call(&error), error.code(), message),
+            DeviceError::Site(error) => error.into(),
+        }
+    }
+}
+
+impl From<SendError> for Error {
+    fn from(error: SendError) -> Self {
+        let message = error.to_string();
+        let (kind, code) = match error {
+            SendError::Device(error) => return error.into(),
+            SendError::Export(ExportError::Access(error)) => return error.into(),
+            SendError::Export(ExportError::Site(error)) => return error.into(),
+            SendError::AlreadyRunning => (Kind::Conflict, "send.already_running"),
+            SendError::Busy => (Kind::Unavailable, "send.busy"),
+            SendError::Transfer { cause, .. } => (kind_of_call(&cause), cause.code()),
+        };
+        Self::new(kind, code, message)
     }
 }

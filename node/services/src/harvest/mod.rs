@@ -5,15 +5,15 @@ mod pacs;
 use std::sync::Arc;
 
 use tessera_api::harvest::{Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
+use tessera_api::{Error, Result};
 use tessera_archive::Archive;
+use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::warnings::FAULT_SHOWN_MS;
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::declared::State;
 use tessera_site::features::harvest::{self, Change, HarvestError, Position, Status};
 use tessera_site::{Caller, Site};
-
-use crate::operations::InvalidField;
 
 pub struct Harvests {
     pub service: Arc<harvest::Harvests>,
@@ -30,11 +30,14 @@ fn remedy(error: &HarvestError) -> &'static str {
     }
 }
 
-fn failed(error: HarvestError) -> anyhow::Error {
+fn failed(error: HarvestError) -> Error {
     match error {
-        HarvestError::Invalid { field, why } => InvalidField::new(field, why).into(),
-        HarvestError::NotHarvested(_) => InvalidField::new("device", format!("{error}{}", remedy(&error))).into(),
-        error => error.into(),
+        HarvestError::Invalid { field, why } => Error::invalid(field, why),
+        HarvestError::NotHarvested(_) => Error::invalid("device", format!("{error}{}", remedy(&error))),
+        HarvestError::Catalogue(error) => error.into(),
+        HarvestError::Engine(error) => error.into(),
+        HarvestError::Site(error) => error.into(),
+        error => Error::refused(say::whole(&error.into())),
     }
 }
 
@@ -79,13 +82,13 @@ impl Harvests {
         Arc::new(Self { service: harvest::Harvests::new(site, Arc::new(pacs::DimsePacs(archive))) })
     }
 
-    pub async fn start(&self, caller: &Caller, request: StartHarvest) -> anyhow::Result<Harvest> {
+    pub async fn start(&self, caller: &Caller, request: StartHarvest) -> Result<Harvest> {
         let StartHarvest { device, rate, hours, poll_seconds, rescan_hours } = request;
         let request = harvest::StartHarvest { device, rate, hours, poll_seconds, rescan_hours };
         self.service.start(caller, request).await.map(shown).map_err(failed)
     }
 
-    pub async fn change(&self, caller: &Caller, device: &str, change: HarvestChange) -> anyhow::Result<Harvest> {
+    pub async fn change(&self, caller: &Caller, device: &str, change: HarvestChange) -> Result<Harvest> {
         let change = match change {
             HarvestChange::Pause => Change::Pause,
             HarvestChange::Resume => Change::Resume,

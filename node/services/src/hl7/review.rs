@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder};
+use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
+use tessera_api::{Error, Kind, Result};
 use tessera_base::time::rfc3339;
 use tessera_hl7::Message;
 use tessera_site::Caller;
@@ -11,20 +12,20 @@ use tessera_site::features::orders;
 
 use super::Gateway;
 use super::intake::{self, Outcome};
-use super::kept::{Kept, KeptId};
+use super::kept::{Kept, KeptId, State};
 
 /// A longer segment, such as one with a PDF file, is shortened for display.
 const LINE_CHARS_MAX: usize = 20_000;
-
-#[derive(Debug, thiserror::Error)]
-#[error("no such HL7 message is kept; it may have been applied, discarded or expired")]
-pub struct NotKept;
 
 impl From<&Kept> for Hl7Message {
     fn from(it: &Kept) -> Self {
         Self {
             id: hex::encode(it.id),
-            state: it.state.name().into(),
+            state: match it.state {
+                State::Rejected => MessageState::Rejected,
+                State::Disputed => MessageState::Disputed,
+                State::Waiting => MessageState::Waiting,
+            },
             received: rfc3339(it.received_ms),
             address: it.address.to_string(),
             application: it.application.clone(),
@@ -37,46 +38,52 @@ impl From<&Kept> for Hl7Message {
     }
 }
 
-impl From<&orders::Order> for ImagingOrder {
-    fn from(it: &orders::Order) -> Self {
-        let details = it.details.clone();
-        Self {
-            site: it.site.to_string(),
-            state: <&str>::from(it.state).into(),
-            patient: it.patient.reveal_command_form(),
-            patient_name: details.patient.name,
-            placer_number: details.placer_number,
-            accession: details.accession,
-            study_uid: it.study_uid.clone(),
-            procedure: if details.procedure_text.is_empty() { details.procedure_code } else { details.procedure_text },
-            modality: details.modality,
-            scheduled: details.scheduled_date + &details.scheduled_time,
-            clinician: details.clinician,
-            step: <&str>::from(it.step).into(),
-            prefetched: it.prefetched.clone(),
-            expires: rfc3339(it.expires.0),
-        }
+fn order_shown(it: &orders::Order) -> ImagingOrder {
+    let details = it.details.clone();
+    ImagingOrder {
+        site: it.site.to_string(),
+        state: it.state.into(),
+        patient: it.patient.reveal_command_form(),
+        patient_name: details.patient.name,
+        placer_number: details.placer_number,
+        accession: details.accession,
+        study_uid: it.study_uid.clone(),
+        procedure: if details.procedure_text.is_empty() { details.procedure_code } else { details.procedure_text },
+        modality: details.modality,
+        scheduled: details.scheduled_date + &details.scheduled_time,
+        clinician: details.clinician,
+        step: it.step.into(),
+        prefetched: it.prefetched.clone(),
+        expires: rfc3339(it.expires.0),
     }
 }
 
+fn not_kept() -> Error {
+    Error::new(
+        Kind::NotFound,
+        "hl7.not_found",
+        "no such HL7 message is kept; it may have been applied, discarded or expired",
+    )
+}
+
 /// Finds a message, and records what is about to be done with it.
-async fn open(gateway: &Gateway, caller: &Caller, id: &str, action: Action, verb: &str) -> anyhow::Result<Arc<Kept>> {
+async fn open(gateway: &Gateway, caller: &Caller, id: &str, action: Action, verb: &str) -> Result<Arc<Kept>> {
     let id: Option<KeptId> = hex::decode(id.trim()).ok().and_then(|bytes| bytes.try_into().ok());
-    let kept = id.and_then(|id| gateway.kept.get(&id)).ok_or(NotKept)?;
+    let kept = id.and_then(|id| gateway.kept.get(&id)).ok_or_else(not_kept)?;
     let detail = format!("{verb} HL7 message {} ({} {})", hex::encode(kept.id), kept.kind, kept.control_id);
     gateway.site.users.audit.record_access(caller, action, Concerning::Nobody, detail).await?;
     Ok(kept)
 }
 
 /// In the order of their arrival.
-pub async fn list(gateway: &Gateway, caller: &Caller) -> anyhow::Result<Vec<Hl7Message>> {
+pub async fn list(gateway: &Gateway, caller: &Caller) -> Result<Vec<Hl7Message>> {
     gateway.site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, "HL7 messages".into()).await?;
     Ok(gateway.kept.all().iter().map(|it| it.as_ref().into()).collect())
 }
 
-pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Result<Hl7Message> {
+pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> Result<Hl7Message> {
     let kept = open(gateway, caller, id, Action::Search, "read").await?;
-    let message = gateway.kept.message(&kept.id)?.ok_or(NotKept)?;
+    let message = gateway.kept.message(&kept.id)?.ok_or_else(not_kept)?;
     let charset = gateway.sender(kept.address, &message).and_then(|it| it.config.charset());
     let shorten = |line: &str| match line.char_indices().nth(LINE_CHARS_MAX) {
         Some((at, _)) => format!("{}… ({} more bytes)\n", &line[..at], line.len() - at),
@@ -86,9 +93,9 @@ pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Resul
     Ok(Hl7Message { text: Some(text.await?), ..kept.as_ref().into() })
 }
 
-pub async fn retry(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Result<Hl7Retry> {
+pub async fn retry(gateway: &Gateway, caller: &Caller, id: &str) -> Result<Hl7Retry> {
     let kept = open(gateway, caller, id, Action::QuarantineDecided, "retried").await?;
-    let received = intake::retry(gateway, &kept).await?.ok_or(NotKept)?;
+    let received = intake::retry(gateway, &kept).await?.ok_or_else(not_kept)?;
     Ok(Hl7Retry {
         accepted: received.outcome != Outcome::Rejected,
         remarks: received.faults.iter().map(ToString::to_string).collect(),
@@ -96,12 +103,12 @@ pub async fn retry(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Resu
     })
 }
 
-pub async fn discard(gateway: &Gateway, caller: &Caller, id: &str) -> anyhow::Result<()> {
+pub async fn discard(gateway: &Gateway, caller: &Caller, id: &str) -> Result<()> {
     gateway.kept.remove(&open(gateway, caller, id, Action::QuarantineDecided, "discarded").await?.id)?;
     Ok(gateway.site.base.store.sync().await?)
 }
 
 /// Newest first.
-pub async fn orders(gateway: &Gateway, caller: &Caller) -> anyhow::Result<Vec<ImagingOrder>> {
-    Ok(gateway.site.orders.list(caller).await?.iter().map(|it| it.as_ref().into()).collect())
+pub async fn orders(gateway: &Gateway, caller: &Caller) -> Result<Vec<ImagingOrder>> {
+    Ok(gateway.site.orders.list(caller).await?.iter().map(|it| order_shown(it)).collect())
 }

@@ -1,7 +1,6 @@
 //! Translates an event into calls of the site's services, and their answers into errors and warnings.
 
-use tessera_base::say;
-use tessera_dicom::report::{Content, Document, ReportError};
+use tessera_dicom::report::{Content, Document};
 use tessera_hl7::{
     Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, Reading, Report, ReportContent, ReportStatus,
     VisitChange,
@@ -254,8 +253,8 @@ impl<'a> Translation<'a> {
             let document =
                 Document { title: title.clone(), author: report.author.clone(), time: time.clone(), content };
             let (sop, is_new) = self.gateway.archive.attach_document(study, &document).await.map_err(|error| {
-                let condition = if error.is::<ReportError>() { Condition::DataType } else { Condition::Internal };
-                Fault::new(condition, "OBX-5", say::whole(&error))
+                let condition = if error.field.is_some() { Condition::DataType } else { Condition::Internal };
+                Fault::new(condition, "OBX-5", error.to_string())
             })?;
             if is_new {
                 let about = Concerning::Study(study.description.study.clone());

@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use anyhow::Context;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tessera_api::history::{HistoryCall, HistoryDone};
-use tessera_api::progress::Reporter;
+use tessera_api::Error;
+use tessera_api::history::{HistoryApi, HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
 use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_archive::access::{Federated, RequestContext};
@@ -37,14 +37,14 @@ impl Federation {
 
 impl Federated for Federation {
     fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>> {
-        self.operations.history(call).boxed()
+        async { Ok(self.operations.history(call).await?) }.boxed()
     }
 
-    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, anyhow::Result<FetchDone>> {
+    fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, tessera_api::Result<FetchDone>> {
         if self.is_device {
-            return async { anyhow::bail!("a device cannot fetch from another site") }.boxed();
+            return async { Err(Error::refused("a device cannot fetch from another site")) }.boxed();
         }
-        self.operations.fetch(call, Reporter::silent(), Some(guard)).boxed()
+        self.operations.fetch_locked(call, Some(guard)).boxed()
     }
 
     fn lock_for_reader<'a>(
@@ -54,12 +54,12 @@ impl Federated for Federation {
         context: &'a RequestContext,
     ) -> BoxFuture<'a, StudyGuard> {
         let Ok(purpose) = context.purpose.parse() else { return catalogue.lock_study(study).boxed() };
-        let (retrieval, caller) = (&self.site.disclosure.retrieval, self.operations.caller(&context.user));
+        let (retrieval, caller) = (&self.site.disclosure.retrieval, self.operations.caller_named(&context.user));
         async move { retrieval.lock_for_reader(&caller, study, purpose).await }.boxed()
     }
 
     fn viewable<'a>(&'a self, study: &'a str, purpose: Option<Purpose>) -> BoxFuture<'a, ()> {
-        let (retrieval, caller) = (&self.site.disclosure.retrieval, self.operations.caller(""));
+        let (retrieval, caller) = (&self.site.disclosure.retrieval, self.operations.caller());
         async move { retrieval.viewable(&caller, study, purpose).await }.boxed()
     }
 
@@ -69,16 +69,16 @@ impl Federated for Federation {
 
     fn preview_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
         if self.is_device {
-            return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(""), copy)?);
+            return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(), copy)?);
         }
-        Ok(self.site.disclosure.copies.why_preview_closed_to(&self.operations.caller(""), copy, purpose)?)
+        Ok(self.site.disclosure.copies.why_preview_closed_to(&self.operations.caller(), copy, purpose)?)
     }
 
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>> {
         if self.is_device {
-            return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(""), copy)?);
+            return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(), copy)?);
         }
-        Ok(self.site.disclosure.copies.why_closed_to(&self.operations.caller(""), copy, purpose)?)
+        Ok(self.site.disclosure.copies.why_closed_to(&self.operations.caller(), copy, purpose)?)
     }
 
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool {
@@ -102,7 +102,7 @@ impl Federated for Federation {
     }
 
     fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>> {
-        let (audit, caller) = (&self.site.users.audit, self.operations.caller(""));
+        let (audit, caller) = (&self.site.users.audit, self.operations.caller());
         async move { Ok(audit.record_access(&caller, action, about, detail).await?) }.boxed()
     }
 

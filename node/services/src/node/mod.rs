@@ -1,6 +1,13 @@
 //! The components of a running node.
 
+mod context;
+mod devices;
 mod federated;
+mod film;
+mod harvest;
+mod membership;
+mod messages;
+mod reports;
 #[cfg(test)]
 mod retention_tests;
 mod status;
@@ -9,7 +16,7 @@ mod testing;
 #[cfg(test)]
 mod wording_tests;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use tessera_archive::Archive;
 use tessera_archive::access::Access;
@@ -18,8 +25,10 @@ use tessera_base::home::Home;
 use tessera_member::Member;
 use tessera_site::Site;
 
+pub use self::context::{Context, operations};
 use self::federated::Federation;
 use crate::devices::{Registry, Sends};
+use crate::film::Desk;
 use crate::harvest::Harvests;
 use crate::operations::Operations;
 use crate::{audit_export, hl7};
@@ -39,7 +48,7 @@ pub struct Node {
     pub harvests: Arc<Harvests>,
     pub hl7: Arc<hl7::Gateway>,
     pub audit_export: Arc<audit_export::Progress>,
-    pub portal_warning: OnceLock<Box<dyn Fn() -> Option<String> + Send + Sync>>,
+    pub films: Arc<Desk>,
 }
 
 impl Node {
@@ -47,7 +56,7 @@ impl Node {
     pub fn open(member: Arc<Member>) -> anyhow::Result<Arc<Self>> {
         let (config, home) = (member.config.clone(), member.home.clone());
         let (site, archive) = (member.site.clone(), member.archive.clone());
-        let operations = Operations::new(site.clone(), archive.clone(), home.sensitivity_copy())?;
+        let operations = Operations::new(site.clone(), archive.clone(), home.clone())?;
         let registry = Registry::open(archive.devices().clone(), &site, home.root())?;
         let hl7 = Arc::new(hl7::Gateway::open(&config, site.clone(), archive.clone())?);
         Ok(Arc::new_cyclic(|node| Self {
@@ -58,7 +67,7 @@ impl Node {
             sends: Sends::new(site.clone(), archive.devices().clone(), registry.clone()),
             harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
-            portal_warning: OnceLock::new(),
+            films: Arc::new(Desk::new(config.portal.clone(), site.clone())),
             config,
             home,
             member,

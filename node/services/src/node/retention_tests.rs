@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use tessera_api::history::HistoryCall;
+use tessera_api::history::{HistoryApi, HistoryCall};
 use tessera_consensus::Lane;
 use tessera_consensus::follow::{Bundle, Coming, serve};
 use tessera_consensus::kernel::KIND_NOTHING;

@@ -5,16 +5,22 @@
 
 use std::collections::BTreeMap;
 
-use tessera_api::status::StatusDone;
+use tessera_api::status::{StatusApi, StatusDone};
 use tessera_archive::{aside, flags, missed};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::warnings::Warnings;
 use tessera_site::catalogue::{self, Totals, copies};
 
-use super::Node;
+use super::{Context, Node};
 
 /// Studies in reception that are counted.
 const RECEIVING_MAX: usize = 100_000;
+
+impl StatusApi for Context {
+    fn status(&self) -> tessera_api::Result<StatusDone> {
+        Ok(self.node.status()?)
+    }
+}
 
 impl Node {
     pub fn status(&self) -> anyhow::Result<StatusDone> {
@@ -38,7 +44,7 @@ impl Node {
         let status = StatusDone {
             name: self.config.name.clone(),
             node: self.member.node.to_string(),
-            role: format!("{:?}", self.member.present_role()?).to_lowercase(),
+            role: self.member.present_role()?.into(),
             sites: self.config.site.iter().map(|site| site.legal_name.clone()).collect(),
             federation: self.member.replica.genesis().name.clone(),
             federation_id: self.member.replica.federation().to_string(),
@@ -101,7 +107,7 @@ impl Node {
         warnings.add("consultation", operations.consultation_warnings());
         warnings.add("harvest", self.harvests.warnings()?);
         warnings.add("transfer", crate::transfers::warning(&self.site));
-        warnings.add("portal", self.portal_warning.get().and_then(|warning| warning()));
+        warnings.add("portal", self.films.warning());
         warnings.add("hl7", self.hl7.warnings());
         warnings.add("damage", missed::warnings(engine)?);
         warnings.add("character_set", flags::warnings(engine, &self.archive.devices().all(), now_ms())?);

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use tessera_api::consent::ConsentGrantCall;
+use tessera_api::consent::{ConsentApi, ConsentGrantCall};
 use tessera_member::testing as members;
 use tessera_member::testing::NAMES;
 pub use tessera_member::testing::{A, B, C, patient};

@@ -1,7 +1,9 @@
 //! What people are told. `tessera-site` tests the typed results behind these texts.
 
-use tessera_api::consent::{ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall};
-use tessera_api::history::HistoryCall;
+use tessera_api::consent::{
+    ConsentApi, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+};
+use tessera_api::history::{HistoryApi, HistoryCall};
 use tessera_base::rng;
 use tessera_consensus::kernel::{KIND_NOTHING, Rejection};
 use tessera_consensus::wire::v1::Kind;
@@ -32,7 +34,7 @@ fn assert_says(text: &str, parts: &[&str]) {
     }
 }
 
-async fn revoke(world: &World, at: usize, consent: &str, with_id: bool) -> anyhow::Result<ConsentDone> {
+async fn revoke(world: &World, at: usize, consent: &str, with_id: bool) -> tessera_api::Result<ConsentDone> {
     let call = ConsentRevokeCall { consent: consent.into(), id: with_id.then(|| patient(1)), user: String::new() };
     world.while_committing(world.nodes[at].operations.revoke(call)).await
 }
@@ -151,7 +153,7 @@ async fn revoking_another_sites_grant_says_what_was_left_undone() {
     assert!(denied.certified && denied.recorded_at < denied.effective_at_latest, "{denied:?}");
     assert_says(&denied.undone[0], &["only HOSPITAL-B can revoke it"]);
     let denial = listed(&world.nodes[C], &denied.denial.expect("a denial")).await;
-    assert_eq!([&denial.decision, &denial.recorded_by, &denial.state], ["deny", "hospital-a", "in force"]);
+    assert_eq!([&denial.decision.to_string(), &denial.recorded_by, &denial.state], ["deny", "hospital-a", "in force"]);
     assert!(denial.effective_at_latest.is_some());
 
     world.enqueue(C, URGENT_COMMANDS_MAX, Lane::Urgent, KIND_NOTHING, Vec::new(), None);

@@ -1,6 +1,7 @@
 //! Break-glass cases, and `tessera break-glass`.
 
-use tessera_api::access::{BreakGlassCase, BreakGlassReview, NewBreakGlass, NewReview};
+use tessera_api::Result;
+use tessera_api::access::{BreakGlassApi, BreakGlassCase, BreakGlassReview, BreakGlassState, NewBreakGlass, NewReview};
 use tessera_base::roles::role_name;
 use tessera_base::time::rfc3339;
 use tessera_policy::{Confirmation, Identifier};
@@ -9,8 +10,8 @@ use tessera_site::features::break_glass::{Answer, Case, OpenCase};
 
 use super::{InvalidField, Operations, parse_field};
 
-impl Operations {
-    pub async fn break_glass(&self, call: NewBreakGlass) -> anyhow::Result<BreakGlassCase> {
+impl BreakGlassApi for Operations {
+    async fn break_glass(&self, call: NewBreakGlass) -> Result<BreakGlassCase> {
         let proof = match (call.code.filter(|code| !code.trim().is_empty()), call.second_person) {
             (Some(code), None) => EmergencyProof::Code(code),
             (None, Some(it)) => {
@@ -24,35 +25,37 @@ impl Operations {
         };
         let holder = parse_field("holder", &call.holder)?;
         let request = OpenCase { patient: self.patient(&call.patient), holder, reason: call.reason };
-        let caller = self.caller("");
+        let caller = self.caller();
         let confirmation = self.site.users.sign_in.confirm_emergency(&caller, proof);
         Ok(self.case_shown(self.answer(self.site.access.break_glass.open(&caller, request, confirmation).await)?))
     }
 
-    pub async fn repeat_break_glass_lookup(&self, id: &str) -> anyhow::Result<BreakGlassCase> {
-        Ok(self.case_shown(self.answer(self.site.access.break_glass.repeat_lookup(&self.caller(""), id).await)?))
-    }
-
-    pub fn own_break_glass_cases(&self) -> anyhow::Result<Vec<BreakGlassCase>> {
-        let cases = self.answer(self.site.access.break_glass.active_cases(&self.caller("")))?;
+    fn own_cases(&self) -> Result<Vec<BreakGlassCase>> {
+        let cases = self.answer(self.site.access.break_glass.active_cases(&self.caller()))?;
         Ok(cases.into_iter().map(|case| self.case_shown(case)).collect())
     }
 
-    pub async fn break_glass_cases(&self, user: &str, with_reviewed: bool) -> anyhow::Result<Vec<BreakGlassCase>> {
-        let cases = self.answer(self.site.access.break_glass.queue(&self.caller(user), with_reviewed).await)?;
+    async fn repeat_lookup(&self, id: String) -> Result<BreakGlassCase> {
+        Ok(self.case_shown(self.answer(self.site.access.break_glass.repeat_lookup(&self.caller(), &id).await)?))
+    }
+
+    async fn break_glass_cases(&self, with_reviewed: bool) -> Result<Vec<BreakGlassCase>> {
+        let cases = self.answer(self.site.access.break_glass.queue(&self.caller(), with_reviewed).await)?;
         Ok(cases.into_iter().map(|case| self.case_shown(case)).collect())
     }
 
-    pub async fn review_break_glass(&self, user: &str, id: &str, review: NewReview) -> anyhow::Result<BreakGlassCase> {
-        let case = self.site.access.break_glass.review(&self.caller(user), id, review.justified, &review.note).await;
+    async fn review_case(&self, id: String, review: NewReview) -> Result<BreakGlassCase> {
+        let case = self.site.access.break_glass.review(&self.caller(), &id, review.justified, &review.note).await;
         Ok(self.case_shown(self.answer(case)?))
     }
+}
 
+impl Operations {
     fn case_shown(&self, case: Case) -> BreakGlassCase {
         let (state, refusal, withheld) = match &case.answer {
-            Answer::None => ("unanswered", Vec::new(), 0),
-            Answer::Refused(codes) => ("refused", codes.iter().map(ToString::to_string).collect(), 0),
-            Answer::Offered { withheld, .. } => ("answered", Vec::new(), *withheld),
+            Answer::None => (BreakGlassState::Unanswered, Vec::new(), 0),
+            Answer::Refused(codes) => (BreakGlassState::Refused, codes.iter().map(ToString::to_string).collect(), 0),
+            Answer::Offered { withheld, .. } => (BreakGlassState::Answered, Vec::new(), *withheld),
         };
         BreakGlassCase {
             id: case.id().to_string(),
@@ -71,7 +74,7 @@ impl Operations {
             reason: case.emergency.reason.reveal().into(),
             opened: rfc3339(case.opened.0),
             expires: rfc3339(case.expires().0),
-            state: state.into(),
+            state,
             refusal,
             studies: case.offered().iter().cloned().map(Into::into).collect(),
             withheld,

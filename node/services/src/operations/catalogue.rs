@@ -5,16 +5,19 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use data_encoding::BASE64;
-use tessera_api::policy::{PolicyDraft, PolicyOutcome};
+use tessera_api::Result;
+use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
 use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::recognition::{
-    AccreditationRow, CatalogueItem, ItemName, RecognitionCatalogue, RepeatReason, StudyAssessment, TableImport,
+    AccreditationRow, CatalogueApi, CatalogueItem, ItemName, RecognitionCatalogue, RepeatReason, StudyAssessment,
+    TableImport,
 };
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::{Catalogue, Item};
 use tessera_clinical::recognition::Assessed;
 use tessera_clinical::settings::Settings;
 use tessera_clinical::{LineError, Row};
+use tessera_consensus::wire::v1::SiteDeclaration;
 use tessera_site::features::assessment::Versioned;
 use tessera_site::features::policy::PolicyDocument;
 use tessera_table::{CellKind, Options, Table};
@@ -43,7 +46,7 @@ impl ItemNames {
     }
 
     pub fn assessment(&self, it: &Assessed) -> StudyAssessment {
-        let (result, grade) = (it.result.map(|it| it.name().into()), it.grade.map(|it| it.letter().into()));
+        let (result, grade) = (it.result.map(Into::into), it.grade.map(Into::into));
         StudyAssessment { items: self.all(&it.items), result, grade, has_report: it.has_report }
     }
 }
@@ -71,10 +74,10 @@ fn item_shown(item: &Item) -> CatalogueItem {
         name_en,
         modality: item.modality.clone(),
         body_part: item.body_part.clone(),
-        laterality: item.laterality.name().into(),
-        contrast: item.contrast.name().into(),
+        laterality: item.laterality.into(),
+        contrast: item.contrast.into(),
         validity_days: item.validity_days,
-        required_grade: item.required_grade.letter().into(),
+        required_grade: item.required_grade.into(),
         hr_mark: item.hr_mark.clone(),
         price_fen: item.price_fen,
         covers: item.covers.clone(),
@@ -119,12 +122,8 @@ pub(super) fn invalid_file(error: anyhow::Error) -> InvalidField {
     InvalidField::new("file", tessera_base::say::whole(&error))
 }
 
-impl Operations {
-    pub(super) fn item_names(&self) -> ItemNames {
-        ItemNames(self.site.quality.standards.catalogue().ok())
-    }
-
-    pub fn recognition_catalogue(&self) -> anyhow::Result<RecognitionCatalogue> {
+impl CatalogueApi for Operations {
+    fn catalogue(&self) -> Result<RecognitionCatalogue> {
         let standards = &self.site.quality.standards;
         let (catalogue, accreditation) = (self.answer(standards.catalogue())?, self.answer(standards.accreditation())?);
         let rows = accreditation.value.entries().iter().map(|it| AccreditationRow {
@@ -142,44 +141,51 @@ impl Operations {
         })
     }
 
-    pub async fn import_table(self: &Arc<Self>, user: &str, import: TableImport) -> anyhow::Result<PolicyOutcome> {
+    async fn import_table(&self, import: TableImport) -> Result<PolicyOutcome> {
         let TableImport { name, file, sheet, note, dry_run } = import;
         let Ok(document @ (PolicyDocument::Catalogue | PolicyDocument::Accreditation)) = name.trim().parse() else {
-            bail!(InvalidField::new("name", "only the catalogue and the accreditation list can be imported"));
+            return Err(
+                InvalidField::new("name", "only the catalogue and the accreditation list can be imported").into()
+            );
         };
-        let this = self.clone();
+        let (sites, catalogue) = (self.site.base.ledger.hospitals()?, self.site.quality.standards.catalogue());
         let convert = move || match (document, read_rows(&file, sheet.as_deref())?) {
             (PolicyDocument::Catalogue, rows) => Ok(Catalogue::from_rows(&rows)?.to_text()),
-            (_, rows) => this.accreditation_text(rows),
+            (_, rows) => accreditation_text(rows, &sites, &catalogue?.value),
         };
         let text = tokio::task::spawn_blocking(convert).await?.map_err(invalid_file)?;
-        self.propose_policy(user, PolicyDraft { name, site: None, text, note, replaces: None, dry_run }).await
+        self.propose_policy(PolicyDraft { name, site: None, text, note, replaces: None, dry_run }).await
     }
+}
 
-    /// Sites may be given by their legal names. A name or item that is unknown here would silently accredit nobody.
-    fn accreditation_text(&self, mut rows: Vec<Row>) -> anyhow::Result<String> {
-        let (sites, catalogue) = (self.site.base.ledger.hospitals()?, self.site.quality.standards.catalogue()?);
-        for cell in rows.iter_mut().flat_map(|row| &mut row.cells) {
-            if let [site] = sites.iter().filter(|site| site.legal_name == *cell).collect::<Vec<_>>()[..] {
-                *cell = site.id.to_string();
-            }
-        }
-        let (list, catalogue) = (Accreditation::from_rows(&rows)?, &catalogue.value);
-        for entry in list.entries() {
-            if entry.site != "*" && !sites.iter().any(|site| site.id.as_str() == entry.site) {
-                bail!(LineError::new(
-                    entry.line,
-                    format!("{} is not the ID or legal name of a member hospital", entry.site)
-                ));
-            }
-            let is_modality = || catalogue.items().iter().any(|item| item.has_modality(&entry.items));
-            if entry.items != "*" && catalogue.item(&entry.items).is_none() && !is_modality() {
-                bail!(LineError::new(
-                    entry.line,
-                    format!("{} is no item code or modality of the catalogue in force", entry.items)
-                ));
-            }
-        }
-        Ok(list.to_text())
+impl Operations {
+    pub(super) fn item_names(&self) -> ItemNames {
+        ItemNames(self.site.quality.standards.catalogue().ok())
     }
+}
+
+/// Sites may be given by their legal names. A name or item that is unknown here would silently accredit nobody.
+fn accreditation_text(mut rows: Vec<Row>, sites: &[SiteDeclaration], catalogue: &Catalogue) -> anyhow::Result<String> {
+    for cell in rows.iter_mut().flat_map(|row| &mut row.cells) {
+        if let [site] = sites.iter().filter(|site| site.legal_name == *cell).collect::<Vec<_>>()[..] {
+            *cell = site.id.to_string();
+        }
+    }
+    let list = Accreditation::from_rows(&rows)?;
+    for entry in list.entries() {
+        if entry.site != "*" && !sites.iter().any(|site| site.id.as_str() == entry.site) {
+            bail!(LineError::new(
+                entry.line,
+                format!("{} is not the ID or legal name of a member hospital", entry.site)
+            ));
+        }
+        let is_modality = || catalogue.items().iter().any(|item| item.has_modality(&entry.items));
+        if entry.items != "*" && catalogue.item(&entry.items).is_none() && !is_modality() {
+            bail!(LineError::new(
+                entry.line,
+                format!("{} is no item code or modality of the catalogue in force", entry.items)
+            ));
+        }
+    }
+    Ok(list.to_text())
 }

@@ -1,10 +1,11 @@
 //! `tessera consent`.
 
-use anyhow::anyhow;
 use tessera_api::access::OptOut;
 use tessera_api::consent::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+    ConsentApi, ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown,
+    ConsentStatus, IdCall,
 };
+use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
 use tessera_federation::machine::rejections;
 use tessera_federation::wire::v1::EvidenceProof;
@@ -18,9 +19,9 @@ use tessera_site::features::consent::{
 use super::policy::site_named;
 use super::{Operations, joined, parse_purpose, time_text};
 
-fn scope(to_site: &str, purpose: &str, study: Option<&str>, days: u32) -> anyhow::Result<GrantScope> {
-    let (to_site, purpose) = (to_site.parse()?, parse_purpose(purpose)?);
-    Ok(GrantScope { to_site, purpose, study: study.map(Uid::parse).transpose()?, days })
+fn scope(to_site: &str, purpose: &str, study: Option<&str>, days: u32) -> Result<GrantScope> {
+    let (to_site, purpose) = (to_site.parse().map_err(Error::refused)?, parse_purpose(purpose)?);
+    Ok(GrantScope { to_site, purpose, study: study.map(Uid::parse).transpose().map_err(Error::refused)?, days })
 }
 
 fn done(consent: ConsentId, submitted: &Submitted) -> ConsentDone {
@@ -65,42 +66,44 @@ fn state_text(state: &ConsentState) -> String {
     }
 }
 
-fn state_code(entry: &ConsentEntry) -> &'static str {
+fn state_code(entry: &ConsentEntry) -> ConsentStatus {
     match &entry.state {
-        ConsentState::Pending | ConsentState::Uncertified => "pending",
-        ConsentState::Rejected(_) => "rejected",
-        ConsentState::Grant(_) if entry.overridden_by.is_some() => "overridden",
+        ConsentState::Pending | ConsentState::Uncertified => ConsentStatus::Pending,
+        ConsentState::Rejected(_) => ConsentStatus::Rejected,
+        ConsentState::Grant(_) if entry.overridden_by.is_some() => ConsentStatus::Overridden,
         ConsentState::Grant(effects) if effects.iter().any(|it| matches!(it, Effect::CodeUnverified(_))) => {
-            "unverified"
+            ConsentStatus::Unverified
         }
-        ConsentState::Grant(effects) if effects.iter().any(|it| matches!(it, Effect::Authorises(_))) => "in-force",
-        ConsentState::Grant(_) | ConsentState::Void => "ineffective",
-        ConsentState::Denial => "denial",
-        ConsentState::Expired => "expired",
+        ConsentState::Grant(effects) if effects.iter().any(|it| matches!(it, Effect::Authorises(_))) => {
+            ConsentStatus::InForce
+        }
+        ConsentState::Grant(_) | ConsentState::Void => ConsentStatus::Ineffective,
+        ConsentState::Denial => ConsentStatus::Denial,
+        ConsentState::Expired => ConsentStatus::Expired,
         ConsentState::RevokedWhilePending
         | ConsentState::RevokedHere
         | ConsentState::RevocationUncertified
-        | ConsentState::Revoked => "revoked",
+        | ConsentState::Revoked => ConsentStatus::Revoked,
     }
 }
 
-impl Operations {
-    pub async fn issue_code(&self, call: ConsentCodeCall) -> anyhow::Result<ConsentCode> {
+impl ConsentApi for Operations {
+    async fn issue_code(&self, call: ConsentCodeCall) -> Result<ConsentCode> {
         let ConsentCodeCall { id, to_site, purpose, study, days } = call;
         let patient = self.patient(&id);
         let request = IssueCode { patient: patient.clone(), scope: scope(&to_site, &purpose, study.as_deref(), days)? };
         let issued =
-            self.site.consent.codes.issue(&self.caller(""), request).await.map_err(|error| self.failed(error))?;
-        self.record("", Action::ConsentCodeIssued, Concerning::Patient(patient), format!("to {to_site} for {purpose}"))
+            self.site.consent.codes.issue(&self.caller(), request).await.map_err(|error| self.failed(error))?;
+        self.record(Action::ConsentCodeIssued, Concerning::Patient(patient), format!("to {to_site} for {purpose}"))
             .await;
         let (code, valid_days, until) = (issued.reveal(), issued.valid_days, rfc3339(issued.until.0));
         Ok(ConsentCode { code, valid_days, to_site, purpose, until })
     }
 
-    pub async fn grant(&self, call: ConsentGrantCall) -> anyhow::Result<ConsentDone> {
+    async fn grant(&self, call: ConsentGrantCall) -> Result<ConsentDone> {
         let scope = scope(&call.to_site, &call.purpose, call.study.as_deref(), call.days)?;
         let patient = self.patient(&call.id);
-        let (consents, caller) = (&self.site.consent.consents, self.caller(""));
+        let (consents, caller) = (&self.site.consent.consents, self.caller());
         let granted = self.answer(match &call.form {
             Some(form) => consents.record_form(&caller, &patient, scope, form).await,
             None => {
@@ -109,16 +112,16 @@ impl Operations {
         })?;
         let form = call.form.map(|form| format!(", signed form {}", form.trim())).unwrap_or_default();
         let detail = format!("{} to {} for {}{form}", granted.consent, call.to_site, call.purpose);
-        self.record("", Action::ConsentGranted, Concerning::Patient(patient), detail).await;
+        self.record(Action::ConsentGranted, Concerning::Patient(patient), detail).await;
         Ok(done(granted.consent, &granted))
     }
 
-    pub async fn opt_out(&self, user: &str, call: OptOut) -> anyhow::Result<ConsentDone> {
+    async fn opt_out(&self, call: OptOut) -> Result<ConsentDone> {
         let (patient, against) = (self.patient(&call.patient), site_named(call.site.as_deref())?);
         let OptedOut { denial, others, is_local } =
-            self.answer(self.site.consent.consents.opt_out(&self.caller(user), &patient, against).await)?;
+            self.answer(self.site.consent.consents.opt_out(&self.caller(), &patient, against).await)?;
         let detail = format!("{} against {}", denial.consent, call.site.as_deref().unwrap_or("all sites"));
-        self.record(user, Action::OptedOut, Concerning::Patient(patient), detail).await;
+        self.record(Action::OptedOut, Concerning::Patient(patient), detail).await;
         let undone = is_local.then(|| {
             "other hospitals do not know this patient ID, so the opt-out may not cover their studies. Record it again \
              with the patient's resident ID or passport number"
@@ -128,14 +131,15 @@ impl Operations {
         Ok(ConsentDone { undone: Vec::from_iter(undone), other_denials, ..done(denial.consent, &denial) })
     }
 
-    pub async fn revoke(&self, call: ConsentRevokeCall) -> anyhow::Result<ConsentDone> {
-        let consent: ConsentId = call.consent.parse().map_err(|_| anyhow!("invalid consent ID {}", call.consent))?;
+    async fn revoke(&self, call: ConsentRevokeCall) -> Result<ConsentDone> {
+        let consent: ConsentId =
+            call.consent.parse().map_err(|_| Error::refused(format!("invalid consent ID {}", call.consent)))?;
         let patient = call.id.map(|id| self.patient(&id));
         let request = RevokeConsent { consent, patient: patient.clone() };
-        let revoked = self.site.consent.consents.revoke(&self.caller(&call.user), request).await;
+        let revoked = self.site.consent.consents.revoke(&self.caller_named(&call.user), request).await;
         let revoked = revoked.map_err(|error| self.failed(error))?;
         let about = patient.map_or(Concerning::Nobody, Concerning::Patient);
-        self.record(&call.user, Action::ConsentRevoked, about, consent.to_string()).await;
+        self.record_for(&call.user, Action::ConsentRevoked, about, consent.to_string()).await;
         Ok(match revoked {
             Revoked::Grant(revocation) => done(consent, &revocation),
             Revoked::Denial { revocation, access } => {
@@ -159,11 +163,13 @@ impl Operations {
         })
     }
 
-    pub async fn consents(&self, call: IdCall) -> anyhow::Result<Vec<ConsentShown>> {
-        let entries = self.site.consent.consents.list(&self.caller(&call.user), &self.patient(&call.id)).await;
+    async fn consents(&self, call: IdCall) -> Result<Vec<ConsentShown>> {
+        let entries = self.site.consent.consents.list(&self.caller_named(&call.user), &self.patient(&call.id)).await;
         Ok(entries.map_err(|error| self.failed(error))?.iter().map(|entry| self.consent_shown(entry)).collect())
     }
+}
 
+impl Operations {
     pub(super) fn how_to_lift(&self, blocking: &BlockingDenial) -> String {
         let (denial, author) = (blocking.denial, self.site_name(&blocking.author));
         if blocking.is_being_lifted {
@@ -223,7 +229,7 @@ impl Operations {
         });
         ConsentShown {
             consent: details.consent.to_string(),
-            decision: terms.decision().to_string(),
+            decision: terms.decision().into(),
             to_site: match terms.grantee() {
                 Grantee::Site(site) => site.to_string(),
                 Grantee::AllTreatingSites => "all treating sites".into(),
@@ -243,7 +249,7 @@ impl Operations {
             },
             until: terms.not_after().map(|time| rfc3339(time.as_u64())),
             state: state_text(&entry.state) + &overridden.unwrap_or_default(),
-            state_code: state_code(entry).into(),
+            state_code: state_code(entry),
             recorded_at: time_text(entry.times.recorded),
             effective_at_latest: time_text(entry.times.deadline),
         }

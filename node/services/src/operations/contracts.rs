@@ -1,7 +1,7 @@
 //! `tessera contract`.
 
-use anyhow::{Context, anyhow};
-use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
+use tessera_api::contracts::{ContractApi, ContractCall, ContractShown, ProposeCall};
+use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
 use tessera_federation::ContractId;
 use tessera_policy::Purpose;
@@ -12,43 +12,45 @@ use super::{Operations, joined};
 
 const HOUR_MS: u64 = 3_600_000;
 
-fn contract_id(call: &ContractCall) -> anyhow::Result<ContractId> {
-    call.contract.parse().map_err(|_| anyhow!("invalid contract ID {}", call.contract))
+fn contract_id(call: &ContractCall) -> Result<ContractId> {
+    call.contract.parse().map_err(|_| Error::refused(format!("invalid contract ID {}", call.contract)))
 }
 
-impl Operations {
-    pub async fn propose_contract(&self, call: ProposeCall) -> anyhow::Result<ContractShown> {
-        let with = call.with.iter().map(|site| site.parse().with_context(|| format!("--with {site}")));
-        let purposes = call.purposes.iter().map(|name| name.parse().with_context(|| format!("--purpose {name}")));
+impl ContractApi for Operations {
+    async fn propose_contract(&self, call: ProposeCall) -> Result<ContractShown> {
+        let with =
+            call.with.iter().map(|site| site.parse().map_err(|why| Error::refused(format!("--with {site}: {why}"))));
+        let purposes = call
+            .purposes
+            .iter()
+            .map(|name| name.parse().map_err(|why| Error::refused(format!("--purpose {name}: {why}"))));
         let request = ProposeContract {
             with: with.collect::<Result<_, _>>()?,
             purposes: purposes.collect::<Result<_, _>>()?,
             offline_ms: u64::from(call.hours) * HOUR_MS,
             days: call.days,
         };
-        self.contract_answer("propose", self.site.contracts.propose(&self.caller(""), request).await).await
+        self.contract_answer("propose", self.site.contracts.propose(&self.caller(), request).await).await
     }
 
-    pub async fn agree_to_contract(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
-        self.contract_answer("agree", self.site.contracts.agree(&self.caller(""), contract_id(&call)?).await).await
+    async fn agree_to_contract(&self, call: ContractCall) -> Result<ContractShown> {
+        self.contract_answer("agree", self.site.contracts.agree(&self.caller(), contract_id(&call)?).await).await
     }
 
-    pub async fn end_contract(&self, call: ContractCall) -> anyhow::Result<ContractShown> {
-        self.contract_answer("end", self.site.contracts.end(&self.caller(""), contract_id(&call)?).await).await
+    async fn end_contract(&self, call: ContractCall) -> Result<ContractShown> {
+        self.contract_answer("end", self.site.contracts.end(&self.caller(), contract_id(&call)?).await).await
     }
 
-    pub fn contracts(&self) -> anyhow::Result<Vec<ContractShown>> {
-        let contracts = self.site.contracts.list(&self.caller("")).map_err(|error| self.failed(error))?;
+    fn contracts(&self) -> Result<Vec<ContractShown>> {
+        let contracts = self.site.contracts.list(&self.caller()).map_err(|error| self.failed(error))?;
         Ok(contracts.into_iter().map(|contract| self.contract_shown(contract)).collect())
     }
+}
 
-    async fn contract_answer(
-        &self,
-        verb: &str,
-        result: tessera_site::Result<Contract>,
-    ) -> anyhow::Result<ContractShown> {
+impl Operations {
+    async fn contract_answer(&self, verb: &str, result: tessera_site::Result<Contract>) -> Result<ContractShown> {
         let shown = self.contract_shown(result.map_err(|error| self.failed(error))?);
-        self.record("", Action::ContractChanged, Concerning::Nobody, format!("{verb} {}", shown.contract)).await;
+        self.record(Action::ContractChanged, Concerning::Nobody, format!("{verb} {}", shown.contract)).await;
         Ok(shown)
     }
 

@@ -1,6 +1,7 @@
 //! Loads crosswalk rows for `tessera crosswalk` and for uploads.
 
-use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
+use tessera_api::Result;
+use tessera_api::identity::{CrosswalkApi, CrosswalkCall, CrosswalkDone};
 use tessera_policy::{CrosswalkRowError, Defect};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::{Contradiction, CrosswalkReport, IdentityError, LoadCrosswalk, RowWarning};
@@ -73,31 +74,33 @@ fn worded<T>(lines: &Lines<T>, text: impl Fn(&T) -> String) -> Lines<String> {
     worded
 }
 
-impl Operations {
-    pub async fn load_crosswalk(&self, call: CrosswalkCall) -> anyhow::Result<CrosswalkDone> {
+impl CrosswalkApi for Operations {
+    async fn load_crosswalk(&self, call: CrosswalkCall) -> Result<CrosswalkDone> {
         let CrosswalkCall { csv, lines, remove, dry_run } = call;
         let (mut rows, unreadable) = tokio::task::spawn_blocking(move || csv_records(&csv)).await?;
         rows.extend(lines.into_iter().map(|line| (line.line, line.fields.into())));
         let count = (rows.len() + unreadable.len()) as u64;
-        let report = self.site.identity.crosswalk.load(&self.caller(""), LoadCrosswalk { rows, remove, dry_run }).await;
+        let report = self.site.identity.crosswalk.load(&self.caller(), LoadCrosswalk { rows, remove, dry_run }).await;
         let mut done =
             CrosswalkDone { rows: count, ..self.crosswalk_done(&report.map_err(|error| self.failed(error))?) };
         done.refused.extend(unreadable);
         done.refused.sort();
         if !dry_run && done.new + done.removed > 0 {
             let detail = format!("{} rows added, {} removed", done.new, done.removed);
-            self.record("", Action::CrosswalkChanged, Concerning::Nobody, detail).await;
+            self.record(Action::CrosswalkChanged, Concerning::Nobody, detail).await;
         }
         Ok(done)
     }
+}
 
+impl Operations {
     /// Applies an uploaded file part by part. Unless it is a dry run, it is audited once, even if it stops halfway.
-    pub async fn upload_crosswalk(&self, rows: Rows, remove: bool, dry_run: bool) -> anyhow::Result<Report> {
+    pub async fn upload_crosswalk(&self, rows: Rows, remove: bool, dry_run: bool) -> Result<Report> {
         let (Rows { parts, refused: mut report }, mut failure) = (rows, None);
         for part in parts {
             let count = part.len() as u64;
             let rows = part.into_iter().map(|line| (line.line, line.fields.into())).collect();
-            match self.site.identity.crosswalk.load(&self.caller(""), LoadCrosswalk { rows, remove, dry_run }).await {
+            match self.site.identity.crosswalk.load(&self.caller(), LoadCrosswalk { rows, remove, dry_run }).await {
                 Ok(loaded) => self.add_part(&mut report, count, &loaded),
                 Err(error) => {
                     failure = Some(self.failed(error));
@@ -109,7 +112,7 @@ impl Operations {
             let CrosswalkDone { new, removed, .. } = report.totals;
             let source = if failure.is_some() { "upload, stopped by an error" } else { "upload" };
             let detail = format!("{new} rows added, {removed} removed ({source})");
-            self.record("", Action::CrosswalkChanged, Concerning::Nobody, detail).await;
+            self.record(Action::CrosswalkChanged, Concerning::Nobody, detail).await;
         }
         failure.map_or(Ok(report), Err)
     }

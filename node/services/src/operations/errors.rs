@@ -1,5 +1,6 @@
 //! Words the site's errors for people at the command line: with site names, and with the command that helps.
 
+use tessera_api::{Error, Result};
 use tessera_archive::access::HolderRefused;
 use tessera_base::time::rfc3339;
 use tessera_federation::retrieve::Absent;
@@ -11,6 +12,7 @@ use tessera_site::features::consultation::ConsultationError;
 use tessera_site::features::contracts::ContractError;
 use tessera_site::features::disclosure::{DisclosureError, PinStage};
 use tessera_site::features::encounters::EncounterError;
+use tessera_site::features::film::FilmError;
 use tessera_site::features::governance::DocumentError;
 use tessera_site::features::identity::IdentityError;
 use tessera_site::features::peer_review::PeerReviewError;
@@ -24,14 +26,6 @@ use super::warnings::CLOCK_REMEDY;
 
 /// Missing objects that are named.
 const NAMED_MAX: usize = 5;
-
-/// A site's error, worded for the command line. The API reads its code.
-#[derive(Debug, thiserror::Error)]
-#[error("{text}")]
-pub struct Failure {
-    text: String,
-    pub error: SiteError,
-}
 
 /// What follows the error's own text.
 fn remedy(error: &SiteError) -> &'static str {
@@ -52,6 +46,9 @@ fn remedy(error: &SiteError) -> &'static str {
         }
         SiteError::Document(DocumentError::Pending | DocumentError::ProposalNotFound(_)) => " (`tessera policy list`)",
         SiteError::Encounter(EncounterError::InvalidClinician(_)) => "; `tessera user list` shows the accounts",
+        SiteError::Film(FilmError::Disabled) => "; add a [portal] section to tessera.toml, and restart the node",
+        SiteError::Film(FilmError::UnknownId) => "; see `tessera film list` or `tessera film credentials`",
+        SiteError::Film(FilmError::StudyUnavailable) => "; see `tessera identity list`",
         SiteError::Recognition(RecognitionError::NotViewed) => " (`tessera fetch`)",
         SiteError::Assessment(AssessmentError::UnknownItem(_)) => "; `tessera recognition catalogue` lists them",
         SiteError::PeerReview(PeerReviewError::NoContract(_)) => {
@@ -106,12 +103,13 @@ fn incomplete(holder: &str, missing: &[Absent], received: u32) -> String {
 }
 
 impl Operations {
-    /// The error to answer with. A refusal keeps its type, from which the web gateway chooses a status.
-    pub(crate) fn failed(&self, error: SiteError) -> anyhow::Error {
-        self.refusal(&error).map_or_else(|| Failure { text: self.describe(&error), error }.into(), anyhow::Error::new)
+    /// The error to answer with.
+    pub(crate) fn failed(&self, error: SiteError) -> Error {
+        let text = self.describe(&error);
+        self.refusal(&error).map_or_else(|| Error::from(error).for_operator(text), Error::from)
     }
 
-    pub(super) fn answer<T>(&self, result: tessera_site::Result<T>) -> anyhow::Result<T> {
+    pub(crate) fn answer<T>(&self, result: tessera_site::Result<T>) -> Result<T> {
         result.map_err(|error| self.failed(error))
     }
 
@@ -155,7 +153,7 @@ impl Operations {
             reasons.into_iter().chain(denials.iter().map(|denial| self.how_to_lift(denial))).collect()
         };
         let here = |why: &str, reasons| {
-            let by = self.site.base.config.site_or_default(self.caller("").site.as_str()).legal_name.clone();
+            let by = self.site.base.config.site_or_default(self.caller().site.as_str()).legal_name.clone();
             HolderRefused { code: RefusalCode::DENIED, by, why: why.to_owned(), reasons }
         };
         Some(match error {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use tessera_api::Result;
 use tessera_api::history::{
-    HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
+    HistoryApi, HistoryCall, HistoryDone, HistoryStudy, IncompleteCopy, LookupShown, LookupsCall, LookupsDone,
 };
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
@@ -11,7 +12,6 @@ use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS
 use tessera_site::features::identity::Hint;
 
 use super::catalogue::ItemNames;
-use super::sensitivity::mark_names;
 use super::{Operations, joined, time_text};
 
 /// Days that a warning names.
@@ -66,12 +66,12 @@ fn chain_warnings(check: &ChainCheck) -> Vec<String> {
     missing.into_iter().chain(differing).collect()
 }
 
-impl Operations {
-    pub async fn history(&self, call: HistoryCall) -> anyhow::Result<HistoryDone> {
+impl HistoryApi for Operations {
+    async fn history(&self, call: HistoryCall) -> Result<HistoryDone> {
         let history = self
             .site
             .history
-            .of(&self.caller(&call.user), &self.patient(&call.id))
+            .of(&self.caller_named(&call.user), &self.patient(&call.id))
             .await
             .map_err(|error| self.failed(error))?;
         // Finding a site's name reads every member's record, so it is done once for each site.
@@ -93,8 +93,8 @@ impl Operations {
         })
     }
 
-    pub async fn lookups(&self, call: LookupsCall) -> anyhow::Result<LookupsDone> {
-        let report = self.site.lookups.log.report(&self.caller(""), call.id.as_deref()).await;
+    async fn lookups(&self, call: LookupsCall) -> Result<LookupsDone> {
+        let report = self.site.lookups.log.report(&self.caller(), call.id.as_deref()).await;
         let report = report.map_err(|error| self.failed(error))?;
         Ok(LookupsDone {
             patient: report.patient.map(|patient| patient.to_string()).unwrap_or_default(),
@@ -105,7 +105,9 @@ impl Operations {
             warnings: chain_warnings(&report.chain),
         })
     }
+}
 
+impl Operations {
     fn study_shown(
         entry: HistoryEntry,
         items: &ItemNames,
@@ -129,8 +131,8 @@ impl Operations {
             record: entry.record.to_string(),
             patient_name: images.patient_name,
             description: images.study_description,
-            visibility: entry.class.visibility.to_string(),
-            marks: mark_names(&entry.class),
+            visibility: entry.class.visibility.into(),
+            marks: entry.class.marks.iter().map(|&mark| mark.into()).collect(),
             ..HistoryStudy::default()
         };
         if let Some(path) = entry.reached_by {
@@ -143,7 +145,7 @@ impl Operations {
             shown.modalities = study.modalities.iter().map(|modality| modality.as_str().to_owned()).collect();
             shown.body_region = study.body_region.to_string();
             shown.objects = study.objects;
-            shown.state = study.state.to_string();
+            shown.state = study.state.into();
         }
         shown
     }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use tessera_api::Result;
 use tessera_api::identity::{
-    Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
+    Attributes, IdentityAction, IdentityApi, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
     IdentityListCall, IdentityListDone, IssueKind, IssueStudy,
 };
-use tessera_api::progress::Reporter;
 use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::Description;
@@ -90,9 +90,9 @@ fn correction_done(study: &Description, corrected: Corrected, needs_review: bool
     IdentityDecideDone { outcome, notes: resends.into_iter().chain(review).collect() }
 }
 
-impl Operations {
-    pub async fn list_identities(&self, call: IdentityListCall) -> anyhow::Result<IdentityListDone> {
-        let (review, caller, limit) = (&self.site.identity.review, self.caller(""), call.limit as usize);
+impl IdentityApi for Operations {
+    async fn list_identities(&self, call: IdentityListCall) -> Result<IdentityListDone> {
+        let (review, caller, limit) = (&self.site.identity.review, self.caller(), call.limit as usize);
         if call.decided {
             let page = review.decisions(&caller, limit).await.map_err(|error| self.failed(error))?;
             let decisions = page.items.into_iter().map(decision_shown).collect();
@@ -103,22 +103,18 @@ impl Operations {
         Ok(IdentityListDone { issues, more: page.has_more, decisions: Vec::new() })
     }
 
-    pub async fn decide_identity(
-        &self,
-        call: IdentityDecideCall,
-        reporter: Reporter,
-    ) -> anyhow::Result<IdentityDecideDone> {
+    async fn decide_identity(&self, call: IdentityDecideCall) -> Result<IdentityDecideDone> {
         if let IdentityAction::Correct { study, .. } | IdentityAction::Move { study, .. } = &call.action {
-            self.pin_to_correct(&self.caller(&call.by), study).await?;
+            self.pin_to_correct(&self.caller_named(&call.by), study).await?;
         }
         let (verb, concerned) = concerned(&call.action);
         let detail = format!("{verb}: {}", call.reason);
         let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };
-        let progress = self.report_to(move |progress| reporter.step(progress));
-        let decided = self.site.identity.review.decide(&self.caller(&call.by), decision, progress).await;
+        let progress = self.on_progress();
+        let decided = self.site.identity.review.decide(&self.caller_named(&call.by), decision, progress).await;
         let decided = decided.map_err(|error| self.failed(error))?;
         for about in concerned {
-            self.record(&call.by, Action::IdentityDecided, about, detail.clone()).await;
+            self.record_for(&call.by, Action::IdentityDecided, about, detail.clone()).await;
         }
         let (outcome, notes) = match decided {
             Decided::Corrected { study, corrected, needs_review } => {

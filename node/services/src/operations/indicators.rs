@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tessera_api::recognition::{QualityCounts, RecognitionCounts, RecognitionStatistics};
+use tessera_api::Result;
+use tessera_api::recognition::{
+    IndicatorApi, QualityCounts, RecognitionCounts, RecognitionStatistics, StatisticsScope,
+};
 
 use super::Operations;
 use super::catalogue::reasons_shown;
@@ -63,12 +66,11 @@ pub fn quality_table(statistics: &RecognitionStatistics) -> Table {
     (head.collect(), statistics.quality.iter().map(row).collect())
 }
 
-impl Operations {
-    /// It may block.
-    pub fn recognition_statistics(&self) -> anyhow::Result<RecognitionStatistics> {
+impl IndicatorApi for Operations {
+    fn recognition_statistics(&self) -> Result<RecognitionStatistics> {
         let (scope, indicators) = match self.site.base.ledger.is_observer() {
-            true => ("federation", self.site.statistics.indicators()),
-            false => ("hospital", self.answer(self.site.quality.counts.indicators(&self.caller("")))?),
+            true => (StatisticsScope::Federation, self.site.statistics.indicators()),
+            false => (StatisticsScope::Hospital, self.answer(self.site.quality.counts.indicators(&self.caller()))?),
         };
         let recognition = indicators.prompts.into_iter().map(|(group, it)| RecognitionCounts {
             month: month_text(group.month),
@@ -102,7 +104,7 @@ impl Operations {
             }
         });
         Ok(RecognitionStatistics {
-            scope: scope.into(),
+            scope,
             recognition: recognition.collect(),
             quality: quality.collect(),
             reasons: reasons_shown(&self.answer(self.site.quality.standards.settings())?.value),

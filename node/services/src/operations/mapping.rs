@@ -1,9 +1,7 @@
 //! `tessera recognition unmapped`, `map` and `import-codes`.
 
-use std::sync::Arc;
-
-use anyhow::bail;
-use tessera_api::recognition::{LocalMapping, MappingImport, MappingReview, NewMapping, Unmapped};
+use tessera_api::Result;
+use tessera_api::recognition::{LocalMapping, MappingApi, MappingImport, MappingReview, NewMapping, Unmapped};
 use tessera_base::time::rfc3339;
 use tessera_clinical::LineError;
 use tessera_clinical::mapping::code_table;
@@ -13,15 +11,14 @@ use super::catalogue::{invalid_file, read_rows};
 use super::policy::site_named;
 use super::{InvalidField, Operations};
 
-impl Operations {
-    /// It may block.
-    pub fn mapping_review(&self) -> anyhow::Result<MappingReview> {
-        let (list, names) = (self.answer(self.site.quality.review.review_list(&self.caller("")))?, self.item_names());
+impl MappingApi for Operations {
+    fn mapping_review(&self) -> Result<MappingReview> {
+        let (list, names) = (self.answer(self.site.quality.review.review_list(&self.caller()))?, self.item_names());
         let unmapped = list.unmapped.into_iter().map(|it| Unmapped {
             site: it.site.to_string(),
             modality: it.modality,
             text: it.text,
-            doubt: it.doubt.name().into(),
+            doubt: it.doubt.into(),
             suggestions: names.all(&it.suggestions),
             count: it.count,
             studies: it.studies,
@@ -42,19 +39,19 @@ impl Operations {
         })
     }
 
-    pub async fn put_mapping(&self, user: &str, call: NewMapping) -> anyhow::Result<()> {
+    async fn put_mapping(&self, call: NewMapping) -> Result<()> {
         let target = match (call.text, call.study) {
             (Some(text), None) => MappingTarget::Text { modality: call.modality.unwrap_or_default(), text },
             (None, Some(study)) => MappingTarget::Study(study),
-            _ => bail!(InvalidField::new("text", "give either a text or a study")),
+            _ => return Err(InvalidField::new("text", "give either a text or a study").into()),
         };
         let (review, site) = (&self.site.quality.review, site_named(call.site.as_deref())?);
         let items = if call.remove { None } else { Some(self.answer(review.codes(&call.items))?) };
-        self.answer(review.map(&self.caller(user), site, vec![MappingChange { target, items }]).await)
+        self.answer(review.map(&self.caller(), site, vec![MappingChange { target, items }]).await)
     }
 
     /// Loads all rows or none.
-    pub async fn import_mappings(self: &Arc<Self>, user: &str, import: MappingImport) -> anyhow::Result<u64> {
+    async fn import_mappings(&self, import: MappingImport) -> Result<u64> {
         let (review, site) = (self.site.quality.review.clone(), site_named(import.site.as_deref())?);
         let read = move || -> anyhow::Result<Vec<MappingChange>> {
             let change = |(line, text, items): (usize, String, Vec<String>)| {
@@ -65,6 +62,6 @@ impl Operations {
         };
         let changes = tokio::task::spawn_blocking(read).await?.map_err(invalid_file)?;
         let count = changes.len() as u64;
-        self.answer(self.site.quality.review.map(&self.caller(user), site, changes).await).map(|()| count)
+        self.answer(self.site.quality.review.map(&self.caller(), site, changes).await).map(|()| count)
     }
 }

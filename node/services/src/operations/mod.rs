@@ -1,4 +1,4 @@
-//! The control socket's and the web pages' calls into the site.
+//! Implements the operations of [`tessera_api`] that need only the site and the archive.
 //!
 //! Each operation parses a wire request into a typed one, calls the service, and words the result or the error for
 //! people. Nothing here decides anything.
@@ -30,14 +30,14 @@ mod transfers;
 mod users;
 mod warnings;
 
-use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use anyhow::anyhow;
-use tessera_api::progress::Progress;
+use tessera_api::progress::{Progress, Reporter};
+use tessera_api::{Error, Result};
 use tessera_archive::Archive;
 use tessera_base::config::Config;
+use tessera_base::home::Home;
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Purpose, Role};
@@ -47,21 +47,22 @@ use tessera_site::ports::{OnProgress, Stage};
 use tessera_site::{Caller, Site};
 
 pub use consultation::{file_reports, send_notices, settlement_table};
-pub use errors::Failure;
 pub use indicators::{quality_table, recognition_table};
 pub use policy::policies_used;
-pub use retrieval::Continues;
 pub use tessera_base::InvalidField;
 
 #[derive(Clone)]
 pub struct Operations {
     site: Arc<Site>,
     archive: Arc<Archive>,
-    sensitivity_copy: PathBuf,
+    home: Home,
     /// The role of users who have not signed in. If none is configured, they count as unattended programs.
     role: Role,
     /// If set, every call is this caller's, whatever user it names.
     signed_in: Option<Caller>,
+    /// The operator, or the user that a request without credentials names.
+    user: String,
+    pub(crate) reporter: Reporter,
     pub queue: Arc<Queue>,
 }
 
@@ -69,8 +70,8 @@ pub(crate) fn users_role(config: &Config) -> anyhow::Result<Role> {
     Ok(config.people.role.as_deref().map_or(Ok(Role::Service), str::parse)?)
 }
 
-fn parse_purpose(text: &str) -> anyhow::Result<Purpose> {
-    text.parse().map_err(|_| anyhow!("unknown purpose {text}"))
+fn parse_purpose(text: &str) -> Result<Purpose> {
+    text.parse().map_err(|_| Error::refused(format!("unknown purpose {text}")))
 }
 
 fn parse_field<T: FromStr<Err: ToString>>(field: &'static str, text: &str) -> Result<T, InvalidField> {
@@ -86,13 +87,15 @@ fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> S
 }
 
 impl Operations {
-    pub fn new(site: Arc<Site>, archive: Arc<Archive>, sensitivity_copy: PathBuf) -> anyhow::Result<Arc<Self>> {
+    pub fn new(site: Arc<Site>, archive: Arc<Archive>, home: Home) -> anyhow::Result<Arc<Self>> {
         Ok(Arc::new(Self {
             role: users_role(archive.config())?,
             queue: site.transfer_queue.clone(),
             site,
             archive,
-            sensitivity_copy,
+            home,
+            user: String::new(),
+            reporter: Reporter::silent(),
             signed_in: None,
         }))
     }
@@ -101,35 +104,48 @@ impl Operations {
         Arc::new(Self { signed_in: Some(caller.clone()), ..self.clone() })
     }
 
+    pub fn for_user(&self, user: &str, reporter: Reporter) -> Arc<Self> {
+        Arc::new(Self { user: user.to_owned(), reporter, ..self.clone() })
+    }
+
     /// The signed-in caller, or else the named user of the default site.
-    pub fn caller(&self, user: &str) -> Caller {
+    pub fn caller(&self) -> Caller {
+        self.caller_named(&self.user)
+    }
+
+    /// The same for a request that names its user in a field.
+    pub fn caller_named(&self, user: &str) -> Caller {
         let claimed = || Caller::operator(self.site.base.config.default_site().id.clone(), user, self.role);
         self.signed_in.clone().unwrap_or_else(claimed)
     }
 
     /// A typed identifier, as the caller means it.
     pub fn patient(&self, typed: &str) -> String {
-        self.site.identity.input.qualify(&self.caller(""), typed)
+        self.site.identity.input.qualify(&self.caller(), typed)
     }
 
     /// Adds what has happened to the audit trail.
-    pub async fn record(&self, user: &str, action: Action, about: Concerning, detail: String) {
-        self.site.users.audit.record_change(&self.caller(user), action, about, detail).await;
+    pub async fn record(&self, action: Action, about: Concerning, detail: String) {
+        self.record_for(&self.user, action, about, detail).await;
+    }
+
+    async fn record_for(&self, user: &str, action: Action, about: Concerning, detail: String) {
+        self.site.users.audit.record_change(&self.caller_named(user), action, about, detail).await;
     }
 
     fn site_name(&self, site: &SiteId) -> String {
         self.site.base.ledger.site_name(site)
     }
 
-    fn report_to(&self, step: impl Fn(Progress) + Send + Sync + 'static) -> OnProgress {
-        let ledger = self.site.base.ledger.clone();
+    fn on_progress(&self) -> OnProgress {
+        let (ledger, reporter) = (self.site.base.ledger.clone(), self.reporter.clone());
         Arc::new(move |progress| {
             let stage = match &progress.stage {
                 Stage::Contacting(site) => format!("asking {}", ledger.site_name(site)),
                 Stage::Fetching => "fetching".to_owned(),
                 Stage::Correcting => "correcting".to_owned(),
             };
-            step(Progress {
+            reporter.step(Progress {
                 stage,
                 objects_done: progress.objects_done,
                 objects_total: progress.objects_total,

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tessera_api::quality::{Assignment, Draw, NewDraw, NewFinding, PeerFinding, Rectification};
+use tessera_api::Result;
+use tessera_api::quality::{Assignment, Draw, NewDraw, NewFinding, PeerFinding, PeerReviewApi, Rectification};
 use tessera_base::time::rfc3339;
 use tessera_clinical::{Day, Grade};
 use tessera_consensus::{SiteId, UnixMillis};
@@ -20,6 +21,47 @@ fn parse_reviewer(text: &str) -> Result<(UserId, SiteId), InvalidField> {
     Ok((UserId::parse(user).map_err(|_| invalid())?, site.parse().map_err(|_| invalid())?))
 }
 
+impl PeerReviewApi for Operations {
+    async fn draw_studies(&self, call: NewDraw) -> Result<Draw> {
+        let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
+        let request = DrawRequest {
+            from: parse_day("from", &call.from)?,
+            until: parse_day("until", &call.until)?,
+            count: call.count,
+            reviewers: call.reviewers.iter().map(|text| parse_reviewer(text)).collect::<Result<_, _>>()?,
+            modality: given(call.modality),
+            seed: given(call.seed),
+            days: call.days.unwrap_or(DEFAULT_DAYS),
+            is_dry_run: call.dry_run,
+        };
+        let draw = self.answer(self.site.exchange.peer_review.draw(&self.caller(), request).await)?;
+        Ok(Draw {
+            seed: draw.seed,
+            population: draw.population,
+            assignments: self.assignments_shown(draw.assignments)?,
+        })
+    }
+
+    fn list_assignments(&self) -> Result<Vec<Assignment>> {
+        self.assignments_shown(self.answer(self.site.exchange.peer_review.list(&self.caller()))?)
+    }
+
+    async fn cancel_assignment(&self, id: String) -> Result<Assignment> {
+        self.assignment_shown(self.site.exchange.peer_review.cancel(&self.caller(), &id).await)
+    }
+
+    async fn submit_finding(&self, id: String, call: NewFinding) -> Result<Assignment> {
+        let (grade, days) = (parse_field("grade", &call.grade)?, call.days.unwrap_or(DEFAULT_DAYS));
+        self.assignment_shown(
+            self.site.exchange.peer_review.submit_finding(&self.caller(), &id, grade, &call.problem, days).await,
+        )
+    }
+
+    async fn rectify(&self, id: String, action: String) -> Result<Assignment> {
+        self.assignment_shown(self.site.exchange.peer_review.rectify(&self.caller(), &id, &action).await)
+    }
+}
+
 impl Operations {
     fn local_day(&self, time: UnixMillis) -> Day {
         Day::at(time.0, self.site.quality.standards.settings().map_or(0, |it| it.value.utc_offset_hours))
@@ -30,10 +72,10 @@ impl Operations {
         due.is_some_and(|due| self.local_day(due) < self.local_day(self.site.base.clock.now()))
     }
 
-    fn assignments_shown(&self, assignments: Vec<peer_review::Assignment>) -> anyhow::Result<Vec<Assignment>> {
+    fn assignments_shown(&self, assignments: Vec<peer_review::Assignment>) -> Result<Vec<Assignment>> {
         let undelivered: BTreeSet<_> = self.site.exchange.messages.queued()?.into_iter().map(|it| it.about).collect();
         let shown = |it: peer_review::Assignment| Assignment {
-            state: <&str>::from(self.site.base.assignments.state(&it)).into(),
+            state: self.site.base.assignments.state(&it).into(),
             rectification: it.finding.as_ref().and_then(|finding| finding.due).map(|due| Rectification {
                 due: self.local_day(due).to_string(),
                 overdue: self.is_overdue(&it),
@@ -67,47 +109,7 @@ impl Operations {
         Ok(assignments.into_iter().map(shown).collect())
     }
 
-    fn assignment_shown(&self, changed: tessera_site::Result<peer_review::Assignment>) -> anyhow::Result<Assignment> {
+    fn assignment_shown(&self, changed: tessera_site::Result<peer_review::Assignment>) -> Result<Assignment> {
         Ok(self.assignments_shown(vec![self.answer(changed)?])?.remove(0))
-    }
-
-    pub async fn draw_studies(&self, user: &str, call: NewDraw) -> anyhow::Result<Draw> {
-        let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
-        let request = DrawRequest {
-            from: parse_day("from", &call.from)?,
-            until: parse_day("until", &call.until)?,
-            count: call.count,
-            reviewers: call.reviewers.iter().map(|text| parse_reviewer(text)).collect::<Result<_, _>>()?,
-            modality: given(call.modality),
-            seed: given(call.seed),
-            days: call.days.unwrap_or(DEFAULT_DAYS),
-            is_dry_run: call.dry_run,
-        };
-        let draw = self.answer(self.site.exchange.peer_review.draw(&self.caller(user), request).await)?;
-        Ok(Draw {
-            seed: draw.seed,
-            population: draw.population,
-            assignments: self.assignments_shown(draw.assignments)?,
-        })
-    }
-
-    /// It may block.
-    pub fn assignments(&self) -> anyhow::Result<Vec<Assignment>> {
-        self.assignments_shown(self.answer(self.site.exchange.peer_review.list(&self.caller("")))?)
-    }
-
-    pub async fn cancel_assignment(&self, user: &str, id: &str) -> anyhow::Result<Assignment> {
-        self.assignment_shown(self.site.exchange.peer_review.cancel(&self.caller(user), id).await)
-    }
-
-    pub async fn submit_finding(&self, id: &str, call: NewFinding) -> anyhow::Result<Assignment> {
-        let (grade, days) = (parse_field("grade", &call.grade)?, call.days.unwrap_or(DEFAULT_DAYS));
-        self.assignment_shown(
-            self.site.exchange.peer_review.submit_finding(&self.caller(""), id, grade, &call.problem, days).await,
-        )
-    }
-
-    pub async fn rectify(&self, user: &str, id: &str, action: &str) -> anyhow::Result<Assignment> {
-        self.assignment_shown(self.site.exchange.peer_review.rectify(&self.caller(user), id, action).await)
     }
 }

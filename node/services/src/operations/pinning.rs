@@ -1,6 +1,6 @@
 //! Retrieves a harvested study before an operation that needs its objects.
 
-use tessera_archive::access::AccessError;
+use tessera_api::Result;
 use tessera_site::Caller;
 use tessera_site::catalogue::{self, holds};
 
@@ -8,18 +8,14 @@ use super::Operations;
 
 impl Operations {
     /// Does nothing unless the study is declared and the caller's site's.
-    pub(super) async fn pin_own(&self, caller: &Caller, uid: &str) -> anyhow::Result<()> {
+    pub(super) async fn pin_own(&self, caller: &Caller, uid: &str) -> Result<()> {
         let study = catalogue::study(self.archive.catalogue().view(), uid.trim())?;
         let Some(study) = study.filter(|it| it.is_declared() && caller.may_see(&it.site)) else { return Ok(()) };
-        self.archive.pin(&study).await.map_err(|error| match error {
-            AccessError::HolderRefused(refused) => refused.into(),
-            AccessError::FetchFailed(error) => error,
-            error => error.into(),
-        })
+        Ok(self.archive.pin(&study).await?)
     }
 
     /// The same before a correction, which also settles a study whose retrieved objects name another patient.
-    pub(super) async fn pin_to_correct(&self, caller: &Caller, uid: &str) -> anyhow::Result<()> {
+    pub(super) async fn pin_to_correct(&self, caller: &Caller, uid: &str) -> Result<()> {
         let pinned = self.pin_own(caller, uid).await;
         if holds::resends(self.archive.catalogue().view(), uid.trim())?.is_empty() { pinned } else { Ok(()) }
     }

@@ -1,9 +1,10 @@
 //! `tessera policy`.
 
 use similar::TextDiff;
+use tessera_api::Result;
 use tessera_api::policy::{
-    self, Explanation, ExplanationQuery, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyProposal, PolicyQuery,
-    PolicyText, PolicyUsed, PolicyVersion, Ruling, RulingReason, SiteAccess,
+    self, Explanation, ExplanationQuery, PolicyApi, PolicyDraft, PolicyOutcome, PolicyOverview, PolicyProposal,
+    PolicyQuery, PolicyText, PolicyUsed, PolicyVersion, ProposalState, Ruling, RulingReason, SiteAccess,
 };
 use tessera_base::time::rfc3339;
 use tessera_consensus::{NodeId, SiteId};
@@ -43,14 +44,14 @@ pub fn policies_used(versions: &[DocumentVersion]) -> Vec<PolicyUsed> {
 
 fn outcome(change: &Change) -> PolicyOutcome {
     let (state, approvals_missing) = match change.proposal.map(|(_, standing)| standing) {
-        None => ("valid", 0),
-        Some(Standing::Proposed { approvals_missing }) => ("proposed", approvals_missing),
-        Some(Standing::InForce) => ("in-force", 0),
-        Some(Standing::Withdrawn) => ("withdrawn", 0),
+        None => (ProposalState::Valid, 0),
+        Some(Standing::Proposed { approvals_missing }) => (ProposalState::Proposed, approvals_missing),
+        Some(Standing::InForce) => (ProposalState::InForce, 0),
+        Some(Standing::Withdrawn) => (ProposalState::Withdrawn, 0),
     };
     PolicyOutcome {
         name: change.document.name().into(),
-        state: state.into(),
+        state,
         id: change.proposal.map(|(id, _)| short_id(&id)),
         version: change.replaces + 1,
         approvals_missing,
@@ -63,13 +64,13 @@ fn ruling(decision: Decision) -> Ruling {
     let reasons = match decision {
         Decision::Allow { basis } => Vec::from_iter(basis.into_iter().map(|it| RulingReason {
             code: it.kind.to_string(),
-            level: Some(it.level.to_string()),
+            level: Some(it.level.into()),
             rule: Some(it.rule.into()),
             consents: it.consents.iter().map(ToString::to_string).collect(),
         })),
         Decision::Deny { reasons } => Vec::from_iter(reasons.into_iter().map(|it| RulingReason {
             code: it.code.to_string(),
-            level: it.level.map(|level| level.to_string()),
+            level: it.level.map(Into::into),
             rule: it.rule.map(Into::into),
             consents: Vec::new(),
         })),
@@ -77,10 +78,9 @@ fn ruling(decision: Decision) -> Ruling {
     Ruling { allowed, reasons }
 }
 
-impl Operations {
-    /// It parses rules, so it may block.
-    pub fn policies(&self) -> anyhow::Result<PolicyOverview> {
-        let (base, caller, mut documents) = (&self.site.base, self.caller(""), Vec::new());
+impl PolicyApi for Operations {
+    fn list_policies(&self) -> Result<PolicyOverview> {
+        let (base, caller, mut documents) = (&self.site.base, self.caller(), Vec::new());
         for document in PolicyDocument::all() {
             let sites = base.config.sites.iter().map(|site| &site.id).filter(|site| caller.may_see(site.as_str()));
             for site in sites.take(if document.is_per_site() { usize::MAX } else { 1 }) {
@@ -100,6 +100,68 @@ impl Operations {
         })
     }
 
+    fn policy_text(&self, query: PolicyQuery) -> Result<PolicyText> {
+        let (editor, document) = (&self.site.access.policies, document_named(&query.name)?);
+        let subject = self.answer(editor.subject(&self.caller(), document, site_named(query.site.as_deref())?))?;
+        let in_force = self.site.base.documents.in_force(&subject)?.as_ref().map_or(0, Document::number);
+        let version = query.version.unwrap_or(in_force);
+        let text = self.answer(editor.text(document, &subject, version))?;
+        let before = version.checked_sub(1).and_then(|before| editor.text(document, &subject, before).ok());
+        Ok(PolicyText { name: document.name().into(), version, diff: before.map(|before| diff(&before, &text)), text })
+    }
+
+    async fn propose_policy(&self, call: PolicyDraft) -> Result<PolicyOutcome> {
+        let PolicyDraft { name, site, text, note, replaces, dry_run } = call;
+        let draft =
+            Draft { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
+        // A failed export leaves an empty file, which must not reset the settings.
+        if matches!(draft.document, PolicyDocument::AccessSettings | PolicyDocument::ConsultationSettings)
+            && draft.text.trim().is_empty()
+        {
+            return Err(
+                InvalidField::new("text", "the settings are empty; write at least one `key = value` line").into()
+            );
+        }
+        let (editor, caller) = (&self.site.access.policies, self.caller());
+        let change = if dry_run { editor.check(&caller, &draft) } else { editor.propose(&caller, &draft).await };
+        Ok(outcome(&self.answer(change)?))
+    }
+
+    async fn approve_policy(&self, id: String) -> Result<PolicyOutcome> {
+        Ok(outcome(&self.answer(self.site.access.policies.approve(&self.caller(), &id).await)?))
+    }
+
+    async fn withdraw_policy(&self, id: String) -> Result<PolicyOutcome> {
+        Ok(outcome(&self.answer(self.site.access.policies.withdraw(&self.caller(), &id).await)?))
+    }
+
+    async fn explain(&self, query: ExplanationQuery) -> Result<Explanation> {
+        let asking = SupposedUser {
+            role: query.role.map_or(Ok(Role::Physician), |role| parse_field("role", &role))?,
+            title: query.title.map(|title| parse_field("title", &title)).transpose()?,
+            purpose: query.purpose.map_or(Ok(Purpose::Treatment), |purpose| parse_field("purpose", &purpose))?,
+        };
+        let (access, caller) = (&self.site.access, self.caller());
+        let study = self.answer(access.sensitivity.own_study(&caller, &query.study))?;
+        let explained = self.answer(access.offers.explain(&caller, &study, asking).await)?;
+        let sites = explained.sites.into_iter().map(|it| SiteAccess {
+            site_name: self.site_name(&it.site),
+            site: it.site.to_string(),
+            ordinary: ruling(it.ordinary),
+            with_encounter: ruling(it.with_encounter),
+            with_break_glass: ruling(it.with_break_glass),
+        });
+        Ok(Explanation {
+            classification: classification(self.site.base.classifier.classify(&study)?),
+            study: study.description.study,
+            has_identity_conflict: explained.has_identity_conflict,
+            policies: policies_used(&explained.versions),
+            sites: sites.collect(),
+        })
+    }
+}
+
+impl Operations {
     fn node_names(&self, nodes: &[NodeId]) -> Vec<String> {
         nodes.iter().map(|node| self.site.base.ledger.node_name(node)).collect()
     }
@@ -110,7 +172,7 @@ impl Operations {
         text.and_then(|text| name.validate(&text)).err()
     }
 
-    fn document_shown(&self, name: PolicyDocument, site: &SiteId) -> anyhow::Result<policy::PolicyDocument> {
+    fn document_shown(&self, name: PolicyDocument, site: &SiteId) -> Result<policy::PolicyDocument> {
         let (base, subject) = (&self.site.base, name.subject(site));
         let in_force = base.documents.in_force(&subject)?;
         let is_suspect = match name.governs_access() {
@@ -133,7 +195,7 @@ impl Operations {
         })
     }
 
-    fn proposal_shown(&self, proposal: &Document) -> anyhow::Result<Option<PolicyProposal>> {
+    fn proposal_shown(&self, proposal: &Document) -> Result<Option<PolicyProposal>> {
         let Some(change) = self.site.access.policies.change_of(proposal) else { return Ok(None) };
         let ledger = &self.site.base.ledger;
         Ok(Some(PolicyProposal {
@@ -154,66 +216,6 @@ impl Operations {
             diff: diff(&change.before, &change.after),
             fault: self.fault_of(change.document, proposal),
         }))
-    }
-
-    pub fn policy_text(&self, query: &PolicyQuery) -> anyhow::Result<PolicyText> {
-        let (editor, document) = (&self.site.access.policies, document_named(&query.name)?);
-        let subject = self.answer(editor.subject(&self.caller(""), document, site_named(query.site.as_deref())?))?;
-        let in_force = self.site.base.documents.in_force(&subject)?.as_ref().map_or(0, Document::number);
-        let version = query.version.unwrap_or(in_force);
-        let text = self.answer(editor.text(document, &subject, version))?;
-        let before = version.checked_sub(1).and_then(|before| editor.text(document, &subject, before).ok());
-        Ok(PolicyText { name: document.name().into(), version, diff: before.map(|before| diff(&before, &text)), text })
-    }
-
-    pub async fn propose_policy(&self, user: &str, call: PolicyDraft) -> anyhow::Result<PolicyOutcome> {
-        let PolicyDraft { name, site, text, note, replaces, dry_run } = call;
-        let draft =
-            Draft { document: document_named(&name)?, site: site_named(site.as_deref())?, text, note, replaces };
-        // A failed export leaves an empty file, which must not reset the settings.
-        if matches!(draft.document, PolicyDocument::AccessSettings | PolicyDocument::ConsultationSettings)
-            && draft.text.trim().is_empty()
-        {
-            return Err(
-                InvalidField::new("text", "the settings are empty; write at least one `key = value` line").into()
-            );
-        }
-        let (editor, caller) = (&self.site.access.policies, self.caller(user));
-        let change = if dry_run { editor.check(&caller, &draft) } else { editor.propose(&caller, &draft).await };
-        Ok(outcome(&self.answer(change)?))
-    }
-
-    pub async fn approve_policy(&self, user: &str, id: &str) -> anyhow::Result<PolicyOutcome> {
-        Ok(outcome(&self.answer(self.site.access.policies.approve(&self.caller(user), id).await)?))
-    }
-
-    pub async fn withdraw_policy(&self, user: &str, id: &str) -> anyhow::Result<PolicyOutcome> {
-        Ok(outcome(&self.answer(self.site.access.policies.withdraw(&self.caller(user), id).await)?))
-    }
-
-    pub async fn explain(&self, user: &str, query: ExplanationQuery) -> anyhow::Result<Explanation> {
-        let asking = SupposedUser {
-            role: query.role.map_or(Ok(Role::Physician), |role| parse_field("role", &role))?,
-            title: query.title.map(|title| parse_field("title", &title)).transpose()?,
-            purpose: query.purpose.map_or(Ok(Purpose::Treatment), |purpose| parse_field("purpose", &purpose))?,
-        };
-        let (access, caller) = (&self.site.access, self.caller(user));
-        let study = self.answer(access.sensitivity.own_study(&caller, &query.study))?;
-        let explained = self.answer(access.offers.explain(&caller, &study, asking).await)?;
-        let sites = explained.sites.into_iter().map(|it| SiteAccess {
-            site_name: self.site_name(&it.site),
-            site: it.site.to_string(),
-            ordinary: ruling(it.ordinary),
-            with_encounter: ruling(it.with_encounter),
-            with_break_glass: ruling(it.with_break_glass),
-        });
-        Ok(Explanation {
-            classification: classification(self.site.base.classifier.classify(&study)?),
-            study: study.description.study,
-            has_identity_conflict: explained.has_identity_conflict,
-            policies: policies_used(&explained.versions),
-            sites: sites.collect(),
-        })
     }
 
     /// The status warnings about the policy and about break-glass reviews.

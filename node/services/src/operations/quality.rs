@@ -1,6 +1,7 @@
 //! `tessera quality`.
 
-use tessera_api::quality::{GivenGrade, NewGrade, QualityFinding, StudyQuality};
+use tessera_api::Result;
+use tessera_api::quality::{GivenGrade, NewGrade, QualityApi, QualityFinding, StudyQuality};
 use tessera_base::time::rfc3339;
 use tessera_clinical::Day;
 use tessera_clinical::mapping::Mapping;
@@ -17,7 +18,7 @@ pub(super) fn parse_day(field: &'static str, text: &str) -> Result<Day, InvalidF
 fn shown((study, assessment): Reviewed, names: &ItemNames) -> StudyQuality {
     let summary = names.assessment(&assessment.summary());
     let grades = assessment.grades.iter().map(|it| GivenGrade {
-        grade: it.grade.letter().into(),
+        grade: it.grade.into(),
         by: it.by.clone(),
         time: rfc3339(it.at.0),
         note: it.note.clone(),
@@ -26,9 +27,9 @@ fn shown((study, assessment): Reviewed, names: &ItemNames) -> StudyQuality {
     let Inspection { examination, device, technologist, checked, .. } = assessment.inspection.clone();
     let findings = checked.iter().flat_map(|it| &it.report.findings).map(|it| QualityFinding {
         rule: it.rule.clone(),
-        level: it.level.name().into(),
-        check: it.check.name().into(),
-        severity: it.severity.name().into(),
+        level: it.level.into(),
+        check: it.check.into(),
+        severity: it.severity.into(),
         series: it.series.clone(),
         images: it.images,
         message: it.message.clone(),
@@ -50,7 +51,7 @@ fn shown((study, assessment): Reviewed, names: &ItemNames) -> StudyQuality {
         receiving: matches!(study.phase, Phase::Receiving { .. }),
         items: summary.items,
         doubt: match assessment.mapping {
-            Mapping::Uncertain { doubt, .. } => Some(doubt.name().into()),
+            Mapping::Uncertain { doubt, .. } => Some(doubt.into()),
             Mapping::Items(_) => None,
         },
         result: summary.result,
@@ -62,24 +63,28 @@ fn shown((study, assessment): Reviewed, names: &ItemNames) -> StudyQuality {
     }
 }
 
-impl Operations {
-    pub async fn quality_list(&self, user: &str, date: Option<&str>) -> anyhow::Result<Vec<StudyQuality>> {
-        let day = date.filter(|it| !it.trim().is_empty()).map(|date| parse_day("date", date)).transpose()?;
+impl QualityApi for Operations {
+    async fn quality_list(&self, date: Option<String>) -> Result<Vec<StudyQuality>> {
+        let day = date.filter(|it| !it.trim().is_empty()).map(|date| parse_day("date", &date)).transpose()?;
         let (listed, names) =
-            (self.answer(self.site.quality.review.list(&self.caller(user), day).await)?, self.item_names());
+            (self.answer(self.site.quality.review.list(&self.caller(), day).await)?, self.item_names());
         Ok(listed.into_iter().map(|it| shown(it, &names)).collect())
     }
 
-    pub async fn study_quality(&self, user: &str, study: &str, again: bool) -> anyhow::Result<StudyQuality> {
-        self.pin_own(&self.caller(user), study).await?;
-        let reviewed = self.site.quality.review.study(&self.caller(user), study, again).await;
+    async fn study_quality(&self, study: String, again: Option<bool>) -> Result<StudyQuality> {
+        self.pin_own(&self.caller(), &study).await?;
+        let reviewed = self.site.quality.review.study(&self.caller(), &study, again == Some(true)).await;
         Ok(shown(self.answer(reviewed)?, &self.item_names()))
     }
 
-    pub async fn grade_study(&self, user: &str, study: &str, call: NewGrade) -> anyhow::Result<StudyQuality> {
-        let (caller, grade) = (self.caller(user), parse_field("grade", &call.grade)?);
-        self.pin_own(&caller, study).await?;
-        let graded = self.site.quality.review.grade(&caller, study, grade, &call.note).await;
+    async fn check_quality(&self, study: String) -> Result<StudyQuality> {
+        self.study_quality(study, Some(true)).await
+    }
+
+    async fn grade_study(&self, study: String, call: NewGrade) -> Result<StudyQuality> {
+        let (caller, grade) = (self.caller(), parse_field("grade", &call.grade)?);
+        self.pin_own(&caller, &study).await?;
+        let graded = self.site.quality.review.grade(&caller, &study, grade, &call.note).await;
         Ok(shown(self.answer(graded)?, &self.item_names()))
     }
 }

@@ -2,8 +2,10 @@
 
 use std::path::PathBuf;
 
+use tessera_api::Result;
 use tessera_api::recognition::{
-    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionAlert, RecognitionDecision,
+    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionAlert, RecognitionApi,
+    RecognitionDecision, ViewedStudy,
 };
 use tessera_archive::export::export_objects;
 use tessera_base::time::rfc3339;
@@ -29,28 +31,16 @@ fn choice_of(call: NewDecision) -> Choice {
     }
 }
 
-impl Operations {
-    /// A program acts for the ordering clinician. Without accounts, that name is the request's own claim.
-    async fn ordering_clinician(&self, user: &str, clinician: Option<&str>, patient: &str) -> anyhow::Result<Caller> {
-        match &self.signed_in {
-            Some(caller) => self.answer(self.site.access.encounters.act_for_order(caller, clinician, patient).await),
-            None => Ok(self.caller(clinician.unwrap_or(user))),
-        }
-    }
-
-    pub fn resolves_order(&self, text: &str) -> bool {
-        self.site.recognition.checks.resolves(&self.caller(""), text)
-    }
-
-    pub async fn check_order(&self, user: &str, query: OrderQuery) -> anyhow::Result<OrderCheck> {
+impl RecognitionApi for Operations {
+    async fn check_order(&self, query: OrderQuery) -> Result<OrderCheck> {
         let patient = self.patient(&query.patient);
-        let caller = self.ordering_clinician(user, query.clinician.as_deref(), &patient).await?;
+        let caller = self.ordering_clinician(query.clinician.as_deref(), &patient).await?;
         let check = self.answer(self.site.recognition.checks.check(&caller, &patient, &query.item).await)?;
         let names = self.item_names();
         let candidate =
             |it: &recognition::Candidate| self.candidate(&it.study, &it.obstacles, check.item.as_ref(), &names);
         Ok(OrderCheck {
-            state: <&str>::from(check.state()).into(),
+            state: check.state().into(),
             patient: check.patient.to_string(),
             item: check.item.as_ref().map(ordered_name),
             suggestions: names.all(&check.suggestions),
@@ -62,9 +52,54 @@ impl Operations {
         })
     }
 
-    pub async fn pending_prompts(&self) -> anyhow::Result<Vec<Prompt>> {
-        let prompts = self.answer(self.site.feeds.follow_up.pending_prompts(&self.caller("")).await)?;
+    async fn pending_prompts(&self) -> Result<Vec<Prompt>> {
+        let prompts = self.answer(self.site.feeds.follow_up.pending_prompts(&self.caller()).await)?;
         prompts.into_iter().map(|prompt| self.prompt_shown(prompt)).collect()
+    }
+
+    async fn prompt(&self, id: String) -> Result<Prompt> {
+        self.prompt_shown(self.answer(self.site.recognition.decisions.prompt(&self.caller(), &id).await)?)
+    }
+
+    async fn record_view(&self, id: String, viewed: ViewedStudy) -> Result<Prompt> {
+        self.prompt_shown(
+            self.answer(self.site.recognition.decisions.record_view(&self.caller(), &id, &viewed.study).await)?,
+        )
+    }
+
+    async fn decide_order(&self, id: String, call: NewDecision) -> Result<Prompt> {
+        self.prompt_shown(
+            self.answer(self.site.recognition.decisions.decide(&self.caller(), &id, choice_of(call)).await)?,
+        )
+    }
+
+    async fn recognition_alerts(&self) -> Result<Vec<Prompt>> {
+        let prompts = self.answer(self.site.recognition.alerts.open(&self.caller()).await)?;
+        prompts.into_iter().map(|prompt| self.prompt_shown(prompt)).collect()
+    }
+
+    async fn acknowledge_alerts(&self, id: String) -> Result<Prompt> {
+        self.prompt_shown(self.answer(self.site.recognition.alerts.acknowledge(&self.caller(), &id).await)?)
+    }
+
+    async fn export_evidence(&self, id: String, to: PathBuf) -> Result<Vec<PathBuf>> {
+        let objects = self.answer(self.site.recognition.decisions.evidence(&self.caller(), &id).await)?;
+        let archive = self.archive.clone();
+        Ok(tokio::task::spawn_blocking(move || export_objects(&archive, objects, &to)).await??)
+    }
+}
+
+impl Operations {
+    /// A program acts for the ordering clinician. Without accounts, that name is the request's own claim.
+    async fn ordering_clinician(&self, clinician: Option<&str>, patient: &str) -> Result<Caller> {
+        match &self.signed_in {
+            Some(caller) => self.answer(self.site.access.encounters.act_for_order(caller, clinician, patient).await),
+            None => Ok(self.caller_named(clinician.unwrap_or(&self.user))),
+        }
+    }
+
+    pub fn resolves_order(&self, text: &str) -> bool {
+        self.site.recognition.checks.resolves(&self.caller(), text)
     }
 
     fn check_gap_text(&self, gap: &CheckGap) -> String {
@@ -96,7 +131,7 @@ impl Operations {
         Candidate {
             study_uid: study.uid.to_string(),
             recognisable: obstacles.is_empty(),
-            reasons: obstacles.iter().map(|it| it.name().into()).collect(),
+            reasons: obstacles.iter().map(|&it| it.into()).collect(),
             explanations: obstacles.iter().map(|it| it.explanation().into()).collect(),
             site: study.site.to_string(),
             site_name: self.site_name(&study.site),
@@ -110,11 +145,11 @@ impl Operations {
         }
     }
 
-    fn prompt_shown(&self, prompt: recognition::Prompt) -> anyhow::Result<Prompt> {
+    fn prompt_shown(&self, prompt: recognition::Prompt) -> Result<Prompt> {
         let (names, decision) = (self.item_names(), self.site.recognition.book.decision_of(&prompt)?);
         let unchanged = self.site.recognition.changes.unchanged(&prompt)?;
         let alerts = prompt.alerts.into_iter().map(|it| RecognitionAlert {
-            kind: <&str>::from(it.kind).into(),
+            kind: it.kind.into(),
             time: rfc3339(it.at.0),
             acknowledged_by: it.acknowledged_by,
         });
@@ -157,29 +192,13 @@ impl Operations {
             (shown.user, shown.note) =
                 (Some(decision.by.clone()), Some(decision.note.clone()).filter(|it| !it.is_empty()));
             shown.evidence_objects = decision.evidence;
-            shown.alert = prompt.alerts.last().map(|alert| <&str>::from(alert.kind).into());
+            shown.alert = prompt.alerts.last().map(|alert| alert.kind.into());
             if shown.accepted {
                 let day = settings.map(|it| it.value.day_at(decision.at.0).to_string()).unwrap_or_default();
                 cite(&mut shown, &decision.study, &prompt.item, &day, names);
             }
         }
         shown
-    }
-
-    pub async fn prompt(&self, user: &str, id: &str) -> anyhow::Result<Prompt> {
-        self.prompt_shown(self.answer(self.site.recognition.decisions.prompt(&self.caller(user), id).await)?)
-    }
-
-    pub async fn record_view(&self, user: &str, id: &str, study: &str) -> anyhow::Result<Prompt> {
-        self.prompt_shown(
-            self.answer(self.site.recognition.decisions.record_view(&self.caller(user), id, study).await)?,
-        )
-    }
-
-    pub async fn decide_order(&self, user: &str, id: &str, call: NewDecision) -> anyhow::Result<Prompt> {
-        self.prompt_shown(
-            self.answer(self.site.recognition.decisions.decide(&self.caller(user), id, choice_of(call)).await)?,
-        )
     }
 
     /// Records what a doctor has done in the order entry system. `record` selects the candidate.
@@ -189,29 +208,14 @@ impl Operations {
         id: &str,
         record: Option<&str>,
         call: NewDecision,
-    ) -> anyhow::Result<Prompt> {
+    ) -> Result<Prompt> {
         let decisions = &self.site.recognition.decisions;
-        let prompt = self.answer(decisions.find(&self.caller(""), id))?;
+        let prompt = self.answer(decisions.find(&self.caller(), id))?;
         let clinician = Some(clinician.unwrap_or(&prompt.user));
-        let caller = self.ordering_clinician("", clinician, &prompt.patient.reveal_command_form()).await?;
+        let caller = self.ordering_clinician(clinician, &prompt.patient.reveal_command_form()).await?;
         let choice = choice_of(call);
         let choice = Choice { study: record.map(str::to_owned).or(choice.study), is_reported: true, ..choice };
         self.prompt_shown(self.answer(decisions.decide(&caller, id, choice).await)?)
-    }
-
-    pub async fn recognition_alerts(&self, user: &str) -> anyhow::Result<Vec<Prompt>> {
-        let prompts = self.answer(self.site.recognition.alerts.open(&self.caller(user)).await)?;
-        prompts.into_iter().map(|prompt| self.prompt_shown(prompt)).collect()
-    }
-
-    pub async fn acknowledge_alerts(&self, user: &str, id: &str) -> anyhow::Result<Prompt> {
-        self.prompt_shown(self.answer(self.site.recognition.alerts.acknowledge(&self.caller(user), id).await)?)
-    }
-
-    pub async fn export_evidence(&self, user: &str, id: &str, to: PathBuf) -> anyhow::Result<Vec<PathBuf>> {
-        let objects = self.answer(self.site.recognition.decisions.evidence(&self.caller(user), id).await)?;
-        let archive = self.archive.clone();
-        tokio::task::spawn_blocking(move || export_objects(&archive, objects, &to)).await?
     }
 
     /// The status warnings about recognition, quality control and messages.

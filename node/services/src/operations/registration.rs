@@ -1,6 +1,7 @@
 //! `tessera erase`, `tessera import --wait`, and a regulator's totals of registered studies.
 
-use tessera_api::archive::{EraseCall, EraseDone};
+use tessera_api::Result;
+use tessera_api::archive::{EraseCall, EraseDone, RegistrationApi};
 use tessera_api::status::VolumeShown;
 use tessera_site::catalogue::{self, RECEIVING_MAX};
 use tessera_site::features::audit::{Action, Concerning};
@@ -9,23 +10,25 @@ use tessera_site::features::statistics::MonthlyVolume;
 
 use super::Operations;
 
-impl Operations {
-    pub async fn erase(&self, call: EraseCall) -> anyhow::Result<EraseDone> {
+impl RegistrationApi for Operations {
+    async fn erase(&self, call: EraseCall) -> Result<EraseDone> {
         let request = EraseStudy { study: call.study.clone(), reason: call.reason.clone() };
-        let erased = self.site.registration.erasure.erase(&self.caller(&call.by), request).await;
+        let erased = self.site.registration.erasure.erase(&self.caller_named(&call.by), request).await;
         let Erased { records, remaining } = erased.map_err(|error| self.failed(error))?;
-        self.record(&call.by, Action::StudyErased, Concerning::Study(call.study), call.reason).await;
+        self.record_for(&call.by, Action::StudyErased, Concerning::Study(call.study), call.reason).await;
         Ok(EraseDone { records, remaining })
     }
 
-    pub async fn await_registered(&self) -> anyhow::Result<()> {
+    async fn await_registered(&self) -> Result<()> {
         let view = self.site.base.catalogue.view();
         let studies =
             [catalogue::receiving(view, RECEIVING_MAX)?, catalogue::changed_after(view, "", RECEIVING_MAX)?].concat();
-        self.answer(self.site.registration.registrar.await_registered(&self.caller("")).await)?;
+        self.answer(self.site.registration.registrar.await_registered(&self.caller()).await)?;
         self.answer(self.site.quality.assessor.await_published(&studies).await)
     }
+}
 
+impl Operations {
     pub fn volumes(&self) -> Vec<VolumeShown> {
         let shown = |MonthlyVolume { month, site, volume }| VolumeShown {
             month: format!("{:04}-{:02}", month / 100, month % 100),
@@ -35,6 +38,6 @@ impl Operations {
             objects: volume.objects,
             bytes: volume.bytes,
         };
-        self.site.statistics.volumes(&self.caller("")).into_iter().map(shown).collect()
+        self.site.statistics.volumes(&self.caller()).into_iter().map(shown).collect()
     }
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use data_encoding::BASE64;
-use tessera_api::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportQuery};
+use tessera_api::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportFormat, ReportQuery};
+use tessera_api::{Error, Kind, Result};
 use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
 use tessera_archive::reports::StoredReport;
 use tessera_base::time::{now_ms, rfc3339};
@@ -16,7 +17,7 @@ use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::FetchStudy;
 use tokio::task::spawn_blocking;
 
-use super::catalogue::decode_file;
+use super::catalogue::{decode_file, invalid_file};
 use super::{InvalidField, Operations, parse_field};
 
 const DEFAULT_TITLE: &str = "影像检查报告";
@@ -44,39 +45,37 @@ fn shown((sop_instance_uid, document): StoredReport) -> Report {
     let (title, author, time) =
         document.as_ref().map(|it| (it.title.clone(), it.author.clone(), it.time.clone())).unwrap_or_default();
     let (format, text, pdf) = match document.map(|it| it.content) {
-        Ok(Content::Text(text)) => ("text", Some(text), None),
-        Ok(Content::Pdf(bytes)) => ("pdf", None, Some(BASE64.encode(&bytes))),
-        Err(error) => ("unreadable", Some(error.to_string()), None),
+        Ok(Content::Text(text)) => (ReportFormat::Text, Some(text), None),
+        Ok(Content::Pdf(bytes)) => (ReportFormat::Pdf, None, Some(BASE64.encode(&bytes))),
+        Err(error) => (ReportFormat::Unreadable, Some(error.to_string()), None),
     };
-    Report { sop_instance_uid, format: format.into(), title, author, time, text, pdf }
+    Report { sop_instance_uid, format, title, author, time, text, pdf }
 }
 
 impl Operations {
-    pub async fn attach_report(&self, user: &str, call: NewReport) -> anyhow::Result<AttachedReport> {
-        let caller = self.caller(user);
+    pub async fn attach_report(&self, call: NewReport) -> Result<AttachedReport> {
+        let caller = self.caller();
         let study = self.answer(self.site.quality.review.own_study(&caller, &call.study))?;
         let field = if call.file.is_some() { "file" } else { "text" };
         let stored = self.store_report(&study, &caller.user, call).await;
         let (sop_instance_uid, is_new) =
-            stored.map_err(|error| InvalidField::new(field, tessera_base::say::whole(&error)))?;
+            stored.map_err(|error| if error.kind == Kind::Refused { Error::invalid(field, error) } else { error })?;
         if is_new {
-            self.record(
-                user,
-                Action::ReportAttached,
-                Concerning::Study(study.description.study),
-                sop_instance_uid.clone(),
-            )
-            .await;
+            self.record(Action::ReportAttached, Concerning::Study(study.description.study), sop_instance_uid.clone())
+                .await;
         }
         Ok(AttachedReport { sop_instance_uid, is_new })
     }
 
-    async fn store_report(&self, study: &StudyRecord, user: &str, call: NewReport) -> anyhow::Result<(String, bool)> {
-        let content = match (call.text, call.file.map(|file| decode_file(&file, REPORT_BYTES_MAX)).transpose()?) {
+    async fn store_report(&self, study: &StudyRecord, user: &str, call: NewReport) -> Result<(String, bool)> {
+        let content = match (
+            call.text,
+            call.file.map(|file| decode_file(&file, REPORT_BYTES_MAX)).transpose().map_err(invalid_file)?,
+        ) {
             (Some(text), None) => Content::Text(text),
             (None, Some(file)) if is_dicom(&file) => return self.archive.attach_file(study, &file).await,
-            (None, Some(file)) => content_of(file)?,
-            _ => bail!("give either a text or a file"),
+            (None, Some(file)) => content_of(file).map_err(invalid_file)?,
+            _ => return Err(Error::refused("give either a text or a file")),
         };
         let or = |text: Option<String>, default: &str| {
             text.filter(|it| !it.trim().is_empty()).map_or(default.into(), |it| it.trim().into())
@@ -88,14 +87,9 @@ impl Operations {
     }
 
     /// The reports of an own study or a current copy, and otherwise those that the holder sends now.
-    pub async fn reports(
-        &self,
-        access: &Arc<Access>,
-        user: &str,
-        query: ReportQuery,
-    ) -> Result<Vec<Report>, AccessError> {
+    pub async fn reports(&self, access: &Arc<Access>, query: ReportQuery) -> Result<Vec<Report>, AccessError> {
         let ReportQuery { study, patient, purpose, holder } = query;
-        let user = access.user(user.to_owned());
+        let user = access.user(self.user.clone());
         let context =
             RequestContext { patient: patient.trim().into(), purpose: purpose.unwrap_or_default(), user, holder };
         if let Some(proof) = Self::open_reports(access, study.trim(), &context).await? {
@@ -133,7 +127,7 @@ impl Operations {
     }
 
     /// Lets a running transfer bring its reports first. If it is interrupted, the fetch of the reports brings them.
-    async fn await_arriving_reports(&self, study: &str) -> anyhow::Result<()> {
+    async fn await_arriving_reports(&self, study: &str) -> Result<()> {
         let stored = copies::of_study(self.archive.catalogue().view(), study)?;
         let Some(arrival) = stored.iter().find_map(|copy| self.archive.arrivals().of(&copy.id)) else { return Ok(()) };
         let Some(manifest) = arrival.manifest() else { return Ok(()) };
@@ -142,12 +136,13 @@ impl Operations {
         arrival.objects(&places).await.or(Ok(()))
     }
 
-    async fn fetch_reports(&self, study: &str, context: RequestContext) -> anyhow::Result<Vec<StoredReport>> {
+    async fn fetch_reports(&self, study: &str, context: RequestContext) -> Result<Vec<StoredReport>> {
         if context.patient.is_empty() {
-            bail!(InvalidField::new(
+            return Err(InvalidField::new(
                 "patient",
-                "the study is not open here; give the patient's identifier to ask its holder"
-            ));
+                "the study is not open here; give the patient's identifier to ask its holder",
+            )
+            .into());
         }
         let request = FetchStudy {
             study: parse_field::<Uid>("study", study)?.to_string(),
@@ -155,14 +150,14 @@ impl Operations {
             purpose: parse_field("purpose", if context.purpose.is_empty() { "treatment" } else { &context.purpose })?,
             holder: context.holder,
         };
-        let caller = self.caller(&context.user);
+        let caller = self.caller_named(&context.user);
         let guard = self.site.disclosure.retrieval.lock_for_reports(&caller, study).await;
         if guard.is_joining() {
             self.await_arriving_reports(study).await?;
         }
         let copy = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
             Ok(fetched) => fetched.copy,
-            failed => self.audited(&caller.user, &request, failed).await?.copy,
+            failed => self.audited(&caller, &request, failed).await?.copy,
         };
         let (about, detail) =
             (Concerning::Patient(request.patient), format!("{study} from {} for {}", copy.holder, request.purpose));

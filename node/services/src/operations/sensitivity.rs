@@ -2,8 +2,9 @@
 
 use anyhow::Context;
 use tessera_api::sensitivity::{
-    Classification, ClassifiedStudy, SensitivityOverride, SensitivityRule, SensitivityRules,
+    Classification, ClassifiedStudy, SensitivityApi, SensitivityOverride, SensitivityRule, SensitivityRules,
 };
+use tessera_api::{Error, Result};
 use tessera_base::sensitivity_copy;
 use tessera_site::features::sensitivity::{self, Class, Rule};
 
@@ -16,13 +17,10 @@ fn class(visibility: &str, marks: &[String]) -> Result<Class, InvalidField> {
     Ok(Class { visibility: parse_field("visibility", &visibility.to_lowercase())?, marks })
 }
 
-pub(super) fn mark_names(class: &Class) -> Vec<String> {
-    class.marks.iter().map(ToString::to_string).collect()
-}
-
 pub(super) fn classification(found: sensitivity::Classification) -> Classification {
     let (overridden_by, override_reason) = found.overridden.map(|it| (it.by, it.reason)).unzip();
-    let (visibility, marks) = (found.class.visibility.to_string(), mark_names(&found.class));
+    let (visibility, marks) =
+        (found.class.visibility.into(), found.class.marks.iter().map(|&mark| mark.into()).collect());
     Classification { visibility, marks, rules: found.rules, overridden_by, override_reason }
 }
 
@@ -41,7 +39,7 @@ fn study_shown(found: sensitivity::ClassifiedStudy) -> ClassifiedStudy {
 
 fn rule_shown(rule: Rule) -> SensitivityRule {
     let Rule { name, description, modality, body_part, referrer, sender, class } = rule;
-    let (visibility, marks) = (class.visibility.to_string(), mark_names(&class));
+    let (visibility, marks) = (class.visibility.to_string(), class.marks.iter().map(ToString::to_string).collect());
     SensitivityRule { name, description, modality, body_part, referrer, sender, visibility, marks }
 }
 
@@ -51,22 +49,17 @@ fn entries(list: &[String]) -> Vec<String> {
     words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
-impl Operations {
-    pub fn sensitivity_rules(&self, site: Option<&str>) -> anyhow::Result<SensitivityRules> {
+impl SensitivityApi for Operations {
+    fn list_rules(&self, site: Option<String>) -> Result<SensitivityRules> {
         let service = &self.site.access.sensitivity;
-        let rules = self.answer(service.rules(&self.caller(""), site_named(site)?))?;
+        let rules = self.answer(service.rules(&self.caller(), site_named(site.as_deref())?))?;
         Ok(SensitivityRules {
             rules: rules.iter().cloned().map(rule_shown).collect(),
             is_applying: service.is_applying()?,
         })
     }
 
-    pub async fn put_sensitivity_rule(
-        &self,
-        user: &str,
-        site: Option<&str>,
-        it: SensitivityRule,
-    ) -> anyhow::Result<SensitivityRules> {
+    async fn put_rule(&self, site: Option<String>, it: SensitivityRule) -> Result<SensitivityRules> {
         let rule = Rule {
             class: class(&it.visibility, &it.marks)?,
             name: it.name,
@@ -76,41 +69,41 @@ impl Operations {
             referrer: entries(&it.referrer),
             sender: entries(&it.sender),
         };
-        self.answer(self.site.access.sensitivity.put_rule(&self.caller(user), site_named(site)?, rule).await)?;
+        self.answer(self.site.access.sensitivity.put_rule(&self.caller(), site_named(site.as_deref())?, rule).await)?;
         self.save_sensitivity_copy().await?;
-        self.sensitivity_rules(site)
+        self.list_rules(site)
     }
 
-    pub async fn remove_sensitivity_rule(
-        &self,
-        user: &str,
-        site: Option<&str>,
-        name: &str,
-    ) -> anyhow::Result<SensitivityRules> {
-        self.answer(self.site.access.sensitivity.remove_rule(&self.caller(user), site_named(site)?, name).await)?;
+    async fn remove_rule(&self, site: Option<String>, name: String) -> Result<SensitivityRules> {
+        self.answer(
+            self.site.access.sensitivity.remove_rule(&self.caller(), site_named(site.as_deref())?, &name).await,
+        )?;
         self.save_sensitivity_copy().await?;
-        self.sensitivity_rules(site)
+        self.list_rules(site)
     }
 
-    pub async fn classified_studies(&self, user: &str, patient: &str) -> anyhow::Result<Vec<ClassifiedStudy>> {
-        let studies = self.site.access.sensitivity.studies_of(&self.caller(user), &self.patient(patient)).await;
+    async fn classified_studies(&self, patient: String) -> Result<Vec<ClassifiedStudy>> {
+        let studies = self.site.access.sensitivity.studies_of(&self.caller(), &self.patient(&patient)).await;
         Ok(self.answer(studies)?.into_iter().map(study_shown).collect())
     }
 
-    pub async fn classify(&self, user: &str, change: SensitivityOverride) -> anyhow::Result<ClassifiedStudy> {
+    async fn classify(&self, change: SensitivityOverride) -> Result<ClassifiedStudy> {
         if change.visibility.is_none() && !change.marks.is_empty() {
             return Err(InvalidField::new("visibility", "marks need a visibility, which may be open").into());
         }
         let class = change.visibility.map(|visibility| class(&visibility, &change.marks)).transpose()?;
-        let (service, caller) = (&self.site.access.sensitivity, self.caller(user));
+        let (service, caller) = (&self.site.access.sensitivity, self.caller());
         let study = self.answer(service.set_override(&caller, &change.study, class, &change.reason).await)?;
         self.save_sensitivity_copy().await?;
         Ok(study_shown(study))
     }
+}
 
-    async fn save_sensitivity_copy(&self) -> anyhow::Result<()> {
-        let (engine, path) = (self.archive.engine().clone(), self.sensitivity_copy.clone());
+impl Operations {
+    async fn save_sensitivity_copy(&self) -> Result<()> {
+        let (engine, path) = (self.archive.engine().clone(), self.home.sensitivity_copy());
         let saved = tokio::task::spawn_blocking(move || sensitivity_copy::save(&*engine, &path)).await?;
-        saved.context("the change is in force, but its copy for `tessera rebuild-archive` was not saved. Repeat it")
+        let message = "the change is in force, but its copy for `tessera rebuild-archive` was not saved. Repeat it";
+        saved.context(message).map_err(|error| Error::internal(error).for_clients(message))
     }
 }

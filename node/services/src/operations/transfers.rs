@@ -1,6 +1,9 @@
 //! `tessera transfer`, and the lists of transfers on the web pages.
 
-use tessera_api::transfers::{FetchCall, Transfer, TransferKind, TransferPriority, TransferState, Transfers};
+use tessera_api::transfers::{
+    FetchCall, Transfer, TransferApi, TransferKind, TransferPriority, TransferState, Transfers,
+};
+use tessera_api::{Error, Kind, Result};
 use tessera_base::time::{monotonic, now_ms, rfc3339};
 use tessera_policy::Uid;
 use tessera_site::Caller;
@@ -30,12 +33,58 @@ fn kind(source: &Source) -> TransferKind {
     }
 }
 
+impl TransferApi for Operations {
+    async fn start_transfer(&self, call: FetchCall) -> Result<Transfer> {
+        let record = self.fetch_record(&call, true)?;
+        let caller = record.caller();
+        parse_field::<Uid>("study", &call.study)?;
+        self.answer(caller.assertion().and(self.site.identity.input.parse(&self.patient(&call.id))))?;
+        let mut submitted = self.queue.submit(record, None).map_err(|error| self.transfer_failed(error))?;
+        self.queue.sync().await.map_err(|error| self.transfer_failed(error))?;
+        // A request for a study that does not exist is not kept.
+        let found = self.queue.get(&submitted.id).ok_or_else(|| {
+            let error = submitted.attempt.try_recv().ok().flatten().and_then(|it| it.result.err());
+            self.transfer_failed(error.unwrap_or(TransferError::NotFound))
+        })?;
+        Ok(self.transfer_shown(&caller, found))
+    }
+
+    async fn transfers(&self, is_unfinished_only: Option<bool>) -> Result<Transfers> {
+        let (caller, queue) = (self.caller(), self.queue.clone());
+        let viewer = caller.clone();
+        let list = move || queue.list(&viewer, |it| is_unfinished_only != Some(true) || it.record.end.is_none());
+        Ok(Transfers { transfers: self.transfers_shown(&caller, tokio::task::spawn_blocking(list).await?).await? })
+    }
+
+    async fn transfer(&self, id: String) -> Result<Transfer> {
+        let caller = self.caller();
+        let found = self.queue.find(&caller, &id).map_err(|error| self.transfer_failed(error))?;
+        Ok(self.transfers_shown(&caller, vec![found]).await?.remove(0))
+    }
+
+    async fn cancel_transfer(&self, id: String) -> Result<Transfer> {
+        self.queue.cancel(&self.caller(), &id).await.map_err(|error| self.transfer_failed(error))?;
+        self.transfer(id).await
+    }
+
+    async fn retry_transfer(&self, id: String) -> Result<Transfer> {
+        self.queue.retry(&self.caller(), &id).await.map_err(|error| self.transfer_failed(error))?;
+        self.transfer(id).await
+    }
+}
+
 impl Operations {
-    pub(super) fn transfer_failed(&self, error: TransferError) -> anyhow::Error {
-        match error {
-            TransferError::Site(error) => self.failed(error),
-            error => error.into(),
-        }
+    pub(super) fn transfer_failed(&self, error: TransferError) -> Error {
+        let kind = match error {
+            TransferError::Site(error) => return self.failed(error),
+            TransferError::NotFound => Kind::NotFound,
+            TransferError::NotYours | TransferError::UserChanged => Kind::Forbidden,
+            TransferError::Completed | TransferError::Cancelled => Kind::Conflict,
+            TransferError::QueueFull => Kind::Unavailable,
+            TransferError::TooOld | TransferError::OrderClosed => Kind::Refused,
+            TransferError::Crashed => Kind::Internal,
+        };
+        Error::new(kind, error.code(), error)
     }
 
     fn transfer_shown(&self, caller: &Caller, Snapshot { record, phase, estimate, cause }: Snapshot) -> Transfer {
@@ -78,50 +127,11 @@ impl Operations {
     }
 
     /// Seeing other users' patients is audited.
-    async fn transfers_shown(&self, caller: &Caller, found: Vec<Snapshot>) -> anyhow::Result<Vec<Transfer>> {
+    async fn transfers_shown(&self, caller: &Caller, found: Vec<Snapshot>) -> Result<Vec<Transfer>> {
         if found.iter().any(|it| !it.record.is_of(caller)) {
             let audit = &self.site.users.audit;
             self.answer(audit.record_access(caller, Action::TransferList, Concerning::Nobody, String::new()).await)?;
         }
         Ok(found.into_iter().map(|it| self.transfer_shown(caller, it)).collect())
-    }
-
-    pub async fn transfers(&self, user: &str, is_unfinished_only: bool) -> anyhow::Result<Transfers> {
-        let (caller, queue) = (self.caller(user), self.queue.clone());
-        let viewer = caller.clone();
-        let list = move || queue.list(&viewer, |it| !is_unfinished_only || it.record.end.is_none());
-        Ok(Transfers { transfers: self.transfers_shown(&caller, tokio::task::spawn_blocking(list).await?).await? })
-    }
-
-    pub async fn transfer(&self, user: &str, id: &str) -> anyhow::Result<Transfer> {
-        let caller = self.caller(user);
-        let found = self.queue.find(&caller, id)?;
-        Ok(self.transfers_shown(&caller, vec![found]).await?.pop().ok_or(TransferError::NotFound)?)
-    }
-
-    /// Queues a fetch in the background, and returns once that is durable.
-    pub async fn start_transfer(&self, call: FetchCall) -> anyhow::Result<Transfer> {
-        let record = self.fetch_record(&call, true)?;
-        let caller = record.caller();
-        parse_field::<Uid>("study", &call.study)?;
-        self.answer(caller.assertion().and(self.site.identity.input.parse(&self.patient(&call.id))))?;
-        let mut submitted = self.queue.submit(record, None).map_err(|error| self.transfer_failed(error))?;
-        self.queue.sync().await.map_err(|error| self.transfer_failed(error))?;
-        // A request for a study that does not exist is not kept.
-        let found = self.queue.get(&submitted.id).ok_or_else(|| {
-            let error = submitted.attempt.try_recv().ok().flatten().and_then(|it| it.result.err());
-            self.transfer_failed(error.unwrap_or(TransferError::NotFound))
-        })?;
-        Ok(self.transfer_shown(&caller, found))
-    }
-
-    pub async fn cancel_transfer(&self, user: &str, id: &str) -> anyhow::Result<Transfer> {
-        self.queue.cancel(&self.caller(user), id).await.map_err(|error| self.transfer_failed(error))?;
-        self.transfer(user, id).await
-    }
-
-    pub async fn retry_transfer(&self, user: &str, id: &str) -> anyhow::Result<Transfer> {
-        self.queue.retry(&self.caller(user), id).await.map_err(|error| self.transfer_failed(error))?;
-        self.transfer(user, id).await
     }
 }

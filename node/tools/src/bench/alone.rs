@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use serde::de::DeserializeOwned;
-use tessera_api::client;
 use tessera_api::status::StatusDone;
+use tessera_api::{self as api, client};
 use tessera_base::ending::node_until_we_end;
 use tokio::process::{Child, Command};
 
@@ -103,7 +103,7 @@ impl Alone {
     }
 
     pub async fn status(&self) -> anyhow::Result<StatusDone> {
-        client::call(&self.dir.join("node.sock"), "/status", &(), |_| {}).await
+        client::call(&self.dir.join("node.sock"), api::status::status(), |_| {}).await
     }
 
     pub fn process_id(&self) -> Option<u32> {

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use tessera_api as api;
 use tessera_api::consultation::{
     CaseAction, CaseChanges, CaseList, Consultation, NewConsultation, ReportSubmission, ReportText, SubmissionOutcome,
 };
@@ -88,7 +89,7 @@ async fn found(root: &Path, seeds: &[u64]) -> anyhow::Result<(Federation, [Accou
     federation.found(root, &[]).await?;
     for node in [COUNTY, TOWNSHIP] {
         until("the federation has activated its protocol", async || {
-            let members: MembersDone = federation.call(node, "/members", &()).await?;
+            let members: MembersDone = federation.call(node, api::membership::members()).await?;
             Ok((members.protocol == members.known_protocol).then_some(()))
         })
         .await?;

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
+use tessera_api as api;
 use tessera_api::archive::{ImportCall, ImportDone};
 use tessera_api::consent::{ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall};
 use tessera_api::history::{HistoryCall, HistoryDone};
@@ -78,11 +79,11 @@ async fn measure(
 async fn register(federation: &mut Federation, study: &Study, files: &Path) -> anyhow::Result<()> {
     for member in [HOLDER, REQUESTER] {
         let call = CrosswalkCall { csv: study.crosswalk.clone(), remove: false, ..CrosswalkCall::default() };
-        let done: CrosswalkDone = federation.call(member, "/crosswalk", &call).await?;
+        let done: CrosswalkDone = federation.call(member, api::identity::load_crosswalk(call)).await?;
         ensure!(done.refused.is_empty(), "crosswalk rows were refused: {:?}", done.refused);
     }
     let call = ImportCall { paths: vec![std::fs::canonicalize(files)?] };
-    let done: ImportDone = federation.call(HOLDER, "/import", &call).await?;
+    let done: ImportDone = federation.call(HOLDER, api::archive::import(call)).await?;
     let (stored, all) = (done.stored, study.files.len());
     ensure!(
         stored == all as u64,
@@ -109,7 +110,7 @@ async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<(
         purpose: PURPOSE.to_owned(),
         days: 1,
     };
-    let code: ConsentCode = federation.call(HOLDER, "/consent/code", &agreed).await?;
+    let code: ConsentCode = federation.call(HOLDER, api::consent::issue_code(agreed)).await?;
     let grant = ConsentGrantCall {
         form: None,
         study: None,
@@ -119,7 +120,7 @@ async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<(
         patient_code: Some(code.code),
         days: 1,
     };
-    let _: ConsentDone = federation.call(REQUESTER, "/consent/grant", &grant).await?;
+    let _: ConsentDone = federation.call(REQUESTER, api::consent::grant(grant)).await?;
     settle(federation).await
 }
 
@@ -127,7 +128,7 @@ async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<(
 async fn fetch(federation: &Federation, study: &Study) -> anyhow::Result<f64> {
     let id = study.patient.clone();
     let history: HistoryDone =
-        federation.call(REQUESTER, "/history", &HistoryCall { id: id.clone(), user: String::new() }).await?;
+        federation.call(REQUESTER, api::history::history(HistoryCall { id: id.clone(), user: String::new() })).await?;
     let found = history.studies.first().context("the requester's history does not show the study")?;
     let call = FetchCall {
         study: found.study_uid.clone(),
@@ -138,7 +139,7 @@ async fn fetch(federation: &Federation, study: &Study) -> anyhow::Result<f64> {
         to: None,
     };
     let begun = Instant::now();
-    let done: FetchDone = federation.call(REQUESTER, "/fetch", &call).await?;
+    let done: FetchDone = federation.call(REQUESTER, api::transfers::fetch(call)).await?;
     let waited = begun.elapsed().as_secs_f64();
     ensure!(done.objects == study.files.len() as u64, "{} of {} objects arrived", done.objects, study.files.len());
     let megabytes = done.bytes as f64 / 1e6;

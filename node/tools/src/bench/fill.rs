@@ -5,8 +5,7 @@ use std::process::Stdio;
 
 use anyhow::ensure;
 use rustix::process::{Pid, Signal, kill_process};
-use tessera_api::client;
-use tessera_api::status::StatusDone;
+use tessera_api::{self as api, client};
 use tessera_base::config::{Config, SiteConfig};
 use tessera_base::ending::node_until_we_end;
 use tessera_base::home::Home;
@@ -46,7 +45,7 @@ pub async fn run(directory: &Path, studies: u32) -> anyhow::Result<()> {
 async fn start_once(directory: &Path, home: &Home) -> anyhow::Result<()> {
     let mut command = node_until_we_end(&std::env::current_exe()?, directory);
     let mut node = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-    while client::call::<_, StatusDone>(&home.socket(), "/status", &(), |_| {}).await.is_err() {
+    while client::call(&home.socket(), api::status::status(), |_| {}).await.is_err() {
         ensure!(node.try_wait()?.is_none(), "the node does not start; `tessera node` says why");
         tokio::time::sleep(START_POLL).await;
     }

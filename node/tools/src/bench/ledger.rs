@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use futures::future::try_join_all;
-use tessera_api::client;
+use tessera_api::{self as api, client};
 use tessera_base::home::Home;
 use tessera_consensus::grpc::Call;
 use tessera_consensus::grpc::client::GrpcTransport;
@@ -306,7 +306,7 @@ fn watch_certified(socket: PathBuf) -> watch::Receiver<u64> {
     let (sender, receiver) = watch::channel(0);
     tokio::spawn(async move {
         let mut known = 0_u64;
-        while let Ok(size) = client::call::<_, u64>(&socket, "/certified", &known, |_| {}).await {
+        while let Ok(size) = client::call(&socket, api::ledger::await_certified(known), |_| {}).await {
             known = size;
             if sender.send(size).is_err() {
                 return;

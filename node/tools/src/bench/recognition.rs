@@ -7,9 +7,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use tessera_api as api;
 use tessera_api::archive::{ImportCall, ImportDone};
 use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
-use tessera_api::quality::StudyQuality;
+use tessera_api::quality::{Severity, StudyQuality};
 use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionStatistics};
 use tessera_base::home::Home;
 use tessera_member::databases;
@@ -142,12 +143,12 @@ pub(super) async fn store(
         scans.iter().try_for_each(|scan| patient.write(*scan, directory.path()))?;
     }
     let loaded: CrosswalkDone =
-        federation.call(node, "/crosswalk", &CrosswalkCall { csv, ..CrosswalkCall::default() }).await?;
+        federation.call(node, api::identity::load_crosswalk(CrosswalkCall { csv, ..CrosswalkCall::default() })).await?;
     ensure!(loaded.refused.is_empty(), "crosswalk rows were refused: {:?}", loaded.refused);
     let call = ImportCall { paths: vec![std::fs::canonicalize(directory.path())?] };
-    let imported: ImportDone = federation.call(node, "/import", &call).await?;
+    let imported: ImportDone = federation.call(node, api::archive::import(call)).await?;
     ensure!(imported.refused.is_empty() && imported.without_room == 0, "files were refused: {imported:?}");
-    federation.call(node, "/registered", &()).await
+    federation.call(node, api::archive::await_registered()).await
 }
 
 /// Runs `work`, and prints by how much the node's resident memory grew at most.
@@ -186,7 +187,7 @@ async fn time_checks(federation: &Federation, seeds: impl Iterator<Item = &u64>)
     for seed in seeds {
         let patient = Patient::new(*seed, federation.members[ORDERER].issuer).identifier();
         let (query, begun) = (OrderQuery { patient, item: "胸部CT平扫".into(), clinician: None }, Instant::now());
-        let check: OrderCheck = federation.call(ORDERER, "/recognition/check", &(USER, query)).await?;
+        let check: OrderCheck = federation.call(ORDERER, api::recognition::check_order(query).by(USER)).await?;
         times.push(begun.elapsed().as_secs_f64() * 1e3);
         let assessed = check.candidates.iter().filter(|it| it.site == PLAN[HOLDER].0 && it.assessment.is_some());
         let found = (assessed.count(), check.prompt.map_or(0, |prompt| prompt.candidates.len()));
@@ -208,10 +209,11 @@ async fn check_quality(federation: &Federation, scan: Scan) -> anyhow::Result<()
     let (uid, mut times) = (Patient::new(1, PLAN[HOLDER].2).study_uid(scan), Vec::new());
     for _ in 0..ROUNDS {
         let begun = Instant::now();
-        let study: StudyQuality = federation.call(HOLDER, "/quality/show", &(USER, (&uid, true))).await?;
+        let study: StudyQuality =
+            federation.call(HOLDER, api::quality::study_quality(uid.clone(), Some(true)).by(USER)).await?;
         times.push(begun.elapsed().as_secs_f64());
         study.result.context("the study was not checked")?;
-        let skipped = study.findings.iter().find(|it| it.severity == "not-run").map(|it| &it.message);
+        let skipped = study.findings.iter().find(|it| it.severity == Severity::NotRun).map(|it| &it.message);
         ensure!(study.objects == scan.slices && skipped.is_none(), "the check is incomplete: {skipped:?}");
     }
     println!("  {:<36} {:.2} s", format!("median of {ROUNDS}"), Spread::of(&times));
@@ -219,7 +221,7 @@ async fn check_quality(federation: &Federation, scan: Scan) -> anyhow::Result<()
 }
 
 async fn statistics(federation: &Federation) -> anyhow::Result<RecognitionStatistics> {
-    federation.call(REGULATOR, "/recognition/statistics", &(USER, ())).await
+    federation.call(REGULATOR, api::recognition::recognition_statistics().by(USER)).await
 }
 
 fn decided(figures: &RecognitionStatistics) -> u64 {

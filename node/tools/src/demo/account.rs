@@ -10,7 +10,8 @@ use hyper::{Method, Request, Response, header};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tessera_api::users::{NewUser, User};
+use tessera_api as api;
+use tessera_api::users::NewUser;
 use tessera_base::http_client::HttpClient;
 use tessera_base::password::random_password;
 
@@ -39,7 +40,7 @@ impl Account {
     ) -> anyhow::Result<Self> {
         let (password, roles, title) = (random_password(), vec![role.into()], title.map(Into::into));
         let user = NewUser { name: name.into(), display_name, site: None, roles, title, password: password.clone() };
-        federation.call::<_, User>(node, "/user/add", &user).await?;
+        federation.call(node, api::users::add_user(user)).await?;
         Ok(Self { node, name, role, password })
     }
 

@@ -2,9 +2,10 @@
 
 use anyhow::ensure;
 use data_encoding::BASE64;
+use tessera_api as api;
 use tessera_api::consultation::RosterImport;
 use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
-use tessera_api::policy::PolicyOutcome;
+use tessera_api::policy::{PolicyOutcome, ProposalState};
 
 use super::federation::Federation;
 
@@ -14,7 +15,7 @@ pub const ROSTER_HEAD: &str =
 /// Waits until what is certified at one node has reached another.
 pub async fn await_replication(federation: &Federation, from: usize, to: usize) -> anyhow::Result<()> {
     let size = federation.status(from).await?.certified_size;
-    while federation.call::<_, u64>(to, "/certified", &(size - 1)).await? < size {}
+    while federation.call(to, api::ledger::await_certified(size - 1)).await? < size {}
     Ok(())
 }
 
@@ -22,10 +23,10 @@ pub async fn await_replication(federation: &Federation, from: usize, to: usize) 
 pub async fn contract(federation: &Federation, [proposer, other]: [usize; 2], purpose: &str) -> anyhow::Result<()> {
     let (with, purposes) = (vec![federation.members[other].name.into()], vec![purpose.into()]);
     let call = ProposeCall { with, purposes, hours: 24, days: 30 };
-    let proposed: ContractShown = federation.call(proposer, "/contract/propose", &call).await?;
+    let proposed: ContractShown = federation.call(proposer, api::contracts::propose_contract(call)).await?;
     await_replication(federation, proposer, other).await?;
     let call = ContractCall { contract: proposed.contract };
-    federation.call::<_, ContractShown>(other, "/contract/agree", &call).await?;
+    federation.call(other, api::contracts::agree_to_contract(call)).await?;
     await_replication(federation, other, proposer).await
 }
 
@@ -33,15 +34,23 @@ pub async fn contract(federation: &Federation, [proposer, other]: [usize; 2], pu
 pub async fn roster(federation: &Federation, hospital: usize, rows: &str) -> anyhow::Result<()> {
     let file = BASE64.encode(format!("{ROSTER_HEAD}{rows}").as_bytes());
     let import = RosterImport { file, sheet: None, site: None, note: "Sample roster".into(), dry_run: false };
-    let mut outcome: PolicyOutcome = federation.call(hospital, "/consult/roster", &("demo", import)).await?;
+    let mut outcome: PolicyOutcome =
+        federation.call(hospital, api::consultation::import_roster(import).by("demo")).await?;
     let (id, nodes, mut last) = (outcome.id.clone(), 0..federation.members.len(), hospital);
     for core in nodes.clone().filter(|node| federation.members[*node].role == "core") {
-        if outcome.state != "in-force" {
+        if outcome.state != ProposalState::InForce {
             await_replication(federation, last, core).await?;
-            (outcome, last) = (federation.call(core, "/policy/approve", &("demo", &id)).await?, core);
+            (outcome, last) = (
+                federation.call(core, api::policy::approve_policy(id.clone().unwrap_or_default()).by("demo")).await?,
+                core,
+            );
         }
     }
-    ensure!(outcome.state == "in-force", "the roster of {} was not approved", federation.members[hospital].name);
+    ensure!(
+        outcome.state == ProposalState::InForce,
+        "the roster of {} was not approved",
+        federation.members[hospital].name
+    );
     for node in nodes {
         await_replication(federation, last, node).await?;
     }

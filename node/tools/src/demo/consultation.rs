@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use tessera_api as api;
 use tessera_api::consultation::{
     CaseAction, CaseList, Consultation, ConsultationFigures, ConsultationStatistics, NewConsultation, ReportSubmission,
     ReportText, SubmissionOutcome,
@@ -84,7 +85,7 @@ async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow:
     let (patient, directory) = (Patient::new(seed, federation.members[C].issuer), root.join(format!("scans-{seed}")));
     patient.write(SCAN, &directory)?;
     let call = CrosswalkCall { csv: patient.crosswalk_row(), ..CrosswalkCall::default() };
-    let loaded: CrosswalkDone = federation.call(C, "/crosswalk", &call).await?;
+    let loaded: CrosswalkDone = federation.call(C, api::identity::load_crosswalk(call)).await?;
     ensure!(loaded.refused.is_empty(), "crosswalk rows were refused: {:?}", loaded.refused);
     story::send(federation, C, &directory).await?;
     story::settle(federation).await?;
@@ -102,7 +103,7 @@ async fn request(federation: &Federation, study: &str) -> anyhow::Result<String>
         physician: "测试乡镇医师".into(),
         ..NewConsultation::default()
     };
-    let case: Consultation = federation.call(C, "/consult/request", &(DOCTOR, new)).await?;
+    let case: Consultation = federation.call(C, api::consultation::request_consultation(new).by(DOCTOR)).await?;
     let assignment = case.assignments.first().context("nobody was assigned")?;
     let (expert, choice) = (&assignment.expert, &assignment.choice);
     ensure!(expert.user == EXPERTS[RESIDENT].1, "the case went to {}", expert.user);
@@ -152,7 +153,7 @@ async fn write(resident: &Session, id: &str) -> anyhow::Result<()> {
 
 async fn receive(federation: &Federation, id: &str) -> anyhow::Result<()> {
     let report = until("the signed report is filed at Hospital C", async || {
-        let case: Consultation = federation.call(C, "/consult/show", &(DOCTOR, id)).await?;
+        let case: Consultation = federation.call(C, api::consultation::consultation(id.into()).by(DOCTOR)).await?;
         Ok(case.reports.into_iter().find(|it| it.filed.is_some()))
     })
     .await?;
@@ -161,7 +162,7 @@ async fn receive(federation: &Federation, id: &str) -> anyhow::Result<()> {
     say(format!("written by {}, signed by {}:", report.author.name, signer.name));
     [FINDINGS, IMPRESSION, ADVICE].iter().for_each(|line| say(format!("  {line}")));
     say("it is filed with the study as a DICOM structured report, and can be printed or exported as FHIR");
-    federation.call::<_, Consultation>(C, "/consult/act", &(DOCTOR, (id, CaseAction::Seen))).await.map(drop)
+    federation.call(C, api::consultation::act_on_case(id.into(), CaseAction::Seen).by(DOCTOR)).await.map(drop)
 }
 
 async fn await_closed(expert: &Session, id: &str) -> anyhow::Result<()> {
@@ -179,7 +180,8 @@ async fn await_closed(expert: &Session, id: &str) -> anyhow::Result<()> {
 
 async fn show_figures(federation: &Federation) -> anyhow::Result<()> {
     let rows = until("the regulator counts the report", async || {
-        let figures: ConsultationStatistics = federation.call(REGULATOR, "/consult/statistics", &("demo", ())).await?;
+        let figures: ConsultationStatistics =
+            federation.call(REGULATOR, api::consultation::consultation_statistics().by("demo")).await?;
         Ok(Some(figures.rows).filter(|rows| rows.iter().any(|it| it.reported > 0)))
     })
     .await?;

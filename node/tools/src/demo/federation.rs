@@ -10,10 +10,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tessera_api::client;
 use tessera_api::status::StatusDone;
+use tessera_api::{self as api, Call, client};
 use tessera_base::ending::node_until_we_end;
 use tokio::process::{Child, Command};
 
@@ -251,17 +250,12 @@ impl Federation {
     }
 
     /// Calls a node's control socket.
-    pub async fn call<A: Serialize, R: DeserializeOwned>(
-        &self,
-        index: usize,
-        path: &str,
-        argument: &A,
-    ) -> anyhow::Result<R> {
-        client::call(&self.members[index].dir.join("node.sock"), path, argument, |_| {}).await
+    pub async fn call<R: DeserializeOwned>(&self, index: usize, call: Call<R>) -> anyhow::Result<R> {
+        client::call(&self.members[index].dir.join("node.sock"), call, |_| {}).await
     }
 
     pub async fn status(&self, index: usize) -> anyhow::Result<StatusDone> {
-        self.call(index, "/status", &()).await
+        self.call(index, api::status::status()).await
     }
 
     /// Waits until `reached` holds for the states of all running nodes.

@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use anyhow::Context;
+use tessera_api as api;
 use tessera_api::film::{IdentityCheck, IssuedLink, NewConsentCredential, NewFilm};
 use tessera_api::history::{HistoryCall, HistoryDone};
 
@@ -18,14 +19,14 @@ pub fn enable_portal(federation: &Federation) -> anyhow::Result<()> {
 
 pub async fn print_samples(federation: &Federation, patient: &str) -> anyhow::Result<()> {
     let call = HistoryCall { id: patient.to_owned(), user: "demo".into() };
-    let history: HistoryDone = federation.call(A, "/history", &call).await?;
+    let history: HistoryDone = federation.call(A, api::history::history(call)).await?;
     let own = history.studies.into_iter().filter(|study| study.here).max_by_key(|study| study.objects);
     let study = own.context("the sample patient has no study at Hospital A")?.study_uid;
     let film = NewFilm { study, days: None, sensitive_reason: None };
-    let film: IssuedLink = federation.call(A, "/film/issue", &("demo", film)).await?;
+    let film: IssuedLink = federation.call(A, api::film::issue_film(film).by("demo")).await?;
     let credential =
         NewConsentCredential { patient: patient.into(), identity_check: IdentityCheck::IdCard, note: None, days: None };
-    let credential: IssuedLink = federation.call(A, "/film/issue-credential", &("demo", credential)).await?;
+    let credential: IssuedLink = federation.call(A, api::film::issue_credential(credential).by("demo")).await?;
     println!("\nThe first patient's cloud film at Hospital A:");
     println!(" 16. As the patient, open {} with the code {}.", film.url, film.code);
     println!(" 17. Grant or withdraw consent at {} with the code {}.", credential.url, credential.code);

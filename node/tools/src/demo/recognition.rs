@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use tessera_api as api;
 use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
-use tessera_api::quality::{AttachedReport, NewReport, Report, ReportQuery, StudyQuality};
+use tessera_api::quality::{NewReport, Report, ReportQuery, StudyQuality};
 use tessera_api::recognition::{
-    Candidate, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionCounts, RecognitionStatistics,
+    Candidate, NewDecision, Obstacle, OrderCheck, OrderQuery, Prompt, QualityResult, RecognitionCounts,
+    RecognitionStatistics,
 };
 use tessera_api::transfers::{FetchCall, FetchDone};
 
@@ -63,7 +65,7 @@ async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow:
     let (patient, directory) = (Patient::new(seed, federation.members[A].issuer), root.join(format!("scans-{seed}")));
     SCANS.iter().try_for_each(|scan| patient.write(*scan, &directory))?;
     let call = CrosswalkCall { csv: patient.crosswalk_row(), ..CrosswalkCall::default() };
-    let loaded: CrosswalkDone = federation.call(A, "/crosswalk", &call).await?;
+    let loaded: CrosswalkDone = federation.call(A, api::identity::load_crosswalk(call)).await?;
     ensure!(loaded.refused.is_empty(), "crosswalk rows were refused: {:?}", loaded.refused);
     story::send(federation, A, &directory).await?;
     let report = NewReport {
@@ -73,7 +75,7 @@ async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow:
         title: Some("CT 诊断报告".into()),
         author: Some("测试医师".into()),
     };
-    federation.call::<_, AttachedReport>(A, "/report/attach", &("demo-radiologist", report)).await?;
+    federation.call(A, api::quality::attach_report(report).by("demo-radiologist")).await?;
     say(format!("a radiologist attaches a report to the CT of {} days ago", RECENT.days_ago));
     story::settle(federation).await?;
     Ok(patient)
@@ -81,10 +83,10 @@ async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow:
 
 async fn show_quality(federation: &Federation, patient: &Patient) -> anyhow::Result<()> {
     for scan in SCANS {
-        let call = ("demo-technologist", (patient.study_uid(scan), false));
-        let study: StudyQuality = federation.call(A, "/quality/show", &call).await?;
-        let result = study.result.as_deref().context("Hospital A has not checked a study")?;
-        ensure!((result == "fail") == (scan.number == FAILED.number), "the quality check gave {result}");
+        let call = api::quality::study_quality(patient.study_uid(scan), None).by("demo-technologist");
+        let study: StudyQuality = federation.call(A, call).await?;
+        let result = study.result.context("Hospital A has not checked a study")?;
+        ensure!((result == QualityResult::Fail) == (scan.number == FAILED.number), "the quality check gave {result}");
         let item = study.items.first().context("Hospital A has not mapped a study")?;
         say(format!("{} {} is item {}; technical check: {result}", study.study_date, study.description, item.code));
         study.findings.iter().for_each(|it| say(format!("  {}: {} ({} rule)", it.severity, it.message, it.level)));
@@ -94,10 +96,10 @@ async fn show_quality(federation: &Federation, patient: &Patient) -> anyhow::Res
 
 async fn order(federation: &Federation, patient: &Patient) -> anyhow::Result<Prompt> {
     let query = OrderQuery { patient: patient.identifier(), item: ORDER.into(), clinician: None };
-    let check: OrderCheck = federation.call(B, "/recognition/check", &(DOCTOR, query)).await?;
+    let check: OrderCheck = federation.call(B, api::recognition::check_order(query).by(DOCTOR)).await?;
     say(format!("{ORDER} for {}, checked against B's own replica:", check.patient));
     check.candidates.iter().for_each(show_candidate);
-    for (scan, expected) in [(RECENT, &[][..]), (EXPIRED, &["expired"]), (FAILED, &["quality-failed"])] {
+    for (scan, expected) in [(RECENT, &[][..]), (EXPIRED, &[Obstacle::Expired]), (FAILED, &[Obstacle::QualityFailed])] {
         let candidate = check.candidates.iter().find(|it| it.study_uid == patient.study_uid(scan));
         let reasons = &candidate.context("the order check misses one of Hospital A's studies")?.reasons;
         ensure!(reasons == expected, "the CT of {} days ago has the reasons {reasons:?}", scan.days_ago);
@@ -116,7 +118,7 @@ fn show_candidate(it: &Candidate) {
 async fn read_report(federation: &Federation, patient: &Patient) -> anyhow::Result<()> {
     let study = patient.study_uid(RECENT);
     let query = ReportQuery { study: study.clone(), patient: patient.identifier(), purpose: None, holder: None };
-    let reports: Vec<Report> = federation.call(B, "/report/show", &(DOCTOR, query)).await?;
+    let reports: Vec<Report> = federation.call(B, api::quality::read_reports(query).by(DOCTOR)).await?;
     let report = reports.first().context("Hospital A sent no report")?;
     ensure!(report.text.as_deref().is_some_and(|text| text.contains(REPORT)), "the report's text has changed");
     say(format!("{}, by {}:", report.title, report.author));
@@ -136,9 +138,10 @@ async fn accept(federation: &Federation, patient: &Patient, prompt: &Prompt) -> 
         holder: None,
         to: None,
     };
-    let fetched: FetchDone = federation.call(B, "/fetch", &call).await?;
+    let fetched: FetchDone = federation.call(B, api::transfers::fetch(call)).await?;
     let choice = NewDecision { accept: true, study: None, reason: None, note: String::new() };
-    let decided: Prompt = federation.call(B, "/recognition/decide", &(DOCTOR, (&prompt.id, choice))).await?;
+    let decided: Prompt =
+        federation.call(B, api::recognition::decide_order(prompt.id.clone(), choice).by(DOCTOR)).await?;
     let decision = decided.decision.context("the decision was not recorded")?;
     ensure!(decision.evidence_objects.map(u64::from) == Some(fetched.objects), "the evidence copy is incomplete");
     say(format!("the {} objects that the doctor saw are kept as an evidence copy", fetched.objects));
@@ -158,7 +161,8 @@ struct Totals {
 }
 
 async fn totals(federation: &Federation) -> anyhow::Result<Totals> {
-    let figures: RecognitionStatistics = federation.call(REGULATOR, "/recognition/statistics", &("demo", ())).await?;
+    let figures: RecognitionStatistics =
+        federation.call(REGULATOR, api::recognition::recognition_statistics().by("demo")).await?;
     let sum = |count: fn(&RecognitionCounts) -> u64| figures.recognition.iter().map(count).sum();
     Ok(Totals {
         prompted: sum(|it| it.prompted),

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use tessera_api as api;
 use tessera_api::consent::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+    ConsentCode, ConsentCodeCall, ConsentGrantCall, ConsentRevokeCall, ConsentShown, ConsentStatus, IdCall,
 };
-use tessera_api::policy::{PolicyDraft, PolicyOutcome};
+use tessera_api::policy::{PolicyDraft, PolicyOutcome, ProposalState};
 use tessera_site::features::policy::AccessSettings;
 
 use super::account::Account;
@@ -88,24 +89,26 @@ async fn approve_encounter_access(federation: &Federation) -> anyhow::Result<()>
         replaces: None,
         dry_run: false,
     };
-    let proposed: PolicyOutcome = federation.call(B, "/policy/propose", &("demo", draft)).await?;
+    let proposed: PolicyOutcome = federation.call(B, api::policy::propose_policy(draft).by("demo")).await?;
     await_replication(federation, B, A).await?;
-    let approved: PolicyOutcome = federation.call(A, "/policy/approve", &("demo", proposed.id)).await?;
-    anyhow::ensure!(approved.state == "in-force", "encounter access was not approved");
+    let approved: PolicyOutcome =
+        federation.call(A, api::policy::approve_policy(proposed.id.unwrap_or_default()).by("demo")).await?;
+    anyhow::ensure!(approved.state == ProposalState::InForce, "encounter access was not approved");
     Ok(())
 }
 
 /// The story ends with the patient's denial at Hospital A.
 async fn consent_again(federation: &Federation, patient: &str) -> anyhow::Result<()> {
     let (id, user) = (|| patient.to_owned(), || "demo".to_owned());
-    let consents: Vec<ConsentShown> = federation.call(A, "/consent/list", &IdCall { id: id(), user: user() }).await?;
-    for denial in consents.into_iter().filter(|consent| consent.state_code == "denial") {
+    let consents: Vec<ConsentShown> =
+        federation.call(A, api::consent::consents(IdCall { id: id(), user: user() })).await?;
+    for denial in consents.into_iter().filter(|consent| consent.state_code == ConsentStatus::Denial) {
         let call = ConsentRevokeCall { consent: denial.consent, id: Some(id()), user: user() };
-        federation.call::<_, ConsentDone>(A, "/consent/revoke", &call).await?;
+        federation.call(A, api::consent::revoke(call)).await?;
     }
     let (to_site, purpose) = (federation.members[B].name.to_owned(), "treatment".to_owned());
     let call = ConsentCodeCall { id: id(), to_site: to_site.clone(), purpose: purpose.clone(), study: None, days: 30 };
-    let code: ConsentCode = federation.call(A, "/consent/code", &call).await?;
+    let code: ConsentCode = federation.call(A, api::consent::issue_code(call)).await?;
     let call = ConsentGrantCall {
         form: None,
         id: id(),
@@ -115,5 +118,5 @@ async fn consent_again(federation: &Federation, patient: &str) -> anyhow::Result
         patient_code: Some(code.code),
         days: 30,
     };
-    federation.call::<_, ConsentDone>(B, "/consent/grant", &call).await.map(drop)
+    federation.call(B, api::consent::grant(call)).await.map(drop)
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, bail, ensure};
+use tessera_api as api;
 use tessera_api::archive::{ImportCall, ImportDone};
 use tessera_api::consent::{ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall};
 use tessera_api::history::{HistoryCall, HistoryDone, HistoryStudy};
@@ -154,7 +155,7 @@ pub async fn send(federation: &Federation, index: usize, directory: &Path) -> an
 
 async fn import(federation: &Federation, index: usize, directory: &Path) -> anyhow::Result<()> {
     let call = ImportCall { paths: vec![std::fs::canonicalize(directory)?] };
-    let done: ImportDone = federation.call(index, "/import", &call).await?;
+    let done: ImportDone = federation.call(index, api::archive::import(call)).await?;
     let refused = done.refused.len();
     say(format!("imported {} objects ({:.1} MB), {refused} files refused", done.stored, done.bytes as f64 / 1e6));
     Ok(())
@@ -170,7 +171,7 @@ pub async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
     federation.wait("everything is registered and certified", settled).await?;
     // An assessment follows its study's registration.
     for index in [A, B, C].into_iter().filter(|index| federation.is_running(*index)) {
-        federation.call::<_, ()>(index, "/registered", &()).await?;
+        federation.call(index, api::archive::await_registered()).await?;
     }
     federation.wait("all assessments are certified", settled).await?;
     let waited = begun.elapsed();
@@ -186,7 +187,7 @@ pub async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
 async fn crosswalk(federation: &mut Federation, phantom: &Phantom) -> anyhow::Result<()> {
     for index in [A, B, C] {
         let call = CrosswalkCall { csv: phantom.crosswalk.clone(), remove: false, ..CrosswalkCall::default() };
-        let done: CrosswalkDone = federation.call(index, "/crosswalk", &call).await?;
+        let done: CrosswalkDone = federation.call(index, api::identity::load_crosswalk(call)).await?;
         ensure!(done.refused.is_empty(), "crosswalk rows were refused: {:?}", done.refused);
         say(format!(
             "{:<28} {} rows, {} patients linked",
@@ -201,7 +202,7 @@ fn lookup(patient: &str) -> HistoryCall {
 }
 
 pub async fn ask_history(federation: &Federation, index: usize, patient: &str) -> anyhow::Result<HistoryDone> {
-    federation.call(index, "/history", &lookup(patient)).await
+    federation.call(index, api::history::history(lookup(patient))).await
 }
 
 fn show(history: &HistoryDone) {
@@ -254,7 +255,7 @@ async fn try_fetch(
         holder: None,
         to: to.map(Path::to_owned),
     };
-    federation.call(B, "/fetch", &call).await
+    federation.call(B, api::transfers::fetch(call)).await
 }
 
 async fn must_refuse(federation: &Federation, patient: &str, study: &HistoryStudy) -> anyhow::Result<()> {
@@ -286,7 +287,7 @@ fn grant_call(patient: &str, patient_code: Option<String>) -> ConsentGrantCall {
 }
 
 async fn lone_grant(federation: &mut Federation, patient: &str, study: &HistoryStudy) -> anyhow::Result<()> {
-    let done: ConsentDone = federation.call(B, "/consent/grant", &grant_call(patient, None)).await?;
+    let done: ConsentDone = federation.call(B, api::consent::grant(grant_call(patient, None))).await?;
     say(format!("B recorded {} without the patient's code", done.consent));
     settle(federation).await?;
     must_refuse(federation, patient, study).await
@@ -300,13 +301,13 @@ pub async fn grant(federation: &mut Federation, patient: &str) -> anyhow::Result
         purpose: "treatment".into(),
         days: 30,
     };
-    let code: ConsentCode = federation.call(A, "/consent/code", &agreed).await?;
+    let code: ConsentCode = federation.call(A, api::consent::issue_code(agreed)).await?;
     say(format!(
         "A gave the patient the code {}, for one grant to {} for {}, to be used within {} days",
         code.code, code.to_site, code.purpose, code.valid_days
     ));
     let call = grant_call(patient, Some(code.code.clone()));
-    let done: ConsentDone = federation.call(B, "/consent/grant", &call).await?;
+    let done: ConsentDone = federation.call(B, api::consent::grant(call)).await?;
     say(format!("B recorded consent {}", done.consent));
     settle(federation).await?;
     Ok((done.consent, code.code))
@@ -344,7 +345,7 @@ async fn revoke(
 ) -> anyhow::Result<()> {
     let call = ConsentRevokeCall { consent: consent.to_owned(), id: None, user: String::new() };
     let begun = Instant::now();
-    let done: ConsentDone = federation.call(B, "/consent/revoke", &call).await?;
+    let done: ConsentDone = federation.call(B, api::consent::revoke(call)).await?;
     ensure!(done.certified, "the revocation was not certified in time");
     tell_bounds(&done, begun)?;
     settle(federation).await?;
@@ -354,7 +355,7 @@ async fn revoke(
         begun.elapsed().as_secs_f64()
     ));
     let used = grant_call(patient, Some(code.to_owned()));
-    let again: anyhow::Result<ConsentDone> = federation.call(B, "/consent/grant", &used).await;
+    let again: anyhow::Result<ConsentDone> = federation.call(B, api::consent::grant(used.clone())).await;
     let refused = again.err().context("Hospital B accepted the same code twice")?;
     ensure!(
         format!("{refused:#}").contains("already redeemed"),
@@ -362,7 +363,7 @@ async fn revoke(
     );
     say(format!("B rejects the same code the second time: {refused:#}"));
     // Nor does it help to give it in elsewhere: the holder knows which consent spent it.
-    let elsewhere: ConsentDone = federation.call(C, "/consent/grant", &used).await?;
+    let elsewhere: ConsentDone = federation.call(C, api::consent::grant(used)).await?;
     say(format!("C records {} with the used code", elsewhere.consent));
     settle(federation).await?;
     must_refuse(federation, patient, study).await?;
@@ -391,7 +392,7 @@ async fn deny(federation: &mut Federation, patient: &str, study: &HistoryStudy) 
     say(format!("B may fetch again: {} objects verified", done.objects));
     let call = ConsentRevokeCall { consent, id: Some(patient.to_owned()), user: String::new() };
     let begun = Instant::now();
-    let done: ConsentDone = federation.call(A, "/consent/revoke", &call).await?;
+    let done: ConsentDone = federation.call(A, api::consent::revoke(call)).await?;
     let denial = done.denial.as_ref().context("Hospital A recorded no denial")?;
     ensure!(done.certified, "the denial was not certified in time");
     say(format!("A refuses immediately, and has recorded denial {denial}"));
@@ -490,7 +491,7 @@ async fn regulator(federation: &Federation, patient: &str) -> anyhow::Result<()>
         "{counted} objects according to the statistics encrypted for the regulator; B also holds working copies"
     ));
     ensure!(counted > 0 && counted <= held, "the regulator counts {counted} objects, the hospitals hold {held}");
-    let person = federation.call::<_, HistoryDone>(REGULATOR, "/history", &lookup(patient)).await;
+    let person = federation.call(REGULATOR, api::history::history(lookup(patient))).await;
     ensure!(
         person.is_err_and(|error| error.to_string().contains("cannot look up patients")),
         "the regulator's patient lookup was not refused as expected"

@@ -213,7 +213,12 @@ mod tests {
     #[test]
     fn numbers_states_and_refusals_read_well() {
         assert_eq!(["resident:****09", "hospital:A/*****", "x"].map(shortened), ["resident:…09", "hospital:A/…", "x"]);
-        let study = HistoryStudy { state: "released".into(), revision: 1, certified: true, ..Default::default() };
+        let study = HistoryStudy {
+            state: tessera_api::history::StudyState::Released,
+            revision: 1,
+            certified: true,
+            ..Default::default()
+        };
         assert_eq!(state(&study), "released");
         assert_eq!(
             state(&HistoryStudy { revision: 2, certified: false, ..study }),

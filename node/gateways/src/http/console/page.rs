@@ -2,6 +2,7 @@
 //! regulator's node has neither archive nor search; its page counts.
 //! Not here: where the values come from, and a patient's history. Every value goes through [`escape`].
 
+use tessera_api::membership::NodeRole;
 use tessera_api::status::{PeerShown, StatusDone, VolumeShown};
 use tessera_site::catalogue::{Phase, StudyRecord};
 
@@ -16,10 +17,6 @@ const VOLUMES_MAX: usize = 240;
 const WARNINGS_MAX: usize = 20;
 /// A replica older than this is marked, in milliseconds: the core certifies every few seconds.
 const STALE_MS: u64 = 60_000;
-
-/// The role of a regulator's node, which looks nobody up.
-const OBSERVER: &str = "observer";
-const CORE: &str = "core";
 
 /// What for an examination may be fetched: the value for the rules, and the words for people.
 const PURPOSES: [(&str, &str); 6] = [
@@ -37,7 +34,7 @@ pub fn first(site: &str, issuer: &str, status: &Result<StatusDone, String>, late
         .iter()
         .map(|(value, words)| format!("<option value=\"{}\">{}</option>", escape(value), escape(words)))
         .collect();
-    let looks_up = !status.as_ref().is_ok_and(|status| status.role == OBSERVER);
+    let looks_up = !status.as_ref().is_ok_and(|status| status.role == NodeRole::Observer);
     search_parts(include_str!("console.html"), looks_up)
         .replace("{{purposes}}", &purposes)
         .replace("{{issuer}}", &escape(issuer))
@@ -60,7 +57,7 @@ fn search_parts(html: &str, wanted: bool) -> String {
 /// The part that is renewed while the page is open.
 pub fn live(status: &Result<StatusDone, String>, latest: &[StudyRecord]) -> String {
     match status {
-        Ok(status) if status.role == OBSERVER => node(status),
+        Ok(status) if status.role == NodeRole::Observer => node(status),
         Ok(status) => format!("{}{}", node(status), latest_table(latest)),
         Err(error) => {
             format!("{}{}", problem("Cannot read this node's status", error), latest_table(latest))
@@ -84,7 +81,7 @@ fn node(status: &StatusDone) -> String {
         true => String::new(),
         false => format!("<div class=\"notice\"><strong>Needs attention</strong><ul>{warnings}</ul></div>"),
     };
-    let (own, counted) = match status.role == OBSERVER {
+    let (own, counted) = match status.role == NodeRole::Observer {
         true => (String::new(), volumes(status)),
         false => (archive(status), String::new()),
     };
@@ -133,7 +130,7 @@ fn outbox(status: &StatusDone) -> String {
     // Only the core knows who leads it.
     match &status.leader {
         Some(leader) => facts.push(("core leader", escape(leader))),
-        None if status.role == CORE => facts.push(("core leader", "unknown".to_owned())),
+        None if status.role == NodeRole::Core => facts.push(("core leader", "unknown".to_owned())),
         None => {}
     }
     tile("Pending in the outbox", &count(status.outbox_pending), &facts, state)
@@ -195,7 +192,7 @@ fn peer(peer: &PeerShown, own_name: &str) -> Vec<String> {
         false => ("bad", "not connected"),
     };
     let connection = format!("<span class=\"dot {state}\"></span>{word}");
-    vec![escape(&peer.name), escape(&peer.sites.join(", ")), escape(&peer.role), connection]
+    vec![escape(&peer.name), escape(&peer.sites.join(", ")), peer.role.to_string(), connection]
 }
 
 fn latest_table(latest: &[StudyRecord]) -> String {
@@ -274,7 +271,7 @@ mod tests {
         let study = HistoryStudy {
             study_uid: hostile.clone(),
             site_name: hostile.clone(),
-            state: hostile.clone(),
+            description: hostile.clone(),
             ..Default::default()
         };
         let done = HistoryDone {
@@ -309,8 +306,8 @@ mod tests {
             examinations: 7,
             ..Default::default()
         };
-        for (role, searches) in [("observer", false), ("core", true), ("member", true)] {
-            let status = StatusDone { role: role.into(), volumes: vec![volume.clone()], ..Default::default() };
+        for (role, searches) in [(NodeRole::Observer, false), (NodeRole::Core, true), (NodeRole::Member, true)] {
+            let status = StatusDone { role, volumes: vec![volume.clone()], ..Default::default() };
             let page = first("site", "issuer", &Ok(status), &[]);
             assert!(!page.contains("{{"), "{role}");
             for part in ["history-form", "fetch-dialog", "<select id=\"purpose\">"] {

@@ -422,13 +422,13 @@ async fn a_study_elsewhere_is_fetched_or_refused() {
 async fn what_is_not_fetched_has_a_status_that_says_whether_asking_again_helps() {
     let web = Web::new();
     let path = "/dicom-web/studies/1.2.3?patient=resident:110105&purpose=treatment&user=li.wei";
-    type Failed = fn() -> anyhow::Error;
+    type Failed = fn() -> tessera_api::Error;
     let table: [(Failed, StatusCode, &str, &str); 5] = [
         (no_consent, StatusCode::FORBIDDEN, "", "no consent is in force"),
         (cut_off, StatusCode::SERVICE_UNAVAILABLE, "60", "too old to decide"),
         (gone, StatusCode::NOT_FOUND, "", "no longer has this revision"),
         (faulty, StatusCode::BAD_GATEWAY, "", "could not record the disclosure"),
-        (|| anyhow::anyhow!("connection refused"), StatusCode::BAD_GATEWAY, "", "connection refused"),
+        (|| tessera_api::Error::refused("connection refused"), StatusCode::BAD_GATEWAY, "", "connection refused"),
     ];
     for (error, status, retry_after, text) in table {
         *web.told.fetch_error.lock().expect("a lock") = Some(error);

@@ -1,13 +1,12 @@
 //! Rosters, hosting, and the settings that forms need.
 
-use std::sync::Arc;
-
 use anyhow::bail;
+use tessera_api::Result;
 use tessera_api::consultation::{
-    ConsultationSettings, CriticalName, HostingEntry, ReportTemplate, ReportText, RosterExpert, RosterImport,
-    SiteRoster,
+    ConsultationSettings, CriticalName, HostingEntry, ReportTemplate, ReportText, RosterApi, RosterExpert,
+    RosterImport, SiteRoster,
 };
-use tessera_api::policy::{PolicyDraft, PolicyOutcome};
+use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
 use tessera_clinical::consultation::hosting::{Entry, Hosting};
 use tessera_clinical::consultation::roster::{Certificate, Expert, Roster};
 use tessera_clinical::consultation::specialty;
@@ -21,7 +20,7 @@ use tessera_site::features::policy::PolicyDocument;
 
 use super::super::catalogue::{invalid_file, read_rows};
 use super::super::policy::site_named;
-use super::super::{Failure, InvalidField, Operations, parse_field};
+use super::super::{InvalidField, Operations, parse_field};
 use super::parse_choice;
 
 /// A roster marks a qualification this long before it expires.
@@ -33,8 +32,8 @@ fn expert_shown(it: &Expert, today: Day, minute_of_week: u16) -> RosterExpert {
     RosterExpert {
         user: it.user.clone(),
         name: it.name.clone(),
-        title: it.title.to_string(),
-        level: it.level.to_string(),
+        title: it.title.into(),
+        level: it.level.into(),
         hospital_grade: it.hospital_grade.clone(),
         licence: it.licence.to_string(),
         ct: it.ct.to_string(),
@@ -48,8 +47,8 @@ fn expert_shown(it: &Expert, today: Day, minute_of_week: u16) -> RosterExpert {
     }
 }
 
-impl Operations {
-    pub fn consultation_settings(&self) -> anyhow::Result<ConsultationSettings> {
+impl RosterApi for Operations {
+    fn consultation_settings(&self) -> Result<ConsultationSettings> {
         let settings = &self.answer(self.site.quality.standards.consultation_settings())?.value;
         let critical = settings.critical.iter().cloned().map(|it| CriticalName {
             code: it.code,
@@ -74,9 +73,9 @@ impl Operations {
         Ok(ConsultationSettings { specialties, critical_minutes, critical, templates })
     }
 
-    /// The caller's site's roster, and every other that lists an expert. It may block.
-    pub fn rosters(&self) -> anyhow::Result<Vec<SiteRoster>> {
-        let (service, caller) = (self.consultations(), self.caller(""));
+    /// The caller's site's roster, and every other that lists an expert.
+    fn rosters(&self) -> Result<Vec<SiteRoster>> {
+        let (service, caller) = (self.consultations(), self.caller());
         let (partners, today) =
             (self.answer(service.partners(&caller.site))?, self.answer(self.site.quality.standards.today())?);
         let minute = self.answer(service.minute_of_week())?;
@@ -91,19 +90,9 @@ impl Operations {
         Ok(shown.filter(|it| it.own || !it.experts.is_empty()).collect())
     }
 
-    /// The named site if the caller may manage it, and otherwise the caller's.
-    fn managed_site(&self, user: &str, site: Option<&str>) -> anyhow::Result<SiteId> {
-        let caller = self.caller(user);
-        match self.answer(self.site.access.policies.subject(&caller, PolicyDocument::Hosting, site_named(site)?))?.scope
-        {
-            Scope::Site(site) | Scope::SiteApproved(site) => Ok(site),
-            Scope::Federation => Ok(caller.site),
-        }
-    }
-
-    pub async fn import_roster(self: &Arc<Self>, user: &str, import: RosterImport) -> anyhow::Result<PolicyOutcome> {
+    async fn import_roster(&self, import: RosterImport) -> Result<PolicyOutcome> {
         let RosterImport { file, sheet, site, note, dry_run } = import;
-        let id = self.managed_site(user, site.as_deref())?;
+        let id = self.managed_site(site.as_deref())?;
         let names = [id.to_string(), self.site_name(&id)];
         let convert = move || {
             let roster = Roster::from_rows(&read_rows(&file, sheet.as_deref())?)?;
@@ -121,11 +110,11 @@ impl Operations {
         };
         let text = tokio::task::spawn_blocking(convert).await?.map_err(invalid_file)?;
         let name = PolicyDocument::ExpertRoster.name().into();
-        self.propose_policy(user, PolicyDraft { name, site, text, note, replaces: None, dry_run }).await
+        self.propose_policy(PolicyDraft { name, site, text, note, replaces: None, dry_run }).await
     }
 
-    pub fn hosting(&self, site: Option<&str>) -> anyhow::Result<Vec<HostingEntry>> {
-        let hosting = self.answer(self.site.quality.standards.hosting(&self.managed_site("", site)?))?;
+    fn hosting(&self, site: Option<String>) -> Result<Vec<HostingEntry>> {
+        let hosting = self.answer(self.site.quality.standards.hosting(&self.managed_site(site.as_deref())?))?;
         let shown = |it: Entry| HostingEntry {
             provider: it.provider,
             mode: it.mode.to_string(),
@@ -135,14 +124,8 @@ impl Operations {
         Ok(hosting.value.entries.iter().cloned().map(shown).collect())
     }
 
-    /// Replaces all of a site's entries.
-    pub async fn set_hosting(
-        &self,
-        user: &str,
-        site: Option<String>,
-        entries: Vec<HostingEntry>,
-    ) -> anyhow::Result<Vec<HostingEntry>> {
-        let (known, id) = (self.hosting(site.as_deref())?, self.managed_site(user, site.as_deref())?);
+    async fn set_hosting(&self, site: Option<String>, entries: Vec<HostingEntry>) -> Result<Vec<HostingEntry>> {
+        let (known, id) = (self.hosting(site.clone())?, self.managed_site(site.as_deref())?);
         let (partners, mut hosting) =
             (self.answer(self.consultations().partners(&id))?, Hosting { entries: Vec::new() });
         for HostingEntry { provider, mode, modalities, responsible } in entries {
@@ -160,10 +143,21 @@ impl Operations {
         }
         let (name, text) = (PolicyDocument::Hosting.name().into(), hosting.to_text());
         let draft = PolicyDraft { name, site: site.clone(), text, note: String::new(), replaces: None, dry_run: false };
-        let is_unchanged = |it: &Failure| matches!(it.error, SiteError::Document(DocumentError::Unchanged));
-        match self.propose_policy(user, draft).await {
-            Err(error) if !error.downcast_ref().is_some_and(is_unchanged) => Err(error),
-            _ => self.hosting(site.as_deref()),
+        match self.propose_policy(draft).await {
+            Err(error) if error.code != SiteError::from(DocumentError::Unchanged).code() => Err(error),
+            _ => self.hosting(site),
+        }
+    }
+}
+
+impl Operations {
+    /// The named site if the caller may manage it, and otherwise the caller's.
+    fn managed_site(&self, site: Option<&str>) -> Result<SiteId> {
+        let caller = self.caller();
+        match self.answer(self.site.access.policies.subject(&caller, PolicyDocument::Hosting, site_named(site)?))?.scope
+        {
+            Scope::Site(site) | Scope::SiteApproved(site) => Ok(site),
+            Scope::Federation => Ok(caller.site),
         }
     }
 }

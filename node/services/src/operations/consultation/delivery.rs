@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
+use tessera_api::{Error, Result};
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::say;
 use tessera_base::time::rfc3339;
@@ -30,7 +31,7 @@ impl Operations {
         Signer { name: it.name.clone(), title: it.title, site_name: self.site_name(&it.site) }
     }
 
-    fn issued(&self, case: &Case, version: u32) -> anyhow::Result<Issued> {
+    fn issued(&self, case: &Case, version: u32) -> Result<Issued> {
         let (state, request, patient, study) =
             (&case.state, &case.state.request, &case.state.patient, case.state.study());
         let it = self.answer(state.version(version).ok_or(SiteError::from(ConsultationError::NotFound)))?;
@@ -81,25 +82,25 @@ impl Operations {
     }
 
     /// One version of a case's report; by default the newest signed one.
-    pub async fn issued_report(&self, user: &str, id: &str, version: Option<u32>) -> anyhow::Result<Issued> {
-        let case = self.answer(self.consultations().read(&self.caller(user), id).await)?;
+    pub async fn issued_report(&self, id: &str, version: Option<u32>) -> Result<Issued> {
+        let case = self.answer(self.consultations().read(&self.caller(), id).await)?;
         let version = version.or_else(|| case.state.signed()?.version);
-        self.issued(&case, version.ok_or_else(|| anyhow::anyhow!("the consultation has no signed report yet"))?)
+        self.issued(&case, version.ok_or_else(|| Error::refused("the consultation has no signed report yet"))?)
     }
 
     /// The DICOM file that was filed with the study.
-    pub async fn filed_report(&self, user: &str, id: &str, version: Option<u32>) -> anyhow::Result<Vec<u8>> {
-        let (caller, version) = (self.caller(user), self.issued_report(user, id, version).await?.version);
+    pub async fn filed_report(&self, id: &str, version: Option<u32>) -> Result<Vec<u8>> {
+        let (caller, version) = (self.caller(), self.issued_report(id, version).await?.version);
         let case = self.answer(self.consultations().find(&caller, id))?;
         let object =
             catalogue::object(self.archive.catalogue().view(), &consultation_report_uids(case.id(), version).1)?;
         // A withdrawn study may have moved to another patient, and the report with it.
         let object = object.filter(|_| case.is_requested_by(&caller) && case.state.study().source != Source::Withdrawn);
         let object = object.ok_or_else(|| {
-            anyhow::anyhow!("this version is not filed here; the requesting site files the signed ones")
+            Error::refused("this version is not filed here; the requesting site files the signed ones")
         })?;
         let archive = self.archive.clone();
-        tokio::task::spawn_blocking(move || archive.report_file(&object)).await?
+        Ok(tokio::task::spawn_blocking(move || archive.report_file(&object)).await??)
     }
 
     async fn file_report(&self, Filing { case, version }: &Filing) -> anyhow::Result<()> {

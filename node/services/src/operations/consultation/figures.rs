@@ -1,6 +1,7 @@
 //! The figures of consultations, and the settlement table.
 
-use tessera_api::consultation::{ConsultationFigures, ConsultationStatistics};
+use tessera_api::Result;
+use tessera_api::consultation::{ConsultationFigureApi, ConsultationFigures, ConsultationStatistics};
 
 use super::super::indicators::month_text;
 use super::super::{InvalidField, Operations};
@@ -17,7 +18,7 @@ pub fn settlement_table(
     let row = |it: &ConsultationFigures| {
         let provider = it.provider.as_ref().filter(|provider| **provider != it.requester && it.readings > 0)?;
         let parties = [it.requester.clone(), name(&it.requester), provider.clone(), name(provider)];
-        let work = [it.service.clone(), it.expert.clone().unwrap_or_default(), it.readings.to_string()];
+        let work = [it.service.to_string(), it.expert.clone().unwrap_or_default(), it.readings.to_string()];
         let fee = format!("{}.{:02}", it.fee_fen / 100, it.fee_fen % 100);
         Some([it.month.clone()].into_iter().chain(parties).chain(work).chain([fee]).collect())
     };
@@ -27,13 +28,12 @@ pub fn settlement_table(
     Ok((head.split(' ').map(Into::into).collect(), rows.collect()))
 }
 
-impl Operations {
-    /// It may block.
-    pub fn consultation_statistics(&self) -> anyhow::Result<ConsultationStatistics> {
+impl ConsultationFigureApi for Operations {
+    fn consultation_statistics(&self) -> Result<ConsultationStatistics> {
         let federation = self.site.base.ledger.is_observer();
         let mut figures = match federation {
             true => self.site.activity.totals().consultations,
-            false => self.answer(self.consultations().figures(&self.caller("")))?,
+            false => self.answer(self.consultations().figures(&self.caller()))?,
         };
         figures.retain(|_, counts| *counts != Default::default());
         let sites: std::collections::BTreeSet<_> =
@@ -43,7 +43,7 @@ impl Operations {
             month: month_text(group.month),
             requester: group.requester.to_string(),
             provider: group.provider.map(|site| site.to_string()),
-            service: group.service.to_string(),
+            service: group.service.into(),
             expert: group.expert,
             requested: it.requested,
             reported: it.reported,

@@ -5,11 +5,12 @@ mod delivery;
 mod figures;
 mod shown;
 
+use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use data_encoding::BASE64;
+use tessera_api::{Error, Result, require};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::SiteError;
 use tessera_site::features::audit::{Action, Concerning};
@@ -24,8 +25,8 @@ pub use delivery::{file_reports, send_notices};
 pub use figures::settlement_table;
 
 use tessera_api::consultation::{
-    CaseAction, CaseChanges, CaseList, Consultation, KeyImage, NewAttachment, NewConsultation, NewMaterial,
-    ReportDraft, ReportSubmission, ReportWarning, SubmissionOutcome,
+    CaseAction, CaseChanges, CaseList, Consultation, ConsultationApi, KeyImage, NewAttachment, NewConsultation,
+    NewMaterial, ReportDraft, ReportSubmission, ReportWarning, SubmissionOutcome,
 };
 use tessera_base::time::rfc3339;
 
@@ -94,31 +95,8 @@ fn parse_step(action: CaseAction) -> Result<Step, InvalidField> {
     })
 }
 
-impl Operations {
-    pub(super) fn consultations(&self) -> &Consultations {
-        &self.site.exchange.consultations
-    }
-
-    fn material(
-        &self,
-        text: String,
-        priors: Vec<String>,
-        attachments: Vec<NewAttachment>,
-    ) -> anyhow::Result<service::NewMaterial> {
-        let mut files = Vec::new();
-        for NewAttachment { name, file } in attachments {
-            if file.bytes().filter(u8::is_ascii_alphanumeric).count() / 4 * 3 > ATTACHMENT_BYTES_MAX + 2 {
-                return Err(self.failed(SiteError::from(ConsultationError::AttachmentTooLarge)));
-            }
-            match decode_file(&file, usize::MAX) {
-                Ok(bytes) => files.push(File { name, bytes }),
-                Err(error) => bail!(InvalidField::new("attachments", format!("{name}: {error}"))),
-            }
-        }
-        Ok(service::NewMaterial { text, priors, files })
-    }
-
-    pub async fn request_consultation(&self, user: &str, call: NewConsultation) -> anyhow::Result<Consultation> {
+impl ConsultationApi for Operations {
+    async fn request_consultation(&self, call: NewConsultation) -> Result<Consultation> {
         let new = NewCase {
             service: parse_choice("service", &call.service, "emergency, public-welfare, hosted, difficult or special")?,
             urgency: parse_choice("urgency", &call.urgency, "routine, urgent or emergency")?,
@@ -134,15 +112,15 @@ impl Operations {
             panel: call.panel.unwrap_or(1),
             accepts_associate: call.accepts_associate,
         };
-        let caller = self.caller(user);
+        let caller = self.caller();
         for study in std::iter::once(&new.study).chain(&new.material.priors) {
             self.pin_own(&caller, study).await?;
         }
         self.consultation_shown(&caller, &*self.answer(self.consultations().request(&caller, new).await)?)
     }
 
-    pub async fn supplement_case(&self, user: &str, call: NewMaterial) -> anyhow::Result<Consultation> {
-        let (caller, new) = (self.caller(user), self.material(call.text, call.priors, call.attachments)?);
+    async fn supplement_case(&self, call: NewMaterial) -> Result<Consultation> {
+        let (caller, new) = (self.caller(), self.material(call.text, call.priors, call.attachments)?);
         for study in &new.priors {
             self.pin_own(&caller, study).await?;
         }
@@ -152,18 +130,86 @@ impl Operations {
         )
     }
 
-    pub async fn act_on_case(&self, user: &str, id: &str, action: CaseAction) -> anyhow::Result<Consultation> {
-        let (caller, step) = (self.caller(user), parse_step(action)?);
-        self.consultation_shown(&caller, &*self.answer(self.consultations().act(&caller, id, step).await)?)
+    async fn act_on_case(&self, id: String, action: CaseAction) -> Result<Consultation> {
+        let (caller, step) = (self.caller(), parse_step(action)?);
+        self.consultation_shown(&caller, &*self.answer(self.consultations().act(&caller, &id, step).await)?)
     }
 
-    pub async fn consultation(&self, user: &str, id: &str) -> anyhow::Result<Consultation> {
-        let caller = self.caller(user);
-        self.consultation_shown(&caller, &*self.answer(self.consultations().read(&caller, id).await)?)
+    async fn consultation(&self, id: String) -> Result<Consultation> {
+        let caller = self.caller();
+        self.consultation_shown(&caller, &*self.answer(self.consultations().read(&caller, &id).await)?)
     }
 
-    async fn record_list(&self, user: &str) -> anyhow::Result<()> {
-        let caller = self.caller(user);
+    async fn requested_cases(&self, all: bool, cursor: Option<u64>) -> Result<CaseList> {
+        self.case_list(List::Requested, all, cursor).await
+    }
+
+    async fn save_draft(&self, id: String, draft: ReportDraft) -> Result<ReportDraft> {
+        let edited = Draft { text: draft.text.into(), revision: draft.revision };
+        let saved = self.answer(self.consultations().save_draft(&self.caller(), &id, edited).await)?;
+        Ok(ReportDraft { text: saved.text.into(), revision: saved.revision })
+    }
+
+    async fn submit_report(&self, id: String, call: ReportSubmission) -> Result<SubmissionOutcome> {
+        let submission = Submission { text: call.text.into(), reason: call.reason, is_confirmed: call.confirmed };
+        let (submitted, warnings) = self.answer(self.consultations().submit(&self.caller(), &id, submission).await)?;
+        let warnings = warnings.into_iter().map(|it| ReportWarning {
+            kind: it.kind.into(),
+            message: it.message,
+            message_zh: it.message_zh,
+        });
+        Ok(SubmissionOutcome { submitted, warnings: warnings.collect() })
+    }
+
+    async fn report_file(&self, id: String, version: Option<u32>, format: String) -> Result<String> {
+        Ok(BASE64.encode(&match format.as_str() {
+            "html" => self.issued_report(&id, version).await?.page().into_bytes(),
+            "fhir" => format!("{:#}", self.issued_report(&id, version).await?.fhir()).into_bytes(),
+            "dicom" => self.filed_report(&id, version).await?,
+            other => return Err(Error::refused(format!("there is no format {other}; use html, fhir or dicom"))),
+        }))
+    }
+
+    async fn export_case_evidence(&self, id: String, to: PathBuf) -> Result<Vec<PathBuf>> {
+        let copies = self.answer(self.consultations().evidence_copies(&self.caller(), &id).await)?;
+        require!(!copies.is_empty(), "this node has no evidence copy of the case; the site that read it keeps one");
+        let archive = self.archive.clone();
+        let export = move |(number, objects): (u32, _)| {
+            tessera_archive::export::export_objects(&archive, objects, &to.join(number.to_string()))
+        };
+        tokio::task::spawn_blocking(move || {
+            Ok((1..).zip(copies).map(export).collect::<anyhow::Result<Vec<_>>>()?.concat())
+        })
+        .await?
+    }
+}
+
+impl Operations {
+    pub(super) fn consultations(&self) -> &Consultations {
+        &self.site.exchange.consultations
+    }
+
+    fn material(
+        &self,
+        text: String,
+        priors: Vec<String>,
+        attachments: Vec<NewAttachment>,
+    ) -> Result<service::NewMaterial> {
+        let mut files = Vec::new();
+        for NewAttachment { name, file } in attachments {
+            if file.bytes().filter(u8::is_ascii_alphanumeric).count() / 4 * 3 > ATTACHMENT_BYTES_MAX + 2 {
+                return Err(self.failed(SiteError::from(ConsultationError::AttachmentTooLarge)));
+            }
+            match decode_file(&file, usize::MAX) {
+                Ok(bytes) => files.push(File { name, bytes }),
+                Err(error) => return Err(InvalidField::new("attachments", format!("{name}: {error}")).into()),
+            }
+        }
+        Ok(service::NewMaterial { text, priors, files })
+    }
+
+    async fn record_list(&self) -> Result<()> {
+        let caller = self.caller();
         self.answer(
             self.site
                 .users
@@ -173,15 +219,9 @@ impl Operations {
         )
     }
 
-    pub async fn case_list(
-        self: &Arc<Self>,
-        user: &str,
-        list: List,
-        is_all: bool,
-        cursor: Option<u64>,
-    ) -> anyhow::Result<CaseList> {
-        self.record_list(user).await?;
-        let (this, caller) = (self.clone(), self.caller(user));
+    pub async fn case_list(&self, list: List, is_all: bool, cursor: Option<u64>) -> Result<CaseList> {
+        self.record_list().await?;
+        let (this, caller) = (self.clone(), self.caller());
         tokio::task::spawn_blocking(move || {
             let page = this.answer(this.consultations().page(&caller, list, is_all, cursor))?;
             Ok(CaseList {
@@ -193,15 +233,15 @@ impl Operations {
     }
 
     /// Waits a while if nothing has changed since the revision `after`.
-    pub async fn case_changes(&self, after: Option<u32>) -> anyhow::Result<CaseChanges> {
-        let (service, caller) = (self.consultations(), self.caller(""));
+    pub async fn case_changes(&self, after: Option<u32>) -> Result<CaseChanges> {
+        let (service, caller) = (self.consultations(), self.caller());
         let changed = service.book.on_change();
         if after == Some(service.book.revision()) {
             _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
         }
         let (revision, alerting) = (service.book.revision(), service.alerting(&caller));
         if !alerting.is_empty() {
-            self.record_list("").await?;
+            self.record_list().await?;
         }
         let worklist =
             service.book.active().iter().filter(|it| it.assignment_to(&caller).is_some_and(|it| it.is_open())).count();
@@ -213,47 +253,8 @@ impl Operations {
         })
     }
 
-    pub async fn case_attachment(&self, id: &str, attachment: &str) -> anyhow::Result<File> {
-        self.answer(self.consultations().attachment(&self.caller(""), id, attachment).await)
-    }
-
-    pub async fn save_draft(&self, id: &str, draft: ReportDraft) -> anyhow::Result<ReportDraft> {
-        let edited = Draft { text: draft.text.into(), revision: draft.revision };
-        let saved = self.answer(self.consultations().save_draft(&self.caller(""), id, edited).await)?;
-        Ok(ReportDraft { text: saved.text.into(), revision: saved.revision })
-    }
-
-    pub async fn submit_report(&self, id: &str, call: ReportSubmission) -> anyhow::Result<SubmissionOutcome> {
-        let submission = Submission { text: call.text.into(), reason: call.reason, is_confirmed: call.confirmed };
-        let (submitted, warnings) = self.answer(self.consultations().submit(&self.caller(""), id, submission).await)?;
-        let warnings = warnings.into_iter().map(|it| ReportWarning {
-            kind: it.kind.into(),
-            message: it.message,
-            message_zh: it.message_zh,
-        });
-        Ok(SubmissionOutcome { submitted, warnings: warnings.collect() })
-    }
-
-    /// Writes each version that was read into a directory of its own.
-    pub async fn export_case_evidence(
-        &self,
-        user: &str,
-        id: &str,
-        to: std::path::PathBuf,
-    ) -> anyhow::Result<Vec<std::path::PathBuf>> {
-        let copies = self.answer(self.consultations().evidence_copies(&self.caller(user), id).await)?;
-        anyhow::ensure!(
-            !copies.is_empty(),
-            "this node has no evidence copy of the case; the site that read it keeps one"
-        );
-        let archive = self.archive.clone();
-        let export = move |(number, objects): (u32, _)| {
-            tessera_archive::export::export_objects(&archive, objects, &to.join(number.to_string()))
-        };
-        tokio::task::spawn_blocking(move || {
-            Ok((1..).zip(copies).map(export).collect::<anyhow::Result<Vec<_>>>()?.concat())
-        })
-        .await?
+    pub async fn case_attachment(&self, id: &str, attachment: &str) -> Result<File> {
+        self.answer(self.consultations().attachment(&self.caller(), id, attachment).await)
     }
 
     pub fn consultation_warnings(&self) -> Vec<String> {

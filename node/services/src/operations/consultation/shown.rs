@@ -1,8 +1,9 @@
 //! Words a case for the API and the command line.
 
+use tessera_api::Result;
 use tessera_api::consultation::{
-    CaseAssignment, CaseAttachment, CaseEvent, CaseReport, CaseSummary, Consultation, ConsultedStudy, CriticalAlert,
-    Exclusion, KeyImage, Participant, ReportDraft, RoutingChoice, Vacancy,
+    CaseAssignment, CaseAttachment, CaseEvent, CaseEventKind as Kind, CaseReport, CaseSummary, Consultation,
+    ConsultedStudy, CriticalAlert, Exclusion, KeyImage, Participant, ReportDraft, RoutingChoice, Vacancy,
 };
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::time::rfc3339;
@@ -25,57 +26,56 @@ fn time(at: UnixMillis) -> String {
 fn exclusions(excluded: &[(Obstacle, u32)]) -> Vec<Exclusion> {
     excluded
         .iter()
-        .map(|&(it, experts)| Exclusion { code: name(it), message: it.explanation().into(), experts })
+        .map(|&(it, experts)| Exclusion { code: it.into(), message: it.explanation().into(), experts })
         .collect()
 }
 
 /// An entry's kind, text, assignment and detail. `None` for one that means nothing to people.
-fn event_parts<'a>(
-    state: &'a CaseState,
-    entry: &'a Entry,
-) -> Option<(&'static str, &'a str, Option<EntryId>, Option<String>)> {
+fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a str, Option<EntryId>, Option<String>)> {
     let finding = |id: &EntryId| state.critical.iter().find(|it| it.id == *id).map_or("", |it| &it.name);
     Some(match &entry.event {
-        Event::Requested(_) => ("requested", "", None, None),
-        Event::Supplemented(material, _) => ("supplemented", &material.text, None, None),
-        Event::Assigned(_) => ("assigned", "", Some(entry.id), None),
-        Event::Unassigned(_) => ("unassigned", "", None, None),
-        Event::Accepted(id) => ("accepted", "", Some(*id), None),
-        Event::Declined { assignment, obstacle, reason } => ("declined", reason, Some(*assignment), obstacle.map(name)),
-        Event::MaterialRequested { assignment, text } => ("material-requested", text, Some(*assignment), None),
-        Event::Escalated(id, Ending::Late) => ("late", "", Some(*id), None),
-        Event::Escalated(id, _) => ("unanswered", "", Some(*id), None),
-        Event::Ended(id, _) => ("assignment-ended", "", Some(*id), None),
+        Event::Requested(_) => (Kind::Requested, "", None, None),
+        Event::Supplemented(material, _) => (Kind::Supplemented, &material.text, None, None),
+        Event::Assigned(_) => (Kind::Assigned, "", Some(entry.id), None),
+        Event::Unassigned(_) => (Kind::Unassigned, "", None, None),
+        Event::Accepted(id) => (Kind::Accepted, "", Some(*id), None),
+        Event::Declined { assignment, obstacle, reason } => {
+            (Kind::Declined, reason, Some(*assignment), obstacle.map(name))
+        }
+        Event::MaterialRequested { assignment, text } => (Kind::MaterialRequested, text, Some(*assignment), None),
+        Event::Escalated(id, Ending::Late) => (Kind::Late, "", Some(*id), None),
+        Event::Escalated(id, _) => (Kind::Unanswered, "", Some(*id), None),
+        Event::Ended(id, _) => (Kind::AssignmentEnded, "", Some(*id), None),
         Event::Withheld => return None,
-        Event::Overdue => ("overdue", "", None, None),
+        Event::Overdue => (Kind::Overdue, "", None, None),
         Event::Reported(report) => {
             let status = state.reports.iter().find(|it| it.id == entry.id).map(|it| name(it.status));
-            ("reported", &report.reason, Some(report.assignment), status)
+            (Kind::Reported, &report.reason, Some(report.assignment), status)
         }
-        Event::Received(_) => ("received", "", None, None),
-        Event::Reopened { reason, .. } => ("reopened", reason, None, None),
-        Event::Cancelled { reason } => ("cancelled", reason, None, None),
-        Event::Note { text, .. } => ("note", text, None, None),
+        Event::Received(_) => (Kind::Received, "", None, None),
+        Event::Reopened { reason, .. } => (Kind::Reopened, reason, None, None),
+        Event::Cancelled { reason } => (Kind::Cancelled, reason, None, None),
+        Event::Note { text, .. } => (Kind::Note, text, None, None),
         Event::StudyChanged { change, study, .. } => {
             let kind = match change {
                 StudyChange::Renamed => return None,
-                StudyChange::ImagesAdded => "images-added",
-                StudyChange::Corrected => "study-corrected",
-                StudyChange::Withdrawn => "study-withdrawn",
+                StudyChange::ImagesAdded => Kind::ImagesAdded,
+                StudyChange::Corrected => Kind::StudyCorrected,
+                StudyChange::Withdrawn => Kind::StudyWithdrawn,
             };
             (kind, "", None, Some(study.uid.to_string()))
         }
-        Event::Critical { name, .. } => ("critical", name, None, None),
-        Event::CriticalEscalated(id) => ("critical-escalated", finding(id), None, None),
-        Event::Acknowledged { note, .. } => ("critical-acknowledged", note, None, None),
-        Event::Phoned { to, at, note, .. } => ("phoned", note, None, Some(format!("{to} ({})", time(*at)))),
+        Event::Critical { name, .. } => (Kind::Critical, name, None, None),
+        Event::CriticalEscalated(id) => (Kind::CriticalEscalated, finding(id), None, None),
+        Event::Acknowledged { note, .. } => (Kind::CriticalAcknowledged, note, None, None),
+        Event::Phoned { to, at, note, .. } => (Kind::Phoned, note, None, Some(format!("{to} ({})", time(*at)))),
     })
 }
 
 impl Operations {
     fn participant(&self, it: &Person) -> Participant {
         let (site, site_name) = (it.site.to_string(), self.site_name(&it.site));
-        Participant { site, site_name, user: it.user.clone(), name: it.name.clone(), title: it.title.map(name) }
+        Participant { site, site_name, user: it.user.clone(), name: it.name.clone(), title: it.title.map(Into::into) }
     }
 
     fn case_assignment(&self, state: &CaseState, id: EntryId) -> Option<CaseAssignment> {
@@ -83,10 +83,10 @@ impl Operations {
         let (offer, merits) = (&it.offer, &it.offer.merits);
         Some(CaseAssignment {
             number,
-            duty: name(offer.duty),
+            duty: offer.duty.into(),
             signs: offer.signs,
             expert: self.participant(&offer.expert),
-            state: name(it.state),
+            state: it.state.into(),
             assigned: time(it.at),
             answer_by: time(offer.answer_by),
             due: time(offer.due),
@@ -94,7 +94,7 @@ impl Operations {
                 named: merits.is_named,
                 preferred_site: merits.is_at_preferred_site,
                 reachable: merits.is_reachable,
-                level: name(merits.level),
+                level: merits.level.into(),
                 specialty_rank: merits.specialty_rank,
                 load: merits.load,
                 capacity: merits.capacity,
@@ -109,9 +109,9 @@ impl Operations {
         let signer = || state.signed().filter(|_| !state.is_open)?.signer.as_ref();
         CaseSummary {
             id: case.id().to_string(),
-            state: name(state.phase()),
-            service: name(request.service),
-            urgency: name(request.urgency),
+            state: state.phase().into(),
+            service: request.service.into(),
+            urgency: request.urgency.into(),
             specialty: request.specialty.clone(),
             requester: self.participant(&request.requester),
             patient_name: patient.name.clone(),
@@ -125,16 +125,16 @@ impl Operations {
             overdue: state.is_overdue || (state.is_open && self.site.base.clock.now() >= state.due),
             expert: state.in_seat(0).map(|it| &it.offer.expert).or_else(signer).map(|it| self.participant(it)),
             own: case.assignment_to(caller).and_then(|it| self.case_assignment(state, it.id)),
-            alerts: self.consultations().alerts(caller, case).into_iter().map(name).collect(),
+            alerts: self.consultations().alerts(caller, case).into_iter().map(Into::into).collect(),
         }
     }
 
-    fn case_report(&self, case: &Case, it: &IssuedReport) -> anyhow::Result<CaseReport> {
+    fn case_report(&self, case: &Case, it: &IssuedReport) -> Result<CaseReport> {
         let sop = it.version.filter(|_| case.is_own()).map(|version| consultation_report_uids(case.id(), version).1);
         let filed = sop.map(|sop| catalogue::object(self.archive.catalogue().view(), &sop)).transpose()?.flatten();
         Ok(CaseReport {
             version: it.version,
-            status: name(it.status),
+            status: it.status.into(),
             text: it.report.text.clone().into(),
             reason: it.report.reason.clone(),
             author: self.participant(&it.author),
@@ -151,7 +151,7 @@ impl Operations {
         let key_image = if let Event::Note { key_image, .. } = &entry.event { key_image.as_ref() } else { None };
         let is_automatic = matches!(entry.event, Event::Declined { obstacle: Some(_), .. });
         Some(CaseEvent {
-            kind: kind.into(),
+            kind,
             time: time(entry.at),
             by: entry.by.as_ref().filter(|_| !is_automatic).map(|it| self.participant(it)),
             text: text.into(),
@@ -167,7 +167,7 @@ impl Operations {
         })
     }
 
-    fn case_studies(&self, caller: &Caller, state: &CaseState) -> anyhow::Result<Vec<ConsultedStudy>> {
+    fn case_studies(&self, caller: &Caller, state: &CaseState) -> Result<Vec<ConsultedStudy>> {
         let shown = state.studies.iter().enumerate().map(|(at, it)| {
             Ok(ConsultedStudy {
                 study_uid: it.uid.to_string(),
@@ -185,7 +185,7 @@ impl Operations {
         shown.collect()
     }
 
-    pub(super) fn consultation_shown(&self, caller: &Caller, case: &Case) -> anyhow::Result<Consultation> {
+    pub(super) fn consultation_shown(&self, caller: &Caller, case: &Case) -> Result<Consultation> {
         let (state, request, service) = (&case.state, &case.state.request, self.consultations());
         let attachments = state.attachments.iter().map(|it| {
             let here = self.answer(service.has_attachment(case, it))?;
@@ -212,20 +212,20 @@ impl Operations {
             history: request.material.text.clone(),
             department: request.department.clone(),
             phone: request.phone.clone(),
-            agreement: name(request.agreement),
-            hosting: request.hosting.as_ref().map(|(_, mode)| mode.to_string()),
+            agreement: request.agreement.into(),
+            hosting: request.hosting.as_ref().map(|(_, mode)| (*mode).into()),
             panel: request.panel,
             studies: self.case_studies(caller, state)?,
-            attachments: attachments.collect::<anyhow::Result<_>>()?,
+            attachments: attachments.collect::<Result<_>>()?,
             assignments: state.assignments.iter().filter_map(|it| self.case_assignment(state, it.id)).collect(),
             vacancies: vacancies
                 .map(|it| Vacancy {
-                    duty: name(it.duty),
+                    duty: it.duty.into(),
                     excluded: exclusions(&it.excluded),
                     refusal: it.refusal.clone(),
                 })
                 .collect(),
-            reports: state.reports.iter().map(|it| self.case_report(case, it)).collect::<anyhow::Result<_>>()?,
+            reports: state.reports.iter().map(|it| self.case_report(case, it)).collect::<Result<_>>()?,
             critical: critical.collect(),
             timeline: case.entries().filter_map(|it| self.case_event(state, it)).collect(),
             draft: self

@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use tessera_api::client;
+use tessera_api::{self as api, client};
 use tessera_base::home::Home;
 use tessera_base::time::monotonic;
 use tessera_consensus::kernel::Outcome;
@@ -81,7 +81,7 @@ impl Diary {
         let writing = diary.clone();
         tokio::spawn(async move {
             let mut known = 0_u64;
-            while let Ok(size) = client::call::<_, u64>(&socket, "/certified", &known, |_| {}).await {
+            while let Ok(size) = client::call(&socket, api::ledger::await_certified(known), |_| {}).await {
                 if size > known {
                     writing.note(size, monotonic().0);
                     known = size;

@@ -1,0 +1,104 @@
+//! The node as one caller uses it, and the list of all operations.
+
+use std::sync::Arc;
+
+use tessera_api::operation::Operation;
+use tessera_api::progress::Reporter;
+use tessera_api::{self as api, Error, Kind, Result};
+use tessera_archive::access::Access;
+use tessera_site::features::accounts::SignedIn;
+use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::{Caller, Site};
+
+use super::Node;
+use crate::operations::Operations;
+
+/// Every operation. Those that need only the site and the archive are implemented by [`Operations`].
+pub fn operations() -> Vec<Operation<Context>> {
+    let features: Vec<Vec<Operation<Context>>> = vec![
+        <Operations as api::access::EncounterApi>::operations(),
+        <Operations as api::access::BreakGlassApi>::operations(),
+        <Operations as api::archive::ArchiveApi>::operations(),
+        <Operations as api::archive::RegistrationApi>::operations(),
+        <Operations as api::consent::ConsentApi>::operations(),
+        <Operations as api::contracts::ContractApi>::operations(),
+        <Operations as api::consultation::ConsultationApi>::operations(),
+        <Operations as api::consultation::RosterApi>::operations(),
+        <Operations as api::consultation::ConsultationFigureApi>::operations(),
+        <Context as api::devices::DeviceApi>::operations(),
+        <Context as api::film::FilmApi>::operations(),
+        <Context as api::harvest::HarvestApi>::operations(),
+        <Operations as api::history::HistoryApi>::operations(),
+        <Context as api::hl7::Hl7Api>::operations(),
+        <Operations as api::identity::IdentityApi>::operations(),
+        <Operations as api::identity::CrosswalkApi>::operations(),
+        <Context as api::ledger::LedgerApi>::operations(),
+        <Context as api::membership::MembershipApi>::operations(),
+        <Operations as api::policy::PolicyApi>::operations(),
+        <Operations as api::quality::QualityApi>::operations(),
+        <Context as api::quality::ReportApi>::operations(),
+        <Operations as api::quality::PeerReviewApi>::operations(),
+        <Operations as api::recognition::RecognitionApi>::operations(),
+        <Operations as api::recognition::CatalogueApi>::operations(),
+        <Operations as api::recognition::MappingApi>::operations(),
+        <Operations as api::recognition::IndicatorApi>::operations(),
+        <Operations as api::sensitivity::SensitivityApi>::operations(),
+        <Context as api::status::StatusApi>::operations(),
+        <Operations as api::transfers::FetchApi>::operations(),
+        <Operations as api::transfers::TransferApi>::operations(),
+        <Operations as api::users::UserApi>::operations(),
+    ];
+    features.into_iter().flatten().collect()
+}
+
+/// The node, as an admitted request may use it.
+#[derive(Clone)]
+pub struct Context {
+    pub node: Arc<Node>,
+    pub operations: Arc<Operations>,
+    pub access: Arc<Access>,
+    /// Unless somebody has signed in, the user that the request names.
+    pub caller: Caller,
+    pub session: Option<SignedIn>,
+}
+
+impl From<Context> for Operations {
+    fn from(context: Context) -> Self {
+        Arc::unwrap_or_clone(context.operations)
+    }
+}
+
+impl Context {
+    /// For a call on the control socket.
+    pub fn of_operator(node: Arc<Node>, name: &str, reporter: Reporter) -> Self {
+        let operations = node.operations.for_user(name, reporter);
+        Self { caller: operations.caller(), operations, access: node.access.clone(), node, session: None }
+    }
+
+    pub fn site(&self) -> &Site {
+        &self.node.site
+    }
+
+    /// The context of the clinician of a patient's encounter, if a program names one.
+    pub async fn acting_in(self, encounter: Option<&str>, patient: &str) -> Result<Self> {
+        let Some(encounter) = encounter else { return Ok(self) };
+        let patient = self.operations.patient(patient);
+        let caller = self.site().access.encounters.act_for(&self.caller, encounter, &patient).await?;
+        let (operations, access) = (self.operations.for_caller(&caller), self.access.for_caller(&caller));
+        Ok(Self { operations, access, caller, ..self })
+    }
+
+    /// Refuses a site's user a function whose data is not separated by site, if the node has several.
+    pub fn require_single_site(&self) -> Result<()> {
+        if self.caller.is_confined && self.site().base.config.sites.len() > 1 {
+            let message = "this node serves several sites, so only its operator can do this, on the command line";
+            return Err(Error::new(Kind::Forbidden, "auth.shared_node", message));
+        }
+        Ok(())
+    }
+
+    /// Records a read of patient data before it is answered.
+    pub async fn record(&self, action: Action, about: Concerning, detail: impl Into<String>) -> Result<()> {
+        Ok(self.site().users.audit.record_access(&self.caller, action, about, detail.into()).await?)
+    }
+}

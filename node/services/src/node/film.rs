@@ -1,0 +1,87 @@
+//! The operations of the cloud film desk.
+
+use tessera_api::Result;
+use tessera_api::film::{FilmApi, IdentityCheck, IssuedLink, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
+use tessera_site::Caller;
+use tessera_site::features::film::{self, IssueCredential, IssueFilm, Issued, LinkKind};
+
+use super::Context;
+use crate::film::link;
+
+impl FilmApi for Context {
+    async fn portal_status(&self) -> Result<PortalStatus> {
+        Ok(self.node.films.status())
+    }
+
+    async fn issue_film(&self, NewFilm { study, days, sensitive_reason }: NewFilm) -> Result<IssuedLink> {
+        self.slip(self.desk().issue_film(&self.issuer(), IssueFilm { study, days, sensitive_reason }).await)
+    }
+
+    async fn films(&self, study: String) -> Result<Vec<PortalLink>> {
+        Ok(self.operations.answer(self.desk().films(&self.caller, &study))?.into_iter().map(link).collect())
+    }
+
+    async fn reissue_film(&self, id: String) -> Result<IssuedLink> {
+        self.slip(self.desk().reissue(&self.issuer(), &id).await)
+    }
+
+    async fn issue_credential(&self, new: NewConsentCredential) -> Result<IssuedLink> {
+        let identity_check = match new.identity_check {
+            IdentityCheck::IdCard => film::IdentityCheck::IdCard,
+            IdentityCheck::InsuranceCard => film::IdentityCheck::InsuranceCard,
+            IdentityCheck::Passport => film::IdentityCheck::Passport,
+            IdentityCheck::Guardian => film::IdentityCheck::Guardian,
+            IdentityCheck::Other => film::IdentityCheck::Other,
+        };
+        let request = IssueCredential { patient: new.patient, identity_check, note: new.note, days: new.days };
+        self.slip(self.desk().issue_credential(&self.caller, request).await)
+    }
+
+    async fn credentials(&self, patient: String) -> Result<Vec<PortalLink>> {
+        Ok(self
+            .operations
+            .answer(self.desk().credentials(&self.caller, &patient).await)?
+            .into_iter()
+            .map(link)
+            .collect())
+    }
+
+    async fn revoke_film(&self, id: String) -> Result<PortalLink> {
+        self.operations.answer(self.desk().revoke(&self.caller, &id, Some(LinkKind::Film)).await).map(link)
+    }
+
+    async fn unlock_film(&self, id: String) -> Result<PortalLink> {
+        self.operations.answer(self.desk().unlock(&self.caller, &id, Some(LinkKind::Film)).await).map(link)
+    }
+
+    async fn revoke_credential(&self, id: String) -> Result<PortalLink> {
+        self.operations.answer(self.desk().revoke(&self.caller, &id, Some(LinkKind::Consent)).await).map(link)
+    }
+
+    async fn unlock_credential(&self, id: String) -> Result<PortalLink> {
+        self.operations.answer(self.desk().unlock(&self.caller, &id, Some(LinkKind::Consent)).await).map(link)
+    }
+
+    async fn revoke_link(&self, id: String) -> Result<PortalLink> {
+        self.operations.answer(self.desk().revoke(&self.caller, &id, None).await).map(link)
+    }
+
+    async fn unlock_link(&self, id: String) -> Result<PortalLink> {
+        self.operations.answer(self.desk().unlock(&self.caller, &id, None).await).map(link)
+    }
+}
+
+impl Context {
+    fn desk(&self) -> &film::Desk {
+        &self.node.films.service
+    }
+
+    fn issuer(&self) -> Caller {
+        let of_session = self.session.as_ref().map(|it| film::issuer(&self.caller, &it.account.principal.roles));
+        of_session.unwrap_or_else(|| self.caller.clone())
+    }
+
+    fn slip(&self, issued: tessera_site::Result<Issued>) -> Result<IssuedLink> {
+        self.node.films.slip(self.operations.answer(issued)?)
+    }
+}

@@ -1,0 +1,60 @@
+//! The operations on the federation's members and its ledger.
+
+use data_encoding::BASE64;
+use tessera_api::Result;
+use tessera_api::ledger::{LedgerApi, SurveyAnswers, WitnessesDone};
+use tessera_api::membership::{ChangeDone, MembersDone, MembershipApi, MembershipCall};
+use tessera_consensus::replica::tiles::Tile;
+use tessera_member::{backup, recovery};
+use tessera_site::features::audit::{Action, Concerning};
+
+use super::Context;
+
+impl MembershipApi for Context {
+    fn members(&self) -> Result<MembersDone> {
+        Ok(self.node.member.members_shown()?)
+    }
+
+    async fn change_membership(&self, call: MembershipCall) -> Result<ChangeDone> {
+        self.require_single_site()?;
+        let done = self.node.member.change_membership(call).await?;
+        self.operations.record(Action::MembershipChanged, Concerning::Nobody, done.what.clone()).await;
+        Ok(done)
+    }
+
+    async fn approve(&self, proposal: String) -> Result<ChangeDone> {
+        self.change_membership(MembershipCall::Approve { proposal }).await
+    }
+
+    async fn rotate_keys(&self) -> Result<String> {
+        let done = self.node.member.rotate_keys().await?;
+        self.operations.record(Action::MembershipChanged, Concerning::Nobody, "key rotation".into()).await;
+        Ok(done)
+    }
+}
+
+impl LedgerApi for Context {
+    async fn await_certified(&self, beyond: u64) -> Result<u64> {
+        Ok(self.node.member.await_certified(beyond).await?)
+    }
+
+    fn checkpoint(&self) -> Result<String> {
+        Ok(self.node.member.certified_note()?)
+    }
+
+    fn tile(&self, tile: Tile) -> Result<String> {
+        Ok(BASE64.encode(&self.node.member.replica.tile(&tile).map_err(anyhow::Error::from)?))
+    }
+
+    async fn gather_witnesses(&self, note: String) -> Result<WitnessesDone> {
+        Ok(self.node.member.clone().gather_witnesses(note).await?)
+    }
+
+    async fn survey(&self, tickets: Vec<Vec<u8>>) -> Result<SurveyAnswers> {
+        Ok(recovery::survey::ask_peers(&self.node.member, tickets).await?)
+    }
+
+    fn write_checkpoints(&self) -> Result<()> {
+        Ok(backup::source::write_checkpoints(&self.node.member)?)
+    }
+}

@@ -1,0 +1,33 @@
+//! The operations on HL7 messages and orders.
+
+use tessera_api::Result;
+use tessera_api::hl7::{Hl7Api, Hl7Message, Hl7Retry, ImagingOrder};
+
+use super::Context;
+use crate::hl7::review;
+
+impl Hl7Api for Context {
+    async fn list_hl7_messages(&self) -> Result<Vec<Hl7Message>> {
+        self.require_single_site()?;
+        review::list(&self.node.hl7, &self.caller).await
+    }
+
+    async fn hl7_message(&self, id: String) -> Result<Hl7Message> {
+        self.require_single_site()?;
+        review::show(&self.node.hl7, &self.caller, &id).await
+    }
+
+    async fn retry_hl7_message(&self, id: String) -> Result<Hl7Retry> {
+        self.require_single_site()?;
+        review::retry(&self.node.hl7, &self.caller, &id).await
+    }
+
+    async fn discard_hl7_message(&self, id: String) -> Result<()> {
+        self.require_single_site()?;
+        review::discard(&self.node.hl7, &self.caller, &id).await
+    }
+
+    async fn list_orders(&self) -> Result<Vec<ImagingOrder>> {
+        review::orders(&self.node.hl7, &self.caller).await
+    }
+}
