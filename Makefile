@@ -134,10 +134,12 @@ test-upgrade: ## Build release 8905e2b, upgrade a running federation of it node 
 	released=$$(tests/build-released.sh 8905e2b); \
 	TESSERA_BIN=$$released $(CARGO_TARGET_DIR)/debug/examples/upgrade $(CARGO_TARGET_DIR)/debug/tessera
 
-compat-fixture: ## Build release 8905e2b and rewrite the stored federation of the compatibility test
+compat-fixture: ## Build a release and rewrite its stored federation for the compatibility test (COMMIT=8905e2b or 35aa1ad)
+	@test -f "tests/compat/$(COMMIT)/answers.json" || { echo "Name the release: COMMIT=8905e2b or COMMIT=35aa1ad"; exit 1; }
 	@tests/bootstrap.sh test
-	released=$$(tests/build-released.sh 8905e2b); \
-	TESSERA_BIN=$$released TESSERA_COMPAT=write $(CARGO_FRESH) test --locked --workspace --test system a_federation_of_release
+	released=$$(tests/build-released.sh $(COMMIT)); \
+	TESSERA_BIN=$$released TESSERA_COMPAT=$${TESSERA_COMPAT:-write} \
+		$(CARGO_FRESH) test --locked --workspace --test system a_federation_of_release_$(COMMIT)
 
 # The 200 seeds must replay exactly and, together, reach every fault and recovery path that the simulator counts.
 soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --core 7 --sites 50")

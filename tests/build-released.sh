@@ -2,7 +2,7 @@
 # Builds the program of a released commit and prints its path: `build-released.sh COMMIT`.
 #
 # The commit's sources and lock file are used unchanged. Only the build profile is today's, so that the build shares
-# most compiled dependencies with the working tree.
+# most compiled dependencies with the working tree. The program has no console.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 commit=$(git -C "$root" rev-parse --short=7 "${1:?usage: tests/build-released.sh COMMIT}^{commit}")
@@ -14,11 +14,12 @@ if [ ! -x "$program" ]; then
     sources=$cache/released/$commit
     rm -rf "$sources"
     mkdir -p "$sources"
-    git -C "$root" archive "$commit" | tar -x -C "$sources"
-    # Without debug information the old crates get other artifact names than the working tree's.
+    # Both releases call themselves version 0.1.0, so their artifacts have the same names. New file times keep cargo
+    # from taking one's for the other's. The working tree has another version.
+    git -C "$root" archive "$commit" | tar -x --touch -C "$sources"
     {
         git -C "$root" show "$commit:Cargo.toml" | sed '/^\[profile/,$d'
-        sed -n '/^\[profile/,$p' "$root/Cargo.toml" | sed '/^tessera-/d; s/^debug = .*/debug = false/'
+        sed -n '/^\[profile/,$p' "$root/Cargo.toml" | sed '/^tessera-/d'
     } >"$sources/Cargo.toml"
     (cd "$sources" && CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 cargo build --locked --workspace --bin tessera >&2)
     mv "$target/debug/tessera" "$program"
