@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use serde_json::{Value, json};
 
-/// Fields that differ from run to run, or hold sentences for people. Only their JSON type is compared.
+/// Fields of release 8905e2b that differ from run to run, or hold sentences for people. Only their JSON type is compared.
 const TYPE_ONLY: &[&str] = &[
     "as_of",
     "certified_at",
@@ -36,34 +36,61 @@ const VALUE_OR_SENTENCE: &[&str] = &["state", "evidence", "waits_for"];
 /// Keys of this prefix hold answers with fresh IDs and times. Their fields are compared by type, at any depth.
 pub const FRESH: &str = "new ";
 
-/// Every difference that would break a program written against `released`.
-pub fn breaks(released: &Value, current: &Value) -> Vec<String> {
-    let mut found = Vec::new();
-    compare("", released, current, true, &mut found);
-    found
+/// A recorded value that stands for any value.
+pub const ANY: &str = "<any>";
+
+/// A recorded value that stands for any value of this one's type.
+pub fn placeholder(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "<null>",
+        Value::Bool(_) => "<boolean>",
+        Value::Number(_) => "<number>",
+        Value::String(_) => "<string>",
+        Value::Array(_) => "<array>",
+        Value::Object(_) => "<object>",
+    }
 }
 
-fn compare(path: &str, released: &Value, current: &Value, by_value: bool, found: &mut Vec<String>) {
-    match (released, current) {
-        (Value::Object(released), Value::Object(current)) => {
-            for (key, old) in released {
-                let path = format!("{path}/{key}");
-                match current.get(key) {
-                    None => found.push(format!("{path} is missing")),
-                    Some(new) if TYPE_ONLY.contains(&key.as_str()) && discriminant(old) == discriminant(new) => {}
-                    Some(new) => compare(&path, old, new, by_value && !key.starts_with(FRESH), found),
+/// Every difference that would break a program written against `released`, an answer of release 8905e2b.
+pub fn breaks(released: &Value, current: &Value) -> Vec<String> {
+    breaks_except(TYPE_ONLY, released, current)
+}
+
+/// The same with other fields of which only the type is compared.
+pub fn breaks_except(type_only: &[&str], released: &Value, current: &Value) -> Vec<String> {
+    let mut comparison = Comparison { type_only, found: Vec::new() };
+    comparison.compare("", released, current, true);
+    comparison.found
+}
+
+struct Comparison<'a> {
+    type_only: &'a [&'a str],
+    found: Vec<String>,
+}
+
+impl Comparison<'_> {
+    fn compare(&mut self, path: &str, released: &Value, current: &Value, by_value: bool) {
+        match (released, current) {
+            (Value::Object(released), Value::Object(current)) => {
+                for (key, old) in released {
+                    let (path, is_type_only) = (format!("{path}/{key}"), self.type_only.contains(&key.as_str()));
+                    match current.get(key) {
+                        None => self.found.push(format!("{path} is missing")),
+                        Some(new) if is_type_only && discriminant(old) == discriminant(new) => {}
+                        Some(new) => self.compare(&path, old, new, by_value && !key.starts_with(FRESH)),
+                    }
                 }
             }
-        }
-        (Value::Array(released), Value::Array(current)) if released.len() == current.len() => {
-            for (index, (old, new)) in released.iter().zip(current).enumerate() {
-                compare(&format!("{path}/{index}"), old, new, by_value, found);
+            (Value::Array(released), Value::Array(current)) if released.len() == current.len() => {
+                for (index, (old, new)) in released.iter().zip(current).enumerate() {
+                    self.compare(&format!("{path}/{index}"), old, new, by_value);
+                }
             }
+            _ if released == current || released == ANY || released == placeholder(current) => {}
+            (Value::String(old), Value::String(new)) if is_reworded(path, old, new) => {}
+            _ if !by_value && !released.is_array() && discriminant(released) == discriminant(current) => {}
+            _ => self.found.push(format!("{path} was {released} and is {current}")),
         }
-        _ if released == current => {}
-        (Value::String(old), Value::String(new)) if is_reworded(path, old, new) => {}
-        _ if !by_value && !released.is_array() && discriminant(released) == discriminant(current) => {}
-        _ => found.push(format!("{path} was {released} and is {current}")),
     }
 }
 
@@ -86,5 +113,17 @@ fn additions_are_compatible_and_removals_and_changes_are_not() {
         (json!({"a": [{"b": 1}], "why": "", "new grant": {"id": 5}}), vec![r#"/new grant/id was "x" and is 5"#]),
     ] {
         assert_eq!(breaks(&released, &current), expected);
+    }
+}
+
+#[test]
+fn a_placeholder_stands_for_its_type() {
+    let released = json!({"id": "<string>", "rate": ANY, "code": "a"});
+    for (current, expected) in [
+        (json!({"id": "x", "rate": null, "code": "a"}), vec![]),
+        (json!({"id": 1, "code": "a"}), vec![r#"/id was "<string>" and is 1"#, "/rate is missing"]),
+        (json!({"id": "x", "rate": 1, "code": "b"}), vec![r#"/code was "a" and is "b""#]),
+    ] {
+        assert_eq!(breaks_except(&[], &released, &current), expected);
     }
 }

@@ -1,27 +1,25 @@
-//! Writes the stored federation with the released program, and unpacks it for the current one.
+//! Writes the stored federation of release 8905e2b, with the released program.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::path::PathBuf;
 
-use rocksdb::{DB, IteratorMode, Options};
 use serde_json::{Value, json};
-use tessera_tests::{A, B, Federation, Node, Ports, Role, Scratch, Seat, objects, run, tests_folder};
+use tessera_tests::{A, B, Federation, Node, Role, Seat, objects};
 
+use super::release::{Fixture, Release, now_s};
 use super::{interface, observation};
 
-const SEATS: [Seat; 4] = [
-    Seat::new("hospital-a", "SITEA", Role::Core),
-    Seat::new("hospital-b", "SITEB", Role::Core),
-    Seat::new("hospital-c", "SITEC", Role::Core),
-    Seat::new("regulator", "REGULATOR", Role::Observer),
-];
-/// The genesis names the nodes' addresses, so they are fixed, below the ports that other tests take.
-const FIRST_PORT: u16 = 19_400;
-/// The table, and the key prefixes in it, of the two records that tie a directory to its machine: the inode of a core
-/// node's watermark file, and the reading of the boot clock, which would give the altered wall clock away.
-const TABLE: &str = "member";
-const MACHINE_RECORDS: [u8; 2] = [11, 7];
+pub static RELEASE: Release = Release {
+    commit: "8905e2b",
+    seats: &[
+        Seat::new("hospital-a", "SITEA", Role::Core),
+        Seat::new("hospital-b", "SITEB", Role::Core),
+        Seat::new("hospital-c", "SITEC", Role::Core),
+        Seat::new("regulator", "REGULATOR", Role::Observer),
+    ],
+    first_port: 19_400,
+};
+
+pub const EVERY_KEY: &str = include_str!("../../../compat/every-key.toml");
 
 /// Has studies at hospitals A and B, a consent in force, a working copy at B, and a registration in A's outbox.
 pub const LINKED: &str = "resident:000000198001010021";
@@ -41,78 +39,6 @@ const CROSSWALK_A: &str = "SITEA,A1,resident,000000198001010021,测试^一,F,198
     SITEA,A8,resident,无\nSITEA,A9,resident,无\nSITEA,A10,household,000000198001010048\n\
     SITEA,A11,resident,000000198001010060\n";
 const CROSSWALK_B: &str = "SITEB,B1,resident,000000198001010021\n";
-
-pub struct Fixture {
-    /// What the checks need to know of the stored data: when it was written, IDs, the unused code.
-    pub inputs: Value,
-    pub answers: Value,
-}
-
-fn path(name: &str) -> PathBuf {
-    tests_folder().join("compat/8905e2b").join(name)
-}
-
-fn now_s() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs().cast_signed()
-}
-
-fn handles(scratch: &Scratch) -> Vec<Node> {
-    let node = |(seat, first): (Seat, u16)| {
-        let core = if seat.may_vote { first + 2 } else { 0 };
-        Node::existing(scratch, seat, Ports { dicom: first, http: first + 1, core, peer: first + 3 })
-    };
-    SEATS.into_iter().zip((FIRST_PORT..).step_by(10)).map(node).collect()
-}
-
-fn tar(folder: &Path, arguments: &[&str]) {
-    let mut command = Command::new("tar");
-    command.arg("--file").arg(path("federation.tar.gz")).arg("--directory").arg(folder).args(arguments);
-    run(command).success();
-}
-
-impl Fixture {
-    pub fn read() -> Fixture {
-        let text = std::fs::read_to_string(path("answers.json")).expect("the recorded answers");
-        let mut recorded: Value = serde_json::from_str(&text).expect("JSON");
-        Fixture { inputs: recorded["inputs"].take(), answers: recorded["answers"].take() }
-    }
-
-    /// The stopped federation as a copy, with clocks set to a minute after it stopped so that nothing has expired.
-    pub fn unpack(&self) -> Federation {
-        let scratch = Scratch::new();
-        tar(scratch.path(), &["--extract", "--gzip", "--no-same-owner"]);
-        let mut nodes = handles(&scratch);
-        let ahead_s = self.inputs["stopped_at_s"].as_i64().expect("a time") + 60 - now_s();
-        for node in &mut nodes {
-            node.own_clock();
-            node.set_clock(ahead_s.try_into().expect("within 68 years"));
-        }
-        Federation { nodes, scratch }
-    }
-
-    /// The same as if the programs had been replaced in place. No archive can carry inode numbers, so core nodes would
-    /// take their directories for backups and stop voting; without the record of the inode they adopt the files.
-    pub fn unpack_in_place(&self) -> Federation {
-        let federation = self.unpack();
-        for node in &federation.nodes {
-            forget_machine(&node.directory.join("archive/db"));
-        }
-        federation
-    }
-}
-
-fn forget_machine(database: &Path) {
-    let mut options = Options::default();
-    options.set_track_and_verify_wals_in_manifest(true);
-    options.set_compression_type(rocksdb::DBCompressionType::Lz4);
-    let tables = DB::list_cf(&options, database).expect("a database");
-    let engine = DB::open_cf(&options, database, &tables).expect("it opens");
-    let table = engine.cf_handle(TABLE).expect("the table");
-    let keys = engine.iterator_cf(table, IteratorMode::Start).map(|row| row.expect("a row").0);
-    for key in keys.filter(|key| MACHINE_RECORDS.contains(&key[0])) {
-        engine.delete_cf(table, key).expect("deleted");
-    }
-}
 
 /// One object of study `2.25.<study>` of a generated woman born on 1 January 1980.
 pub fn image(study: u32, issuer: &str, patient_id: &str, name: &str) -> Value {
@@ -136,27 +62,23 @@ fn with(mut image: Value, keyword: &str, value: impl Into<Value>) -> Value {
 
 /// Writes the archive and the answers, with the program that `TESSERA_BIN` names.
 pub fn write() {
-    let scratch = Scratch::new();
-    let nodes = handles(&scratch);
-    nodes.iter().for_each(|node| node.create(None));
-    let mut federation = Federation::of(scratch, nodes, &[]);
+    let mut federation = RELEASE.found();
     store_studies(&federation);
     let mut inputs = record_decisions(&federation);
     stop_with_pending_outbox(&mut federation);
     inputs["stopped_at_s"] = now_s().into();
 
-    std::fs::create_dir_all(path("")).expect("the fixture's folder");
-    let options = ["--create", "--gzip", "--owner=0", "--group=0", "--exclude=LOG*", "--exclude=node.sock", "export"];
-    tar(federation.scratch.path(), &[&options[..], &SEATS.map(|seat| seat.name)].concat());
+    RELEASE.pack(&federation, &["export"]);
     let stored = observation::resume(&mut federation, &inputs);
     drop(federation);
 
-    let fixture = Fixture { inputs, answers: Value::Null };
+    let fixture = Fixture { release: &RELEASE, inputs, answers: Value::Null };
     let restored = observation::restore(&mut fixture.unpack());
-    let (commands, configuration) = (interface::commands(), interface::configuration());
+    let (commands, configuration) =
+        (interface::commands(interface::COMMANDS.split(", ")), interface::configuration(EVERY_KEY));
     let answers = json!({"stored": stored, "restored": restored, "commands": commands, "configuration": configuration});
     let text = serde_json::to_string_pretty(&json!({"inputs": fixture.inputs, "answers": answers})).expect("JSON");
-    std::fs::write(path("answers.json"), text + "\n").expect("written");
+    std::fs::write(RELEASE.path("answers.json"), text + "\n").expect("written");
 }
 
 fn store_studies(federation: &Federation) {

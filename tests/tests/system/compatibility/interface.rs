@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 use tessera_tests::{Scratch, tessera};
 
 /// Every command of release 8905e2b.
-const COMMANDS: &str = "init, node, config, status, doctor, import, crosswalk, history, lookups, fetch, erase, \
+pub const COMMANDS: &str = "init, node, config, status, doctor, import, crosswalk, history, lookups, fetch, erase, \
     consent code, consent grant, consent revoke, consent list, contract propose, contract agree, contract end, \
     contract list, quarantine, quarantine list, quarantine show, quarantine release, quarantine discard, ticket, found, \
     join, invite, members, approve, suspend, resume, remove, quota, protocol, promote, demote, rotate-keys, export, \
@@ -13,19 +13,37 @@ const COMMANDS: &str = "init, node, config, status, doctor, import, crosswalk, h
 
 const MINIMAL: &str = "name = 'a'\n[[site]]\nid = 'county-a'\nlegal_name = 'County A'\nissuer = 'CA'\n";
 
-/// For each command: its flags, and the flags that its usage line requires.
-pub fn commands() -> Value {
+/// For each command: its flags, the flags that its usage line requires, and how many other arguments it requires.
+pub fn commands<'a>(names: impl Iterator<Item = &'a str>) -> Value {
     let describe = |command: &str| {
-        let arguments: Vec<&str> = command.split(' ').chain(["-h"]).collect();
-        let help = tessera(&arguments).success().stdout;
+        let help = help(command);
         let usage = help.lines().find(|line| line.starts_with("Usage:")).expect("a usage line");
         let required: Vec<&str> = usage.split(' ').filter(|word| word.starts_with("--")).collect();
-        (command.to_owned(), json!({"flags": flags(&help), "required": required}))
+        let arguments = help.lines().filter(|line| line.starts_with("  <")).count();
+        (command.to_owned(), json!({"flags": flags(&help), "required": required, "arguments": arguments}))
     };
-    COMMANDS.split(", ").map(describe).collect()
+    names.map(describe).collect()
 }
 
-/// Each flag of a help text: whether it takes a value, and its literal default and environment variable.
+/// The same for every command that the help lists.
+pub fn every_command() -> Value {
+    let (mut found, mut open) = (Vec::new(), vec![String::new()]);
+    while let Some(command) = open.pop() {
+        let help = help(&command);
+        let (lists, _) = help.split_once("Options:\n").expect("a list of options");
+        let names = lists.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+        let names = names.filter(|name| name.starts_with(char::is_lowercase) && *name != "help");
+        open.extend(names.map(|name| format!("{command} {name}").trim().to_owned()));
+        found.push(command);
+    }
+    commands(found.iter().map(String::as_str))
+}
+
+fn help(command: &str) -> String {
+    tessera(&Vec::from_iter(command.split_whitespace().chain(["-h"]))).success().stdout
+}
+
+/// Each flag of a help text: whether it takes a value, and its possible values, literal default and environment variable.
 fn flags(help: &str) -> Map<String, Value> {
     let options = help.split_once("Options:\n").expect("a list of options").1;
     let mut entries: Vec<String> = Vec::new();
@@ -44,6 +62,9 @@ fn flags(help: &str) -> Map<String, Value> {
         if let Some(default) = noted("[default: ", ']').filter(|default| !default.contains(' ')) {
             flag["default"] = default.into();
         }
+        if let Some(values) = noted("[possible values: ", ']') {
+            flag["values"] = values.split_whitespace().map(|value| (value.trim_end_matches(','), true)).collect();
+        }
         if let Some(variable) = noted("[env: ", '=') {
             flag["env"] = variable.into();
         }
@@ -54,12 +75,12 @@ fn flags(help: &str) -> Map<String, Value> {
 }
 
 /// What `tessera config` makes of a minimal file, and of one that sets every key.
-pub fn configuration() -> Value {
+pub fn configuration(every_key: &str) -> Value {
     let effective = |text: &str| {
         let scratch = Scratch::new();
         scratch.file("tessera.toml", text);
         let printed = tessera(&["config", "--dir", &scratch.path().display().to_string()]).success().stdout;
         toml::from_str::<Value>(&printed).expect("`tessera config` prints TOML")
     };
-    json!({"defaults": effective(MINIMAL), "every key": effective(include_str!("../../../compat/every-key.toml"))})
+    json!({"defaults": effective(MINIMAL), "every key": effective(every_key)})
 }

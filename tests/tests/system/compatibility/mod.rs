@@ -1,6 +1,6 @@
-//! Checks the two compatibility promises against a stopped federation that release 8905e2b wrote.
+//! Checks the two compatibility promises against stopped federations that releases 8905e2b and 35aa1ad wrote.
 //!
-//! `tests/compat/8905e2b/` holds the node directories and the answers that the release gave when it was started on
+//! `tests/compat/COMMIT/` holds the node directories and the answers that the release gave when it was started on
 //! them. The current build is started on the same directories and must answer compatibly. `make compat-fixture` runs
 //! the same code with the released program and writes both files.
 
@@ -8,19 +8,25 @@ mod comparison;
 mod fixture;
 mod interface;
 mod observation;
+mod openapi;
+mod release;
+mod script;
+mod scripted;
 mod wrong_links;
 
 use serde_json::Value;
-use tessera_tests::{A, B, Federation, files_with, stored_below, stored_with};
+use tessera_tests::{A, B, Client, Federation, Node, Scratch, files_with, stored_below, stored_with};
 
-use self::fixture::Fixture;
+fn mode() -> String {
+    std::env::var("TESSERA_COMPAT").unwrap_or_default()
+}
 
 #[test]
 fn a_federation_of_release_8905e2b_opens_and_answers_compatibly() {
-    if std::env::var_os("TESSERA_COMPAT").is_some_and(|mode| mode == "write") {
+    if mode() == "write" {
         return fixture::write();
     }
-    let fixture = Fixture::read();
+    let fixture = fixture::RELEASE.fixture();
     // One test for both, because the stored federation has fixed ports.
     let mut federation = fixture.unpack_in_place();
     assert!(shows_a_name(&federation), "the release stored names in clear");
@@ -57,9 +63,13 @@ fn activates_protocol_2(federation: &Federation) {
 
 #[test]
 fn commands_and_flags_of_release_8905e2b_are_still_accepted() {
-    let released = &Fixture::read().answers["commands"];
-    let current = interface::commands();
+    let released = &fixture::RELEASE.fixture().answers["commands"];
+    let current = interface::commands(interface::COMMANDS.split(", "));
     assert_compatible(released, &current);
+    assert_no_more_flags_required(released, &current);
+}
+
+fn assert_no_more_flags_required(released: &Value, current: &Value) {
     for (command, usage) in released.as_object().expect("commands by name") {
         let required = |usage: &Value| usage["required"].as_array().expect("required flags").len();
         assert!(required(&current[command]) <= required(usage), "`tessera {command}` requires more flags than before");
@@ -68,12 +78,64 @@ fn commands_and_flags_of_release_8905e2b_are_still_accepted() {
 
 #[test]
 fn configuration_keys_and_defaults_of_release_8905e2b_keep_their_meaning() {
-    assert_compatible(&Fixture::read().answers["configuration"], &interface::configuration());
+    assert_compatible(
+        &fixture::RELEASE.fixture().answers["configuration"],
+        &interface::configuration(fixture::EVERY_KEY),
+    );
+}
+
+#[test]
+fn a_federation_of_release_35aa1ad_and_its_backups_open_and_answer_compatibly() {
+    if mode() == "write" {
+        return scripted::write();
+    }
+    let fixture = scripted::RELEASE.fixture();
+    if mode() == "answers" {
+        return scripted::record(fixture.inputs["stopped_at_s"].as_i64().expect("a time"));
+    }
+    // One test for both, because the stored federation has fixed ports.
+    let stored = scripted::run(fixture.unpack_in_place(), "resume.txt");
+    assert_compatible_with_35aa1ad(scripted::PROSE, &fixture.answers["stored"], &stored);
+    let restored = scripted::run(fixture.unpack(), "restore.txt");
+    assert_compatible_with_35aa1ad(scripted::PROSE, &fixture.answers["restored"], &restored);
+}
+
+#[test]
+fn commands_and_flags_of_release_35aa1ad_are_still_accepted() {
+    let released = &scripted::RELEASE.fixture().answers["commands"];
+    let current = interface::commands(released.as_object().expect("commands by name").keys().map(String::as_str));
+    assert_compatible_with_35aa1ad(&["required"], released, &current);
+    assert_no_more_flags_required(released, &current);
+}
+
+#[test]
+fn configuration_keys_and_defaults_of_release_35aa1ad_keep_their_meaning() {
+    let current = interface::configuration(&scripted::RELEASE.text("every-key.toml"));
+    assert_compatible_with_35aa1ad(&[], &scripted::RELEASE.fixture().answers["configuration"], &current);
+}
+
+#[test]
+fn the_api_of_release_35aa1ad_is_still_described() {
+    let released = scripted::stored(&scripted::RELEASE.fixture().unpack(), "openapi.json");
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, scripted::RELEASE.seats[A]);
+    node.start();
+    let breaks = openapi::breaks(&released, &Client::anonymous(&node).get("/api/v1/openapi.json").json());
+    assert_unbroken("35aa1ad", &released["paths"], &breaks);
 }
 
 #[track_caller]
 fn assert_compatible(released: &Value, current: &Value) {
+    assert_unbroken("8905e2b", released, &comparison::breaks(released, current));
+}
+
+#[track_caller]
+fn assert_compatible_with_35aa1ad(type_only: &[&str], released: &Value, current: &Value) {
+    assert_unbroken("35aa1ad", released, &comparison::breaks_except(type_only, released, current));
+}
+
+#[track_caller]
+fn assert_unbroken(commit: &str, released: &Value, breaks: &[String]) {
     assert!(released.as_object().is_some_and(|answers| !answers.is_empty()), "the fixture has no such answers");
-    let breaks = comparison::breaks(released, current);
-    assert!(breaks.is_empty(), "incompatible with release 8905e2b:\n  {}", breaks.join("\n  "));
+    assert!(breaks.is_empty(), "incompatible with release {commit}:\n  {}", breaks.join("\n  "));
 }

@@ -1,0 +1,98 @@
+//! Writes and checks the fixture of release 35aa1ad, whose steps are the scripts in its folder.
+
+use serde_json::{Map, Value, json};
+use tessera_tests::{A, Client, Federation, Role, Seat};
+
+use super::comparison::{ANY, placeholder};
+use super::interface;
+use super::release::{Fixture, Release, now_s};
+use super::script::Script;
+
+pub static RELEASE: Release = Release {
+    commit: "35aa1ad",
+    seats: &[
+        Seat::new("hospital-a", "SITEA", Role::Core),
+        Seat::new("hospital-b", "SITEB", Role::Member),
+        Seat::new("regulator", "REGULATOR", Role::Observer),
+    ],
+    first_port: 19_440,
+};
+
+/// Fields with sentences for people. Only their JSON type is compared.
+pub const PROSE: &[&str] = &[
+    "error",
+    "explanations",
+    "hints",
+    "message",
+    "message_zh",
+    "missing",
+    "notes",
+    "release",
+    "undone",
+    "warnings",
+    "what",
+    "why",
+];
+
+/// Writes the stored federation, with the program that `TESSERA_BIN` names.
+pub fn write() {
+    let mut script = Script::new(RELEASE.found(), Map::new());
+    let description = Client::anonymous(&script.federation.nodes[A]).get("/api/v1/openapi.json").json();
+    script.federation.scratch.file("openapi.json", description.to_string());
+    script.run(&RELEASE.text("write.txt"));
+    script.saved.remove("scratch");
+    script.federation.scratch.file("saved.json", Value::from(script.saved.clone()).to_string());
+    RELEASE.pack(&script.federation, &["backups", "openapi.json", "pacs", "saved.json", "systems"]);
+    drop(script);
+    record(now_s());
+}
+
+/// Writes the answers on the stored federation. It is asked twice, with different clocks, to find the values that are
+/// not stored, such as new IDs and times.
+pub fn record(stopped_at_s: i64) {
+    let [mut answers, later] = [-50, 40].map(|shift_s| {
+        let inputs = json!({"stopped_at_s": stopped_at_s + shift_s});
+        let fixture = Fixture { release: &RELEASE, inputs, answers: Value::Null };
+        json!({"stored": run(fixture.unpack_in_place(), "resume.txt"), "restored": run(fixture.unpack(), "restore.txt")})
+    });
+    blur(&mut answers, &later);
+    answers["commands"] = interface::every_command();
+    answers["configuration"] = interface::configuration(&RELEASE.text("every-key.toml"));
+
+    // One line for each answer.
+    let section = |(name, answers): (&String, &Value)| {
+        let lines = answers.as_object().into_iter().flatten().map(|(key, answer)| format!("{}: {answer}", json!(key)));
+        format!("\"{name}\": {{\n{}\n}}", Vec::from_iter(lines).join(",\n"))
+    };
+    let sections = Vec::from_iter(answers.as_object().into_iter().flatten().map(section)).join(",\n");
+    let text = format!("{{\"inputs\": {{\"stopped_at_s\": {stopped_at_s}}}, \"answers\": {{\n{sections}\n}}}}\n");
+    std::fs::write(RELEASE.path("answers.json"), text).expect("written");
+}
+
+/// A JSON file that was stored with the federation.
+pub fn stored(federation: &Federation, name: &str) -> Value {
+    serde_json::from_slice(&std::fs::read(federation.scratch.path().join(name)).expect(name)).expect("JSON")
+}
+
+/// Runs a script on the unpacked federation, and returns its answers.
+pub fn run(federation: Federation, script: &str) -> Value {
+    let saved = serde_json::from_value(stored(&federation, "saved.json")).expect("values by name");
+    Script::new(federation, saved).run(&RELEASE.text(script))
+}
+
+/// Replaces with a placeholder what differs in the other run.
+fn blur(value: &mut Value, other: &Value) {
+    match (&mut *value, other) {
+        (Value::Object(fields), Value::Object(others)) => {
+            fields.retain(|key, _| others.contains_key(key));
+            fields.iter_mut().for_each(|(key, field)| blur(field, &others[key]));
+        }
+        (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
+            items.iter_mut().zip(others).for_each(|(item, other)| blur(item, other));
+        }
+        (value, other) if value == other => {}
+        (value, other) => {
+            *value = if placeholder(value) == placeholder(other) { placeholder(other) } else { ANY }.into()
+        }
+    }
+}
