@@ -24,7 +24,7 @@ import { CaseTimeline } from './timeline';
 
 /** As in app.css. A narrower screen loads the viewer only on request. */
 const SIDE_BY_SIDE = '(min-width: 1100px)';
-const NEWS = ['corrected', 'study-changed'];
+const NEWS = ['corrected', 'study-changed'] as const;
 
 export function CasePage() {
   const id = useRoute().split('/')[1] ?? '';
