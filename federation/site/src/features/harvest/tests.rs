@@ -1,4 +1,4 @@
-//! The planner against simulated archives that cap their answers.
+//! The planner against simulated archives that cap their answers, the schedule of passes, and the stored layout.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,14 @@ use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tessera_clinical::Day;
 use tessera_consensus::wire::{decode, encode};
+use tessera_storage::engine::{Engine, View};
+use tessera_storage::memory::MemoryEngine;
 
-use super::job::{Progress, Scope, Settings};
+use super::job::{Finished, Pass, Progress, Scope, Settings};
 use super::parse_hours;
-use super::plan::{End, Plan};
-use super::window::{Row, Window, parse_time};
+use super::plan::{End, Gap, Plan};
+use super::window::{Pattern, Row, Window, parse_time};
+use crate::catalogue::CATALOGUE;
 
 const HOUR_MS: u64 = 3_600_000;
 const NOW_MS: u64 = 1_790_000_000_000;
@@ -207,4 +210,44 @@ fn passes_are_due_in_turn() {
             progress.finish(NOW_MS + after_ms);
         }
     }
+}
+
+#[test]
+fn the_released_layout_is_kept() {
+    let settings =
+        Settings { device: "PACS".into(), site: "county-a".into(), is_paused: true, requested: 2, ..settings("20-6") };
+    // A capped answer without times leaves a split by key, two queries and a gap.
+    let day = Day::at(NOW_MS, 0);
+    let row = |id: &str| Row { study: "1.2.3".into(), date: Some(day), time: None, keys: [id.into(), String::new()] };
+    let mut plan = Plan::days(day, day, 2);
+    plan.record(&[row("P1"), row("")], End::Truncated);
+    let gap = Gap { dates: "dates".into(), times: "times".into(), example: "1.2.4".into() };
+    let progress = Progress {
+        passes: vec![Pass { scope: Scope::Dated, started_ms: 1, plan }],
+        finished: [None, None, Some(Finished { started_ms: 2, ended_ms: 3, gaps: vec![gap], gap_count: 4 })],
+        requested: 5,
+        largest: 6,
+        queries: 7,
+        unreadable: 8,
+    };
+    let engine = MemoryEngine::open(&[CATALOGUE]).expect("an empty engine");
+    for batch in [settings.batch(), progress.batch("PACS")] {
+        engine.submit(batch).expect("submitted");
+    }
+    let stored = |key: &[u8]| engine.get(CATALOGUE, key).expect("a working disk").expect("a record");
+    let patterns = [Pattern::Prefix("a".into()), Pattern::Exact("b".into()), Pattern::Contains('c')];
+    for (bytes, golden) in [
+        (stored(b"H\0PACS"), "01045041435308636f756e74792d6101011406ac02180102"),
+        (
+            stored(b"H\x01PACS"),
+            "01010101030101dac302dac3020000000000000150000001dac302dac3020100c0d102000000000001dac302dac30201\
+             c0d10280a3050000000000000000020000011132303236303932312d32303236303932310005312e322e330100000102\
+             03010564617465730574696d657305312e322e340405060708",
+        ),
+        (encode(&patterns), "000161010162020163"),
+        (encode(&[Scope::Recent, Scope::Dated, Scope::Everything]), "000102"),
+    ] {
+        assert_eq!(hex::encode(bytes), golden);
+    }
+    assert_eq!(encode(&Progress::read(&engine, "PACS").expect("a released record")), encode(&progress));
 }

@@ -158,3 +158,72 @@ impl Record {
         FetchStudy { patient, study: self.study.clone(), purpose: self.source.purpose(), holder }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tessera_consensus::wire::{decode, encode};
+    use tessera_federation::RecordId;
+
+    use super::*;
+
+    fn assert_stored_as<T: Serialize + serde::de::DeserializeOwned>(value: &T, golden: &str) {
+        assert_eq!(hex::encode(encode(value)), golden);
+        let read: T = decode("record", &hex::decode(golden).expect("hex"), 1_024).expect("a released record");
+        assert_eq!(hex::encode(encode(&read)), golden);
+    }
+
+    #[test]
+    fn the_released_layout_is_kept() {
+        let site = |id: &str| id.parse::<SiteId>().expect("a site");
+        let (patient, holder, case) = (|| "P1".to_owned(), || Some("county-b".to_owned()), || "C1".to_owned());
+        let version = Some(CopyId { holder: site("county-b"), record: RecordId::from_bytes([9; 16]), revision: 2 });
+        for (source, golden) in [
+            (
+                Source::Study { patient: patient(), purpose: Purpose::Treatment, holder: holder() },
+                "00025031010108636f756e74792d62",
+            ),
+            (
+                Source::Prior { order: [7; 16], patient: patient(), holder: holder() },
+                "01070707070707070707070707070707070250310108636f756e74792d62",
+            ),
+            (Source::Emergency { case: case(), patient: patient() }, "02024331025031"),
+            (
+                Source::Consultation { case: case(), version },
+                "040243310108636f756e74792d620909090909090909090909090909090902",
+            ),
+        ] {
+            assert_stored_as(&source, golden);
+        }
+        assert_stored_as(&[End::Completed, End::Failed, End::Cancelled], "000102");
+        let record = Record {
+            id: "0a0b0c0d0e0f".into(),
+            study: "1.2.3".into(),
+            source: Source::Review { assignment: "A1".into() },
+            site: site("county-a"),
+            user: "li".into(),
+            role: Role::Radiologist,
+            title: Some(Title::Chief),
+            is_confined: true,
+            is_background: false,
+            holder: Some(site("county-b")),
+            requested_ms: 1_000,
+            advanced_ms: 2_000,
+            attempts: 3,
+            counts: Counts {
+                objects_done: 4,
+                objects_total: 5,
+                bytes_done: 6,
+                bytes_total: 7,
+                bytes_resumed: 8,
+                wire_bytes: 9,
+            },
+            error: Some(("code".into(), "text".into())),
+            end: Some((End::Failed, 3_000)),
+        };
+        assert_stored_as(
+            &record,
+            "0c30613062306330643065306605312e322e330302413108636f756e74792d61026c6902010501000108636f756e7479\
+             2d62e807d00f030405060708090104636f646504746578740101b817",
+        );
+    }
+}
