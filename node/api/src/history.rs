@@ -81,6 +81,8 @@ pub struct HistoryStudy {
     pub body_region: String,
     pub objects: u32,
     pub revision: u32,
+    // A schema cannot list the empty name.
+    #[schema(value_type = String)]
     pub state: StudyState,
     /// Held by this very node.
     pub here: bool,
