@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
-use rand::{RngCore, SeedableRng};
+use rand::RngCore;
 use tessera_base::config::address::Endpoint;
 use tessera_base::config::{
     ArchiveConfig, Config, CoreConfig, DicomConfig, HttpConfig, LedgerConfig, PeerConfig, PeopleConfig, PolicyConfig,

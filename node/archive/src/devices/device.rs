@@ -9,7 +9,6 @@ use tessera_base::config::SenderConfig;
 use tessera_base::config::address::Endpoint;
 use tessera_consensus::SiteId;
 use tessera_dicom::identifiers::AeTitle;
-use utoipa::ToSchema;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Device {
