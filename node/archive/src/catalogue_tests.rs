@@ -53,7 +53,7 @@ fn quiet(archive: &Archive, now_ms: u64, after: &str) -> Vec<String> {
 
 #[test]
 fn a_study_in_reception_takes_the_issuer_that_a_later_series_states() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let archive = &bench.archive;
     for (instance, issuer) in [("1.2.1.1", &*archive.config().default_site().issuer), ("1.2.1.2", "HIS")] {
         let mut object = record(archive, "1.2", instance, 1);
@@ -68,7 +68,7 @@ fn a_study_in_reception_takes_the_issuer_that_a_later_series_states() {
 
 #[test]
 fn a_study_that_came_while_the_clock_was_ahead_becomes_quiet() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let now = now_ms();
     file(&bench.archive, &record(&bench.archive, "1.2", "1.2.1", now + 300 * DAY_MS));
     assert!(quiet(&bench.archive, now, "").is_empty(), "the quiet period begins when the clock was set right");
@@ -78,7 +78,7 @@ fn a_study_that_came_while_the_clock_was_ahead_becomes_quiet() {
 
 #[test]
 fn the_next_study_to_become_quiet_sets_the_deadline() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     for (study, received_ms) in [("1.1", 10_500), ("1.2", 10_000)] {
         file(&bench.archive, &record(&bench.archive, study, &format!("{study}.1"), received_ms));
     }
@@ -90,7 +90,7 @@ fn the_next_study_to_become_quiet_sets_the_deadline() {
 
 #[test]
 fn listeners_are_notified_when_a_study_opens_or_closes() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let handle = bench.archive.catalogue();
     let listen = || [handle.on_study_opened(), handle.on_study_closed(), handle.on_holds_changed()];
     let listeners = listen();
@@ -110,7 +110,7 @@ fn listeners_are_notified_when_a_study_opens_or_closes() {
 
 #[test]
 fn quiet_studies_begin_behind_the_one_that_was_tried_last() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     for study in ["1.1", "1.10", "1.2", "1.3"] {
         file(&bench.archive, &record(&bench.archive, study, &format!("{study}.1"), 1));
     }
@@ -126,7 +126,7 @@ fn quiet_studies_begin_behind_the_one_that_was_tried_last() {
 
 #[test]
 fn a_study_takes_no_more_objects_than_a_manifest_lists() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let first = record(&bench.archive, "1.2", "1.2.1", 1);
     file(&bench.archive, &first);
     let study = catalogue::study(bench.view(), "1.2").expect("the catalogue").expect("the study");
@@ -144,7 +144,7 @@ fn a_study_takes_no_more_objects_than_a_manifest_lists() {
 
 #[test]
 fn what_is_handed_over_again_is_counted_once() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let mut aside = record(&bench.archive, "1.2", "1.2.1", 1);
     aside.receipt.known_sender = false;
     for _ in 0..2 {
@@ -192,7 +192,7 @@ fn put_aside(bench: &Bench, instances: &[&str]) -> (usize, usize) {
 #[test]
 fn quarantined_bytes_are_found_without_reading_the_others() {
     let database = engine();
-    let bench = Bench::new().restart(database.clone());
+    let bench = Bench::default().restart(database.clone());
     let unlisted = |instance: &str, received_ms| {
         let mut aside = record(&bench.archive, "1.2", instance, received_ms);
         aside.receipt.known_sender = false;

@@ -58,7 +58,7 @@ fn a_choice_follows_the_sender_and_survives_the_loss_of_the_catalogue() {
 
 #[test]
 fn the_oldest_sender_is_evicted() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let syntax = Uid::parse(EXPLICIT_LITTLE).expect("a UID");
     let facts = ObjectFacts::of(&data_set(1, WESTERN), &TransferSyntax::of(&syntax), &CharsetPolicy::Detect);
     let observation = facts.expect("facts").charset_observation;

@@ -14,7 +14,7 @@ const STUDY: &str = "1.2.3";
 
 #[test]
 fn copies_stay_apart_from_own_studies_and_from_one_another() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let [own, of_b, of_c] = ["own", "of b", "of c"].map(|text| data_set(STUDY, "1.2.3.1.1", text));
     bench.device_sends(&own);
     let (b, c) = (copy_id("county-b", 1, 1), copy_id("county-c", 2, 1));
@@ -67,7 +67,7 @@ fn bytes_that_are_not_what_the_manifest_says_are_refused_by_name() {
         }),
     ];
     for (what, lie) in lies {
-        let bench = Bench::new();
+        let bench = Bench::default();
         let why = format!("{:#}", arrive(&bench.archive, &id, &lie, std::slice::from_ref(&sent)).expect_err(what));
         let named = lie.objects[0].sop_instance.as_str();
         assert!(why.contains(what) && why.contains(named) && why.contains("9.9"), "{why}");
@@ -83,7 +83,7 @@ fn bytes_that_are_not_what_the_manifest_says_are_refused_by_name() {
 
 #[test]
 fn a_copy_is_shown_only_whole_and_for_its_time() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let sent = [data_set(STUDY, "1.2.3.1.1", "1"), data_set(STUDY, "1.2.3.1.2", "2")];
     let id = copy_id("county-b", 1, 1);
     let manifest = manifest(&id, &sent);
@@ -105,7 +105,7 @@ fn a_copy_is_shown_only_whole_and_for_its_time() {
 
 #[test]
 fn a_copy_that_was_dated_by_a_clock_far_ahead_is_closed() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let sent = [data_set(STUDY, "1.2.3.1.1", "1")];
     let id = copy_id("county-b", 1, 1);
     arrive(&bench.archive, &id, &manifest(&id, &sent), &sent).expect("all arrives");
@@ -126,7 +126,7 @@ fn shown(copy: &CopyRecord, purpose: Option<Purpose>, hours: u64) -> bool {
 
 #[test]
 fn what_is_given_up_is_forgotten_unless_something_else_is_made_of_it() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let sent: Vec<_> = (1..=3).map(|n| data_set(STUDY, &format!("1.2.3.1.{n}"), "sent")).collect();
     let (b, c) = (copy_id("county-b", 1, 1), copy_id("county-c", 2, 1));
     whole(&bench.archive, &b, &sent);
@@ -149,7 +149,7 @@ fn what_is_given_up_is_forgotten_unless_something_else_is_made_of_it() {
 
 #[test]
 fn a_newer_revision_ends_the_older_and_keeps_what_both_have() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let sent = [data_set(STUDY, "1.2.3.1.1", "1"), data_set(STUDY, "1.2.3.1.2", "2")];
     let (first, second) = (copy_id("county-b", 1, 1), copy_id("county-b", 1, 2));
     whole(&bench.archive, &first, &sent[..1]);
@@ -161,7 +161,7 @@ fn a_newer_revision_ends_the_older_and_keeps_what_both_have() {
 
 #[test]
 fn after_a_crash_a_copy_is_still_a_copy() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let [own, listed, orphan] = ["own", "listed", "orphan"];
     let own = data_set(STUDY, "1.2.3.1.1", own);
     let listed = data_set(STUDY, "1.2.3.1.2", listed);

@@ -50,7 +50,7 @@ fn warnings(bench: &Bench) -> Vec<String> {
 
 #[test]
 fn what_was_refused_is_not_filed_by_a_start() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let refused = large(&bench, &garbage(), DEFLATED, "1.2.3.1.1");
     assert!(matches!(refused, Err(IngestError::NotUnderstood(_))), "{refused:?}");
     let refused = large(&bench, &large_data_set("1.2.3.1.2"), EXPLICIT_LITTLE, "1.2.3.1.9");
@@ -63,7 +63,7 @@ fn what_was_refused_is_not_filed_by_a_start() {
 
 #[test]
 fn invalid_uids_are_quarantined_also_by_a_start() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let quarantined = |bench: &Bench| catalogue::totals(bench.view()).expect("totals").quarantined;
     bench.device_sends(&data_set("2.25.7c1e", "1.2.3.1.1", "small"));
     large(&bench, &large_data_set(&"4".repeat(70)), EXPLICIT_LITTLE, &"4".repeat(64)).expect("it is kept");
@@ -79,7 +79,7 @@ fn garbage() -> Vec<u8> {
 
 #[test]
 fn what_is_refused_leaves_the_disk_unless_it_is_needed() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let (garbage, named, own) = (garbage(), large_data_set("1.2.3.1.2"), large_data_set("1.2.3.1.3"));
     large(&bench, &own, EXPLICIT_LITTLE, "1.2.3.1.3").expect("it is taken");
     large(&bench, &garbage, DEFLATED, "1.2.3.1.1").expect_err("no data set");
@@ -95,7 +95,7 @@ fn what_is_refused_leaves_the_disk_unless_it_is_needed() {
 
 #[test]
 fn a_refusal_takes_nothing_from_an_object_that_could_not_be_filed_yet() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let bytes = large_data_set("1.2.3.1.2");
     let mut writer = bench.archive.pixels().begin_large(b"what this version can't read").expect("room");
     writer.write(&bytes).expect("it is written");
@@ -117,7 +117,7 @@ fn arrives_before_a_kill(bench: &Bench, bytes: &[u8], instance: &str) {
 
 #[test]
 fn what_a_start_refuses_leaves_the_disk_but_never_before_the_own_objects_are_filed() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let (garbage, named, own) = (garbage(), large_data_set("1.2.3.1.2"), large_data_set("1.2.3.1.3"));
     arrives_before_a_kill(&bench, &garbage, "1.2.3.1.1");
     arrives_before_a_kill(&bench, &named, "1.2.3.1.9");
@@ -132,7 +132,7 @@ fn what_a_start_refuses_leaves_the_disk_but_never_before_the_own_objects_are_fil
 
 #[test]
 fn what_was_given_up_stays_so_when_the_index_is_made_again() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let sent = data_set(STUDY, "1.2.3.1.1", "a copy");
     whole(&bench.archive, &copy_id("county-b", 1, 1), std::slice::from_ref(&sent));
     bench.archive.evict_expired_copies(now_ms() + 2 * HOUR_MS).expect("given up");
@@ -148,7 +148,7 @@ fn what_was_given_up_stays_so_when_the_index_is_made_again() {
 
 #[test]
 fn an_object_that_is_damaged_in_the_packs_holds_up_nothing_and_is_told() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let [rotten, sound] = ["1.2.3.1.1", "1.2.3.1.2"].map(|instance| data_set(STUDY, instance, "own"));
     // The second time only a receipt is written; it speaks of bytes that will not be there.
     bench.device_sends(&rotten);
@@ -173,7 +173,7 @@ fn an_object_that_is_damaged_in_the_packs_holds_up_nothing_and_is_told() {
 
 #[test]
 fn an_object_that_one_start_could_not_read_is_filed_when_its_pack_is_restored() {
-    let bench = Bench::new();
+    let bench = Bench::default();
     for instance in ["1.2.3.1.1", "1.2.3.1.2"] {
         bench.device_sends(&data_set(STUDY, instance, "own"));
     }
@@ -210,7 +210,7 @@ fn bytes_that_a_holder_lied_about_hold_up_no_start_and_go_with_the_copy() {
     let id = copy_id("county-b", 1, 1);
     let honest = manifest(&id, std::slice::from_ref(&sent));
     for bytes in [&sent, &garbage] {
-        let bench = Bench::new();
+        let bench = Bench::default();
         let listed = lie(&honest, bytes);
         let database = engine();
         let mut batch = Batch::new();
@@ -234,7 +234,7 @@ fn bytes_that_a_fetch_brought_and_that_are_refused_are_not_kept() {
     let id = copy_id("county-b", 1, 1);
     let honest = manifest(&id, std::slice::from_ref(&own));
     for (bytes, is_own) in [(own.clone(), true), (own.clone(), false), (vec![0xA5; 5_000], false)] {
-        let bench = Bench::new();
+        let bench = Bench::default();
         if is_own {
             bench.device_sends(&bytes);
         }

@@ -129,13 +129,15 @@ pub fn engine() -> Arc<dyn Engine> {
     Arc::new(MemoryEngine::open(&TABLES).expect("an engine").auto_flush(true))
 }
 
-impl Bench {
-    pub fn new() -> Self {
+impl Default for Bench {
+    fn default() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         Self { archive: open(engine(), folder.path()), runtime, folder }
     }
+}
 
+impl Bench {
     /// An own device sends an object.
     pub fn device_sends(&self, data_set: &[u8]) {
         let syntax = Uid::parse(EXPLICIT_LITTLE).expect("a UID");

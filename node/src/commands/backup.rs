@@ -28,7 +28,7 @@ fn progress() -> ProgressBar {
 fn target(options: &cli::Backup, config: &Config) -> anyhow::Result<Target> {
     let asked = options.to.as_ref().map(std::path::absolute).transpose()?;
     let configured = config.backup.as_ref().filter(|it| asked.as_ref().is_none_or(|to| *to == it.to));
-    let target = configured.map(|it| Target::from(it));
+    let target = configured.map(Target::from);
     let target = target.or(asked.map(|directory| Target { directory, passphrase_file: None, keep: None }));
     let target = target.context("no backup directory: add --to DIR, or a [backup] section to the configuration")?;
     Ok(Target {

@@ -3,7 +3,6 @@
 use std::io::{BufRead, IsTerminal, Read};
 
 use anyhow::{Context, ensure};
-use rand::seq::IndexedRandom;
 use tessera_api::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
 use tessera_api::{self as api};
 use tessera_base::password::random_password;

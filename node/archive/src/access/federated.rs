@@ -20,7 +20,7 @@ pub trait Federated: Send + Sync + 'static {
     /// Looks up a patient's studies at all sites in the local replica.
     fn history(&self, call: HistoryCall) -> BoxFuture<'_, anyhow::Result<HistoryDone>>;
     /// Fetches another site's study into this archive. `guard` is the lock on that study. A refusal by the holder is
-    /// a [`HolderRefused`]; any other error is a failure of this node, the holder's node or the network.
+    /// a [`HolderRefused`](super::HolderRefused); any other error is a failure of this node, the holder's node or the network.
     /// Once polled, the transfer goes on even if the future is dropped.
     fn fetch(&self, call: FetchCall, guard: StudyGuard) -> BoxFuture<'_, tessera_api::Result<FetchDone>>;
     /// Takes a study's lock for [`Self::fetch`], or a guard with which that joins a running transfer.

@@ -68,7 +68,7 @@ fn folder_of(files: &[(&str, Vec<u8>)]) -> tempfile::TempDir {
 /// Imports `name` into a new archive and checks the number stored and the refusals, as paths and parts of reasons.
 #[track_caller]
 fn check(folder: &tempfile::TempDir, name: &str, stored: u64, refused: &[(&str, &str)]) {
-    let bench = Bench::new();
+    let bench = Bench::default();
     let call = ImportCall { paths: vec![folder.path().join(name)] };
     let done = bench.runtime.block_on(bench.archive.import(call, Reporter::silent())).expect("an import");
     assert_eq!((done.stored, done.known_already, done.quarantined), (stored, 0, 0), "{name}: {done:?}");

@@ -175,7 +175,7 @@ async fn a_copy_is_found_once_until_it_is_evicted() {
 
 #[test]
 fn a_search_ends_when_its_client_leaves() {
-    let (archive, waiting) = (testing::Bench::new().archive, Arc::new(()));
+    let (archive, waiting) = (testing::Bench::default().archive, Arc::new(()));
     let cancellation = cancellation::Cancellation(Arc::downgrade(&waiting));
     let search = candidates::Candidates::new(archive.catalogue().view(), &Query::default(), Level::Study);
     let mut search = search.expect("a search");

@@ -19,7 +19,7 @@ pub mod problem;
 mod server;
 mod stream;
 #[cfg(test)]
-pub mod testing;
+pub(crate) mod testing;
 mod viewer;
 
 use std::path::PathBuf;

@@ -55,7 +55,7 @@ pub fn waiting(home: &Home, federation: FederationId) -> PathBuf {
     home.core().join(federation.short()).join(DECISION)
 }
 
-/// Keeps a decision for [`carry_out`].
+/// Keeps a decision for [`crate::recovery::finish`].
 pub fn keep(home: &Home, federation: FederationId, decision: &Decision) -> anyhow::Result<()> {
     Ok(replace(&waiting(home, federation), &decision.to_bytes(), 0o600)?)
 }
