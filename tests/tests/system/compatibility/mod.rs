@@ -116,7 +116,10 @@ fn configuration_keys_and_defaults_of_release_35aa1ad_keep_their_meaning() {
 
 #[test]
 fn the_api_of_release_35aa1ad_is_still_described() {
-    let released = scripted::stored(&scripted::RELEASE.fixture().unpack(), "openapi.json");
+    let mut released = scripted::stored(&scripted::RELEASE.fixture().unpack(), "openapi.json");
+    // The release answered this route with JSON, but described the answer as text.
+    let content = &mut released["paths"]["/recognition/mapping-imports"]["post"]["responses"]["200"]["content"];
+    *content = serde_json::json!({"application/json": content["text/plain"]});
     let scratch = Scratch::new();
     let mut node = Node::init(&scratch, scripted::RELEASE.seats[A]);
     node.start();
