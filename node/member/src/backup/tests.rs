@@ -71,7 +71,7 @@ fn message<T>(result: anyhow::Result<T>) -> String {
 
 #[test]
 fn an_increment_reads_only_what_was_appended() {
-    let bench = Bench::default();
+    let bench = Bench::new();
     let repository = bench.open(None).expect("a repository");
     bench.append(1, 100_000);
     assert_eq!(bench.back_up(&repository), (100_000, 100_000));
@@ -96,7 +96,7 @@ fn an_increment_reads_only_what_was_appended() {
 #[test]
 fn damage_to_any_file_is_found_and_the_file_is_named() {
     for is_encrypted in [false, true] {
-        let bench = Bench::default();
+        let bench = Bench::new();
         let passphrase = is_encrypted.then(|| bench.passphrase(b"a long passphrase").expect("valid"));
         bench.append(1, 1_000);
         bench.back_up(&bench.open(passphrase.as_ref()).expect("a repository"));
@@ -123,7 +123,7 @@ fn damage_to_any_file_is_found_and_the_file_is_named() {
 
 #[test]
 fn a_repository_accepts_only_its_own_node_and_passphrase() {
-    let bench = Bench::default();
+    let bench = Bench::new();
     let held = bench.open(Some(&bench.passphrase("测试 a long passphrase".as_bytes()).expect("valid")));
     assert!(message(bench.open(None)).contains("in use"));
     drop(held.expect("created"));
@@ -154,7 +154,7 @@ fn the_stored_format_is_frozen() {
     let chunk = "9a041fcf490fce2e841c8aa7bd9c21dbf80ee537bc45f6";
     let snapshot = "57a7655dfc6e5805ecbd327d1103c93db2662bb62bf05f8df09c68553d7712af3cf7463dd5e1ed9c6316ad5df4802858\
         6c733c61d5a190abe71ea687ebfe0a5f3bd3afbf1d52058f76eb343e7207963b017cbcad06be106639eb58b1e9ac386b1d6fcc2dce9e34";
-    let (bench, name, bytes) = (Bench::default(), "000001-19700101T000000Z", |text| hex::decode(text).expect("hex"));
+    let (bench, name, bytes) = (Bench::new(), "000001-19700101T000000Z", |text| hex::decode(text).expect("hex"));
     for (path, content) in [
         ("tessera-backup.json", header.into()),
         ("chunks/0d/0d5d827561134e42e104c6057563c48eb79093cd64e301c7afd9232cd2602755", bytes(chunk)),
