@@ -39,7 +39,11 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     loop {
         let (grew, state) = (member.ledger().on_growth(), member.replica.view());
         if member.ledger().has_protocol_2()? {
-            return Ok(remove_if_there(&marker)?);
+            // A marker that stays does no harm, and the next start removes it.
+            if let Err(error) = remove_if_there(&marker) {
+                tracing::warn!(%error, "failed to remove the activation marker");
+            }
+            return Ok(());
         }
         let is_due =
             gates::protocol(state)? == PROTOCOL_VERSION_AT_FOUNDING && proposed.change.obstacle(state)?.is_none();
