@@ -96,8 +96,8 @@ check: ## Before each commit: formatting, linters and the quick tests
 test: ## Everything that continuous integration checks
 	@tests/stages.sh bootstrap clippy+style doc simnet-alone all-targets suite+campaign
 
-test-long: ## The tests with their repetitions: both languages and widths on every page, and the long scenarios
-	@TESSERA_LONG=1 tests/stages.sh bootstrap all-targets suite
+test-long: ## The tests with their repetitions: every page in both languages and widths, long scenarios, more seeds
+	@TESSERA_LONG=1 tests/stages.sh bootstrap all-targets suite+campaign
 
 cargo: ## Run cargo with this file's settings (ARGS="nextest run --workspace crosswalk")
 	$(CARGO_FRESH) $(ARGS)
@@ -109,7 +109,7 @@ suite:
 	@tests/run.sh workspace
 
 campaign:
-	@$(call campaign,$(SIMNET) --seeds 20 --twice)
+	@$(call campaign,$(SIMNET) --seeds $(if $(TESSERA_LONG),20,2) --twice)
 
 # Runs a campaign of the simulator, and prints its summary or, if it fails, its whole output.
 campaign = log="$(TESSERA_CACHE)/campaign.txt"; echo "$(1) > $$log"; \

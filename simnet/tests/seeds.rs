@@ -69,6 +69,11 @@ const SERVICE_REGRESSIONS: [(u64, &str); 5] = [
     (126, "an erasure was reported as done already while the replica was being downloaded again"),
 ];
 
+/// Whether this is `make test-long`, which repeats more.
+fn is_long() -> bool {
+    std::env::var_os("TESSERA_LONG").is_some()
+}
+
 fn must_pass(report: &Report) {
     let story = report.record.story.join("\n");
     assert!(report.passed(), "seed {} broke a promise:\n{story}", report.plan.seed);
@@ -100,7 +105,9 @@ fn a_swarm_of_faults_breaks_no_promise() {
         let plan = Plan::swarm(seed, Size { core: 4, members: 3 }, 1);
         let report = run(&plan);
         must_pass(&report);
-        assert_eq!(run(&plan), report, "seed {seed}: something outside the seed decided");
+        if seed == 1 || is_long() {
+            assert_eq!(run(&plan), report, "seed {seed}: something outside the seed decided");
+        }
         met.extend(report.record.counters.into_keys());
     }
     for kind in kinds() {
@@ -220,6 +227,7 @@ fn liars_and_old_copies_break_no_promise() {
 fn faults_in_the_world_are_found() {
     let wrong: Vec<String> = TRIALS
         .into_iter()
+        .step_by(if is_long() { 1 } else { 8 })
         .filter(|(mutation, plan, promise)| find_breach(*mutation, *plan, *promise).is_none())
         .map(|(mutation, _, promise)| format!("{mutation:?} must break {promise}"))
         .collect();

@@ -120,6 +120,8 @@ mod tests {
     use crate::state::STATE;
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("TESSERA_LONG").is_some() { 256 } else { 24 }))]
+
         /// Whatever is changed, refused by a full disk, or read again by another life.
         #[test]
         fn the_engine_always_has_the_digest_of_the_state(
