@@ -45,9 +45,10 @@ operations! {
         #[http(Post "/break-glass/{id}/lookup", BreakGlass)]
         async fn repeat_lookup(id: String) -> BreakGlassCase;
 
-        /// The review queue.
+        /// The review queue: unreviewed cases, oldest first, and with `all` then reviewed ones, newest first.
         #[socket("/break-glass/list")]
-        async fn break_glass_cases(with_reviewed: bool) -> Vec<BreakGlassCase>;
+        #[http(Get "/break-glass-reviews?all", Audit, Paged)]
+        async fn review_queue(all: Option<bool>) -> Vec<BreakGlassCase>;
 
         /// Review a case. At the holder, this frees the requester's budget.
         #[socket("/break-glass/review")]

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
+use crate::paging::{Page, Paging};
 
 operations! {
     /// Importing files, and reviewing the quarantine.
@@ -40,6 +41,17 @@ operations! {
         /// Wait until the stored studies are registered and assessed.
         #[socket("/registered", anonymous)]
         async fn await_registered() -> ();
+    }
+
+    /// The quarantine, for an administrator of a node with one site.
+    pub trait QuarantineApi {
+        /// List the quarantined objects.
+        #[http(Get "/quarantine", Administration)]
+        async fn quarantine(page: Paging) -> Page<QuarantineShown>;
+
+        /// Release or discard quarantined objects.
+        #[http(Post "/quarantine/decisions", Administration)]
+        async fn decide_quarantine(body: QuarantineDecision) -> QuarantineDecideDone;
     }
 }
 
@@ -175,4 +187,13 @@ pub struct DecisionShown {
     pub reason: String,
     pub became: String,
     pub item: QuarantineShown,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct QuarantineDecision {
+    pub items: Vec<String>,
+    /// Add the objects to the archive; otherwise they are discarded.
+    pub release: bool,
+    pub reason: String,
 }

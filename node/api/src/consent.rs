@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 
 use crate::access::OptOut;
 use crate::operation::operations;
+use crate::patients::PatientRequest;
 use crate::states::states;
 
 operations! {
@@ -12,7 +13,7 @@ operations! {
     pub trait ConsentApi {
         /// Issue a code that the patient takes to another site.
         #[socket("/consent/code", anonymous)]
-        async fn issue_code(call: ConsentCodeCall) -> ConsentCode;
+        async fn new_code(call: ConsentCodeCall) -> ConsentCode;
 
         /// Record a consent.
         #[socket("/consent/grant", anonymous)]
@@ -31,6 +32,33 @@ operations! {
         /// List a patient's consents and denials.
         #[socket("/consent/list", anonymous)]
         async fn consents(call: IdCall) -> Vec<ConsentShown>;
+    }
+
+    /// The same at the desk, with each field checked.
+    pub trait ConsentDeskApi {
+        /// List a patient's consents and denials.
+        #[http(Post "/consents/search", Consents)]
+        async fn list_consents(body: PatientRequest) -> Vec<ConsentShown>;
+
+        /// Record a consent with the code that the patient received at the holder. The holder verifies it at the first fetch.
+        #[http(Post "/consents", Consents)]
+        async fn redeem_code(body: CodeRedemption) -> ConsentDone;
+
+        /// Record that the patient agreed in person. It covers only this site's own images.
+        #[http(Post "/consents/attestations", Desk)]
+        async fn attest_consent(body: ConsentTerms) -> ConsentDone;
+
+        /// Record a consent form that the patient signed here. It covers this site's own images, sensitive ones included.
+        #[http(Post "/consents/forms", Desk)]
+        async fn record_form(body: SignedForm) -> ConsentDone;
+
+        /// Issue a code that the patient takes to another site.
+        #[http(Post "/consent-codes", Desk)]
+        async fn issue_code(body: ConsentTerms) -> ConsentCode;
+
+        /// Revoke a consent, or lift a denial. Another site's consent is overridden with a denial.
+        #[http(Post "/consents/{id}/revocation", Desk)]
+        async fn revoke_consent(id: String, body: PatientRequest) -> ConsentDone;
     }
 }
 
@@ -145,4 +173,33 @@ pub struct ConsentShown {
     /// revoked denial has only the first.
     pub recorded_at: Option<String>,
     pub effective_at_latest: Option<String>,
+}
+
+/// What a patient agrees to.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConsentTerms {
+    pub patient: String,
+    /// The ID of the site that may see the images.
+    pub to_site: String,
+    pub purpose: String,
+    /// Limits the consent to one study, by its UID.
+    pub study: Option<String>,
+    pub days: u32,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CodeRedemption {
+    /// The purpose and study must be those of the code, and the days no more than it was issued for.
+    pub terms: ConsentTerms,
+    pub code: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignedForm {
+    pub terms: ConsentTerms,
+    /// The number under which this hospital files the form.
+    pub form: String,
 }

@@ -40,6 +40,17 @@ operations! {
         #[socket("/consult/list")]
         async fn requested_cases(all: bool, cursor: Option<u64>) -> CaseList;
 
+        /// Up to 50 cases that are open or need attention, the most pressing first.
+        ///
+        /// `list` is `requested` (the default) for this site's cases, or `worklist` for those assigned to the caller.
+        /// `all` adds closed cases, with the newest first.
+        #[http(Get "/consultations?list&all&cursor", Consultations)]
+        async fn list_consultations(list: Option<String>, all: Option<bool>, cursor: Option<u64>) -> CaseList;
+
+        /// The caller's alerts. With `after`, this waits up to 20 seconds for another revision.
+        #[http(Get "/consultations/changes?after", Consultations)]
+        async fn consultation_changes(after: Option<u32>) -> CaseChanges;
+
         /// Save the caller's draft.
         #[http(Put "/consultations/{id}/draft", Readings)]
         async fn save_draft(id: String, body: ReportDraft) -> ReportDraft;

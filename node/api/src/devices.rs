@@ -39,6 +39,10 @@ operations! {
         #[socket("/send")]
         async fn send(call: SendCall) -> SendDone;
 
+        /// Send a study to a device, after fetching it if necessary. The answer counts the objects that the device refused.
+        #[http(Post "/sends", Images)]
+        async fn send_study(body: SendRequest) -> SendDone;
+
         /// How far the caller's send of a study has come; null if none is running.
         #[http(Get "/sends/{study}", Images)]
         async fn send_progress(study: String) -> Option<Progress>;
@@ -168,4 +172,22 @@ pub struct TlsFiles {
     pub certificate: Option<PathBuf>,
     #[schema(value_type = Option<String>)]
     pub key: Option<PathBuf>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SendRequest {
+    /// Study Instance UID.
+    pub study: String,
+    /// The destination's AE title.
+    pub device: String,
+    /// Needed to fetch another site's study. If the patient has several local patient IDs, give the one to send under.
+    #[serde(default)]
+    pub patient: String,
+    /// `treatment`, `recognition` or `emergency`.
+    pub purpose: String,
+    /// The site's ID, if several hold the study.
+    pub holder: Option<String>,
+    /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
+    pub encounter: Option<String>,
 }

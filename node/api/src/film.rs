@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
+use crate::patients::PatientRequest;
 
 operations! {
     /// Cloud films and consent credentials, at the desk.
@@ -20,7 +21,8 @@ operations! {
 
         /// List a study's films, newest first.
         #[socket("/film/list")]
-        async fn films(study: String) -> Vec<PortalLink>;
+        #[http(Get "/films?study", Films)]
+        async fn list_films(study: String) -> Vec<PortalLink>;
 
         /// Revoke a film, and issue another with a new QR code and access code.
         #[socket("/film/reissue")]
@@ -44,6 +46,10 @@ operations! {
         /// List a patient's consent credentials, newest first.
         #[socket("/film/credentials")]
         async fn credentials(patient: String) -> Vec<PortalLink>;
+
+        /// List a patient's consent credentials, newest first.
+        #[http(Post "/consent-credentials/search", Desk)]
+        async fn list_credentials(body: PatientRequest) -> Vec<PortalLink>;
 
         /// Revoke a consent credential. Consents that were granted with it stay in force.
         #[http(Post "/consent-credentials/{id}/revoke", Desk)]

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
+use crate::paging::{Page, Paging};
 
 pub use tessera_table::crosswalk::wire::{CrosswalkDone, CrosswalkLine};
 
@@ -24,6 +25,21 @@ operations! {
         /// Add or remove rows.
         #[socket("/crosswalk", anonymous)]
         async fn load_crosswalk(call: CrosswalkCall) -> CrosswalkDone;
+    }
+
+    /// Identity conflicts, for the desk of a node with one site.
+    pub trait IdentityReviewApi {
+        /// List the identities that need review.
+        #[http(Get "/identity/issues", Desk)]
+        async fn identity_issues(page: Paging) -> Page<IdentityIssue>;
+
+        /// List the decisions so far, newest first.
+        #[http(Get "/identity/decisions", Desk)]
+        async fn identity_decisions(page: Paging) -> Page<IdentityDecision>;
+
+        /// Resolve an issue, or correct or move a study.
+        #[http(Post "/identity/decisions", Desk)]
+        async fn decide_identity(body: IdentityDecisionRequest) -> IdentityDecideDone;
     }
 }
 
@@ -125,4 +141,11 @@ pub struct CrosswalkCall {
     pub remove: bool,
     /// Report what would happen, and change nothing.
     pub dry_run: bool,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct IdentityDecisionRequest {
+    pub action: IdentityAction,
+    pub reason: String,
 }

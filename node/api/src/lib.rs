@@ -4,6 +4,7 @@
 
 pub mod access;
 pub mod archive;
+pub mod audit;
 pub mod client;
 pub mod consent;
 pub mod consultation;
@@ -18,6 +19,8 @@ pub mod identity;
 pub mod ledger;
 pub mod membership;
 pub mod operation;
+pub mod paging;
+pub mod patients;
 pub mod permission;
 pub mod policy;
 pub mod progress;
@@ -26,6 +29,7 @@ pub mod recognition;
 pub mod sensitivity;
 mod site_errors;
 mod states;
+pub mod statistics;
 pub mod status;
 pub mod transfers;
 pub mod users;

@@ -16,9 +16,9 @@
 //! - A `blocking fn` may read the disk, and runs on the blocking pool.
 //! - On the socket the request is `[operator, arguments]`, or only the arguments if the path is marked `anonymous`.
 //!   No argument is `null`, and several are nested pairs: `[a, [b, c]]`.
-//! - Over HTTP an argument comes from the path parameter of its name. The one called `body` is the JSON body, and
-//!   `upload` is a body that holds a file. Any other must be an `Option`, and is `None`. A [`Reply`] may follow the
-//!   [`Permission`].
+//! - Over HTTP an argument comes from the parameter of its name, as in `/cases/{id}?all&cursor`. The one called `body`
+//!   is the JSON body, `upload` is a body that holds a file, and `page` is a [`Paging`](crate::paging::Paging). Any
+//!   other must be an `Option`, and is `None`. A [`Reply`] may follow the [`Permission`].
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -56,7 +56,7 @@ pub struct SocketPath {
 
 pub struct Route {
     pub method: HttpMethod,
-    /// Below `/api/v1`.
+    /// Below `/api/v1`, with the names of the query parameters after a `?`.
     pub path: &'static str,
     pub permission: Permission,
     pub reply: Reply,
@@ -72,7 +72,19 @@ pub enum Reply {
     Whole,
     /// The answer is a list, which is read page by page.
     Paged,
+    /// The work goes on after the answer.
+    Accepted,
     NoContent,
+}
+
+impl Route {
+    /// The path without the query, and the names of the query parameters.
+    pub fn split(&self) -> (&'static str, Vec<&'static str>) {
+        match self.path.split_once('?') {
+            Some((path, query)) => (path, query.split('&').collect()),
+            None => (self.path, Vec::new()),
+        }
+    }
 }
 
 impl SocketPath {

@@ -11,8 +11,9 @@ use crate::states::states;
 operations! {
     /// Quality checks and grades.
     pub trait QualityApi {
-        /// The studies that were checked last, or those of one date.
+        /// The 200 studies that were checked last, or up to 2,000 of one `date` (YYYY-MM-DD).
         #[socket("/quality/list")]
+        #[http(Get "/quality/studies?date", Quality)]
         async fn quality_list(date: Option<String>) -> Vec<StudyQuality>;
 
         /// One study's checks and grades.
@@ -67,7 +68,11 @@ operations! {
 
         /// Close a rectification item, and tell the reviewer's site.
         #[socket("/peer-review/rectify")]
-        async fn rectify(id: String, action: String) -> Assignment;
+        async fn close_rectification(id: String, action: String) -> Assignment;
+
+        /// Close a rectification item, and tell the reviewer's site.
+        #[http(Post "/peer-review/assignments/{id}/rectification", PeerReview)]
+        async fn rectify(id: String, body: NewRectification) -> Assignment;
     }
 }
 

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
+use crate::patients::PatientRequest;
 use crate::states::states;
 
 operations! {
@@ -27,6 +28,10 @@ operations! {
         /// List a patient's studies at this site, each with its classification.
         #[socket("/sensitive/list")]
         async fn classified_studies(patient: String) -> Vec<ClassifiedStudy>;
+
+        /// List a patient's studies at this site, each with its classification.
+        #[http(Post "/studies/search", Sensitivity)]
+        async fn search_studies(body: PatientRequest) -> Vec<ClassifiedStudy>;
 
         /// Set one study's visibility and marks by hand.
         #[socket("/sensitive/set")]

@@ -14,7 +14,7 @@ operations! {
     pub trait FetchApi {
         /// Fetch another site's study, and write it to a directory if asked.
         #[socket("/fetch", anonymous)]
-        async fn fetch(call: FetchCall) -> FetchDone;
+        async fn fetch_study(call: FetchCall) -> FetchDone;
 
         /// How far a running fetch has come; null if none is running.
         #[http(Get "/fetches/{study}", Images)]
@@ -33,11 +33,14 @@ operations! {
     pub trait TransferApi {
         /// Queue a fetch in the background, and answer once that is durable.
         #[socket("/transfer/start", anonymous)]
-        async fn start_transfer(call: FetchCall) -> Transfer;
+        async fn queue_transfer(call: FetchCall) -> Transfer;
 
-        /// The transfers that the caller may see.
+        /// The caller's transfers, and its site's ordinary ones for patients whom the caller may look up.
+        ///
+        /// `unfinished` leaves out those that have ended.
         #[socket("/transfer/list")]
-        async fn transfers(unfinished_only: Option<bool>) -> Transfers;
+        #[http(Get "/transfers?unfinished", Images)]
+        async fn list_transfers(unfinished: Option<bool>) -> Transfers;
 
         /// One transfer.
         #[socket("/transfer/show")]
@@ -53,6 +56,25 @@ operations! {
         #[socket("/transfer/retry")]
         #[http(Post "/transfers/{id}/retry", Images)]
         async fn retry_transfer(id: String) -> Transfer;
+    }
+
+    /// Fetches after which DICOMweb and the viewer can open the study by its UID.
+    pub trait ViewerFetchApi {
+        /// Fetch another site's study. When this returns, DICOMweb and the viewer can open it by its UID.
+        #[http(Post "/fetches", Images, NoContent)]
+        async fn fetch(body: FetchRequest) -> ();
+
+        /// Fetch another site's study in the background.
+        #[http(Post "/transfers", Images, Accepted)]
+        async fn start_transfer(body: NewTransfer) -> Transfer;
+
+        /// Fetch one of a case's studies. When this returns, the caller can open it by its UID.
+        #[http(Post "/break-glass/{id}/fetches", BreakGlass, NoContent)]
+        async fn fetch_in_emergency(id: String, body: CaseStudy) -> ();
+
+        /// Fetch a study of a case that is assigned to the caller. When this returns, the caller can open it by its UID.
+        #[http(Post "/consultations/{id}/fetches", Readings, NoContent)]
+        async fn fetch_for_case(id: String, body: CaseFetch) -> ();
     }
 }
 
@@ -158,4 +180,65 @@ pub struct FetchDone {
     pub resumed_bytes: u64,
     pub elapsed_ms: u64,
     pub files: Vec<PathBuf>,
+}
+
+/// When a fetch is answered.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Wait {
+    #[default]
+    Complete,
+    /// As soon as the viewer can open the study. The transfer goes on.
+    Viewable,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewTransfer {
+    /// Study Instance UID.
+    pub study: String,
+    pub patient: String,
+    /// For example `treatment`.
+    pub purpose: String,
+    /// The site's ID, if several hold the study.
+    pub holder: Option<String>,
+    /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
+    pub encounter: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FetchRequest {
+    /// Study Instance UID.
+    pub study: String,
+    pub patient: String,
+    /// For example `treatment`.
+    pub purpose: String,
+    /// The site's ID, if several hold the study.
+    pub holder: Option<String>,
+    /// Ask the holder even if a copy is here, to get what it has added since.
+    #[serde(default)]
+    pub refresh: bool,
+    #[serde(default)]
+    pub wait: Wait,
+    /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
+    pub encounter: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CaseStudy {
+    /// Study Instance UID.
+    pub study: String,
+    #[serde(default)]
+    pub wait: Wait,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CaseFetch {
+    /// The UID of one of the case's studies.
+    pub study: String,
+    #[serde(default)]
+    pub wait: Wait,
 }

@@ -132,7 +132,7 @@ fn print_encounter(it: &Encounter) {
 pub async fn break_glass(options: BreakGlass) -> anyhow::Result<()> {
     match options {
         BreakGlass::List { listing, all } => {
-            let cases = call(&listing.dir, api::access::break_glass_cases(all)).await?;
+            let cases = call(&listing.dir, api::access::review_queue(Some(all))).await?;
             print_all(&listing, &cases, "no case awaits review", print_case)
         }
         BreakGlass::Review { dir, case, justified, note, .. } => {

@@ -15,7 +15,7 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
     match options {
         Consent::Code { dir, id, to_site, purpose, study, days } => {
             let request = ConsentCodeCall { id, to_site, purpose, study, days };
-            print_code(&call(&dir, api::consent::issue_code(request)).await?);
+            print_code(&call(&dir, api::consent::new_code(request)).await?);
         }
         Consent::Grant { dir, id, to_site, purpose, study, patient_code, form, days } => {
             let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days, form };

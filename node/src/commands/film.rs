@@ -21,7 +21,7 @@ pub async fn run(command: Film) -> anyhow::Result<()> {
             issue(slip, api::film::issue_credential(NewConsentCredential { patient: id, identity_check, note, days }))
                 .await
         }
-        Film::List { study, output } => list(output, api::film::films(study)).await,
+        Film::List { study, output } => list(output, api::film::list_films(study)).await,
         Film::Credentials { id, output } => list(output, api::film::credentials(id)).await,
         Film::Revoke { id, output } => change(output, api::film::revoke_link(id)).await,
         Film::Unlock { id, output } => change(output, api::film::unlock_link(id)).await,

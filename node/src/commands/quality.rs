@@ -144,7 +144,7 @@ pub async fn peer_review(options: PeerReview) -> anyhow::Result<()> {
             show_as(&acting, api::quality::cancel_assignment(assignment), print_assignment).await
         }
         PeerReview::Rectify { acting, assignment, action } => {
-            show_as(&acting, api::quality::rectify(assignment, action), print_assignment).await
+            show_as(&acting, api::quality::close_rectification(assignment, action), print_assignment).await
         }
     }
 }

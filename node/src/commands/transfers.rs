@@ -47,14 +47,14 @@ pub async fn fetch(options: cli::Fetch) -> anyhow::Result<()> {
     let cli::Fetch { study, id, purpose, user, from: holder, .. } = options;
     let request = FetchCall { study, id, purpose, user: user.map_or_else(own_name, Ok)?, holder, to };
     if options.background {
-        return show(&call(&options.dir, api::transfers::start_transfer(request)).await?, options.json);
+        return show(&call(&options.dir, api::transfers::queue_transfer(request)).await?, options.json);
     }
     let bar = bar();
     let step = move |it: Progress| {
         let text = amounts((it.objects_done, it.objects_total), (it.bytes_done, it.bytes_total), it.remaining_s);
         draw(&bar, it.bytes_done, it.bytes_total, if it.objects_total == 0 { &it.stage } else { &text });
     };
-    let done: FetchDone = client::call(&socket(&options.dir), api::transfers::fetch(request), step).await?;
+    let done: FetchDone = client::call(&socket(&options.dir), api::transfers::fetch_study(request), step).await?;
     if options.json {
         return json(&done);
     }
@@ -81,7 +81,7 @@ pub async fn run(command: cli::Transfer) -> anyhow::Result<()> {
 }
 
 async fn list(options: cli::Status) -> anyhow::Result<()> {
-    let listed: Transfers = call(&options.dir, api::transfers::transfers(None)).await?;
+    let listed: Transfers = call(&options.dir, api::transfers::list_transfers(None)).await?;
     if options.json {
         return json(&listed);
     }

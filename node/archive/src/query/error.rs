@@ -1,5 +1,6 @@
 //! The reasons for which a search fails.
 
+use tessera_api::{Error, Kind};
 use tessera_site::catalogue::CatalogueError;
 
 use super::conditions::OPEN_STUDIES_MAX;
@@ -39,5 +40,20 @@ impl QueryError {
 impl From<CatalogueError> for QueryError {
     fn from(error: CatalogueError) -> Self {
         Self::Internal(error.to_string())
+    }
+}
+
+impl From<QueryError> for Error {
+    fn from(error: QueryError) -> Self {
+        match error {
+            QueryError::Access(error) => error.into(),
+            QueryError::Internal(_) => {
+                let code = error.code();
+                let mut error = Self::internal(error);
+                error.code = code;
+                error
+            }
+            _ => Self::new(Kind::Malformed, error.code(), error),
+        }
     }
 }

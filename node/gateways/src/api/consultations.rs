@@ -1,21 +1,18 @@
-//! The lists, files and fetches of consultations.
+//! The files of consultations.
 
-use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use tessera_api::consultation::{CaseChanges, CaseList, ConsultationFigureApi};
+use tessera_api::consultation::ConsultationFigureApi;
 use tessera_api::permission::Permission;
-use tessera_archive::access::RequestContext;
 use tessera_services::Context;
 use tessera_services::operations::settlement_table;
 use tessera_services::reporting::PAGE_POLICY;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
-use super::context::{Body, PathText, blocking, invalid_path};
-use super::transfers::Wait;
+use super::context::{blocking, invalid_path};
 use super::{Result, csv};
 use crate::http::problem::Problem;
 
@@ -40,46 +37,6 @@ fn download(name: &str, media_type: &str, bytes: Vec<u8>) -> Response {
     };
     let disposition = format!("attachment; filename*=UTF-8''{}", name.bytes().map(escaped).collect::<String>());
     ([(header::CONTENT_TYPE, media_type), (header::CONTENT_DISPOSITION, &disposition)], bytes).into_response()
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct ListParameters {
-    /// `requested` (the default): this site's cases. `worklist`: those assigned to the caller.
-    list: Option<String>,
-    /// Also closed cases, with the newest first.
-    all: Option<bool>,
-    cursor: Option<u64>,
-}
-
-/// Up to 50 cases that are open or need attention, the most pressing first.
-#[utoipa::path(get, path = "/consultations", extensions(("x-permission" = json!(Permission::Consultations))),
-    params(ListParameters), responses((status = OK, body = CaseList)))]
-pub async fn list_consultations(context: Context, parameters: Parameters<ListParameters>) -> Result<Json<CaseList>> {
-    let ListParameters { list, all, cursor } = query(parameters)?;
-    let list = list
-        .as_deref()
-        .unwrap_or("requested")
-        .parse()
-        .map_err(|_| Problem::invalid("list", "list must be requested or worklist"))?;
-    Ok(Json(context.operations.case_list(list, all == Some(true), cursor).await?))
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct ChangeParameters {
-    /// Wait up to 20 seconds for a revision other than this.
-    after: Option<u32>,
-}
-
-/// The caller's alerts, at once or after the next change.
-#[utoipa::path(get, path = "/consultations/changes", extensions(("x-permission" = json!(Permission::Consultations))),
-    params(ChangeParameters), responses((status = OK, body = CaseChanges)))]
-pub async fn consultation_changes(
-    context: Context,
-    parameters: Parameters<ChangeParameters>,
-) -> Result<Json<CaseChanges>> {
-    Ok(Json(context.operations.case_changes(query(parameters)?.after).await?))
 }
 
 /// Download an attachment.
@@ -129,29 +86,6 @@ pub async fn report_dicom(context: Context, path: Pair<u32>) -> Result<Response>
     let (id, version) = pair(path)?;
     let file = context.operations.filed_report(&id, Some(version)).await?;
     Ok(download(&format!("{}-{version}.dcm", id.trim()), "application/dicom", file))
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct CaseFetch {
-    /// The UID of one of the case's studies.
-    study: String,
-    #[serde(default)]
-    wait: Wait,
-}
-
-/// Fetch a study of a case that is assigned to the caller. When this returns, the caller can open it by its UID.
-#[utoipa::path(post, path = "/consultations/{id}/fetches", extensions(("x-permission" = json!(Permission::Readings))),
-    params(("id" = String, Path)), request_body = CaseFetch, responses((status = NO_CONTENT)))]
-pub async fn fetch_for_case(
-    context: Context,
-    PathText(id): PathText,
-    Body(fetch): Body<CaseFetch>,
-) -> Result<StatusCode> {
-    let fetched = async { Ok(context.operations.fetch_for_case(&id, &fetch.study).await?) };
-    let stated = RequestContext { purpose: "consultation".into(), ..RequestContext::default() };
-    fetch.wait.on(&context, (&fetch.study, &stated), fetched).await?;
-    Ok(StatusCode::NO_CONTENT)
 }
 
 #[derive(Deserialize, IntoParams)]

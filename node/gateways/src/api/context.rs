@@ -51,7 +51,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
     }
 }
 
-/// A JSON body that holds a file. Its route must be among the server's upload paths.
+/// A JSON body that holds a file.
 pub struct FileBody {
     pub body: operation::Json,
     pub permit: SemaphorePermit<'static>,
@@ -82,20 +82,6 @@ impl FileBody {
 
 pub fn invalid_path(rejection: PathRejection) -> Problem {
     Problem::new(rejection.status(), "request.invalid_path", rejection.body_text())
-}
-
-/// The one parameter in a route's path.
-pub struct PathText(pub String);
-
-impl<S: Send + Sync> FromRequestParts<S> for PathText {
-    type Rejection = Problem;
-
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self> {
-        match axum::extract::Path::from_request_parts(parts, state).await {
-            Ok(axum::extract::Path(text)) => Ok(Self(text)),
-            Err(rejection) => Err(invalid_path(rejection)),
-        }
-    }
 }
 
 /// Runs work that reads the disk.

@@ -4,28 +4,17 @@
 //!
 //! Handlers translate and decide nothing. Patient identifiers travel in bodies, so they reach no proxy's log.
 
-mod administration;
 mod audit;
-mod break_glass;
-mod consents;
 mod consultations;
 mod context;
 mod crosswalk;
 pub mod csv;
 mod description;
-mod devices;
-mod films;
-mod identity;
 mod indicators;
 mod oidc;
 mod operation;
 mod paging;
-mod patients;
-mod quality;
-mod sensitivity;
 mod session;
-mod statistics;
-mod transfers;
 
 use std::sync::Arc;
 
@@ -51,8 +40,8 @@ pub struct Backend {
     pub oidc: Option<Arc<Oidc>>,
 }
 
-/// The routes that translate: sessions, files, queries, and bodies that differ from an operation's arguments. Each
-/// names its permission in `x-permission`.
+/// The routes that exist only over HTTP: sessions, and bodies that are not JSON. Each names its permission in
+/// `x-permission`.
 fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
     vec![
         routes!(session::current),
@@ -64,49 +53,17 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
         routes!(session::change_password),
         routes!(session::begin_totp),
         routes!(session::confirm_totp),
-        routes!(patients::sites),
-        routes!(patients::search_patients),
-        routes!(patients::history),
-        routes!(patients::fetch),
-        routes!(transfers::list_transfers),
-        routes!(transfers::start_transfer),
-        routes!(devices::send_study),
-        routes!(break_glass::fetch_in_emergency),
-        routes!(consents::list_consents),
-        routes!(consents::redeem_code),
-        routes!(consents::issue_code),
-        routes!(consents::attest_consent),
-        routes!(consents::record_form),
-        routes!(consents::revoke_consent),
         routes!(crosswalk::preview_crosswalk),
         routes!(crosswalk::load_crosswalk),
-        routes!(identity::identity_issues),
-        routes!(identity::identity_decisions),
-        routes!(identity::decide_identity),
-        routes!(sensitivity::search_studies),
-        routes!(administration::quarantine),
-        routes!(administration::decide_quarantine),
-        routes!(audit::search_audit),
         routes!(audit::export_audit),
-        routes!(audit::verify_audit),
-        routes!(audit::search_disclosures),
         routes!(audit::export_disclosures),
-        routes!(break_glass::review_queue),
-        routes!(statistics::statistics),
-        routes!(quality::quality_list),
-        routes!(quality::rectify),
         routes!(indicators::export_recognition),
         routes!(indicators::export_quality),
-        routes!(consultations::list_consultations),
-        routes!(consultations::consultation_changes),
         routes!(consultations::case_attachment),
         routes!(consultations::report_page),
         routes!(consultations::report_fhir),
         routes!(consultations::report_dicom),
-        routes!(consultations::fetch_for_case),
         routes!(consultations::export_settlement),
-        routes!(films::list_films),
-        routes!(films::list_credentials),
     ]
 }
 

@@ -5,50 +5,88 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{FromRequest, FromRequestParts, Path, Request, State};
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::on;
 use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Value, json};
 use tessera_api::Error;
 use tessera_api::operation::{self, Operation, Reply, Route};
+use tessera_api::paging::{Page, Paging};
 use tessera_services::Context;
 use utoipa::openapi::path::{OperationBuilder, ParameterBuilder, ParameterIn};
 use utoipa::openapi::request_body::RequestBodyBuilder;
-use utoipa::openapi::{Content, Paths, Ref, RefOr, Required, ResponseBuilder, Schema};
-use utoipa::{IntoParams, PartialSchema};
+use utoipa::openapi::schema::SchemaType;
+use utoipa::openapi::{Content, Object, Paths, Ref, RefOr, Required, ResponseBuilder, Schema};
+use utoipa::{IntoParams, PartialSchema, ToSchema};
 use utoipa_axum::PathItemExt;
 use utoipa_axum::router::UtoipaMethodRouter;
 
 use super::context::{Body, FileBody, invalid_path};
-use super::paging::{Page, PageParameters, Paging};
+use super::paging::{PageParameters, paging};
 use super::{Backend, Result, description};
+use crate::http::problem::Problem;
 
 const BODY: &str = "body";
 const UPLOAD: &str = "upload";
+const PAGE: &str = "page";
 const JSON: &str = "application/json";
 
 type Components = Vec<(String, RefOr<Schema>)>;
 
+/// A route's operation, and what reading its requests needs to know.
+struct Served {
+    operation: Operation<Context>,
+    reply: Reply,
+    query: Vec<QueryParameter>,
+}
+
+struct QueryParameter {
+    name: &'static str,
+    /// Its JSON schema.
+    schema: Value,
+    is_required: bool,
+}
+
+impl QueryParameter {
+    fn read(&self, uri: &Uri) -> Result<Value> {
+        let invalid = |problem: &str| Problem::invalid(self.name, format!("{} {problem}", self.name));
+        let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+        let values = Vec::from_iter(pairs.filter(|(name, _)| name == self.name).map(|(_, value)| value));
+        let is = |kind: &str| self.schema["type"] == kind || self.schema["type"][0] == kind;
+        match &values[..] {
+            [] if self.is_required => Err(invalid("is required")),
+            [] => Ok(Value::Null),
+            [text] if is("boolean") => text.parse().map(Value::Bool).map_err(|_| invalid("must be true or false")),
+            [text] if is("integer") => text.parse::<u64>().map(Value::from).map_err(|_| invalid("must be a number")),
+            [text] => Ok(text.as_ref().into()),
+            _ => Err(invalid("must be given once")),
+        }
+    }
+}
+
 /// `None` if the operation is not offered over HTTP.
 pub fn route(mut operation: Operation<Context>) -> Option<UtoipaMethodRouter<Backend>> {
     let route = operation.http.take()?;
-    let (components, paths) = describe(&operation, &route);
-    let operation = Arc::new(operation);
-    let handler = move |State(backend), request| serve(operation, route.reply, backend, request);
+    let (components, paths, query) = describe(&operation, &route);
+    let served = Arc::new(Served { operation, reply: route.reply, query });
+    let handler = move |State(backend), request| serve(served, backend, request);
     Some((components, paths, on(route.method.to_method_filter(), handler)))
 }
 
-async fn serve(
-    operation: Arc<Operation<Context>>,
-    reply: Reply,
-    backend: Backend,
-    request: Request,
-) -> Result<Response> {
+async fn serve(served: Arc<Served>, backend: Backend, request: Request) -> Result<Response> {
+    let Served { operation, reply, query } = &*served;
     let (mut parts, body) = request.into_parts();
     let context = Context::from_request_parts(&mut parts, &backend).await?;
-    let paging = if reply == Reply::Paged { Some(Paging::from_request_parts(&mut parts, &()).await?) } else { None };
+    let page =
+        (*reply == Reply::Paged || operation.arguments.contains(&PAGE)).then(|| paging(&parts.uri)).transpose()?;
     let Path(path) =
         Path::<BTreeMap<String, String>>::from_request_parts(&mut parts, &()).await.map_err(invalid_path)?;
+    let mut values = BTreeMap::from([(PAGE, json!(page))]);
+    values.extend(path.iter().map(|(name, value)| (name.as_str(), json!(value))));
+    for parameter in query {
+        values.insert(parameter.name, parameter.read(&parts.uri)?);
+    }
     let request = Request::from_parts(parts, body);
     let (mut body, _permit) = if operation.arguments.contains(&UPLOAD) {
         let FileBody { body, permit } = FileBody::receive(request).await?;
@@ -60,43 +98,53 @@ async fn serve(
     };
     let argument = |name: &&str| match body.take_if(|_| matches!(*name, BODY | UPLOAD)) {
         Some(body) => Ok(body),
-        None => to_raw_value(&path.get(*name)).map_err(Error::internal),
+        None => to_raw_value(&values.get(*name)).map_err(Error::internal),
     };
     let arguments: Vec<operation::Json> =
         operation.arguments.iter().map(argument).collect::<tessera_api::Result<_>>()?;
     let answer = (operation.start)(context, arguments)?.await?;
-    Ok(match paging {
-        Some(paging) => {
+    Ok(match (reply, page) {
+        (Reply::Paged, Some(page)) => {
             let items: Vec<&RawValue> = serde_json::from_str(answer.get()).map_err(Error::internal)?;
-            Json(paging.page(items, false)).into_response()
+            Json(page.page(items, false)).into_response()
         }
-        None if reply == Reply::NoContent => StatusCode::NO_CONTENT.into_response(),
-        None => Json(answer).into_response(),
+        (Reply::NoContent, _) => StatusCode::NO_CONTENT.into_response(),
+        (Reply::Accepted, _) => (StatusCode::ACCEPTED, Json(answer)).into_response(),
+        _ => Json(answer).into_response(),
     })
 }
 
 /// Panics if the definition is inconsistent, which the test of the API reference shows.
-fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths) {
+fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths, Vec<QueryParameter>) {
     let RefOr::T(Schema::Object(shape)) = (route.schema)() else { unreachable!("the schema of a struct") };
     let json = |schema: RefOr<Schema>| Content::new(Some(schema));
     let mut components = Components::new();
     (route.components)(&mut components);
+    components.retain(|(name, _)| *name != Paging::name());
 
     let text = Vec::from_iter(operation.documentation.iter().map(|line| line.trim())).join("\n");
     let (summary, details) = text.split_once("\n\n").map_or((text.as_str(), None), |(first, rest)| (first, Some(rest)));
     let mut entry =
         OperationBuilder::new().operation_id(Some(operation.name)).summary(Some(summary)).description(details);
-    let mut unused = route.path.matches('{').count();
+    let ((path, query_names), mut query) = (route.split(), Vec::new());
+    let mut unused = path.matches('{').count() + query_names.len();
     for &name in operation.arguments {
-        let schema = shape.properties[name].clone();
+        let (schema, is_required) = (shape.properties[name].clone(), shape.required.iter().any(|it| it == name));
         if matches!(name, BODY | UPLOAD) {
             let body = RequestBodyBuilder::new().content(JSON, json(schema)).required(Some(Required::True));
             entry = entry.request_body(Some(body.build()));
-        } else if route.path.contains(&format!("{{{name}}}")) {
+        } else if name == PAGE {
+            entry = entry.parameters(Some(PageParameters::into_params(|| None)));
+        } else if query_names.contains(&name) {
+            query.push(QueryParameter { name, schema: json!(schema), is_required });
+            let required = if is_required { Required::True } else { Required::False };
+            let parameter = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Query).required(required);
+            (entry, unused) = (entry.parameter(parameter.schema(Some(without_null(&schema)))), unused - 1);
+        } else if path.contains(&format!("{{{name}}}")) {
             let parameter = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Path).required(Required::True);
             (entry, unused) = (entry.parameter(parameter.schema(Some(schema))), unused - 1);
         } else {
-            assert!(shape.required.iter().all(|it| it != name), "{} cannot get {name} over HTTP", operation.name);
+            assert!(!is_required, "{} cannot get {name} over HTTP", operation.name);
         }
     }
     assert_eq!(unused, 0, "{} does not take all parameters of its path", operation.name);
@@ -104,6 +152,7 @@ fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths
     let (answer, response) = (shape.properties["answer"].clone(), ResponseBuilder::new());
     entry = match route.reply {
         Reply::Whole => entry.response("200", response.content(JSON, json(answer))),
+        Reply::Accepted => entry.response("202", response.content(JSON, json(answer))),
         Reply::NoContent => entry.response("204", response),
         Reply::Paged => {
             let page = page_of(answer, &mut components);
@@ -114,8 +163,19 @@ fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths
     };
     let mut paths = Paths::new();
     let entry = entry.extensions(Some(description::requires(route.permission))).build();
-    paths.add_path_operation(route.path, vec![route.method.clone()], entry);
-    (components, paths)
+    paths.add_path_operation(path, vec![route.method.clone()], entry);
+    (components, paths, query)
+}
+
+/// An optional query parameter is left out, and is never null.
+fn without_null(schema: &RefOr<Schema>) -> RefOr<Schema> {
+    let mut schema = schema.clone();
+    if let RefOr::T(Schema::Object(Object { schema_type, .. })) = &mut schema
+        && let SchemaType::Array(types) = schema_type
+    {
+        *schema_type = SchemaType::Type(types[0].clone());
+    }
+    schema
 }
 
 /// Adds the schema of a page of a list, and refers to it.

@@ -7,6 +7,7 @@
 //! has vanished, is cut off by the kernel. Beyond the bounds a connection is closed; the node goes on.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::Router;
@@ -30,17 +31,11 @@ use super::origin;
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;
 /// Routes that take a file. They receive it themselves, after authentication and within their own bounds.
-const UPLOAD_PATHS: [&str; 9] = [
-    "/api/v1/consultations",
-    "/api/v1/consultations/material",
-    "/api/v1/consultations/roster",
-    "/api/v1/policy-proposals",
-    "/api/v1/crosswalk",
-    "/api/v1/crosswalk/preview",
-    "/api/v1/recognition/imports",
-    "/api/v1/recognition/mapping-imports",
-    "/api/v1/reports",
-];
+static UPLOAD_PATHS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let uploads = tessera_services::operations().into_iter().filter(|it| it.arguments.contains(&"upload"));
+    let paths = uploads.filter_map(|it| Some(it.http?.split().0)).chain(["/crosswalk", "/crosswalk/preview"]);
+    paths.map(|path| format!("/api/v1{path}")).collect()
+});
 /// Bytes of a request's head; hyper's own bound is some 400 KiB.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
@@ -161,7 +156,9 @@ async fn whole_request(
     next: Next,
 ) -> Response {
     let path = request.uri().path();
-    if UPLOAD_PATHS.contains(&path) || (request.method() == Method::POST && path.starts_with("/dicom-web/studies")) {
+    if UPLOAD_PATHS.iter().any(|it| it == path)
+        || (request.method() == Method::POST && path.starts_with("/dicom-web/studies"))
+    {
         return next.run(request).await;
     }
     let (head, body) = request.into_parts();

@@ -1,6 +1,6 @@
 //! The operations on DICOM devices.
 
-use tessera_api::devices::{DeviceApi, DeviceShown, EchoDone, NewDevice, SendCall, SendDone};
+use tessera_api::devices::{DeviceApi, DeviceShown, EchoDone, NewDevice, SendCall, SendDone, SendRequest};
 use tessera_api::progress::Progress;
 use tessera_api::{Error, Result};
 use tessera_archive::access::AccessError;
@@ -40,6 +40,13 @@ impl DeviceApi for Context {
             }
             error => error.into(),
         })
+    }
+
+    async fn send_study(&self, request: SendRequest) -> Result<SendDone> {
+        let SendRequest { study, device, patient, purpose, holder, encounter } = request;
+        let context = self.clone().acting_in(encounter.as_deref(), &patient).await?;
+        // A client that disconnects must not leave half a study.
+        tokio::spawn(async move { context.send(SendCall { study, device, patient, purpose, holder }).await }).await?
     }
 
     async fn send_progress(&self, study: String) -> Result<Option<Progress>> {

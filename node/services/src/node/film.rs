@@ -2,6 +2,7 @@
 
 use tessera_api::Result;
 use tessera_api::film::{FilmApi, IdentityCheck, IssuedLink, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
+use tessera_api::patients::PatientRequest;
 use tessera_site::Caller;
 use tessera_site::features::film::{self, IssueCredential, IssueFilm, Issued, LinkKind};
 
@@ -17,7 +18,7 @@ impl FilmApi for Context {
         self.slip(self.desk().issue_film(&self.issuer(), IssueFilm { study, days, sensitive_reason }).await)
     }
 
-    async fn films(&self, study: String) -> Result<Vec<PortalLink>> {
+    async fn list_films(&self, study: String) -> Result<Vec<PortalLink>> {
         Ok(self.operations.answer(self.desk().films(&self.caller, &study))?.into_iter().map(link).collect())
     }
 
@@ -44,6 +45,10 @@ impl FilmApi for Context {
             .into_iter()
             .map(link)
             .collect())
+    }
+
+    async fn list_credentials(&self, request: PatientRequest) -> Result<Vec<PortalLink>> {
+        self.credentials(request.patient).await
     }
 
     async fn revoke_film(&self, id: String) -> Result<PortalLink> {

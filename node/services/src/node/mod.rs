@@ -1,15 +1,20 @@
 //! The components of a running node.
 
+mod audit;
 mod context;
 mod devices;
 mod federated;
+mod fetches;
 mod film;
 mod harvest;
 mod membership;
 mod messages;
+mod patients;
 mod reports;
 #[cfg(test)]
 mod retention_tests;
+mod review;
+mod statistics;
 mod status;
 #[cfg(test)]
 mod testing;

@@ -100,7 +100,7 @@ async fn errors_state_their_cause() {
 async fn the_consent_list_says_whose_images_a_grant_authorises() {
     let world = World::found().await;
     let ConsentGrantCall { id, to_site, purpose, study, days, .. } = grant_call(1);
-    let issued = world.nodes[A].operations.issue_code(ConsentCodeCall { id, to_site, purpose, study, days }).await;
+    let issued = world.nodes[A].operations.new_code(ConsentCodeCall { id, to_site, purpose, study, days }).await;
     let issued = issued.expect("a code");
     assert!(issued.until.starts_with("20"), "{}", issued.until);
     let with_code = |code: &str| ConsentGrantCall { patient_code: Some(code.into()), ..grant_call(1) };

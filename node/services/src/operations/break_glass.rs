@@ -39,8 +39,8 @@ impl BreakGlassApi for Operations {
         Ok(self.case_shown(self.answer(self.site.access.break_glass.repeat_lookup(&self.caller(), &id).await)?))
     }
 
-    async fn break_glass_cases(&self, with_reviewed: bool) -> Result<Vec<BreakGlassCase>> {
-        let cases = self.answer(self.site.access.break_glass.queue(&self.caller(), with_reviewed).await)?;
+    async fn review_queue(&self, all: Option<bool>) -> Result<Vec<BreakGlassCase>> {
+        let cases = self.answer(self.site.access.break_glass.queue(&self.caller(), all == Some(true)).await)?;
         Ok(cases.into_iter().map(|case| self.case_shown(case)).collect())
     }
 

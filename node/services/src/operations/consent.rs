@@ -88,7 +88,7 @@ fn state_code(entry: &ConsentEntry) -> ConsentStatus {
 }
 
 impl ConsentApi for Operations {
-    async fn issue_code(&self, call: ConsentCodeCall) -> Result<ConsentCode> {
+    async fn new_code(&self, call: ConsentCodeCall) -> Result<ConsentCode> {
         let ConsentCodeCall { id, to_site, purpose, study, days } = call;
         let patient = self.patient(&id);
         let request = IssueCode { patient: patient.clone(), scope: scope(&to_site, &purpose, study.as_deref(), days)? };

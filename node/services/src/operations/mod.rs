@@ -7,6 +7,7 @@ mod archive;
 mod break_glass;
 mod catalogue;
 mod consent;
+mod consent_desk;
 mod consultation;
 mod contracts;
 mod crosswalk;
@@ -48,7 +49,7 @@ use tessera_site::{Caller, Site};
 
 pub use consultation::{file_reports, send_notices, settlement_table};
 pub use indicators::{quality_table, recognition_table};
-pub use policy::policies_used;
+pub(crate) use policy::policies_used;
 pub use tessera_base::InvalidField;
 
 #[derive(Clone)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tessera_api::Result;
+use tessera_api::quality::NewRectification;
 use tessera_api::quality::{Assignment, Draw, NewDraw, NewFinding, PeerFinding, PeerReviewApi, Rectification};
 use tessera_base::time::rfc3339;
 use tessera_clinical::{Day, Grade};
@@ -57,7 +58,11 @@ impl PeerReviewApi for Operations {
         )
     }
 
-    async fn rectify(&self, id: String, action: String) -> Result<Assignment> {
+    async fn rectify(&self, id: String, done: NewRectification) -> Result<Assignment> {
+        self.close_rectification(id, done.action).await
+    }
+
+    async fn close_rectification(&self, id: String, action: String) -> Result<Assignment> {
         self.assignment_shown(self.site.exchange.peer_review.rectify(&self.caller(), &id, &action).await)
     }
 }

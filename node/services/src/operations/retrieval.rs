@@ -27,7 +27,7 @@ fn continuing(error: Error, id: &str) -> Error {
 }
 
 impl FetchApi for Operations {
-    async fn fetch(&self, call: FetchCall) -> Result<FetchDone> {
+    async fn fetch_study(&self, call: FetchCall) -> Result<FetchDone> {
         self.fetch_locked(call, None).await
     }
 

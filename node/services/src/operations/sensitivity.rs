@@ -1,6 +1,7 @@
 //! `tessera sensitive`.
 
 use anyhow::Context;
+use tessera_api::patients::PatientRequest;
 use tessera_api::sensitivity::{
     Classification, ClassifiedStudy, SensitivityApi, SensitivityOverride, SensitivityRule, SensitivityRules,
 };
@@ -80,6 +81,10 @@ impl SensitivityApi for Operations {
         )?;
         self.save_sensitivity_copy().await?;
         self.list_rules(site)
+    }
+
+    async fn search_studies(&self, request: PatientRequest) -> Result<Vec<ClassifiedStudy>> {
+        self.classified_studies(request.patient).await
     }
 
     async fn classified_studies(&self, patient: String) -> Result<Vec<ClassifiedStudy>> {

@@ -34,7 +34,7 @@ fn kind(source: &Source) -> TransferKind {
 }
 
 impl TransferApi for Operations {
-    async fn start_transfer(&self, call: FetchCall) -> Result<Transfer> {
+    async fn queue_transfer(&self, call: FetchCall) -> Result<Transfer> {
         let record = self.fetch_record(&call, true)?;
         let caller = record.caller();
         parse_field::<Uid>("study", &call.study)?;
@@ -49,7 +49,7 @@ impl TransferApi for Operations {
         Ok(self.transfer_shown(&caller, found))
     }
 
-    async fn transfers(&self, is_unfinished_only: Option<bool>) -> Result<Transfers> {
+    async fn list_transfers(&self, is_unfinished_only: Option<bool>) -> Result<Transfers> {
         let (caller, queue) = (self.caller(), self.queue.clone());
         let viewer = caller.clone();
         let list = move || queue.list(&viewer, |it| is_unfinished_only != Some(true) || it.record.end.is_none());

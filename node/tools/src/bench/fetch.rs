@@ -110,7 +110,7 @@ async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<(
         purpose: PURPOSE.to_owned(),
         days: 1,
     };
-    let code: ConsentCode = federation.call(HOLDER, api::consent::issue_code(agreed)).await?;
+    let code: ConsentCode = federation.call(HOLDER, api::consent::new_code(agreed)).await?;
     let grant = ConsentGrantCall {
         form: None,
         study: None,
@@ -139,7 +139,7 @@ async fn fetch(federation: &Federation, study: &Study) -> anyhow::Result<f64> {
         to: None,
     };
     let begun = Instant::now();
-    let done: FetchDone = federation.call(REQUESTER, api::transfers::fetch(call)).await?;
+    let done: FetchDone = federation.call(REQUESTER, api::transfers::fetch_study(call)).await?;
     let waited = begun.elapsed().as_secs_f64();
     ensure!(done.objects == study.files.len() as u64, "{} of {} objects arrived", done.objects, study.files.len());
     let megabytes = done.bytes as f64 / 1e6;

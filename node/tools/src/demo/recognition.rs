@@ -138,7 +138,7 @@ async fn accept(federation: &Federation, patient: &Patient, prompt: &Prompt) -> 
         holder: None,
         to: None,
     };
-    let fetched: FetchDone = federation.call(B, api::transfers::fetch(call)).await?;
+    let fetched: FetchDone = federation.call(B, api::transfers::fetch_study(call)).await?;
     let choice = NewDecision { accept: true, study: None, reason: None, note: String::new() };
     let decided: Prompt =
         federation.call(B, api::recognition::decide_order(prompt.id.clone(), choice).by(DOCTOR)).await?;

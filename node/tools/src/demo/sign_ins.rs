@@ -108,7 +108,7 @@ async fn consent_again(federation: &Federation, patient: &str) -> anyhow::Result
     }
     let (to_site, purpose) = (federation.members[B].name.to_owned(), "treatment".to_owned());
     let call = ConsentCodeCall { id: id(), to_site: to_site.clone(), purpose: purpose.clone(), study: None, days: 30 };
-    let code: ConsentCode = federation.call(A, api::consent::issue_code(call)).await?;
+    let code: ConsentCode = federation.call(A, api::consent::new_code(call)).await?;
     let call = ConsentGrantCall {
         form: None,
         id: id(),

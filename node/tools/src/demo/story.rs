@@ -255,7 +255,7 @@ async fn try_fetch(
         holder: None,
         to: to.map(Path::to_owned),
     };
-    federation.call(B, api::transfers::fetch(call)).await
+    federation.call(B, api::transfers::fetch_study(call)).await
 }
 
 async fn must_refuse(federation: &Federation, patient: &str, study: &HistoryStudy) -> anyhow::Result<()> {
@@ -301,7 +301,7 @@ pub async fn grant(federation: &mut Federation, patient: &str) -> anyhow::Result
         purpose: "treatment".into(),
         days: 30,
     };
-    let code: ConsentCode = federation.call(A, api::consent::issue_code(agreed)).await?;
+    let code: ConsentCode = federation.call(A, api::consent::new_code(agreed)).await?;
     say(format!(
         "A gave the patient the code {}, for one grant to {} for {}, to be used within {} days",
         code.code, code.to_site, code.purpose, code.valid_days

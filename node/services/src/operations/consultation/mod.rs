@@ -144,6 +144,37 @@ impl ConsultationApi for Operations {
         self.case_list(List::Requested, all, cursor).await
     }
 
+    async fn list_consultations(
+        &self,
+        list: Option<String>,
+        all: Option<bool>,
+        cursor: Option<u64>,
+    ) -> Result<CaseList> {
+        let list = list.map_or(Ok(List::Requested), |text| text.parse());
+        let list = list.map_err(|_| Error::invalid("list", "list must be requested or worklist"))?;
+        self.case_list(list, all == Some(true), cursor).await
+    }
+
+    async fn consultation_changes(&self, after: Option<u32>) -> Result<CaseChanges> {
+        let (service, caller) = (self.consultations(), self.caller());
+        let changed = service.book.on_change();
+        if after == Some(service.book.revision()) {
+            _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
+        }
+        let (revision, alerting) = (service.book.revision(), service.alerting(&caller));
+        if !alerting.is_empty() {
+            self.record_list().await?;
+        }
+        let worklist =
+            service.book.active().iter().filter(|it| it.assignment_to(&caller).is_some_and(|it| it.is_open())).count();
+        Ok(CaseChanges {
+            revision,
+            now: rfc3339(self.site.base.clock.now().0),
+            worklist: worklist as u32,
+            alerts: alerting.iter().map(|it| self.case_summary(&caller, it)).collect(),
+        })
+    }
+
     async fn save_draft(&self, id: String, draft: ReportDraft) -> Result<ReportDraft> {
         let edited = Draft { text: draft.text.into(), revision: draft.revision };
         let saved = self.answer(self.consultations().save_draft(&self.caller(), &id, edited).await)?;
@@ -219,7 +250,7 @@ impl Operations {
         )
     }
 
-    pub async fn case_list(&self, list: List, is_all: bool, cursor: Option<u64>) -> Result<CaseList> {
+    async fn case_list(&self, list: List, is_all: bool, cursor: Option<u64>) -> Result<CaseList> {
         self.record_list().await?;
         let (this, caller) = (self.clone(), self.caller());
         tokio::task::spawn_blocking(move || {
@@ -230,27 +261,6 @@ impl Operations {
             })
         })
         .await?
-    }
-
-    /// Waits a while if nothing has changed since the revision `after`.
-    pub async fn case_changes(&self, after: Option<u32>) -> Result<CaseChanges> {
-        let (service, caller) = (self.consultations(), self.caller());
-        let changed = service.book.on_change();
-        if after == Some(service.book.revision()) {
-            _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
-        }
-        let (revision, alerting) = (service.book.revision(), service.alerting(&caller));
-        if !alerting.is_empty() {
-            self.record_list().await?;
-        }
-        let worklist =
-            service.book.active().iter().filter(|it| it.assignment_to(&caller).is_some_and(|it| it.is_open())).count();
-        Ok(CaseChanges {
-            revision,
-            now: rfc3339(self.site.base.clock.now().0),
-            worklist: worklist as u32,
-            alerts: alerting.iter().map(|it| self.case_summary(&caller, it)).collect(),
-        })
     }
 
     pub async fn case_attachment(&self, id: &str, attachment: &str) -> Result<File> {

@@ -1,0 +1,69 @@
+//! Finding a patient, and listing the studies at all sites.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::history::HistoryDone;
+use crate::operation::operations;
+use crate::paging::{Page, Paging};
+
+operations! {
+    /// A clinician's searches.
+    pub trait PatientApi {
+        /// The federation's active hospitals.
+        #[http(Get "/sites", Patients)]
+        blocking fn sites() -> Vec<SiteName>;
+
+        /// Find this site's own patients by name, the most recently examined first.
+        #[http(Post "/patients/search", Patients)]
+        async fn search_patients(page: Paging, body: NameSearch) -> Page<LocalPatient>;
+
+        /// List a patient's studies at all sites.
+        #[http(Post "/patients/history", Patients)]
+        async fn history(body: HistoryRequest) -> HistoryDone;
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct SiteName {
+    pub id: String,
+    pub name: String,
+    /// The caller's site.
+    pub is_own: bool,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NameSearch {
+    /// Any part of the name, in Chinese characters or Latin letters.
+    pub name: String,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct LocalPatient {
+    /// The identifier to pass to other routes.
+    pub patient: String,
+    pub patient_id: String,
+    /// As DICOM has it: `^` separates the parts, and `=` the scripts.
+    pub name: String,
+    pub sex: String,
+    /// YYYYMMDD.
+    pub birth_date: String,
+    pub last_study_date: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatientRequest {
+    /// A resident ID number or a patient ID of this site as it is, or `KIND:NUMBER` as on the command line.
+    pub patient: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct HistoryRequest {
+    /// A resident ID number or a patient ID of this site as it is, or `KIND:NUMBER` as on the command line.
+    pub patient: String,
+    /// For programs: the ID of the patient's open encounter, for whose clinician the program acts.
+    pub encounter: Option<String>,
+}

@@ -1,0 +1,117 @@
+//! Searching and exporting the audit trail and the site's disclosures.
+
+use tessera_api::audit::{AuditApi, AuditEntry, AuditQuery, AuditVerification, Disclosure};
+use tessera_api::paging::{Page, Paging};
+use tessera_api::{Error, Kind, Result};
+use tessera_base::roles::role_name;
+use tessera_base::time::rfc3339;
+use tessera_policy::Identifier;
+use tessera_site::features::audit::{Action, AuditFilter, AuditRecord, Concerning};
+
+use super::Context;
+use crate::operations::policies_used;
+
+const EXPORTED_MAX: usize = 200_000;
+
+impl AuditApi for Context {
+    async fn search_audit(&self, paging: Paging, query: AuditQuery) -> Result<Page<AuditEntry>> {
+        let filter = admitted(self, query, Action::AuditSearch, "audit trail").await?;
+        let filter = AuditFilter { before: paging.cursor.map(u64::from), limit: paging.limit, ..filter };
+        let page = self.site().users.audit.search(&self.caller, filter).await?;
+        let items = page.records.into_iter().map(entry).collect();
+        Ok(Page { items, next: page.next.map(|next| next.to_string()), truncated: false })
+    }
+
+    async fn verify_audit(&self) -> Result<AuditVerification> {
+        let chain = self.site().lookups.log.report(&self.caller, None).await?.chain;
+        let dates = |days: Vec<tessera_consensus::UnixMillis>| days.into_iter().map(|day| rfc3339(day.0)).collect();
+        Ok(AuditVerification {
+            records: chain.records + chain.events,
+            days_confirmed: chain.days_confirmed,
+            days_differing: dates(chain.days_differing),
+            days_missing: dates(chain.days_missing),
+        })
+    }
+
+    async fn search_disclosures(&self, paging: Paging, query: AuditQuery) -> Result<Page<Disclosure>> {
+        let (found, is_truncated) = disclosures(self, query, Action::AuditSearch).await?;
+        Ok(Page { truncated: is_truncated, ..paging.page(found, false) })
+    }
+}
+
+impl Context {
+    /// All matching records, or an error if they are too many.
+    pub async fn export_audit(&self, query: AuditQuery) -> Result<Vec<AuditEntry>> {
+        let (filter, mut records) = (admitted(self, query, Action::AuditExport, "audit trail").await?, Vec::new());
+        let mut before = Some(u64::MAX);
+        while before.is_some() {
+            let filter = AuditFilter { before, limit: EXPORTED_MAX + 1 - records.len(), ..filter.clone() };
+            let page = self.site().users.audit.search(&self.caller, filter).await?;
+            records.extend(page.records.into_iter().map(entry));
+            if records.len() > EXPORTED_MAX {
+                return Err(too_many());
+            }
+            before = page.next;
+        }
+        Ok(records)
+    }
+
+    /// All matching disclosures, or an error if they are too many.
+    pub async fn export_disclosures(&self, query: AuditQuery) -> Result<Vec<Disclosure>> {
+        let (found, is_truncated) = disclosures(self, query, Action::AuditExport).await?;
+        if is_truncated { Err(too_many()) } else { Ok(found) }
+    }
+}
+
+fn revealed(identifiers: &[Identifier]) -> Vec<String> {
+    identifiers.iter().map(Identifier::reveal_command_form).collect()
+}
+
+fn entry(AuditRecord { number, time, user, patient, event }: AuditRecord) -> AuditEntry {
+    AuditEntry {
+        number,
+        time: rfc3339(time.0),
+        user,
+        role: event.role.map(role_name),
+        site: event.site.to_string(),
+        action: event.action.into(),
+        patient: revealed(&patient),
+        study: event.study,
+        detail: event.detail,
+    }
+}
+
+fn too_many() -> Error {
+    let message = format!("more than {EXPORTED_MAX} records match; export by patient or user");
+    Error::new(Kind::Refused, "audit.too_many", message)
+}
+
+/// Reading the audit trail is itself audited.
+async fn admitted(context: &Context, query: AuditQuery, action: Action, what: &str) -> Result<AuditFilter> {
+    let stated = |text: Option<String>| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
+    let (patient, user) = (stated(query.patient).map(|text| context.operations.patient(&text)), stated(query.user));
+    let detail = user.as_ref().map_or_else(|| what.to_owned(), |user| format!("{what} of user {user}"));
+    context.record(action, patient.clone().map_or(Concerning::Nobody, Concerning::Patient), detail).await?;
+    Ok(AuditFilter { patient, user, ..AuditFilter::default() })
+}
+
+async fn disclosures(context: &Context, query: AuditQuery, action: Action) -> Result<(Vec<Disclosure>, bool)> {
+    let AuditFilter { patient, user, .. } = admitted(context, query, action, "disclosures").await?;
+    let (mut found, is_truncated) = context.site().users.audit.disclosures(&context.caller, patient).await?;
+    found.retain(|it| user.as_ref().is_none_or(|user| it.user.user().as_str().to_lowercase() == user.to_lowercase()));
+    let shown = found.into_iter().map(|it| Disclosure {
+        time: rfc3339(it.requested.0),
+        patient: revealed(&it.patient),
+        requester: it.requester.to_string(),
+        requester_name: context.site().base.ledger.site_name(&it.requester),
+        user: it.user.user().as_str().to_owned(),
+        role: role_name(it.user.role()),
+        title: it.user.title().map(|title| title.as_str()),
+        purpose: it.purpose.as_str(),
+        study: it.study,
+        basis: it.grounds.as_ref().map(|grounds| grounds.kind().as_str()),
+        rules: it.grounds.iter().flat_map(|it| &it.basis).map(|it| format!("{}/{}", it.level, it.rule)).collect(),
+        policies: it.grounds.map(|grounds| policies_used(&grounds.versions)).unwrap_or_default(),
+    });
+    Ok((shown.collect(), is_truncated))
+}

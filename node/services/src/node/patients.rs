@@ -1,0 +1,94 @@
+//! Finding a patient, and listing the studies at all sites.
+
+use std::collections::BTreeSet;
+
+use tessera_api::history::{HistoryApi, HistoryCall, HistoryDone};
+use tessera_api::paging::{Page, Paging};
+use tessera_api::patients::{HistoryRequest, LocalPatient, NameSearch, PatientApi, SiteName};
+use tessera_api::{Error, Result};
+use tessera_archive::access::RequestContext;
+use tessera_archive::query::{self, LocalStudy, Query, StudyMatch};
+use tessera_site::{Site, catalogue};
+
+use super::Context;
+
+const NAME_CHARS_MAX: usize = 64;
+/// Matching studies that a search by name reads.
+const STUDIES_MAX: usize = 1_000;
+
+impl PatientApi for Context {
+    fn sites(&self) -> Result<Vec<SiteName>> {
+        let sites = self.site().base.ledger.hospitals()?.into_iter();
+        Ok(sites
+            .map(|it| SiteName { is_own: it.id == self.caller.site, id: it.id.to_string(), name: it.legal_name })
+            .collect())
+    }
+
+    async fn search_patients(&self, paging: Paging, search: NameSearch) -> Result<Page<LocalPatient>> {
+        let mut query = Query::default();
+        query.add_condition("PatientName", &name_pattern(&search.name)?, false)?;
+        query.set_limit(STUDIES_MAX);
+        let (found, _) = query::studies(&self.access, query, &RequestContext::default()).await?;
+        let (site, is_truncated) = (self.node.site.clone(), !found.warnings.is_empty());
+        let patients = tokio::task::spawn_blocking(move || patients_of(&site, found.matches)).await??;
+        Ok(paging.page(patients, is_truncated))
+    }
+
+    async fn history(&self, request: HistoryRequest) -> Result<HistoryDone> {
+        let context = self.clone().acting_in(request.encounter.as_deref(), &request.patient).await?;
+        context.operations.history(HistoryCall { id: request.patient, user: context.caller.user }).await
+    }
+}
+
+/// A DICOM pattern that matches however a device has divided the name into parts.
+fn name_pattern(typed: &str) -> Result<String> {
+    let mut pattern = String::from("*");
+    for c in typed.chars() {
+        if c.is_alphanumeric() {
+            pattern.push(c);
+        }
+        if !c.is_ascii_alphanumeric() && !pattern.ends_with('*') {
+            pattern.push('*');
+        }
+    }
+    if pattern.len() == 1 || typed.chars().count() > NAME_CHARS_MAX {
+        return Err(Error::invalid("name", format!("enter 1 to {NAME_CHARS_MAX} characters of a name")));
+    }
+    Ok(if pattern.ends_with('*') { pattern } else { pattern + "*" })
+}
+
+/// The patients of the own studies among `studies`, in the order of their first study.
+fn patients_of(site: &Site, studies: Vec<StudyMatch>) -> Result<Vec<LocalPatient>> {
+    let (mut listed, mut patients) = (BTreeSet::new(), Vec::new());
+    for study in studies {
+        let StudyMatch::Local(LocalStudy { description: it, .. }) = study else { continue };
+        let own = catalogue::study(site.base.catalogue.view(), &it.study)?;
+        let Some(patient) = own.and_then(|own| site.identity.input.local_id(&own)) else { continue };
+        if listed.insert((patient.clone(), it.patient_name.clone())) {
+            let (patient_id, name, last_study_date) = (it.patient_id, it.patient_name, it.study_date);
+            patients.push(LocalPatient {
+                patient,
+                patient_id,
+                name,
+                sex: it.sex,
+                birth_date: it.birth_date,
+                last_study_date,
+            });
+        }
+    }
+    Ok(patients)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_matches_however_it_is_divided() {
+        for (typed, expected) in
+            [("张三", Some("*张*三*")), (" Zhang  San ", Some("*Zhang*San*")), ("a?\\b", Some("*a*b*")), ("* ?", None)]
+        {
+            assert_eq!(name_pattern(typed).ok().as_deref(), expected, "{typed}");
+        }
+    }
+}
