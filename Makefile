@@ -182,11 +182,11 @@ bench-gateway: release ## C-STORE, C-MOVE, queries and DICOMweb, compared with O
 	@tests/bootstrap.sh bench-gateway
 	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc" $(ARGS)
 
-bench-wan: release ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
+bench-wan: $(if $(filter dev,$(PROFILE)),build,release) ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
 	@tests/bootstrap.sh network
 	@tests/bootstrap.sh browser
 	$(CARGO_FRESH) build --locked --workspace --example bench_wan
-	TESSERA_BIN="$(RELEASE)" $(CARGO_TARGET_DIR)/debug/examples/bench_wan $(ARGS)
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_wan $(ARGS)
 
 bench: bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
