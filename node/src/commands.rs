@@ -102,7 +102,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Identity(options) => identity::run(options).await,
         Command::History(options) => history(options).await,
         Command::Lookups(options) => lookups(options).await,
-        Command::Fetch(options) => transfers::fetch_study(options).await,
+        Command::Fetch(options) => transfers::fetch(options).await,
         Command::Transfer(command) => transfers::run(command).await,
         Command::Erase(options) => erase(options).await,
         Command::Recognition(options) => recognition::run(options).await,

@@ -6,6 +6,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use tessera_api::{Error, Kind};
 use tessera_archive::access::{AccessError, HolderRefused};
+use tessera_archive::query::QueryError;
 use tessera_site::SiteError;
 use utoipa::ToSchema;
 
@@ -108,6 +109,12 @@ macro_rules! from_operation {
 }
 
 from_operation!(SiteError, AccessError, anyhow::Error);
+
+impl From<QueryError> for Problem {
+    fn from(error: QueryError) -> Self {
+        (error.code(), HttpError::from(error)).into()
+    }
+}
 
 impl From<(&'static str, HttpError)> for Problem {
     fn from((code, error): (&'static str, HttpError)) -> Self {
