@@ -4,7 +4,7 @@
 //! Coordinates run from -1 to 1 over the field of view (x to the patient's left, y to the back), z from 0 at the
 //! feet's end of the scan to 1. Made to look right in a viewer at usual windows, not to be measured.
 
-use super::texture::{Ellipse, rise, texture};
+use super::texture::{Ellipse, floor_and_fraction, rise, texture};
 
 const AIR: f32 = -1000.0;
 const LUNG: f32 = -840.0;
@@ -75,7 +75,7 @@ fn chest_bone(build: Build, x: f32, y: f32, z: f32, outside: f32) -> Option<f32>
     if !(0.80..0.87).contains(&outside) || y >= 0.40 {
         return None;
     }
-    let along = (z * 9.0 + y.atan2(x.abs()) * 0.9).rem_euclid(1.0);
+    let along = floor_and_fraction(z * 9.0 + y.atan2(x.abs()) * 0.9).1;
     (along < 0.42).then(|| {
         let marrow = rise(0.80, 0.815, outside) * (1.0 - rise(0.855, 0.87, outside));
         HARD_BONE - marrow * 450.0
@@ -258,7 +258,7 @@ pub fn chest_shadow(build: Build, x: f32, y: f32) -> f32 {
     let heart = Ellipse::new(0.10, 0.26, 0.28, 0.30);
     shade += 0.30 * rise(1.05, 0.85, heart.radius(x, y));
     let spine = rise(0.10, 0.06, x.abs());
-    shade += spine * (0.16 + 0.05 * rise(0.3, 0.5, (y * 9.0).rem_euclid(1.0)));
+    shade += spine * (0.16 + 0.05 * rise(0.3, 0.5, floor_and_fraction(y * 9.0).1));
     shade -= 0.22 * rise(0.05, 0.03, x.abs()) * rise(-0.30, -0.40, y) * rise(-0.98, -0.9, y);
     shade += ribs(x, y) * edge + clavicles(x, y);
     shade.clamp(0.0, 1.0)
@@ -267,8 +267,8 @@ pub fn chest_shadow(build: Build, x: f32, y: f32) -> f32 {
 fn ribs(x: f32, y: f32) -> f32 {
     // Back ribs fall gently to the side, front ribs steeply.
     let side = x.abs();
-    let back = (y * 7.0 - 2.1 * side * side).rem_euclid(1.0);
-    let front = (y * 6.0 - 3.2 * (0.75 - side) + 0.4).rem_euclid(1.0);
+    let back = floor_and_fraction(y * 7.0 - 2.1 * side * side).1;
+    let front = floor_and_fraction(y * 6.0 - 3.2 * (0.75 - side) + 0.4).1;
     let cage = rise(0.74, 0.70, side) * rise(-0.80, -0.70, y) * rise(0.62, 0.45, y);
     let bar = |place: f32| rise(0.0, 0.06, place) * rise(0.30, 0.24, place);
     cage * (0.085 * bar(back) * rise(0.05, 0.12, side) + 0.05 * bar(front) * rise(0.2, 0.4, side))

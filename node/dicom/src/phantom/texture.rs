@@ -23,21 +23,28 @@ pub fn noise(seed: u64, x: usize, y: usize) -> f32 {
     (sum as f32 - 1020.0) / 209.0
 }
 
+/// The greatest integer that is not above `value`, and the rest. On x86-64, `f32::floor` is a slow library call.
+pub fn floor_and_fraction(value: f32) -> (i64, f32) {
+    let truncated = value as i64;
+    let floor = truncated - i64::from(truncated as f32 > value);
+    (floor, value - floor as f32)
+}
+
 /// Smooth texture between -1 and 1, with features of about one unit.
 pub fn texture(seed: u64, x: f32, y: f32, z: f32) -> f32 {
-    let corner = |dx: i64, dy: i64, dz: i64| {
-        let [x, y, z] = [x.floor() as i64 + dx, y.floor() as i64 + dy, z.floor() as i64 + dz];
+    let eased = |value: f32| {
+        let (cell, t) = floor_and_fraction(value);
+        (cell, t * t * (3.0 - 2.0 * t))
+    };
+    let ((x, tx), (y, ty), (z, tz)) = (eased(x), eased(y), eased(z));
+    let corner = |x: i64, y: i64, z: i64| {
         let place = ((x as u64) << 42) ^ (((y as u64) & 0x1F_FFFF) << 21) ^ ((z as u64) & 0x1F_FFFF);
         (mix(seed ^ place) >> 40) as f32 / 8_388_608.0 - 1.0
     };
-    let ease = |t: f32| {
-        let t = t - t.floor();
-        t * t * (3.0 - 2.0 * t)
-    };
-    let (tx, ty, tz) = (ease(x), ease(y), ease(z));
-    let line = |dy, dz| corner(0, dy, dz) + (corner(1, dy, dz) - corner(0, dy, dz)) * tx;
-    let plane = |dz| line(0, dz) + (line(1, dz) - line(0, dz)) * ty;
-    plane(0) + (plane(1) - plane(0)) * tz
+    let between = |from: f32, to: f32, t: f32| from + (to - from) * t;
+    let line = |y, z| between(corner(x, y, z), corner(x + 1, y, z), tx);
+    let plane = |z| between(line(y, z), line(y + 1, z), ty);
+    if tz == 0.0 { plane(z) } else { between(plane(z), plane(z + 1), tz) }
 }
 
 /// An ellipse in the plane, with half axes `a` and `b`.
@@ -82,6 +89,13 @@ mod tests {
         let mean = values.iter().sum::<f32>() / count;
         let variance = values.iter().map(|value| (value - mean).powi(2)).sum::<f32>() / count;
         assert!(mean.abs() < 0.02 && (variance - 1.0).abs() < 0.05, "{mean} {variance}");
+    }
+
+    #[test]
+    fn floor_and_fraction_agree_with_the_standard_library() {
+        for value in [-3.0_f32, -2.75, -0.001, 0.0, 0.25, 1.0, 511.5] {
+            assert_eq!(floor_and_fraction(value), (value.floor() as i64, value.rem_euclid(1.0)), "{value}");
+        }
     }
 
     #[test]
