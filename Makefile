@@ -83,7 +83,7 @@ test-git-install: ## Install the committed program with cargo, run the demo with
 
 demo: ## Run three hospitals and a regulator on this machine (ARGS=--once, DATA=DIR)
 	@tests/bootstrap.sh demo
-	$(CARGO_FRESH) build --locked --workspace --bins
+	$(if $(wildcard $(TESSERA)),,TESSERA_SINGLE_BUILD=1) $(CARGO_FRESH) build --locked --workspace --bin tessera
 	@if [ -d "$(VIEWER)" ]; then export TESSERA_VIEWER_DIR="$(VIEWER)"; fi; \
 	exec $(TESSERA) demo $(if $(DATA),--data "$(DATA)") $(ARGS)
 

@@ -1,16 +1,21 @@
 #!/usr/bin/env bash
-# The Makefile's RUSTC_WRAPPER: compiles test targets without optimisation, which no cargo profile can say.
-#
-# A crate's unit tests compile the whole crate a second time, and optimising takes longer than most suites run.
+# The Makefile's RUSTC_WRAPPER: shortens compilation in ways that no cargo profile can state.
 
-# A single build gains nothing from the incremental cache. CARGO_INCREMENTAL=0 would also keep cargo from reusing the
-# artifacts of other builds.
-[ -z "${TESSERA_SINGLE_BUILD:-}" ] || set -- "${@/#incremental=*/codegen-units=16}"
-
+# Tests are not optimised: a crate's unit tests compile the whole crate a second time, and optimising takes longer than
+# most suites run.
 case " $* " in
 # These suites compute so much that optimising pays.
 *" --crate-name tessera_codec "* | *" --crate-name tessera_dicom "*) ;;
 # Level 0 would turn on the standard library's self-checks, which the profile turns off.
-*" -C opt-level="[123]" "*" --test "*) exec "${@/#opt-level=[123]/opt-level=0}" -C debug-assertions=off ;;
+*" -C opt-level="[123]" "*" --test "*) set -- "${@/#opt-level=[123]/opt-level=0}" -C debug-assertions=off ;;
 esac
+
+# A single build gains nothing from the incremental cache. CARGO_INCREMENTAL=0 would also keep cargo from reusing the
+# artifacts of other builds. One codegen unit is optimised once; several are optimised again when they are linked.
+if [ -n "${TESSERA_SINGLE_BUILD:-}" ]; then
+    case " $* " in
+    *" -C opt-level="[123]" "*) set -- "${@/#incremental=*/codegen-units=1}" -C codegen-units=1 ;;
+    *) set -- "${@/#incremental=*/codegen-units=16}" ;;
+    esac
+fi
 exec "$@"

@@ -35,7 +35,7 @@ pub fn files_below(folder: &Path) -> Vec<PathBuf> {
 pub fn files_with(folder: &Path, needle: &[u8]) -> Vec<PathBuf> {
     let contains = |path: &PathBuf| {
         let bytes = std::fs::read(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
-        bytes.windows(needle.len()).any(|window| window == needle)
+        memchr::memmem::find(&bytes, needle).is_some()
     };
     files_below(folder).into_iter().filter(contains).collect()
 }
@@ -80,7 +80,7 @@ fn stored_in(database: &Path) -> Vec<Stored> {
 
 /// The places among these that contain `needle`.
 pub fn stored_with<'a>(stored: &'a [Stored], needle: &[u8]) -> BTreeSet<&'a str> {
-    let contains = |stored: &&Stored| stored.bytes.windows(needle.len()).any(|window| window == needle);
+    let contains = |stored: &&Stored| memchr::memmem::find(&stored.bytes, needle).is_some();
     stored.iter().filter(contains).map(|stored| stored.place.as_str()).collect()
 }
 
