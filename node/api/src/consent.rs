@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 use crate::access::OptOut;
 use crate::operation::operations;
-use crate::patients::PatientRequest;
+use crate::patient_request::PatientRequest;
 use crate::states::states;
 
 operations! {

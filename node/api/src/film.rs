@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
-use crate::patients::PatientRequest;
+use crate::patient_request::PatientRequest;
 
 operations! {
     /// Cloud films and consent credentials, at the desk.

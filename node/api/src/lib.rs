@@ -20,6 +20,7 @@ pub mod ledger;
 pub mod membership;
 pub mod operation;
 pub mod paging;
+pub mod patient_request;
 pub mod patients;
 pub mod permission;
 pub mod policy;

@@ -54,13 +54,6 @@ pub struct LocalPatient {
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct PatientRequest {
-    /// A resident ID number or a patient ID of this site as it is, or `KIND:NUMBER` as on the command line.
-    pub patient: String,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
 pub struct HistoryRequest {
     /// A resident ID number or a patient ID of this site as it is, or `KIND:NUMBER` as on the command line.
     pub patient: String,

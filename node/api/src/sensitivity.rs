@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::operation::operations;
-use crate::patients::PatientRequest;
+use crate::patient_request::PatientRequest;
 use crate::states::states;
 
 operations! {

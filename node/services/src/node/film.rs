@@ -2,7 +2,7 @@
 
 use tessera_api::Result;
 use tessera_api::film::{FilmApi, IdentityCheck, IssuedLink, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
-use tessera_api::patients::PatientRequest;
+use tessera_api::patient_request::PatientRequest;
 use tessera_site::Caller;
 use tessera_site::features::film::{self, IssueCredential, IssueFilm, Issued, LinkKind};
 

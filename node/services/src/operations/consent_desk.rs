@@ -5,7 +5,7 @@ use tessera_api::consent::{
     CodeRedemption, ConsentApi, ConsentCode, ConsentCodeCall, ConsentDeskApi, ConsentDone, ConsentGrantCall,
     ConsentRevokeCall, ConsentShown, ConsentTerms, IdCall, SignedForm,
 };
-use tessera_api::patients::PatientRequest;
+use tessera_api::patient_request::PatientRequest;
 use tessera_consensus::SiteId;
 use tessera_policy::{Purpose, Uid};
 

@@ -1,7 +1,7 @@
 //! `tessera sensitive`.
 
 use anyhow::Context;
-use tessera_api::patients::PatientRequest;
+use tessera_api::patient_request::PatientRequest;
 use tessera_api::sensitivity::{
     Classification, ClassifiedStudy, SensitivityApi, SensitivityOverride, SensitivityRule, SensitivityRules,
 };
