@@ -41,7 +41,8 @@ DATA ?=
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan test-upgrade package test-package test-git-install fuzz \
-	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap
+	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
+	compilers rocksdb static-checks
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -94,13 +95,21 @@ check: ## Before each commit: formatting, linters and the quick tests
 
 # Cheap checks come first.
 test: ## Everything that continuous integration checks
-	@tests/stages.sh bootstrap clippy+style doc simnet-alone all-targets suite+campaign
+	@tests/stages.sh compilers static-checks+rocksdb all-targets suite+campaign
 
-test-long: ## The tests with their repetitions: every page in both languages and widths, long scenarios, more seeds
-	@TESSERA_LONG=1 tests/stages.sh bootstrap all-targets suite+campaign
+test-long: ## The tests with their repetitions: every page in both languages and widths, all scenarios, more seeds
+	@TESSERA_LONG=1 tests/stages.sh bootstrap simnet-alone all-targets suite+campaign
 
 cargo: ## Run cargo with this file's settings (ARGS="nextest run --workspace crosswalk")
 	$(CARGO_FRESH) $(ARGS)
+
+compilers rocksdb:
+	@tests/bootstrap.sh $@
+
+# They link nothing, so RocksDB can compile meanwhile.
+static-checks:
+	@tests/bootstrap.sh test-tools
+	@$(MAKE) --no-print-directory style clippy doc
 
 all-targets:
 	$(CARGO_FRESH) build --locked --workspace --all-targets

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|browser|network|fhir|monitoring|orthanc`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|fhir|monitoring|orthanc`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -348,6 +348,9 @@ group_tools() { peers && { "$need" || fail "the $need tests cannot run: $why"; }
 need=${1:-}
 case $need in
 compilers) toolchain ;;
+# Both halves of `test`, for use side by side after `compilers`.
+rocksdb) rocksdb ;;
+test-tools) console && test_tools ;;
 build) build_tools_and true ;;
 lint | demo | test) build_tools_and "${need}_tools" ;;
 browser | network) build_tools_and group_tools ;;
@@ -362,5 +365,5 @@ fuzz) toolchain && python_clients ;;
 bench) dcmtk ;;
 bench-ledger) etcd_server ;;
 bench-followers) socket_statistics ;;
-*) fail "usage: tests/bootstrap.sh compilers|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|browser|network|fhir|monitoring|orthanc" ;;
+*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|fhir|monitoring|orthanc" ;;
 esac

@@ -10,12 +10,13 @@ case " $* " in
 *" -C opt-level="[123]" "*" --test "*) set -- "${@/#opt-level=[123]/opt-level=0}" -C debug-assertions=off ;;
 esac
 
+# Optimising across codegen units takes a third of the time. Only code that loops over bytes or pixels repays it.
+case " $* " in
+*" --crate-name tessera_dicom "*) ;;
+*" -C opt-level="[12]" "*) set -- "$@" -C lto=off ;;
+esac
+
 # A single build gains nothing from the incremental cache. CARGO_INCREMENTAL=0 would also keep cargo from reusing the
-# artifacts of other builds. One codegen unit is optimised once; several are optimised again when they are linked.
-if [ -n "${TESSERA_SINGLE_BUILD:-}" ]; then
-    case " $* " in
-    *" -C opt-level="[123]" "*) set -- "${@/#incremental=*/codegen-units=1}" -C codegen-units=1 ;;
-    *) set -- "${@/#incremental=*/codegen-units=16}" ;;
-    esac
-fi
+# artifacts of other builds.
+[ -z "${TESSERA_SINGLE_BUILD:-}" ] || set -- "${@/#incremental=*/codegen-units=16}"
 exec "$@"
