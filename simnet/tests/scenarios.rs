@@ -54,6 +54,23 @@ const NAMES: [&str; 30] = [
 /// knowledge may be included. Only `make test-long` runs them.
 const LONG: [(&str, u64); 3] = [("county-consultations", 2), ("last-months-backup", 720), ("township-contract", 60)];
 
+/// Only `make test-long` runs these too: in `make test`, the swarms of `seeds.rs` meet faults of their kinds.
+const VARIATIONS: [&str; 13] = [
+    "address-translation",
+    "bridge-partition",
+    "clock-in-local-time",
+    "flood",
+    "full-disks",
+    "leader-in-2099",
+    "majority-partition",
+    "mass-return",
+    "one-way-line",
+    "satellite",
+    "slow-leader",
+    "suspended-member",
+    "two-tongues",
+];
+
 fn quickened(plan: Plan, times: u64) -> Plan {
     let journey = |journey: Journey| Journey {
         at_ms: journey.at_ms / times,
@@ -97,8 +114,11 @@ fn faults_of(file: &Path) -> Result<(), String> {
         return Err("it does not say what it is about".into());
     }
     let plan = scenario.plan(SEED);
-    let plan = match LONG.into_iter().find(|(long, _)| *long == name(file)) {
-        Some(_) if std::env::var_os("TESSERA_LONG").is_none() => return Ok(()),
+    let long = LONG.into_iter().find(|(long, _)| *long == name(file));
+    if (long.is_some() || VARIATIONS.contains(&name(file).as_str())) && std::env::var_os("TESSERA_LONG").is_none() {
+        return Ok(());
+    }
+    let plan = match long {
         Some((_, times)) => quickened(plan, times),
         None => plan,
     };

@@ -74,6 +74,11 @@ fn is_long() -> bool {
     std::env::var_os("TESSERA_LONG").is_some()
 }
 
+/// For tests in which every seed must meet the same events.
+fn repeated_seeds() -> impl Iterator<Item = u64> {
+    SEEDS.filter(|seed| *seed == 1 || is_long())
+}
+
 fn must_pass(report: &Report) {
     let story = report.record.story.join("\n");
     assert!(report.passed(), "seed {} broke a promise:\n{story}", report.plan.seed);
@@ -119,7 +124,7 @@ fn a_swarm_of_faults_breaks_no_promise() {
 /// Those that follow hear of a newer certificate before the entries of the last one have reached them, again and again.
 #[test]
 fn wide_lines_and_many_certificates_leave_nobody_behind() {
-    for seed in SEEDS.take(2) {
+    for seed in repeated_seeds().take(2) {
         must_pass(&run(&Plan::wide_area(seed)));
     }
 }
@@ -201,7 +206,7 @@ fn a_holder_that_is_cut_off_stops_by_itself() {
 /// The others' logs lose what is old, and keep what it lacks, whoever leads.
 #[test]
 fn a_core_node_that_was_away_finds_what_it_lacks() {
-    for seed in SEEDS {
+    for seed in repeated_seeds() {
         let report = run(&Plan::long_away(seed));
         must_pass(&report);
         assert_eq!(report.record.counters.get("Raft log shortened"), Some(&3), "seed {seed}");
@@ -210,7 +215,7 @@ fn a_core_node_that_was_away_finds_what_it_lacks() {
 
 #[test]
 fn liars_and_old_copies_break_no_promise() {
-    for seed in SEEDS {
+    for seed in repeated_seeds() {
         let report = run(&Plan::lying_core(seed));
         must_pass(&report);
         for event in ["lie: checkpoint", "lie: cosignature", "liar accused"] {

@@ -169,17 +169,6 @@ pub struct Examination {
 }
 
 impl Examination {
-    #[track_caller]
-    fn of(files: Vec<PathBuf>) -> Examination {
-        let file = files[0].display().to_string();
-        let value = |tag: &str| {
-            let dump = dcmtk("dcmdump", &["+P", tag, &file]).success().stdout;
-            let value = dump.split(['[', ']']).nth(1).map(|value| value.trim().to_owned());
-            value.unwrap_or_else(|| panic!("no {tag} in {file}"))
-        };
-        Examination { study: value("0020,000d"), patient_id: value("0010,0020"), files }
-    }
-
     /// The patient as the command line names one, by the number of the hospital with this issuer.
     pub fn patient(&self, issuer: &str) -> String {
         format!("hospital:{issuer}/{}", self.patient_id)
@@ -206,7 +195,14 @@ impl Phantom {
             let below = file.strip_prefix(&folder).expect("below the folder");
             files.entry(folder.join(below.iter().next().expect("a name"))).or_default().push(file);
         }
-        files.into_values().map(Examination::of).collect()
+        // One call for all: dcmdump spends most of its time starting.
+        let first: Vec<String> = files.values().map(|files| files[0].display().to_string()).collect();
+        let options = ["--search-first", "+P", "0020,000d", "+P", "0010,0020"];
+        let arguments: Vec<&str> = options.into_iter().chain(first.iter().map(String::as_str)).collect();
+        let dump = if first.is_empty() { String::new() } else { dcmtk("dcmdump", &arguments).success().stdout };
+        let mut values = dump.lines().filter_map(|line| line.split(['[', ']']).nth(1));
+        let mut next = || values.next().expect("a study UID and a patient ID in each file").trim().to_owned();
+        files.into_values().map(|files| Examination { study: next(), patient_id: next(), files }).collect()
     }
 
     /// The folder of a hospital's examinations, by issuer; also `late` and `outage`.

@@ -73,16 +73,18 @@ fn backfill_waits_for_an_allowance_and_a_new_study_overtakes_it() {
     let world = World::with_study();
     let (clinic, registrar) = (&world[CLINIC], &world[CLINIC].registration.registrar);
     use_up(clinic, Priority::Backfill);
-    // More than one round reads.
-    (10_000..11_100).for_each(|number| clinic.store_quiet(image_of(&format!("1.3.{number}"), "TRIAL", "5")));
+    // More than one round reads, of 50 patients.
+    for number in 10_000..11_100 {
+        clinic.store_quiet(image_of(&format!("1.3.{number}"), "TRIAL", &format!("P{}", number % 50)));
+    }
     clinic.store_quiet(todays_image(&world, "1.9", "6"));
     clinic.register_quiet();
     assert!(clinic.registration_of("1.9").is_some() && clinic.registration_of("1.3.10000").is_none());
     assert!(matches!(registrar.backfill_pause(), Some(BackfillPause::LookupBudget { allowed: 8_000, .. })));
 
     let today = Day::at(world.now().0, 0);
-    world.enact(LookupAllowances, &format!("[[allowance]]\nnode = \"clinic\"\nbackfill = 1\nuntil = {today}"));
-    assert_eq!([CLINIC, B].map(|node| usage(&world[node]).backfill.allowed), [8_001, 8_000]);
+    world.enact(LookupAllowances, &format!("[[allowance]]\nnode = \"clinic\"\nbackfill = 50\nuntil = {today}"));
+    assert_eq!([CLINIC, B].map(|node| usage(&world[node]).backfill.allowed), [8_050, 8_000]);
     clinic.register_quiet();
     assert!(clinic.registration_of("1.3.11099").is_some() && registrar.backfill_pause().is_none());
     world.executor.advance(DAY_MS);

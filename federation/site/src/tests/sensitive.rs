@@ -42,7 +42,9 @@ fn offered(world: &World) -> usize {
 fn a_concealment_does_not_wait_behind_a_backlog() {
     let world = World::with_study();
     // More than one round reads.
-    (10_000..11_100).for_each(|number| world[A].store_quiet(image_of(&format!("1.3.{number}"), "TRIAL", "5")));
+    for number in 10_000..11_100 {
+        world[A].store_quiet(image_of(&format!("1.3.{number}"), "TRIAL", &format!("P{}", number % 50)));
+    }
     while world[A].base.budget.charge(&[world[A].base.keys.this_year()], Priority::Backfill).is_ok() {}
     set(&world, Hidden);
     world[A].register_quiet();
