@@ -85,7 +85,8 @@ pub enum Token {
         dir: Dir,
         /// The program's name: letters, digits and . _ - @
         name: String,
-        /// Role; `service` may search and use DICOMweb. No token can fetch from another hospital.
+        /// Role; `service` may search and use DICOMweb. A token fetches from another hospital only for the
+        /// clinician of an open encounter.
         #[arg(long = "role", default_value = "service", value_delimiter = ',', value_name = "ROLE")]
         roles: Vec<String>,
         #[arg(long, help = SITE)]

@@ -189,7 +189,7 @@ fn print_summary(it: &CaseSummary) {
 
 fn print_list(list: &CaseList) {
     if list.items.is_empty() {
-        say!("there is no such case");
+        say!("no cases; closed ones are listed only with --all");
     }
     list.items.iter().for_each(print_summary);
     list.next.iter().for_each(|cursor| say!("there are more; repeat the command with --cursor {cursor}"));

@@ -170,6 +170,7 @@ export const TEXT = {
   askRevoke: ['Revoke this consent?', '确认撤销该授权？'],
   askLift: ['Lift this opt-out? Access may open again.', '确认解除禁止？解除后外院可能恢复调阅。'],
   recorded: ['Recorded.', '已登记。'],
+  revocationRecorded: ['Revoked.', '已撤销。'],
   partlyDone: ['Only partly done', '操作仅部分完成'],
   queued: [
     'Saved here. Other hospitals apply it once the federation confirms it.',

@@ -90,7 +90,7 @@ function PatientConsents({ search }: { search: Search }) {
             </div>
           </div>
           <Failure error={revoke.error} />
-          {outcome && <Outcome outcome={outcome} />}
+          {outcome && <Outcome outcome={outcome} isRevocation={outcome === revoke.data} />}
           <DataTable
             rows={[...consents.filter(it => !hasEnded(it)), ...consents.filter(hasEnded)]}
             keyOf={row => row.consent}
@@ -116,11 +116,12 @@ function PatientConsents({ search }: { search: Search }) {
   );
 }
 
-function Outcome({ outcome }: { outcome: Schema['ConsentOutcome'] }) {
+function Outcome({ outcome, isRevocation }: { outcome: Schema['ConsentOutcome']; isRevocation: boolean }) {
   const { t } = useText();
   const { undone, certified, denial, access, effective_at_latest: deadline } = outcome;
   const lines = [...undone, denial && t('denialRecorded'), access, deadline && t('deadline', { time: formatTime(deadline) })];
-  const title = t(undone.length ? 'partlyDone' : certified ? 'recorded' : 'queued');
+  const done = isRevocation ? 'revocationRecorded' : 'recorded';
+  const title = t(undone.length ? 'partlyDone' : certified ? done : 'queued');
   const type = undone.length || !certified ? 'warning' : 'success';
   return <Notice type={type} title={title} lines={lines.filter((line): line is string => !!line)} />;
 }
