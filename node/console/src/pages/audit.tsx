@@ -118,7 +118,7 @@ function Disclosures({ search }: { search: Search }) {
   );
 }
 
-function Grounds({ of: { basis, rules, policies } }: { of: Schema['Disclosure'] }) {
+function Grounds({ of: { basis, rules, policies } }: { of: Schema['Page_Disclosure']['items'][number] }) {
   const { t, term } = useText();
   const ruleName = (rule: string) => rule.replace(/^(\w+)\//, (_, level: string) => `${term('level', level)} · `);
   return (

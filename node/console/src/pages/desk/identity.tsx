@@ -49,7 +49,7 @@ function Issues() {
   );
 }
 
-function Issue({ issue, onTask }: { issue: Schema['IdentityIssue']; onTask: (task: IdentityTask) => void }) {
+function Issue({ issue, onTask }: { issue: Schema['Page_IdentityIssue']['items'][number]; onTask: (task: IdentityTask) => void }) {
   const { t, term } = useText();
   const button = (task: IdentityTask) => <Button size="small" onClick={() => onTask(task)}>{t(task.kind)}</Button>;
   const { kind, patient, studies } = issue;
