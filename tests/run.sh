@@ -27,7 +27,20 @@ if [ "$1" != workspace ]; then
     exec cargo test --locked --workspace --test system -- --test-threads=1 "$1::"
 fi
 
+# Campaigns over many files or faults, for `make test-long`. A shorter test of each feature stays in `make test`.
+campaigns=(
+    real_files::real_files_in_every_transfer_syntax_reach_another_hospital_byte_for_byte
+    crashes::whichever_node_is_killed_nothing_answered_is_lost_and_every_study_is_registered_once
+    network::network_lines_that_flap_or_are_slow_and_core_nodes_that_stand_still_delay_and_lose_nothing
+    restore::an_old_copy_of_a_core_node_put_back_goes_on_as_a_member_and_neither_votes_nor_signs
+)
 selected='all()' skipped=() left_out=
+if [ -z "${TESSERA_LONG:-}" ]; then
+    for name in "${campaigns[@]}"; do
+        selected+=" - test($name)"
+        skipped+=(--skip "$name")
+    done
+fi
 for group in browser network; do
     why=$(why_not "$group")
     [ -n "$why" ] || continue
