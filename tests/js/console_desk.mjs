@@ -5,13 +5,12 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { enterCredentials, startDriver } from './console_driver.mjs';
+import { clickWithoutSession, enterCredentials, startDriver } from './console_driver.mjs';
 
 const [walk, url, password, files, shots] = process.argv.slice(2);
 assert(shots, 'usage: node console_desk.mjs WALK URL PASSWORD FILE_DIR SCREENSHOT_DIR');
 const driver = await startDriver(shots, []);
 const page = await driver.open(url, { viewport: { width: 1280, height: 800 }, locale: 'zh-CN' });
-const context = page.context();
 
 const button = (name, within = page) => within.getByRole('button', { name, exact: true });
 const field = name => page.getByLabel(name, { exact: true }).filter({ visible: true });
@@ -63,8 +62,7 @@ async function crosswalk() {
   await page.route('**/api/v1/crosswalk?*', route => route.abort(), { times: 1 });
   await button('Load').click();
   await see('Cannot reach the server');
-  await context.clearCookies();
-  await button('Load').click();
+  await clickWithoutSession(page, button('Load'));
   await see('Your session has ended');
   await signIn();
   await button('Load').click();

@@ -54,6 +54,14 @@ export async function submit(page, name) {
   await page.getByRole('dialog').waitFor({ state: 'hidden' });
 }
 
+/** Uses a control after the session has ended. The console's own poll may notice first, and hide the control. */
+export async function clickWithoutSession(page, control, cookies) {
+  await control.click({ trial: true });
+  const element = await control.elementHandle();
+  await page.context().clearCookies(cookies);
+  await element.dispatchEvent('click');
+}
+
 export const closeDialog = page => dialog(page).locator('.ant-modal-close').first().click();
 
 export async function chooseFile(page, name, content) {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { screenshot } from './chromium.mjs';
-import { button, choose, downloaded, enterCredentials, field, search, see, startDriver } from './console_driver.mjs';
+import { button, choose, clickWithoutSession, downloaded, enterCredentials, field, search, see, startDriver } from './console_driver.mjs';
 
 const WITH_CONSENT = "Use the patient's consent instead";
 
@@ -102,8 +102,7 @@ async function administrator() {
 
   // A lost session hides the form, and signing in again brings it back as it was.
   await field(page, 'Password').fill('seven green lanterns');
-  await page.context().clearCookies();
-  await button(page, 'Save').click();
+  await clickWithoutSession(page, button(page, 'Save'));
   await see(page, 'Your session has ended');
   assert(!(await page.getByRole('dialog').isVisible()), 'the page is hidden without a session');
   await capture(page, 'expired-en');

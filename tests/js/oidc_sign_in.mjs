@@ -9,6 +9,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { launchBrowser, screenshot } from './chromium.mjs';
+import { clickWithoutSession } from './console_driver.mjs';
 import { newKey, TestProvider } from './oidc_provider.mjs';
 
 const WAIT_MS = 30_000;
@@ -137,8 +138,7 @@ async function signingInAgain() {
 
   // After a session has ended, a second tab signs in, so that the first keeps what was typed.
   await field(page, 'Authenticator code').fill('123');
-  await page.context().clearCookies({ name: /^tessera_/ });
-  await button(page, 'Confirm').click();
+  await clickWithoutSession(page, button(page, 'Confirm'), { name: /^tessera_/ });
   const [tab] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: LABEL }).click()]);
   await authenticate(tab, 'li');
   await see(tab, 'Close this tab');
