@@ -1,4 +1,4 @@
-// Registers a PACS and sends a study to it: `node console_devices.mjs URL PASSWORD PACS_ADDRESS SCREENSHOT_DIR`.
+// Registers a PACS and sends a study to it: `node console_devices.mjs URL PASSWORD PACS_ADDRESS PACS_URL SCREENSHOT_DIR`.
 //
 // tests/tests/system/browser/devices.rs prepares the federation.
 
@@ -9,8 +9,8 @@ import {
 
 const PATIENT = 'B-7';
 
-const [url, password, address, shots] = process.argv.slice(2);
-assert(shots, 'usage: node console_devices.mjs URL PASSWORD PACS_ADDRESS SCREENSHOT_DIR');
+const [url, password, address, pacsUrl, shots] = process.argv.slice(2);
+assert(shots, 'usage: node console_devices.mjs URL PASSWORD PACS_ADDRESS PACS_URL SCREENSHOT_DIR');
 const driver = await startDriver(shots, [PATIENT]);
 
 async function registerAndSend() {
@@ -42,6 +42,14 @@ async function registerAndSend() {
   await field(page, '每秒查询次数').fill('500');
   await submit(page, '保存');
   await see(page, '已完成，持续同步中');
+  for (const study of await (await fetch(`${pacsUrl}/studies`)).json()) {
+    await fetch(`${pacsUrl}/studies/${study}`, { method: 'DELETE' });
+  }
+  await button(page, '重新扫描').click();
+  await see(page, '有 2 例检查已查不到');
+  await driver.capture(page, 'devices-missing');
+  await confirmed(page, button(page, '撤回这些检查'));
+  await see(page, '2 例已在 PACS 中删除并撤回');
   await button(page, '暂停').click();
   await see(page, '已暂停');
   await driver.captureBoth(page, 'devices-harvest');

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use tessera_base::time::rfc3339;
 use tessera_federation::wire::v2;
 use tessera_site::features::encounters;
+use tessera_site::features::harvest::UNCONFIRMED_MARK;
 use utoipa::ToSchema;
 
 use crate::operation::operations;
@@ -127,6 +128,9 @@ pub struct OfferedStudy {
     pub description: String,
     pub modalities: Vec<String>,
     pub objects: u32,
+    /// In an emergency: the holder's PACS has not confirmed the study, which may have been corrected or deleted there.
+    #[serde(default)]
+    pub unconfirmed: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -206,7 +210,8 @@ impl From<v2::OfferedStudy> for OfferedStudy {
             sex: it.sex,
             birth_date: it.birth_date,
             study_date: it.study_date,
-            description: it.description,
+            unconfirmed: it.description.starts_with(UNCONFIRMED_MARK),
+            description: it.description.trim_start_matches(UNCONFIRMED_MARK).to_owned(),
             modalities: it.modalities.iter().map(ToString::to_string).collect(),
             objects: it.objects,
         }

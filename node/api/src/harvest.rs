@@ -18,7 +18,7 @@ operations! {
         #[http(Post "/harvests", Administration)]
         async fn start_harvest(body: StartHarvest) -> Harvest;
 
-        /// Pause or resume a harvest, or have it list the whole PACS again.
+        /// Pause or resume a harvest, have it list the whole PACS again, or decide on its missing studies.
         #[socket("/harvest/change")]
         #[http(Post "/harvests/changes", Administration)]
         async fn change_harvest(body: ChangeHarvest) -> Harvest;
@@ -39,6 +39,9 @@ pub struct StartHarvest {
     pub poll_seconds: Option<u32>,
     /// Between two passes over all dates.
     pub rescan_hours: Option<u32>,
+    /// For how long a study's last confirmation counts while the PACS does not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub confirm_hours: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -48,6 +51,10 @@ pub enum HarvestChange {
     Resume,
     /// Lists the whole archive again.
     Rescan,
+    /// Withdraws the studies that are missing from the PACS. No images are deleted.
+    WithdrawMissing,
+    /// Keeps them, and no longer asks the PACS before disclosing them.
+    KeepMissing,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -112,4 +119,15 @@ pub struct Harvest {
     pub hours: Option<String>,
     pub poll_seconds: u32,
     pub rescan_hours: u32,
+    #[serde(default)]
+    pub confirm_hours: u32,
+    /// Counted studies that are withdrawn because the PACS no longer has them.
+    #[serde(default)]
+    pub withdrawn: u64,
+    /// Studies that the PACS no longer has, and that wait for an operator.
+    #[serde(default)]
+    pub missing: u64,
+    /// The UIDs of some of them.
+    #[serde(default)]
+    pub missing_examples: Vec<String>,
 }

@@ -36,6 +36,9 @@ pub enum Harvest {
         /// Time between two passes over all dates, which find late and changed studies [default: 24]
         #[arg(long, value_name = "HOURS")]
         rescan_hours: Option<u32>,
+        /// While the PACS does not answer, disclose only studies that it has confirmed within this time [default: 72]
+        #[arg(long, value_name = "HOURS")]
+        confirm_hours: Option<u32>,
         /// Return when the whole PACS is listed
         #[arg(long)]
         wait: bool,
@@ -46,6 +49,10 @@ pub enum Harvest {
     Pause(OfDevice),
     /// Continue a paused harvest
     Resume(OfDevice),
+    /// Withdraw the studies that have disappeared from a PACS; no images are deleted
+    WithdrawMissing(OfDevice),
+    /// Keep sharing the studies that have disappeared from a PACS, for example because it has freed space
+    KeepMissing(OfDevice),
     /// List the whole PACS again now
     Rescan {
         #[command(flatten)]

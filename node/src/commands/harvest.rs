@@ -15,12 +15,22 @@ const POLL_PAUSE: Duration = Duration::from_millis(200);
 pub async fn run(command: cli::Harvest) -> anyhow::Result<()> {
     let (OfDevice { dir, device }, change, wait) = match command {
         cli::Harvest::Status(options) => return status(options).await,
-        cli::Harvest::Start { of: OfDevice { dir, device }, rate, hours, poll_seconds, rescan_hours, wait } => {
-            let request = StartHarvest { device, rate, hours, poll_seconds, rescan_hours };
+        cli::Harvest::Start {
+            of: OfDevice { dir, device },
+            rate,
+            hours,
+            poll_seconds,
+            rescan_hours,
+            confirm_hours,
+            wait,
+        } => {
+            let request = StartHarvest { device, rate, hours, poll_seconds, rescan_hours, confirm_hours };
             return follow(&dir, call(&dir, api::harvest::start_harvest(request)).await?, wait).await;
         }
         cli::Harvest::Pause(of) => (of, HarvestChange::Pause, false),
         cli::Harvest::Resume(of) => (of, HarvestChange::Resume, false),
+        cli::Harvest::WithdrawMissing(of) => (of, HarvestChange::WithdrawMissing, false),
+        cli::Harvest::KeepMissing(of) => (of, HarvestChange::KeepMissing, false),
         cli::Harvest::Rescan { of, wait } => (of, HarvestChange::Rescan, wait),
     };
     follow(&dir, call(&dir, api::harvest::change_harvest(ChangeHarvest { device, change })).await?, wait).await
@@ -68,6 +78,18 @@ pub(super) fn summary(harvest: &Harvest) -> String {
     format!("{device}: {state}; {} studies indexed, {pinned} of them pinned", declared + pinned)
 }
 
+fn print_absences(Harvest { device, withdrawn, missing, missing_examples, .. }: &Harvest) {
+    if *withdrawn > 0 {
+        say!("  withdrawn {withdrawn} studies that were deleted in the PACS");
+    }
+    if *missing > 0 {
+        say!("  missing   {missing} studies are no longer in the PACS, such as {}", missing_examples.join(", "));
+        say!("            if it has lost them, restore it and run `tessera harvest rescan {device}`");
+        say!("            if they were wrong, run `tessera harvest withdraw-missing {device}`");
+        say!("            if it has only freed space, run `tessera harvest keep-missing {device}`");
+    }
+}
+
 fn print(harvest: &Harvest) {
     let Harvest { already_held, outside, unusable, unreadable, queries, rate, gap_count, .. } = harvest;
     say!("{}", summary(harvest));
@@ -76,6 +98,7 @@ fn print(harvest: &Harvest) {
     say!("  queries   {queries}, at most {rate} a second, hours {}", harvest.hours.as_deref().unwrap_or("all"));
     let [listed, polled] = [&harvest.listed_at, &harvest.polled_at].map(|time| time.as_deref().unwrap_or("not yet"));
     say!("  listed    all dates {listed}, recent studies {polled}");
+    print_absences(harvest);
     if unusable + unreadable > 0 {
         say!(
             "  unusable  {unusable} studies have an invalid UID, too many objects or no series; {unreadable} unreadable matches"

@@ -140,6 +140,8 @@ impl PacsClient for SimulatedPacs {
         let is_match = move |it: &&Description| match query {
             Query::Studies(window) => is_in(window, it),
             Query::Study(uid) | Query::Series(uid) => it.study == uid,
+            Query::OneSeries { series, .. } => it.series == series,
+            Query::Instances { series, sop, .. } => it.series == series && (sop.is_empty() || it.sop_instance == sop),
             Query::Probe | Query::Images { .. } => false,
         };
         let stated = |it: &Description| Match {
@@ -152,7 +154,9 @@ impl PacsClient for SimulatedPacs {
         };
         Box::pin(async move {
             self.round_trip().await?;
-            let matches = self.present().iter().map(|objects| &objects[0].description).filter(is_match);
+            let each = if matches!(query, Query::Instances { .. }) { OBJECTS as usize } else { 1 };
+            let matches =
+                self.present().iter().flat_map(|objects| &objects[..each]).map(|it| &it.description).filter(is_match);
             Ok((matches.take(CAP).map(stated).map(Some).collect(), End::Success))
         })
     }

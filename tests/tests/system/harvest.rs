@@ -276,11 +276,76 @@ fn fetch_by_offer(federation: &Federation) {
     run(holder, "sensitive set 2.25.4 --visibility existence-only --reason 患者要求").success();
     federation.settle();
     fetch(requester, "2.25.4").success().says("all verified");
+    fetch_in_emergency(requester, "2.25.3");
+}
+
+/// Returns the break-glass case.
+fn fetch_in_emergency(requester: &Node, study: &str) -> Value {
     let doctor = Client::new_user(requester, "li", &["--role", "physician,administrator"]);
     let second = json!({"name": "nurse", "password": "a long test password"});
     doctor.post("/api/v1/users", &json!({"name": "nurse", "roles": ["nurse"], "password": second["password"]})).json();
     let case = json!({"patient": PATIENT, "holder": "hospital-a", "reason": "车祸昏迷，疑似颅内出血", "second_person": second});
     let case = doctor.post("/api/v1/break-glass", &case).json();
     let fetches = format!("/api/v1/break-glass/{}/fetches", case["id"].as_str().expect("an ID"));
-    assert_eq!(doctor.post(&fetches, &json!({"study": "2.25.3"})).status, 204);
+    assert_eq!(doctor.post(&fetches, &json!({"study": study})).status, 204);
+    case
+}
+
+#[test]
+fn corrections_in_the_pacs_reach_other_hospitals() {
+    let federation = hospitals();
+    let ([requester, holder], scratch) = (&federation.nodes[..], &federation.scratch) else { panic!("two nodes") };
+    let mut pacs = Orthanc::start("PACS", &[("TESSERA", holder.dicom)], json!({"LimitFindInstances": 2}));
+    let more = (2..=4).map(|number| json!({"InstanceNumber": number})).chain([json!({"SeriesNumber": 2})]);
+    let images = (1..=8).map(|study| image(study, json!({}))).chain(more.map(|changes| image(1, changes)));
+    pacs.load(&files(scratch, &images.collect::<Vec<_>>()));
+    run(holder, &format!("ae add PACS --address {} --allow store", pacs.address())).success();
+    run(holder, "harvest start PACS --rate 1000 --confirm-hours 0 --wait").success();
+    federation.allow(HOLDER, REQUESTER, PATIENT);
+    federation.settle();
+    fetch(requester, STUDY).success().says("5 objects");
+    fetch(requester, "2.25.2").success();
+
+    // Without a rescan: a series and an image are deleted, and a study is refiled under new UIDs.
+    let rest = pacs.rest();
+    for (level, path, query) in
+        [("Series", "series", json!({"SeriesNumber": "2"})), ("Instance", "instances", json!({"InstanceNumber": "4"}))]
+    {
+        let found = rest.post("/tools/find", &json!({"Level": level, "Query": query})).json();
+        rest.send("DELETE", &format!("/{path}/{}", found[0].as_str().expect("an ID")), None).json();
+    }
+    fetch(requester, STUDY).success().says("3 objects");
+    pacs.load(&files(scratch, &[image(9, json!({"PatientID": "A-200"}))]));
+    pacs.delete("2.25.2");
+    fetch(requester, "2.25.2").exits_with(1).says("refused by");
+    assert_eq!(holder.instances("2.25.2").len(), 1, "its image stays");
+    assert!(!Client::anonymous(holder).get("/dicom-web/studies?PatientID=A-100").text.contains("2.25.2"));
+
+    pacs.load(&files(scratch, &[image(3, json!({"PatientID": "A-300", "SeriesNumber": 2}))]));
+    (4..=8).for_each(|study| pacs.delete(&format!("2.25.{study}")));
+    run(holder, "harvest rescan PACS --wait").success().says("withdrawn 1 studies").says("missing   5 studies");
+    assert!(warns(&holder.status().expect("a status"), "5 studies have disappeared"));
+    run(holder, "identity").success().says("the PACS lists it under SITEA/A-300");
+    run(holder, "identity move 2.25.3 --patient-id A-300 --reason 已核对").success();
+    run(holder, "harvest withdraw-missing PACS").success().says("withdrawn 6 studies");
+    federation.settle();
+    assert_eq!(shown(requester), json!({STUDY: 3}));
+
+    // It comes back with corrected attributes.
+    pacs.delete(STUDY);
+    pacs.load(&files(scratch, &[image(2, json!({"PatientName": "ZHANG^SHIYI", "StudyDescription": "更正"}))]));
+    run(holder, "harvest rescan PACS --wait").success();
+    federation.settle();
+    let own = holder.history(PATIENT).into_iter().find(|it| it["study_uid"] == "2.25.2").expect("the study");
+    assert_eq!([&own["patient_name"], &own["description"]], ["ZHANG^SHIYI", "更正"]);
+    fetch(requester, "2.25.2").success();
+
+    pacs.stop();
+    fetch(requester, "2.25.2").exits_with(1).says("has not confirmed");
+    let case = fetch_in_emergency(requester, "2.25.2");
+    assert_eq!(case["studies"][0]["unconfirmed"], true, "{case}");
+    let officer = Client::new_user(holder, "zhao", &["--role", "privacy-officer"]);
+    let trail = || officer.post("/api/v1/audit/search", &json!({"patient": PATIENT})).text;
+    wait_until("the mark in the audit trail", WORK_DEADLINE, || trail().contains("unconfirmed").then_some(()));
+    assert!(trail().contains("pacs_correction"));
 }

@@ -4,15 +4,19 @@
 //! declared while objects arrive, and is pinned once they are all here. Catalogue keys: `D<study>` what became of a
 //! listed study, `E<device>` a PACS's counts, `F<study>` a pinned study that is not registered again yet.
 
+mod presence;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::facts::is_report;
 use tessera_storage::engine::{Batch, Ticket, View};
 
+pub use self::presence::{Absences, Presence, Sighting, absences, is_deleted, missing, presence, sighting};
 use super::keys::{CATALOGUE, key, read, receiving_key, store};
 use super::quarantine::Justification;
 use super::records::insert_bounded;
+use super::retired::{self, Retirement};
 use super::{
     Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord,
     copies, corrections, holds, objects_of, outside, patient_of, put_study, put_totals, reopen, series_of, study,
@@ -46,6 +50,11 @@ pub enum State {
     Outside,
     /// Its UID is invalid, it is too large, or the PACS does not list its series.
     Unusable,
+}
+
+impl State {
+    /// The states of the studies that are in the catalogue, and follow the PACS's corrections.
+    pub const INDEXED: [Self; 4] = [Self::Declared, Self::Retrieved, Self::Received, Self::Held];
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -93,6 +102,12 @@ pub fn entry(view: &dyn View, study: &str) -> Result<Option<Entry>, CatalogueErr
     read(view, &entry_key(study))
 }
 
+/// The UIDs of at most `limit` listed studies that sort after `after`.
+pub fn listed_after(view: &dyn View, after: &str, limit: usize) -> Result<Vec<String>, CatalogueError> {
+    let pairs = view.scan(CATALOGUE, &[entry_key(after), vec![0]].concat(), Some(b"E"), limit)?;
+    Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
+}
+
 pub fn counts(view: &dyn View, device: &str) -> Result<Counts, CatalogueError> {
     Ok(read(view, &key(b'E', &[device.as_bytes()]))?.unwrap_or_default())
 }
@@ -112,15 +127,34 @@ pub fn newly_pinned(view: &dyn View, limit: usize) -> Result<Vec<String>, Catalo
     Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
 }
 
-/// The objects of a series that are here.
+/// The reports that an operator has taken out of a study. The PACS may still count them.
+pub(crate) fn excluded(
+    view: &dyn View,
+    study: &str,
+) -> Result<impl Iterator<Item = ObjectRecord> + use<>, CatalogueError> {
+    Ok(retired::of_study(view, study)?.into_iter().filter(|it| it.why != Retirement::Trimmed).map(|it| it.object))
+}
+
+/// The objects of a series that are here, or were taken out here.
 pub fn objects_held(view: &dyn View, series: &Description) -> Result<u32, CatalogueError> {
     let prefix = key(b'i', &[series.study.as_bytes(), series.series.as_bytes(), b""]);
-    Ok(view.scan_prefix(CATALOGUE, &prefix, STUDY_OBJECTS_MAX)?.len() as u32)
+    let excluded = excluded(view, &series.study)?.filter(|it| it.description.series == series.series).count();
+    Ok((view.scan_prefix(CATALOGUE, &prefix, STUDY_OBJECTS_MAX)?.len() + excluded) as u32)
 }
 
 /// Whether an object is a report that was attached at this node, and that the PACS therefore does not count.
 pub fn is_attached(object: &ObjectRecord) -> bool {
     object.receipt.address.is_empty() && is_report(&object.description.sop_class)
+}
+
+/// The study attributes that a PACS can correct after pinning.
+pub(crate) const fn labels(it: &Description) -> [&String; 3] {
+    [&it.study_description, &it.accession, &it.study_date]
+}
+
+/// A PACS that answers in the wrong character set drops or replaces characters, which is no correction.
+pub(crate) fn is_legible(text: &str) -> bool {
+    text.contains(char::is_alphanumeric) && !text.contains(['?', char::REPLACEMENT_CHARACTER])
 }
 
 /// Stores an entry, and moves the study between the counts.
@@ -209,11 +243,13 @@ impl Catalogue {
     pub fn declare(&self, device: &str, site: &str, listing: &Listing, now_ms: u64) -> Result<State, CatalogueError> {
         let (_writing, mut batch) = (self.lock(), Batch::new());
         let (view, uid) = (self.view(), &listing.description.study);
-        let (before, arrived) = entry(view, uid)?.map_or((None, 0), |it| (Some(it.state), it.arrived));
+        let (before, mut arrived) = entry(view, uid)?.map_or((None, 0), |it| (Some(it.state), it.arrived));
         let state = match study(view, uid)? {
             Some(known) if known.is_declared() => {
                 let mut study = known.clone();
                 apply(view, &mut study, listing, &mut batch)?;
+                // Some may have been trimmed since.
+                arrived = objects_of(view, uid, None)?.iter().filter(|it| !is_attached(it)).count() as u32;
                 study.objects = study.objects.max(arrived);
                 if study != known || series_of(view, uid)? != listing.series {
                     reopen(&mut study, &mut batch);
@@ -224,6 +260,7 @@ impl Catalogue {
             // A working copy may have left as a file, which has no mark.
             None if before == Some(State::Outside)
                 || outside::is_study(view, uid)?
+                || super::annotations::is_foreign(view, &listing.description)?
                 || !copies::of_study(view, uid)?.is_empty() =>
             {
                 State::Outside
@@ -276,6 +313,36 @@ impl Catalogue {
         Ok(self.submit(batch)?)
     }
 
+    /// Has an open study registered without waiting for its quiet period. Takes the writer lock.
+    pub(crate) fn register_at_once(&self, uid: &str) -> Result<(), CatalogueError> {
+        let (_writing, mut batch) = (self.lock(), Batch::new());
+        if self.view().get(CATALOGUE, &receiving_key(uid))?.is_some() {
+            batch.put(CATALOGUE, pinned_key(uid), []);
+            batch.put(CATALOGUE, receiving_key(uid), []);
+        }
+        Ok(self.submit(batch).map(drop)?)
+    }
+
+    /// Gives a pinned study the description, accession number and date that its PACS states, and returns whether that
+    /// changed it. Takes the writer lock.
+    pub(crate) fn relabel(&self, stated: &Description) -> Result<bool, CatalogueError> {
+        let (_writing, mut batch) = (self.lock(), Batch::new());
+        let mut study = study(self.view(), &stated.study)?.ok_or(CatalogueError::Damaged)?;
+        let mut new = study.description.clone();
+        let fields = [&mut new.study_description, &mut new.accession, &mut new.study_date];
+        fields.into_iter().zip(labels(stated)).filter(|(_, to)| is_legible(to)).for_each(|(it, to)| it.clone_from(to));
+        if new == study.description {
+            return Ok(false);
+        }
+        // The record shows the date, but gets a new revision only for other objects.
+        if new.study_date != study.description.study_date {
+            holds::add_correction(&mut batch, &stated.study);
+        }
+        summary::replace_description(&mut study, new, &mut batch);
+        reopen(&mut study, &mut batch);
+        Ok(self.submit(batch).map(|_| true)?)
+    }
+
     /// Pins a declared study if devices have sent all that the PACS counts, and returns whether it did.
     pub fn pin_if_received(&self, study: &StudyRecord) -> Result<bool, CatalogueError> {
         let (view, uid) = (self.view(), &study.description.study);
@@ -299,10 +366,14 @@ impl Catalogue {
         now_ms: u64,
     ) -> Result<Ticket, CatalogueError> {
         let (_writing, mut batch, view, uid) = (self.lock(), Batch::new(), self.view(), corrected.study.clone());
+        let (originals, copies) = &self.leave_reports(&corrected, (originals, copies), now_ms)?;
         let study = study(view, &uid)?.filter(StudyRecord::is_declared);
         let mut study = study.ok_or(CatalogueError::ChangedDuringCorrection)?;
         let [old, new] = [&study.description, &corrected].map(corrections::patient_line);
         corrections::supersede_all(view, &mut study, originals, copies, &mut batch)?;
+        if patient_of(&corrected) != study.patient {
+            holds::dismiss_claims(view, &uid, &mut batch)?;
+        }
         summary::replace_description(&mut study, corrected, &mut batch);
         summary::store_statements(&mut batch, &study, &Vec::new());
         series_of(view, &uid)?.iter().for_each(|series| put_series(&mut batch, &study, series));

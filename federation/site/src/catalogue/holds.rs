@@ -2,13 +2,20 @@
 //!
 //! Catalogue keys: `c<study>\0<quarantine key>` an object of the study was resent under another patient ID and awaits
 //! review; `k<study>` the study was corrected and its old ledger record is not withdrawn yet; `c` alone marks a
-//! catalogue that has these keys.
+//! catalogue that has these keys. `c<study>\0\xff<device>` a PACS lists the study under other patients, which is its
+//! *claim*; `H\x06<study>\0<device>` the patients whom an operator has ruled out.
 
 use tessera_storage::engine::{Batch, Engine, View};
 
 use super::keys::{self, CATALOGUE, PAGE, key};
 use super::quarantine::{self, Item, Reason};
-use super::{CatalogueError, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, queries, summary};
+use super::{
+    Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, patient_of,
+    queries, reopen, summary,
+};
+
+/// Patients that are kept of one claim, and as ruled out.
+const CLAIMED_MAX: usize = 16;
 
 fn resend_prefix(study: &str) -> Vec<u8> {
     key(b'c', &[study.as_bytes(), b""])
@@ -45,7 +52,90 @@ pub fn is_corrected(view: &dyn View, study: &str) -> Result<bool, CatalogueError
 
 /// Whether the study must not be disclosed now.
 pub fn is_paused(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
-    Ok(is_corrected(view, study)? || !view.scan_prefix(CATALOGUE, &resend_prefix(study), 1)?.is_empty())
+    Ok(is_corrected(view, study)? || is_disputed(view, study)?)
+}
+
+/// Whether a resend or a PACS names another patient for the study, and nobody has decided yet.
+pub fn is_disputed(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
+    Ok(!view.scan_prefix(CATALOGUE, &resend_prefix(study), 1)?.is_empty())
+}
+
+fn claim_key(study: &str, device: &str) -> Vec<u8> {
+    [&resend_prefix(study), &b"\xff"[..], device.as_bytes()].concat()
+}
+
+fn dismissed_key(study: &str, device: &str) -> Vec<u8> {
+    [b"H\x06", study.as_bytes(), b"\0", device.as_bytes()].concat()
+}
+
+/// Each PACS that lists the study under other patients, with what it lists.
+pub fn claims(view: &dyn View, study: &str) -> Result<Vec<(String, Vec<Description>)>, CatalogueError> {
+    keys::read_all(view, &claim_key(study, ""), PAGE)
+}
+
+/// The study as claims and resends describe it, the newest resend last.
+pub fn disputing(view: &dyn View, study: &str) -> Result<Vec<Description>, CatalogueError> {
+    let resent = resends(view, study)?.into_iter().map(|item| item.record.description);
+    Ok(claims(view, study)?.into_iter().flat_map(|(_, listed)| listed).chain(resent).collect())
+}
+
+pub(crate) fn dismissed(view: &dyn View, study: &str, device: &str) -> Result<Vec<LocalPatient>, CatalogueError> {
+    Ok(keys::read(view, &dismissed_key(study, device))?.unwrap_or_default())
+}
+
+/// Ends the claims on a study that an operator keeps or moves, and returns whether there were any. The PACS may go on
+/// listing their patients, and the present one, without raising them again.
+pub fn dismiss_claims(view: &dyn View, study: &str, batch: &mut Batch) -> Result<bool, CatalogueError> {
+    let (claims, present) = (claims(view, study)?, queries::study(view, study)?.map(|it| it.patient));
+    for (device, listed) in &claims {
+        let patients = listed.iter().map(patient_of).chain(present.clone()).chain(dismissed(view, study, device)?);
+        keys::store(batch, dismissed_key(study, device), &Vec::from_iter(patients.take(2 * CLAIMED_MAX)));
+        batch.delete(CATALOGUE, claim_key(study, device));
+    }
+    Ok(!claims.is_empty())
+}
+
+impl Catalogue {
+    /// Records the other patients under whom a PACS lists a study now. Returns whether any of them awaits a decision.
+    /// Takes the writer lock.
+    pub(crate) fn set_claim(
+        &self,
+        uid: &str,
+        device: &str,
+        mut others: Vec<Description>,
+    ) -> Result<bool, CatalogueError> {
+        let (_writing, mut batch, view) = (self.lock(), Batch::new(), self.view());
+        let (dismissed, key) = (dismissed(view, uid, device)?, claim_key(uid, device));
+        if others.is_empty() && !dismissed.is_empty() {
+            batch.delete(CATALOGUE, dismissed_key(uid, device));
+        }
+        others.retain(|it| !dismissed.contains(&patient_of(it)));
+        others.truncate(CLAIMED_MAX);
+        let claim = (!others.is_empty()).then(|| (device.to_owned(), others));
+        if claim != keys::read(view, &key)? {
+            match &claim {
+                Some(claim) => keys::store(&mut batch, key, claim),
+                None => _ = batch.delete(CATALOGUE, key),
+            }
+            queries::study(view, uid)?.iter_mut().for_each(|study| reopen(study, &mut batch));
+        }
+        if !batch.is_empty() {
+            self.submit(batch)?;
+        }
+        Ok(claim.is_some())
+    }
+
+    /// Lifts the holds of retrieved objects whose patient was ruled out, and counts them. They stay in the quarantine.
+    pub(crate) fn lift_dismissed(&self, uid: &str, device: &str) -> Result<usize, CatalogueError> {
+        let (dismissed, mut items) = (dismissed(self.view(), uid, device)?, resends(self.view(), uid)?);
+        items.retain(|item| dismissed.contains(&patient_of(&item.record.description)));
+        if !items.is_empty() {
+            let mut batch = Batch::new();
+            items.iter().for_each(|item| remove_resend(&mut batch, item));
+            self.submit(batch)?;
+        }
+        Ok(items.len())
+    }
 }
 
 /// The quarantined objects that were resent for this study under another patient ID, oldest first.
@@ -55,7 +145,7 @@ pub fn resends(view: &dyn View, study: &str) -> Result<Vec<Item>, CatalogueError
     keys.iter().filter_map(|(key, _)| quarantine::item_at(view, &key[prefix.len()..]).transpose()).collect()
 }
 
-/// The UIDs of at most `limit` studies with a resend that awaits review.
+/// The UIDs of at most `limit` [disputed](is_disputed) studies.
 pub fn studies_with_resends(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueError> {
     let (mut studies, mut from) = (Vec::new(), b"c\x01".to_vec());
     while studies.len() < limit

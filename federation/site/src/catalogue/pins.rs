@@ -1,4 +1,4 @@
-//! The queue of declared studies to retrieve from their PACS. All requests for a study share one retrieval.
+//! A queue of studies to retrieve from their PACS, or to confirm with it. All requests for a study share one job.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};

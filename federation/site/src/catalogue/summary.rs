@@ -85,7 +85,7 @@ pub(super) fn add(
     }
     // A late object with the old data does not undo an operator's correction. It is a conflict until corrected too.
     let contradicts = !demographics(&study.description).disagreements(&demographics(object)).is_empty();
-    if !(contradicts && view.get(CATALOGUE, &corrected_key(&object.study))?.is_some()) {
+    if !(contradicts && is_corrected(view, &object.study)?) {
         merge(&mut study.description, object);
     }
     if add_statement(&mut stated, demographics(object)) {
@@ -97,6 +97,10 @@ pub(super) fn add(
 
 fn corrected_key(study: &str) -> Vec<u8> {
     key(b'e', &[study.as_bytes(), b""])
+}
+
+pub(crate) fn is_corrected(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
+    Ok(view.get(CATALOGUE, &corrected_key(study))?.is_some())
 }
 
 /// Records that an operator has set the study's patient attributes.

@@ -113,7 +113,9 @@ impl Candidates {
         let uids = catalogue::studies_of(view, &self.open.patient, PRIORS_MAX + 1)?;
         self.is_truncated = uids.len() > PRIORS_MAX;
         for uid in uids.iter().take(PRIORS_MAX) {
-            self.confirmed.extend(catalogue::study(view, uid)?.filter(|study| study.site == self.open.site));
+            if *uid == self.open.description.study || !catalogue::declared::is_deleted(view, uid)? {
+                self.confirmed.extend(catalogue::study(view, uid)?.filter(|study| study.site == self.open.site));
+            }
         }
         if federated.is_known_as(&self.open, &identifier(&self.open)) {
             // `may_be_own_patients` is also true where this node cannot tell, so it only narrows the choice.

@@ -33,7 +33,7 @@ impl MatchFacts {
             image_comments: values.text(0x0020, 0x4000),
             object: ObjectFacts {
                 sop_class: study.clone(),
-                sop_instance: study.clone(),
+                sop_instance: values.uid(Tag(0x0008, 0x0018), "").unwrap_or_else(|_| study.clone()),
                 series_instance: values.uid(Tag(0x0020, 0x000E), "").unwrap_or_else(|_| study.clone()),
                 study_instance: study,
                 patient: values.patient(),

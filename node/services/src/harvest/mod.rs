@@ -23,9 +23,9 @@ pub struct Harvests {
 fn remedy(error: &HarvestError) -> &'static str {
     match error {
         HarvestError::NotHarvested(_) => "; use `tessera harvest start`",
-        HarvestError::NotInPacs => "; restore it there, or withdraw it with `tessera erase`",
+        HarvestError::NotInPacs => "; restore it there, and see `tessera harvest status`",
         HarvestError::Incomplete { .. } => "; retry, and see `tessera quarantine`",
-        HarvestError::OtherPatient => "; decide whose study it is with `tessera identity`",
+        HarvestError::OtherPatient | HarvestError::Disputed => "; decide whose study it is with `tessera identity`",
         _ => "",
     }
 }
@@ -74,6 +74,10 @@ fn shown(status: Status) -> Harvest {
         hours: settings.hours.map(|(first, end)| format!("{first}-{end}")),
         poll_seconds: settings.poll_seconds,
         rescan_hours: settings.rescan_hours,
+        confirm_hours: status.confirm_hours,
+        withdrawn: status.absences.deleted,
+        missing: status.absences.missing,
+        missing_examples: status.missing,
     }
 }
 
@@ -83,8 +87,8 @@ impl Harvests {
     }
 
     pub async fn start(&self, caller: &Caller, request: StartHarvest) -> Result<Harvest> {
-        let StartHarvest { device, rate, hours, poll_seconds, rescan_hours } = request;
-        let request = harvest::StartHarvest { device, rate, hours, poll_seconds, rescan_hours };
+        let StartHarvest { device, rate, hours, poll_seconds, rescan_hours, confirm_hours } = request;
+        let request = harvest::StartHarvest { device, rate, hours, poll_seconds, rescan_hours, confirm_hours };
         self.service.start(caller, request).await.map(shown).map_err(failed)
     }
 
@@ -93,6 +97,8 @@ impl Harvests {
             HarvestChange::Pause => Change::Pause,
             HarvestChange::Resume => Change::Resume,
             HarvestChange::Rescan => Change::Rescan,
+            HarvestChange::WithdrawMissing => Change::WithdrawMissing,
+            HarvestChange::KeepMissing => Change::KeepMissing,
         };
         self.service.change(caller, device, change).await.map(shown).map_err(failed)
     }
@@ -104,9 +110,15 @@ impl Harvests {
     pub fn warnings(&self) -> Result<Vec<String>, CatalogueError> {
         let failed_pin = self.service.failed_pin().filter(|it| now_ms().abs_diff(it.at_ms) < FAULT_SHOWN_MS);
         let mut warnings = Vec::from_iter(failed_pin.map(|it| it.why));
-        for Harvest { device, error, gap_count, unusable, unreadable, .. } in self.list()? {
+        for Harvest { device, error, gap_count, unusable, unreadable, missing, .. } in self.list()? {
             warnings
                 .extend(error.map(|why| format!("the harvest of {device} is interrupted and will be retried: {why}")));
+            if missing > 0 {
+                warnings.push(format!(
+                    "{missing} studies have disappeared from {device}, and are disclosed only in an emergency until an \
+                     operator decides; see `tessera harvest status`"
+                ));
+            }
             if gap_count + unusable + unreadable > 0 {
                 warnings
                     .push(format!("some studies in {device} may not be indexed; `tessera harvest status` says which"));

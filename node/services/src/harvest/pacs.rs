@@ -92,6 +92,14 @@ fn encode(query: Query<'_>) -> Result<Vec<u8>, PacsError> {
         }
         Query::Study(uid) => identifier("STUDY", &STUDY_KEYS, &[(tags::STUDY_INSTANCE_UID, uid)]),
         Query::Series(uid) => identifier("SERIES", &SERIES_KEYS, &[(tags::STUDY_INSTANCE_UID, uid)]),
+        Query::OneSeries { study, series } => {
+            identifier("SERIES", &[], &[(tags::STUDY_INSTANCE_UID, study), (tags::SERIES_INSTANCE_UID, series)])
+        }
+        Query::Instances { study, series, sop } => {
+            let values =
+                [(tags::STUDY_INSTANCE_UID, study), (tags::SERIES_INSTANCE_UID, series), (tags::SOP_INSTANCE_UID, sop)];
+            identifier("IMAGE", &[], &values)
+        }
         Query::Images { study, series, prefix } => {
             let values = [
                 (tags::STUDY_INSTANCE_UID, study),

@@ -14,9 +14,9 @@ impl Operations {
         Ok(self.archive.pin(&study).await?)
     }
 
-    /// The same before a correction, which also settles a study whose retrieved objects name another patient.
+    /// The same before a correction, which also settles a study whose PACS or retrieved objects name another patient.
     pub(super) async fn pin_to_correct(&self, caller: &Caller, uid: &str) -> Result<()> {
         let pinned = self.pin_own(caller, uid).await;
-        if holds::resends(self.archive.catalogue().view(), uid.trim())?.is_empty() { pinned } else { Ok(()) }
+        if holds::is_disputed(self.archive.catalogue().view(), uid.trim())? { Ok(()) } else { pinned }
     }
 }

@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use tessera_tests::{A, B, run, tests_folder};
+use serde_json::json;
+use tessera_tests::{A, B, objects, run, tests_folder};
 
 use crate::send_to_pacs::{PATIENT, STUDY, hospitals, link};
 
@@ -10,6 +11,8 @@ use crate::send_to_pacs::{PATIENT, STUDY, hospitals, link};
 fn the_console_registers_a_pacs_and_sends_a_study_to_it() {
     let (federation, pacs) = hospitals();
     let (node, scratch) = (&federation.nodes[B], &federation.scratch);
+    let old = [1, 2].map(|it| json!({"StudyInstanceUID": format!("2.25.90{it}"), "PatientID": format!("P{it}"), "StudyDate": format!("202{it}0101")}));
+    pacs.load(&objects(&scratch.folder("old"), &old));
     link(node, scratch, "B-7");
     federation.allow(A, B, PATIENT);
     federation.settle();
@@ -18,7 +21,7 @@ fn the_console_registers_a_pacs_and_sends_a_study_to_it() {
     let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| scratch.folder("shots"), Into::into);
     let mut command = Command::new("node");
     command.arg(tests_folder().join("js/console_devices.mjs"));
-    command.args([&node.url("/console/"), password, &pacs.address()]).arg(shots);
+    command.args([&node.url("/console/"), password, &pacs.address(), &pacs.url("")]).arg(shots);
     run(command).success();
     assert_eq!(pacs.tags(STUDY)[0]["PatientID"], "B-7");
 }

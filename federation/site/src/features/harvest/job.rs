@@ -1,7 +1,7 @@
 //! A harvest's stored settings and progress, and which pass is due. Both are postcard, so their fields are frozen.
 //!
 //! Catalogue keys: `H\0<device>` the settings, which commands write, and `H\x01<device>` the progress, which the worker
-//! writes after the studies that it covers.
+//! writes after the studies that it covers. `H\x07<device>` has the hours for which a confirmation counts.
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
@@ -11,9 +11,11 @@ use super::plan::{Gap, Plan};
 use crate::catalogue::{self, CatalogueError};
 
 pub const HARVESTS_MAX: usize = 32;
-const HOUR_MS: u64 = 3_600_000;
+pub const HOUR_MS: u64 = 3_600_000;
+/// Covers a weekend.
+const DEFAULT_CONFIRM_HOURS: u32 = 72;
 /// How far before the previous recent pass the next one begins.
-const RECENT_DAYS: i32 = 7;
+pub const RECENT_DAYS: i32 = 7;
 /// Listing the studies without a date takes most queries, so it is repeated rarely.
 const EVERYTHING_EVERY_MS: u64 = 30 * 24 * HOUR_MS;
 
@@ -74,6 +76,11 @@ fn key(kind: u8, device: &str) -> Vec<u8> {
     [&[b'H', kind], device.as_bytes()].concat()
 }
 
+/// For how long a study's last confirmation counts while the PACS does not answer.
+pub fn confirm_hours(view: &dyn View, device: &str) -> Result<u32, CatalogueError> {
+    Ok(catalogue::read(view, &key(7, device))?.unwrap_or(DEFAULT_CONFIRM_HOURS))
+}
+
 impl Settings {
     pub(super) fn all(view: &dyn View) -> Result<Vec<Self>, CatalogueError> {
         catalogue::read_all(view, &key(0, ""), HARVESTS_MAX)
@@ -83,8 +90,9 @@ impl Settings {
         catalogue::read(view, &key(0, device))
     }
 
-    pub(super) fn batch(&self) -> Batch {
+    pub(super) fn batch(&self, confirm_hours: Option<u32>) -> Batch {
         let mut batch = Batch::new();
+        confirm_hours.iter().for_each(|hours| catalogue::store(&mut batch, key(7, &self.device), hours));
         catalogue::store(&mut batch, key(0, &self.device), self);
         batch
     }

@@ -1,9 +1,12 @@
-//! Indexes a hospital's PACS by C-FIND, and retrieves a study from it when somebody first asks for it.
+//! Indexes a hospital's PACS by C-FIND, follows its corrections, and retrieves a study when somebody first asks for it.
 
+mod absence;
+mod confirm;
 mod job;
 mod pin;
 mod plan;
 mod port;
+mod reconcile;
 mod session;
 mod status;
 #[cfg(test)]
@@ -17,23 +20,28 @@ use std::time::Duration;
 
 use tessera_storage::engine::EngineError;
 
+pub(crate) use self::confirm::{Confirmation, confirm, is_confirmed, is_followed};
 use self::job::HARVESTS_MAX;
 pub use self::job::Settings;
 pub use self::plan::{End, Gap};
 pub use self::port::{Answer, Match, Method, Pacs, PacsClient, PacsError, Query};
 pub use self::status::{FailedPin, Position, State, Status};
 pub use self::window::{ACCESSION, PATIENT_ID, Pattern, Window};
+use crate::catalogue::declared::Presence;
 use crate::catalogue::{Catalogue, CatalogueError};
 use crate::features::assessment::Standards;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::registration::Registrations;
-use crate::ledger::Ledger;
-use crate::ports::Runtime;
+use crate::ledger::{AccessChanges, Ledger};
+use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
 use crate::store::Store;
 use crate::supervisor::Supervisor;
 use crate::{Caller, Site, SiteConfig, SiteError, lock};
 
+/// Begins the description of a study that is offered in an emergency without its PACS's confirmation. It is part of
+/// the protocol, and release 0.2 shows it as it is.
+pub const UNCONFIRMED_MARK: &str = "[未经 PACS 核实 / unconfirmed] ";
 const DEFAULT_RATE: u32 = 10;
 const DEFAULT_POLL_SECONDS: u32 = 300;
 const DEFAULT_RESCAN_HOURS: u32 = 24;
@@ -58,6 +66,8 @@ pub enum HarvestError {
     Incomplete { held: usize, expected: usize },
     #[error("its images name another patient and are quarantined")]
     OtherPatient,
+    #[error("the PACS lists it under another patient")]
+    Disputed,
     #[error(transparent)]
     Catalogue(#[from] CatalogueError),
     #[error(transparent)]
@@ -92,15 +102,21 @@ pub struct StartHarvest {
     pub hours: Option<String>,
     pub poll_seconds: Option<u32>,
     pub rescan_hours: Option<u32>,
+    /// For how long a study's last confirmation counts while the PACS does not answer.
+    pub confirm_hours: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
-#[strum(serialize_all = "lowercase")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Change {
     Pause,
     Resume,
     /// Lists the whole archive again.
     Rescan,
+    /// Withdraws the studies that are missing from the PACS.
+    WithdrawMissing,
+    /// Keeps them, and no longer asks the PACS before disclosing them.
+    KeepMissing,
 }
 
 /// The node's harvests.
@@ -119,6 +135,8 @@ pub struct Harvests {
     registrations: Arc<Registrations>,
     standards: Arc<Standards>,
     audit: Arc<Audit>,
+    changes: Arc<AccessChanges>,
+    images: Arc<dyn Images>,
     runtime: Arc<dyn Runtime>,
 }
 
@@ -155,6 +173,8 @@ impl Harvests {
             registrations: site.registration.registrations.clone(),
             standards: site.quality.standards.clone(),
             audit: site.users.audit.clone(),
+            changes: site.identity.review.changes.clone(),
+            images: site.base.ports.images.clone(),
             runtime: site.base.ports.runtime.clone(),
         })
     }
@@ -162,6 +182,7 @@ impl Harvests {
     pub fn start_workers(self: &Arc<Self>, supervisor: &Arc<Supervisor>) {
         supervisor.spawn("harvest", self, Self::run);
         supervisor.spawn("pinning", self, Self::run_pins);
+        supervisor.spawn("PACS confirmations", self, Self::run_confirmations);
     }
 
     /// Starts a harvest once the PACS has answered a query. One that exists keeps its progress and its other settings.
@@ -172,6 +193,9 @@ impl Harvests {
         let (device, site) =
             self.pacs.resolve(request.device.trim()).map_err(|why| HarvestError::invalid("device", why))?;
         let hours = request.hours.as_deref().map(parse_hours).transpose()?;
+        if request.confirm_hours > Some(8_760) {
+            return Err(HarvestError::invalid("confirm_hours", "confirm hours must be from 0 to 8760"));
+        }
         let mut session = self.session(&device, site.as_str(), Duration::ZERO)?;
         session.check().await?;
         session.client.release().await;
@@ -201,20 +225,30 @@ impl Harvests {
             is_paused: false,
             requested: old.as_ref().map_or(1, |it| it.requested),
         };
-        self.save(caller, &settings, "start").await
+        self.save(caller, &settings, request.confirm_hours, "start").await
     }
 
     pub async fn change(&self, caller: &Caller, device: &str, change: Change) -> Result<Status, HarvestError> {
         let _changing = self.changing.lock().await;
         let unknown = || HarvestError::NotHarvested(device.to_owned());
         let mut settings = Settings::read(self.catalogue.view(), device.trim())?.ok_or_else(unknown)?;
-        settings.is_paused = change == Change::Pause;
+        match change {
+            Change::WithdrawMissing => self.settle_all(caller, &settings.device, Presence::Deleted).await?,
+            Change::KeepMissing => self.settle_all(caller, &settings.device, Presence::Kept).await?,
+            _ => settings.is_paused = change == Change::Pause,
+        }
         settings.requested = settings.requested.wrapping_add(u32::from(change == Change::Rescan));
-        self.save(caller, &settings, change.into()).await
+        self.save(caller, &settings, None, change.into()).await
     }
 
-    async fn save(&self, caller: &Caller, settings: &Settings, verb: &str) -> Result<Status, HarvestError> {
-        let ticket = self.catalogue.submit(settings.batch())?;
+    async fn save(
+        &self,
+        caller: &Caller,
+        settings: &Settings,
+        confirm_hours: Option<u32>,
+        verb: &str,
+    ) -> Result<Status, HarvestError> {
+        let ticket = self.catalogue.submit(settings.batch(confirm_hours))?;
         lock(&self.errors).remove(&settings.device);
         self.changed.fire();
         self.store.durable(ticket).await?;

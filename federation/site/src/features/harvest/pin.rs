@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use futures::StreamExt;
 
-use super::{FailedPin, HarvestError, Harvests, Method, PacsClient, PacsError};
+use super::reconcile::series_id;
+use super::session::Session;
+use super::{FailedPin, HarvestError, Harvests, Method, PacsError};
 use crate::catalogue::declared::{self, Listing, State};
 use crate::catalogue::pins::PinError;
-use crate::catalogue::{self, holds, summary};
+use crate::catalogue::{self, ObjectRecord, StudyRecord, holds};
 use crate::lock;
 
 const RETRIEVALS_MAX: usize = 4;
@@ -21,59 +23,83 @@ impl Harvests {
         let this = &*self;
         let jobs = futures::stream::repeat(()).then(|()| this.catalogue.pins().next());
         jobs.for_each_concurrent(RETRIEVALS_MAX, |job| async move {
-            let outcome = this.pin(&job.study).await.map_err(|error| {
-                let cause = this.worded(&error);
-                let why = format!("cannot retrieve study {} from the PACS: {cause}", job.study);
-                tracing::warn!(error = %cause, "failed to retrieve a study from the PACS");
-                if error.is_retryable() { PinError::Unavailable(why) } else { PinError::Failed(why) }
-            });
-            let mut last = lock(&this.failed_pin);
-            match &outcome {
-                Err(error) => {
-                    *last = Some(FailedPin { study: job.study.clone(), why: error.to_string(), at_ms: this.now_ms() })
-                }
-                Ok(()) => drop(last.take_if(|it| it.study == job.study)),
-            }
+            let outcome = this.pin(&job.study).await;
+            let outcome = this.report(&job.study, ("retrieve", "from"), outcome);
             job.finish(outcome);
         })
         .await;
         Ok(())
     }
 
+    /// Words a failure, and keeps it for the status.
+    pub(super) fn report<T>(
+        &self,
+        study: &str,
+        (verb, preposition): (&str, &str),
+        outcome: Result<T, HarvestError>,
+    ) -> Result<T, PinError> {
+        let mut last = lock(&self.failed_pin);
+        last.take_if(|it| it.study == study);
+        outcome.map_err(|error| {
+            let cause = self.worded(&error);
+            let why = format!("cannot {verb} study {study} {preposition} the PACS: {cause}");
+            tracing::warn!(error = %cause, "failed to {verb} a study {preposition} the PACS");
+            // These have warnings of their own, which end when they are settled.
+            if !matches!(error, HarvestError::NotInPacs | HarvestError::Disputed) {
+                *last = Some(FailedPin { study: study.to_owned(), why: why.clone(), at_ms: self.now_ms() });
+            }
+            if error.is_retryable() { PinError::Unavailable(why) } else { PinError::Failed(why) }
+        })
+    }
+
     async fn pin(&self, uid: &str) -> Result<(), HarvestError> {
-        let (catalogue, view) = (&self.catalogue, self.catalogue.view());
-        let found = catalogue::study(view, uid)?.zip(declared::entry(view, uid)?);
-        let (study, entry) = found.ok_or(HarvestError::NotInPacs)?;
+        let (study, view) = (self.study(uid)?, self.catalogue.view());
+        let entry = declared::entry(view, uid)?.ok_or(HarvestError::NotInPacs)?;
         self.check_patient(uid)?;
         let mut pacs = self.session(&entry.device, &study.site, Duration::ZERO)?;
-        let mut listing = pacs.study(uid).await?.ok_or(HarvestError::NotInPacs)?;
-        if !pacs.add_series(&mut listing).await? {
-            listing.series.clear();
+        let pinned = self.pin_with(&mut pacs, &study, entry.state).await;
+        if matches!(pinned, Err(HarvestError::NotInPacs)) {
+            self.withdraw_few(&mut pacs).await?;
         }
         pacs.client.release().await;
-        // If the PACS has corrected the patient and objects are here, its own are quarantined, which pauses disclosure
-        // until a review.
-        let has_moved = study.bytes > 0 && !summary::is_same_patient(view, &study, &listing.description)?;
-        if study.is_declared() && !has_moved && !listing.series.is_empty() {
-            catalogue.declare(&entry.device, &study.site, &listing, self.now_ms())?;
+        pinned
+    }
+
+    async fn pin_with(&self, pacs: &mut Session, study: &StudyRecord, state: State) -> Result<(), HarvestError> {
+        let uid = &study.description.study;
+        let listing = match self.reconcile(pacs, uid).await {
+            // The PACS's objects wait in the quarantine, and join what is here if an operator moves the study.
+            Err(HarvestError::Disputed) if study.is_declared() && study.bytes > 0 => {
+                self.retrieve(pacs, &Listing { description: study.description.clone(), ..Listing::default() }, true)
+                    .await?;
+                return Err(HarvestError::Disputed);
+            }
+            listing => listing?,
+        };
+        if (listing.objects_stated() == 0 || !self.is_complete(&listing)?)
+            && let Err(error) = self.retrieve(pacs, &listing, false).await
+        {
+            if !self.release_refiled(pacs, &listing).await.unwrap_or(false) {
+                return Err(error);
+            }
+            self.retrieve(pacs, &listing, false).await?;
         }
-        if has_moved || listing.objects_stated() == 0 || !self.is_complete(&listing)? {
-            self.retrieve(&mut *pacs.client, &listing, has_moved).await?;
-        }
-        let state = if entry.state == State::Held { State::Held } else { State::Retrieved };
-        Ok(self.store.durable(catalogue.pin(uid, state)?).await?)
+        let ticket = self.catalogue.pin(uid, if state == State::Held { state } else { State::Retrieved })?;
+        self.catalogue.update_sighting(uid, |it| _ = it.stated.get_or_insert(listing.description))?;
+        Ok(self.store.durable(ticket).await?)
     }
 
     /// Tries C-MOVE first, which keeps each object's transfer syntax, and then C-GET.
-    async fn retrieve(
+    pub(super) async fn retrieve(
         &self,
-        client: &mut dyn PacsClient,
+        pacs: &mut Session,
         listing: &Listing,
         is_whole: bool,
     ) -> Result<(), HarvestError> {
+        pacs.client.release().await;
         let mut first_error = None;
-        for method in client.can_move().then_some(Method::Move).into_iter().chain([Method::Get]) {
-            let retrieved = self.retrieve_by(method, client, listing, is_whole).await;
+        for method in pacs.client.can_move().then_some(Method::Move).into_iter().chain([Method::Get]) {
+            let retrieved = self.retrieve_by(method, pacs, listing, is_whole).await;
             self.check_patient(&listing.description.study)?;
             match retrieved {
                 Ok(()) => return Ok(()),
@@ -89,7 +115,7 @@ impl Harvests {
     async fn retrieve_by(
         &self,
         method: Method,
-        client: &mut dyn PacsClient,
+        pacs: &mut Session,
         listing: &Listing,
         is_whole: bool,
     ) -> Result<(), HarvestError> {
@@ -106,10 +132,19 @@ impl Harvests {
                 }
             }
         }
-        let mut sent = 0;
+        let (mut sent, started_ms) = (0, self.now_ms());
         for series in requests {
-            sent += client.retrieve(method, uid, series).await?;
+            sent += pacs.client.retrieve(method, uid, series).await?;
         }
+        // A capped list of series does not show all that came from the PACS.
+        let objects = catalogue::objects_of(view, uid, None)?;
+        self.catalogue.update_sighting(uid, |sighting| {
+            let is_new = |it: &&ObjectRecord| it.receipt.received_ms >= started_ms && !declared::is_attached(it);
+            for object in objects.iter().filter(is_new) {
+                sighting.series.entry(series_id(&object.description.series)).or_default();
+            }
+        })?;
+        let sent = sent.saturating_sub(self.catalogue.lift_dismissed(uid, &pacs.device)?);
         let (held, expected) = (self.objects_held(listing)?, sent.max(listing.objects_stated() as usize).max(1));
         if held >= expected && self.is_complete(listing)? {
             Ok(())
@@ -132,7 +167,9 @@ impl Harvests {
 
     /// An imported report looks like an attached one, but is in one of the PACS's series.
     fn objects_held(&self, listing: &Listing) -> Result<usize, HarvestError> {
-        let objects = catalogue::objects_of(self.catalogue.view(), &listing.description.study, None)?;
+        let (view, uid) = (self.catalogue.view(), &listing.description.study);
+        let mut objects = catalogue::objects_of(view, uid, None)?;
+        objects.extend(declared::excluded(view, uid)?);
         let is_listed = |series: &str| listing.series.iter().any(|it| it.description.series == series);
         Ok(objects.iter().filter(|it| !declared::is_attached(it) || is_listed(&it.description.series)).count())
     }

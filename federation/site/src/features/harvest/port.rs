@@ -39,6 +39,17 @@ pub enum Query<'a> {
         series: &'a str,
         prefix: &'a str,
     },
+    /// The series with this UID.
+    OneSeries {
+        study: &'a str,
+        series: &'a str,
+    },
+    /// The object with the UID `sop`, or all of the series if that is empty.
+    Instances {
+        study: &'a str,
+        series: &'a str,
+        sop: &'a str,
+    },
 }
 
 /// What a PACS states about a study, a series or an image. An absent count is 0.

@@ -1,5 +1,6 @@
 //! Queries one PACS at a limited rate, and turns its matches into catalogue records.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use tessera_policy::Uid;
 use super::window::{Row, parse_time};
 use super::{Answer, End, HarvestError, Harvests, Match, PacsClient, PacsError, Query, Window};
 use crate::catalogue::declared::Listing;
-use crate::catalogue::{Description, SeriesRecord};
+use crate::catalogue::{Description, STUDY_OBJECTS_MAX, SeriesRecord};
 use crate::ports::Runtime;
 
 /// A longer answer is cancelled, and its window split.
@@ -40,7 +41,7 @@ fn listing(found: Option<Match>) -> Listing {
 
 pub struct Session {
     pub client: Box<dyn PacsClient>,
-    device: String,
+    pub device: String,
     runtime: Arc<dyn Runtime>,
     interval: Duration,
     /// Ends when the next query may be sent.
@@ -71,13 +72,35 @@ impl Session {
         Ok((matches.into_iter().map(listing).collect(), end))
     }
 
-    /// One study, without its series. `None` if the PACS does not have it.
-    pub async fn study(&mut self, uid: &str) -> Result<Option<Listing>, HarvestError> {
+    /// A study without its series, once for each patient that it is filed under. `None` if the answer does not tell.
+    pub async fn study(&mut self, uid: &str) -> Result<Option<Vec<Listing>>, HarvestError> {
         let (matches, end) = self.find(Query::Study(uid), STUDIES_MAX).await?;
-        match matches.into_iter().map(listing).find(|it| it.description.study == uid) {
-            None if end == End::Refused => Err(HarvestError::QueryRefused(self.device.clone())),
-            found => Ok(found),
+        let is_absent = matches.is_empty() && end == End::Success;
+        let listed = Vec::from_iter(matches.into_iter().map(listing).filter(|it| it.description.study == uid));
+        Ok((is_absent || !listed.is_empty()).then_some(listed))
+    }
+
+    /// The UIDs of a series's objects, as far as the PACS lists them. The study's UID stands in for a missing one.
+    pub async fn images(&mut self, study: &str, series: &str) -> Result<BTreeSet<String>, HarvestError> {
+        let (matches, _) = self.find(Query::Instances { study, series, sop: "" }, STUDY_OBJECTS_MAX).await?;
+        Ok(matches
+            .into_iter()
+            .flatten()
+            .map(|it| it.description.sop_instance)
+            .filter(|it| !it.is_empty() && it != study)
+            .collect())
+    }
+
+    /// Whether a query has a match. Fails if the answer does not tell.
+    pub async fn has(&mut self, query: Query<'_>) -> Result<bool, HarvestError> {
+        match self.find(query, 2).await? {
+            (matches, end) if matches.is_empty() && end != End::Success => Err(self.refused()),
+            (matches, _) => Ok(!matches.is_empty()),
         }
+    }
+
+    pub fn refused(&self) -> HarvestError {
+        HarvestError::QueryRefused(self.device.clone())
     }
 
     /// Adds a study's series to its listing, ordered by UID. Returns `false` if the PACS lists none.

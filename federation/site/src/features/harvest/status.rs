@@ -2,10 +2,12 @@
 
 use tessera_clinical::Day;
 
-use super::job::{Progress, Scope};
+use super::job::{self, Progress, Scope};
 use super::{Gap, Harvests, Settings};
 use crate::catalogue::{CatalogueError, declared};
 use crate::lock;
+
+const MISSING_SHOWN: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
@@ -33,6 +35,10 @@ pub struct Status {
     pub position: Option<Position>,
     pub error: Option<String>,
     pub counts: declared::Counts,
+    pub absences: declared::Absences,
+    /// The UIDs of the first missing studies.
+    pub missing: Vec<String>,
+    pub confirm_hours: u32,
     /// Matches that could not be read.
     pub unreadable: u64,
     pub queries: u64,
@@ -56,7 +62,7 @@ impl Harvests {
         Settings::all(self.catalogue.view())?.iter().map(|settings| self.status(settings)).collect()
     }
 
-    /// The last study that failed to be pinned, unless it has been pinned since.
+    /// The last study that failed to be pinned or confirmed, unless that has succeeded since.
     pub fn failed_pin(&self) -> Option<FailedPin> {
         lock(&self.failed_pin).clone()
     }
@@ -80,6 +86,9 @@ impl Harvests {
             position: long.map(|pass| pass.plan.position().map_or(Position::Undated, |(_, last)| Position::Day(last))),
             error,
             counts,
+            absences: declared::absences(view, device)?,
+            missing: declared::missing(view, device, MISSING_SHOWN)?,
+            confirm_hours: job::confirm_hours(view, device)?,
             unreadable: progress.unreadable,
             queries: progress.queries,
             gaps,

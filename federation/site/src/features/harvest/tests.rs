@@ -15,6 +15,7 @@ use super::parse_hours;
 use super::plan::{End, Gap, Plan};
 use super::window::{Pattern, Row, Window, parse_time};
 use crate::catalogue::CATALOGUE;
+use crate::catalogue::declared::Presence;
 
 const HOUR_MS: u64 = 3_600_000;
 const NOW_MS: u64 = 1_790_000_000_000;
@@ -231,7 +232,7 @@ fn the_released_layout_is_kept() {
         unreadable: 8,
     };
     let engine = MemoryEngine::open(&[CATALOGUE]).expect("an empty engine");
-    for batch in [settings.batch(), progress.batch("PACS")] {
+    for batch in [settings.batch(None), progress.batch("PACS")] {
         engine.submit(batch).expect("submitted");
     }
     let stored = |key: &[u8]| engine.get(CATALOGUE, key).expect("a working disk").expect("a record");
@@ -246,6 +247,7 @@ fn the_released_layout_is_kept() {
         ),
         (encode(&patterns), "000161010162020163"),
         (encode(&[Scope::Recent, Scope::Dated, Scope::Everything]), "000102"),
+        (encode(&[Presence::Present, Presence::Missing, Presence::Deleted, Presence::Kept]), "00010203"),
     ] {
         assert_eq!(hex::encode(bytes), golden);
     }

@@ -11,8 +11,8 @@ use tessera_policy::Uid;
 use super::job::{Progress, Scope, Settings};
 use super::session::{Session, row};
 use super::{HarvestError, Harvests};
-use crate::catalogue::declared::{self, Entry, Listing, State};
-use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, study, summary};
+use crate::catalogue::declared::{self, Entry, Listing, Presence, State};
+use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, study, summary};
 use crate::lock;
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -59,10 +59,19 @@ impl Harvests {
         }
         let interval = Duration::from_secs(1) / settings.queries_per_second.max(1);
         let mut pacs = self.session(device, &settings.site, interval)?;
+        let mut swept = String::new();
         while let Some(pass) = progress.passes.last_mut() {
             catalogue.engine().check_room()?;
             match pass.plan.next() {
-                None => progress.finish(self.now_ms()),
+                None => {
+                    if self.sweep(&mut pacs, pass, &mut swept).await? {
+                        if pass.scope != Scope::Recent {
+                            swept.clear();
+                        }
+                        progress.finish(self.now_ms());
+                    }
+                    lock(&self.errors).remove(device);
+                }
                 Some(window) => {
                     let (listings, end) = pacs.studies(&window).await?;
                     lock(&self.errors).remove(device);
@@ -90,95 +99,118 @@ impl Harvests {
         &self,
         pacs: &mut Session,
         settings: &Settings,
-        mut listing: Listing,
+        listing: Listing,
         scope: Scope,
     ) -> Result<(), HarvestError> {
-        let (catalogue, device, uid) = (&self.catalogue, &settings.device, listing.description.study.clone());
-        let entry = declared::entry(catalogue.view(), &uid)?;
-        if self.is_settled(device, entry.as_ref(), &listing, scope)? {
-            return Ok(());
-        }
-        let known = study(catalogue.view(), &uid)?;
-        if let Some(study) = &known
-            && !self.update_objects(pacs, settings, study, entry.as_ref(), &mut listing).await?
-        {
-            return Ok(());
-        }
-        match known {
-            Some(study) if !study.is_declared() => {}
-            None if outside::is_study(catalogue.view(), &uid)? => {}
-            study => {
-                let is_usable = Uid::parse(&uid).is_ok()
-                    && pacs.add_series(&mut listing).await?
-                    && (listing.objects_stated() as usize) < STUDY_OBJECTS_MAX;
-                if !is_usable {
-                    return Ok(catalogue.skip_listed(device, &listing, State::Unusable)?);
-                }
-                if study.is_none() && pacs.has_sharing_mark(&listing).await? {
-                    return Ok(catalogue.skip_listed(device, &listing, State::Outside)?);
-                }
+        let (catalogue, view, uid) = (&self.catalogue, self.catalogue.view(), &*listing.description.study);
+        let (entry, device) = (declared::entry(view, uid)?, &settings.device);
+        let Some(study) = study(view, uid)? else {
+            return match entry {
+                Some(Entry { state: State::Outside, .. }) => Ok(()),
+                _ => self.take_new(pacs, settings, listing).await,
+            };
+        };
+        let entry = entry.filter(|it| State::INDEXED.contains(&it.state));
+        let is_erased = self.registrations.is_retracted(uid)? && !declared::is_deleted(view, uid)?;
+        let is_siblings = study.site != settings.site
+            && entry.as_ref().is_none_or(|it| it.state == State::Held || it.device != *device);
+        if is_erased || is_siblings {
+            if entry.is_none() {
+                catalogue.declare(device, &settings.site, &listing, self.now_ms())?;
             }
+            return Ok(());
         }
-        Ok(catalogue.declare(device, &settings.site, &listing, self.now_ms()).map(drop)?)
+        match &entry {
+            // It follows the PACS that listed it first. Another one can only dispute its patient.
+            Some(entry) if entry.device != *device && self.followed(uid)?.is_some() => {
+                let is_other =
+                    !summary::is_same_patient(view, &study, &listing.description)? && !declared::is_deleted(view, uid)?;
+                return Ok(catalogue
+                    .set_claim(uid, device, Vec::from_iter(is_other.then(|| listing.description.clone())))
+                    .map(drop)?);
+            }
+            Some(entry) if entry.device == *device && self.is_settled(&study, entry, &listing, scope)? => {
+                return Ok(catalogue.update_sighting(uid, |it| it.confirmed_ms = self.now_ms())?);
+            }
+            // Before it changes its PACS, so that it leaves the absences of the removed one.
+            Some(entry) if entry.device != *device => self.set_present(uid).await?,
+            _ => {}
+        }
+        let Some(current) = self.reconcile_in_pass(pacs, uid).await? else { return Ok(()) };
+        if !study.is_declared() && self.add_objects(settings, &study, entry.as_ref(), &current).await? {
+            catalogue.declare(device, &settings.site, &current, self.now_ms())?;
+        }
+        Ok(())
     }
 
-    /// Retrieves a study of which objects are here, if the PACS has more or names another patient now. Returns `false` if
-    /// the next pass must try again.
-    async fn update_objects(
+    async fn take_new(
         &self,
         pacs: &mut Session,
         settings: &Settings,
+        mut listing: Listing,
+    ) -> Result<(), HarvestError> {
+        let (catalogue, device) = (&self.catalogue, &settings.device);
+        if !outside::is_study(catalogue.view(), &listing.description.study)? {
+            let is_usable = Uid::parse(&listing.description.study).is_ok()
+                && pacs.add_series(&mut listing).await?
+                && (listing.objects_stated() as usize) < STUDY_OBJECTS_MAX;
+            if !is_usable {
+                return Ok(catalogue.skip_listed(device, &listing, State::Unusable)?);
+            }
+            if pacs.has_sharing_mark(&listing).await? {
+                return Ok(catalogue.skip_listed(device, &listing, State::Outside)?);
+            }
+        }
+        match catalogue.declare(device, &settings.site, &listing, self.now_ms())? {
+            State::Declared => self.note(&listing),
+            _ => Ok(()),
+        }
+    }
+
+    /// Retrieves the rest of a pinned study if the PACS has more. Returns `false` if the next pass must try again.
+    async fn add_objects(
+        &self,
+        settings: &Settings,
         study: &StudyRecord,
         entry: Option<&Entry>,
-        listing: &mut Listing,
+        listing: &Listing,
     ) -> Result<bool, HarvestError> {
-        let (catalogue, uid, state) = (&self.catalogue, &study.description.study, entry.map(|it| it.state));
-        let is_same = summary::is_same_patient(catalogue.view(), study, &listing.description)?;
-        let has_moved = !is_same && entry.is_some_and(|it| it.patient != patient_of(&listing.description));
-        if study.is_declared() {
-            return Ok(!has_moved
-                || study.bytes == 0
-                || catalogue.pins().request(uid).await.is_ok()
-                || !holds::resends(catalogue.view(), uid)?.is_empty());
-        }
-        if !has_moved && (!is_same || self.registrations.is_withdrawn(uid)?) {
+        let is_held = entry.is_none_or(|it| it.state == State::Held);
+        // Without counts, any change may be growth.
+        let may_have_grown =
+            !is_held && listing.objects_stated() == 0 && entry.is_some_and(|it| it.fingerprint != listing.fingerprint);
+        if !summary::is_same_patient(self.catalogue.view(), study, &listing.description)?
+            || (!may_have_grown && self.is_complete(listing)?)
+        {
             return Ok(true);
         }
-        if !has_moved && !matches!(state, Some(State::Retrieved | State::Received)) {
-            if listing.objects == 0 {
-                pacs.add_series(listing).await?;
-            }
-            if self.is_complete(listing)? {
-                return Ok(true);
-            }
-            // Without its fingerprint, the entry is not settled.
-            let unsettled = Listing { fingerprint: [0; 16], ..listing.clone() };
-            catalogue.declare(&settings.device, &settings.site, &unsettled, self.now_ms())?;
-            // A device that sends to both may not have finished.
-            if self.now_ms().abs_diff(study.last_received_ms) < self.config.quiet_period_ms {
-                return Ok(false);
-            }
+        self.unsettle(&settings.device, &settings.site, listing)?;
+        // A device that sends to both may not have finished.
+        if is_held && self.now_ms().abs_diff(study.last_received_ms) < self.config.quiet_period_ms {
+            return Ok(false);
         }
-        Ok(catalogue.pins().request(uid).await.is_ok())
+        Ok(self.catalogue.pins().request(&study.description.study).await.is_ok())
     }
 
     /// Whether a listed study needs no further query.
     fn is_settled(
         &self,
-        device: &str,
-        entry: Option<&Entry>,
+        study: &StudyRecord,
+        entry: &Entry,
         listing: &Listing,
         scope: Scope,
     ) -> Result<bool, HarvestError> {
-        let Some(entry) = entry else { return Ok(false) };
-        // Without a count, only its series show that a study has grown.
-        let may_have_grown = listing.objects == 0 && scope == Scope::Recent && entry.state == State::Declared;
-        let is_unchanged = entry.fingerprint == listing.fingerprint && !may_have_grown;
-        Ok(match entry.state {
-            State::Unusable => false,
-            State::Outside => true,
-            _ if entry.device != device => self.pacs.is_registered(&entry.device),
-            _ => is_unchanged || self.registrations.is_withdrawn(&listing.description.study)?,
-        })
+        let (view, uid) = (self.catalogue.view(), &study.description.study);
+        // Without a count, only its series show that a declared study has grown, or that a pinned one was trimmed.
+        let may_differ = listing.objects == 0 && (scope == Scope::Recent) == study.is_declared();
+        let is_reconciled = declared::sighting(view, uid)?.map_or(study.is_declared(), |it| {
+            let is_as_stated = it.objects == listing.objects && it.stated.as_ref() == Some(&listing.description);
+            it.confirmed_ms > 0 && (study.is_declared() || is_as_stated)
+        });
+        Ok(entry.fingerprint == listing.fingerprint
+            && !may_differ
+            && is_reconciled
+            && declared::presence(view, uid)? == Presence::Present
+            && holds::claims(view, uid)?.is_empty())
     }
 }

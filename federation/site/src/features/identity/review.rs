@@ -47,7 +47,8 @@ pub struct IdentityIssue {
 
 #[derive(Debug)]
 pub enum IssueDetail {
-    /// These objects of the study arrived under another patient ID.
+    /// These objects of the study arrived under another patient ID. A description without a SOP Instance UID is
+    /// what a PACS lists under the study's UID.
     Resend(Vec<Description>),
     /// The studies or rows of these patient IDs, which are said to be one person's, contradict each other.
     Conflict { patient_ids: BTreeSet<Identifier>, fields: Vec<Disagreement> },
@@ -134,8 +135,8 @@ impl IdentityReview {
 
     fn resend_issue(&self, uid: &str) -> Result<Option<IdentityIssue>> {
         let Some(study) = catalogue::study(self.catalogue.view(), uid)? else { return Ok(None) };
-        let resent = holds::resends(self.catalogue.view(), uid)?.into_iter().map(|item| item.record.description);
-        let (patient, detail) = (self.identities.resolve(&study)?.local, IssueDetail::Resend(resent.collect()));
+        let detail = IssueDetail::Resend(holds::disputing(self.catalogue.view(), uid)?);
+        let patient = self.identities.resolve(&study)?.local;
         Ok(Some(IdentityIssue { patient, detail, studies: vec![study.description] }))
     }
 

@@ -14,7 +14,7 @@ use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
 use crate::Result;
-use crate::catalogue::{self, Catalogue, LocalPatient, Phase};
+use crate::catalogue::{self, Catalogue, LocalPatient, Phase, declared};
 use crate::ledger::Ledger;
 use crate::store::{Prefix, Store};
 
@@ -89,7 +89,7 @@ impl Registrations {
         self.store.get(Prefix::Manifests, &manifest_name(record, revision))
     }
 
-    pub(super) fn put_manifest(&self, batch: &mut Batch, manifest: &Manifest, salt: [u8; 16]) {
+    pub(crate) fn put_manifest(&self, batch: &mut Batch, manifest: &Manifest, salt: [u8; 16]) {
         let stored = StoredManifest { manifest: manifest.to_bytes(), salt };
         self.store.put(batch, Prefix::Manifests, &manifest_name(manifest.record, manifest.revision), &stored);
     }
@@ -166,13 +166,17 @@ impl Registrations {
         Ok(())
     }
 
-    fn has_erasure_decision(&self, study: &str) -> Result<bool> {
+    fn is_removed_here(&self, study: &str) -> Result<bool> {
+        Ok(self.has_erasure_decision(study)? || declared::is_deleted(self.catalogue.view(), study)?)
+    }
+
+    pub(crate) fn has_erasure_decision(&self, study: &str) -> Result<bool> {
         Ok(self.store.get::<ErasureDecision>(Prefix::Erasures, study.as_bytes())?.is_some())
     }
 
-    /// Whether a study is withdrawn or erased, by a decision here or by the ledger. It is then disclosed to nobody.
+    /// Whether a study is withdrawn or erased, here, in its PACS or by the ledger. It is then disclosed to nobody.
     pub fn is_withdrawn(&self, study: &str) -> Result<bool> {
-        if self.has_erasure_decision(study)? {
+        if self.is_removed_here(study)? {
             return Ok(true);
         }
         // Concealment erases the record, but the study remains.
@@ -187,10 +191,10 @@ impl Registrations {
     pub(crate) fn is_being_replaced(&self, study: &str) -> Result<bool> {
         let is_outdated =
             catalogue::holds::is_corrected(self.catalogue.view(), study)? || self.withdrawals(study)?.pending.is_some();
-        Ok(is_outdated && !self.has_erasure_decision(study)?)
+        Ok(is_outdated && !self.is_removed_here(study)?)
     }
 
-    /// Whether a study is withdrawn for good.
+    /// Whether a study is withdrawn without a replacement.
     pub fn is_retracted(&self, study: &str) -> Result<bool> {
         // Asked twice, because a replacement may end between the first two answers.
         Ok(self.is_withdrawn(study)? && !self.is_being_replaced(study)? && self.is_withdrawn(study)?)

@@ -1,5 +1,5 @@
 //! Withdraws the record of a study that was corrected or is registered under the wrong identifier, so that the study
-//! can be registered again.
+//! can be registered again, and of one that was deleted in its PACS.
 
 use tessera_consensus::Lane;
 use tessera_federation::blind::{Binding, Part};
@@ -12,7 +12,7 @@ use tessera_storage::engine::Batch;
 use super::registrations::Withdrawals;
 use super::{Registrar, Registration};
 use crate::Result;
-use crate::catalogue::{StudyRecord, holds};
+use crate::catalogue::{StudyRecord, declared, holds};
 use crate::patient_keys::Caching;
 use crate::store::Prefix;
 use crate::submission::CommandContext;
@@ -31,7 +31,8 @@ impl Registrar {
         if withdrawals.pending.is_some_and(|tag| self.commands.is_reserved(Lane::Bulk, &tag)) {
             return Ok(false);
         }
-        if !is_corrected && withdrawals.pending.is_none() {
+        let is_deleted = declared::is_deleted(self.catalogue.view(), uid)?;
+        if !is_corrected && !is_deleted && withdrawals.pending.is_none() {
             if self.registrations.is_withdrawn(uid)? || !self.identities.is_misplaced(&known.identifier, resolution)? {
                 return Ok(true);
             }
@@ -45,6 +46,8 @@ impl Registrar {
             Some(found) if found.withdrawn.is_none() => {
                 self.withdraw(&known, &found, withdrawals).await.map(|()| false)
             }
+            // The registration stays, so that the record can still be erased.
+            _ if is_deleted && !is_corrected => Ok(true),
             found => {
                 // After a restore from backup, the ledger's record may be a later one than this node knows.
                 let later = found.map(|found| found.details.record).filter(|record| *record != known.record);

@@ -1,6 +1,6 @@
 // The harvests that index the hospital's PACS.
 import { useMutation, useQuery } from '@tanstack/react-query';
-import { Button, Input, InputNumber, Select } from 'antd';
+import { Button, Input, InputNumber, Popconfirm, Select } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
@@ -13,6 +13,7 @@ type Harvest = Schema['Harvest'];
 
 const POLL_MS = 2_000;
 const DEFAULT_RATE = 10;
+const DEFAULT_CONFIRM_HOURS = 72;
 
 export function Harvests({ devices }: { devices: string[] }) {
   const { t, term } = useText();
@@ -26,10 +27,11 @@ export function Harvests({ devices }: { devices: string[] }) {
     mutationFn: (body: Schema['ChangeHarvest']) => call(api.POST('/harvests/changes', { body })),
     onSettled: () => refetch(),
   });
-  const state = ({ state, position, error }: Harvest) => (
+  const state = ({ state, position, error, withdrawn }: Harvest) => (
     <>
       {term('harvestState', state)}
       {position && <p className="muted">{position === 'undated' ? t('harvestUndated') : t('harvestAt', { date: position })}</p>}
+      {!!withdrawn && <p className="muted">{t('harvestWithdrawn', { count: withdrawn })}</p>}
       {error && <p className="muted prose">{error}</p>}
     </>
   );
@@ -46,6 +48,19 @@ export function Harvests({ devices }: { devices: string[] }) {
       </div>
     );
   };
+  const missing = ({ device, missing: count = 0, missing_examples: examples = [] }: Harvest) => !!count && (
+    <div key={device} className="stack">
+      <Notice type="error" title={t('harvestMissing', { device, count })} lines={[t('harvestMissingHelp'), ...examples]} />
+      <div className="row">
+        <Popconfirm title={t('harvestAskWithdraw')} okText={t('confirm')} onConfirm={() => change.mutate({ device, change: 'withdraw-missing' })}>
+          <Button danger disabled={change.isPending}>{t('harvestWithdraw')}</Button>
+        </Popconfirm>
+        <Popconfirm title={t('harvestAskKeep')} okText={t('confirm')} onConfirm={() => change.mutate({ device, change: 'keep-missing' })}>
+          <Button disabled={change.isPending}>{t('harvestKeep')}</Button>
+        </Popconfirm>
+      </div>
+    </div>
+  );
   function close() {
     setEditing(undefined);
     void refetch();
@@ -56,6 +71,7 @@ export function Harvests({ devices }: { devices: string[] }) {
       <p className="muted">{t('harvestHelp')}</p>
       <div><Button disabled={!devices.length} onClick={() => setEditing({})}>{t('harvestStart')}</Button></div>
       <Failure error={error ?? change.error} />
+      {harvests.map(missing)}
       {harvests.map(harvest => <Omissions key={harvest.device} harvest={harvest} />)}
       {!!harvests.length && (
         <DataTable
@@ -88,16 +104,22 @@ function Omissions({ harvest: { device, gaps, unusable, unreadable } }: { harves
 
 function HarvestDialog({ harvest, devices, onClose }: { harvest?: Harvest; devices: string[]; onClose: () => void }) {
   const { t } = useText();
-  async function start({ device, rate, hours }: Schema['StartHarvest']) {
-    await call(api.POST('/harvests', { body: { device, rate, hours: halfWidth(hours ?? '') } }));
+  async function start({ device, rate, hours, confirm_hours }: Schema['StartHarvest']) {
+    await call(api.POST('/harvests', { body: { device, rate, hours: halfWidth(hours ?? ''), confirm_hours } }));
     onClose();
   }
-  const initial = { device: harvest?.device ?? devices[0], rate: harvest?.rate ?? DEFAULT_RATE, hours: harvest?.hours };
+  const initial = {
+    device: harvest?.device ?? devices[0],
+    rate: harvest?.rate ?? DEFAULT_RATE,
+    hours: harvest?.hours,
+    confirm_hours: harvest?.confirm_hours ?? DEFAULT_CONFIRM_HOURS,
+  };
   return (
     <FormDialog<Schema['StartHarvest']> title={t('harvestStart')} submit="save" action={start} initial={initial} onCancel={onClose}>
       <Field name="device" label="device" required><Select disabled={!!harvest} options={devices.map(value => ({ value }))} /></Field>
       <Field name="rate" label="harvestRate" required><InputNumber min={1} precision={0} /></Field>
       <Field name="hours" label="harvestHours" extra={t('harvestHoursHelp')}><Input /></Field>
+      <Field name="confirm_hours" label="harvestConfirmHours" extra={t('harvestConfirmHelp')}><InputNumber min={0} max={8760} precision={0} /></Field>
     </FormDialog>
   );
 }

@@ -28,6 +28,7 @@ export function OfferedStudies({ studies, isBusy, onOpen }: { studies: Offered[]
                 <div>
                   <p><strong>{study.modalities.join('/')}</strong> {study.description}</p>
                   <p className="muted">{t('images', { count: study.objects })}</p>
+                  {study.unconfirmed && <Notice type="warning" title={t('unconfirmedStudy')} />}
                 </div>
                 <div><Button type="primary" disabled={isBusy} onClick={() => onOpen(study)}>{t('open')}</Button></div>
               </li>

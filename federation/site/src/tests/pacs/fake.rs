@@ -1,0 +1,142 @@
+//! A PACS of hospital A whose contents and faults a test sets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use futures::future::{self, BoxFuture};
+use tessera_consensus::SiteId;
+
+use crate::catalogue::{Catalogue, Description};
+use crate::features::harvest::{Answer, End, Match, Method, PATIENT_ID, Pacs, PacsClient, PacsError, Query};
+use crate::lock;
+use crate::ports::Runtime;
+use crate::tests::harness::{object, site_id};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Fault {
+    #[default]
+    None,
+    Down,
+    Hangs,
+    /// Every query but the probe ends so, without a match.
+    Empty(End),
+    Unreadable,
+    NoCounts,
+    /// It lists one series or image at most, and does not say so.
+    Capped,
+    CappedWithoutCounts,
+    /// Like the last, and a series or instance UID matches nothing.
+    NoUidMatching,
+    NoSeries,
+    NoImages,
+}
+
+#[derive(Default)]
+pub struct Contents {
+    pub images: Vec<Description>,
+    pub fault: Fault,
+    /// Queries for a study's UID.
+    pub asked: usize,
+}
+
+#[derive(Clone)]
+pub struct FakePacs {
+    pub contents: Arc<Mutex<Contents>>,
+    pub catalogue: Arc<Catalogue>,
+    pub runtime: Arc<dyn Runtime>,
+}
+
+/// The UID under which an image counts in the answer, if it matches.
+fn matched<'a>(query: Query<'_>, it: &'a Description) -> Option<&'a String> {
+    match query {
+        Query::Studies(window) => {
+            let has_date =
+                window.date_range().split_once('-').is_none_or(|(from, to)| (from..=to).contains(&&*it.study_date));
+            (has_date && window.times.is_none() && window.keys[PATIENT_ID].matches(&it.patient_id)).then_some(&it.study)
+        }
+        Query::Study(uid) => (it.study == uid).then_some(&it.study),
+        Query::Series(uid) => (it.study == uid).then_some(&it.series),
+        Query::OneSeries { study, series } => (it.study == study && it.series == series).then_some(&it.series),
+        Query::Instances { series, sop, .. } => {
+            (it.series == series && ["", &it.sop_instance].contains(&sop)).then_some(&it.sop_instance)
+        }
+        Query::Probe | Query::Images { .. } => None,
+    }
+}
+
+impl Contents {
+    fn answer(&self, query: Query<'_>) -> Answer {
+        let limit = match (self.fault, query) {
+            (_, Query::Probe) => 0,
+            (Fault::Empty(end), _) => return (Vec::new(), end),
+            (Fault::Unreadable, _) => return (vec![None], End::Success),
+            (_, Query::Study(_) | Query::Studies(_)) => usize::MAX,
+            (Fault::NoUidMatching, Query::Series(_) | Query::Instances { sop: "", .. }) => 1,
+            (Fault::NoUidMatching | Fault::NoSeries, _) | (Fault::NoImages, Query::Instances { .. }) => 0,
+            (Fault::Capped | Fault::CappedWithoutCounts, _) => 1,
+            _ => usize::MAX,
+        };
+        let mut groups = BTreeMap::<_, Vec<&Description>>::new();
+        for (uid, image) in self.images.iter().filter_map(|it| Some((matched(query, it)?, it))) {
+            groups.entry((uid, &image.patient_id)).or_default().push(image);
+        }
+        let has_counts = !matches!(self.fault, Fault::NoCounts | Fault::CappedWithoutCounts | Fault::NoUidMatching);
+        let count = |count: usize| if has_counts { count as u32 } else { 0 };
+        let stated = |group: &Vec<&Description>| Match {
+            description: group[0].clone(),
+            study_series: count(BTreeSet::from_iter(group.iter().map(|it| &it.series)).len()),
+            study_objects: count(group.len()),
+            series_objects: count(group.len()),
+            ..Match::default()
+        };
+        (groups.values().take(limit).map(stated).map(Some).collect(), End::Success)
+    }
+}
+
+impl Pacs for FakePacs {
+    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError> {
+        Ok((device.to_owned(), site_id("hospital-a")))
+    }
+
+    fn is_registered(&self, _: &str) -> bool {
+        true
+    }
+
+    fn client(&self, _: &str, _: &str) -> Result<Box<dyn PacsClient>, PacsError> {
+        Ok(Box::new(self.clone()))
+    }
+}
+
+impl PacsClient for FakePacs {
+    fn find<'a>(&'a mut self, query: Query<'a>, _: usize) -> BoxFuture<'a, Result<Answer, PacsError>> {
+        let mut contents = lock(&self.contents);
+        contents.asked += usize::from(matches!(query, Query::Study(_)));
+        match contents.fault {
+            Fault::Hangs => Box::pin(future::pending()),
+            Fault::Down => Box::pin(future::err(PacsError::Unavailable("it is down".into()))),
+            _ => Box::pin(future::ok(contents.answer(query))),
+        }
+    }
+
+    fn release(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(future::ready(()))
+    }
+
+    fn can_move(&self) -> bool {
+        false
+    }
+
+    fn retrieve<'a>(
+        &'a mut self,
+        _: Method,
+        study: &'a str,
+        series: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<usize, PacsError>> {
+        let (mut images, now_ms) = (lock(&self.contents).images.clone(), self.runtime.clocks().wall.0);
+        images.retain(|it| it.study == study && series.is_none_or(|series| it.series == series));
+        for image in &images {
+            self.catalogue.record_object(&object("hospital-a", image.clone(), now_ms), now_ms).expect("a working disk");
+        }
+        Box::pin(future::ok(images.len()))
+    }
+}

@@ -1,0 +1,276 @@
+//! Hospital A follows the corrections of its PACS, and hospital B asks for the studies.
+
+mod fake;
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+
+use futures::FutureExt;
+use tessera_policy::{Confirmation, Purpose};
+
+use self::fake::{Contents, FakePacs, Fault};
+use super::harness::{A, B, HOUR_MS, QUIET_PERIOD_MS, World, image, ok, patient, ready};
+use crate::catalogue::{self, Description, holds};
+use crate::features::break_glass::OpenCase;
+use crate::features::disclosure::FetchStudy;
+use crate::features::harvest::{Change, End, Harvests, StartHarvest, UNCONFIRMED_MARK};
+use crate::features::identity::{IdentityAction, IdentityDecision};
+use crate::lock;
+
+/// It has two series of two images, and the others have one image.
+const STUDY: &str = "2.25.1";
+const STUDIES: u32 = 6;
+
+fn slice(series: u32, number: u32) -> Description {
+    let series = format!("{STUDY}.{series}");
+    Description {
+        sop_instance: format!("{series}.{number}"),
+        series,
+        patient_name: "Phantom^One".into(),
+        ..image(STUDY, 1)
+    }
+}
+
+fn of_study(images: &mut [Description], change: impl Fn(&mut Description)) {
+    images.iter_mut().filter(|it| it.study == STUDY).for_each(change);
+}
+
+struct Scene {
+    world: World,
+    pacs: Arc<Mutex<Contents>>,
+    harvests: Arc<Harvests>,
+}
+
+impl Scene {
+    /// The PACS is listed, its harvest is paused, and patient 1 has consented.
+    fn new(fault: Fault, is_pinned: bool) -> Self {
+        let other =
+            |number| Description { study_date: format!("202{number}0101"), ..image(&format!("2.25.{number}"), 1) };
+        let images = [slice(1, 1), slice(1, 2), slice(2, 1), slice(2, 2)].into_iter().chain((2..=STUDIES).map(other));
+        let (world, pacs) =
+            (World::with_study(), Arc::new(Mutex::new(Contents { images: images.collect(), fault, asked: 0 })));
+        let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
+        let harvests = Harvests::new(&world[A], Arc::new(FakePacs { contents: pacs.clone(), catalogue, runtime }));
+        harvests.start_workers(&world[A].supervisor);
+        let request =
+            StartHarvest { device: "PACS".into(), rate: Some(10_000), confirm_hours: Some(2), ..Default::default() };
+        ready(harvests.start(&world[A].caller(), request)).expect("it starts");
+        world.grant(A, &patient(1));
+        let scene = Self { world, pacs, harvests };
+        scene.change(Change::Pause);
+        assert!(!is_pinned || scene.fetch(STUDY) == Ok(4));
+        scene
+    }
+
+    fn change(&self, change: Change) {
+        for change in [change, Change::Pause] {
+            self.world.executor.advance(QUIET_PERIOD_MS);
+            ready(self.harvests.change(&self.world[A].caller(), "PACS", change)).expect("it is harvested");
+        }
+        self.world.executor.advance(QUIET_PERIOD_MS);
+        self.world.register(A);
+    }
+
+    fn wait<T>(&self, operation: impl Future<Output = T>) -> T {
+        let mut operation = pin!(operation);
+        let step = |_| {
+            self.world[A].register_quiet();
+            self.world.commit();
+            operation.as_mut().now_or_never()
+        };
+        (0..100).find_map(step).expect("the operation ends")
+    }
+
+    fn fetch(&self, study: &str) -> Result<u32, String> {
+        self.fetch_of(1, study)
+    }
+
+    /// The objects that hospital B gets.
+    fn fetch_of(&self, number: u32, study: &str) -> Result<u32, String> {
+        let (node, patient) = (&self.world[B], patient(number).reveal_command_form());
+        let request = FetchStudy { patient, study: study.into(), purpose: Purpose::Treatment, holder: None };
+        let lock = ready(node.base.catalogue.lock_study(study));
+        let fetched = self.wait(node.disclosure.retrieval.fetch(&node.caller(), &request, Arc::new(drop), &lock));
+        fetched.map(|it| it.objects).map_err(|error| format!("{error:?}"))
+    }
+
+    /// The objects that the ledger shows for `STUDY` of patient 1.
+    fn shown(&self) -> Option<u32> {
+        self.world.register(A);
+        let person = self.world[B].person(&patient(1));
+        let mut shown = person.found.current().into_iter().filter_map(|it| it.details.shown.as_ref());
+        shown.find(|it| it.study_uid.as_str() == STUDY).map(|it| it.objects)
+    }
+
+    fn missing_and_deleted(&self) -> (u64, u64) {
+        let absences = self.harvests.list().expect("a working disk")[0].absences;
+        (absences.missing, absences.deleted)
+    }
+
+    fn is_paused(&self) -> bool {
+        holds::is_paused(self.world[A].base.catalogue.view(), STUDY).expect("a working disk")
+    }
+}
+
+#[test]
+fn a_correction_is_found_by_a_rescan_or_a_request_and_can_be_undone() {
+    type Edit = fn(&mut Vec<Description>);
+    let table: [(&str, Edit, Option<u32>); 5] = [
+        ("deleted", |all| all.retain(|it| it.study != STUDY), None),
+        ("a series deleted", |all| all.retain(|it| it.series != slice(2, 1).series), Some(2)),
+        ("an image deleted", |all| all.retain(|it| *it != slice(2, 2)), Some(3)),
+        ("all replaced", |all| drop(all.splice(..4, [slice(3, 1)])), Some(1)),
+        ("renamed", |all| of_study(all, |it| it.patient_name = "Phantom^Two".into()), Some(4)),
+    ];
+    let pinned = [false, true].map(|_| Scene::new(Fault::None, true));
+    for (name, edit, expected) in table {
+        for (is_pinned, is_rescanned) in [(false, false), (false, true), (true, false), (true, true)] {
+            let scene = if is_pinned { &pinned[usize::from(is_rescanned)] } else { &Scene::new(Fault::None, false) };
+            let case = format!("{name}, {is_pinned}, {is_rescanned}");
+            let (original, view) = (lock(&scene.pacs).images.clone(), scene.world[A].base.catalogue.view());
+            edit(&mut lock(&scene.pacs).images);
+            if is_rescanned {
+                scene.change(Change::Rescan);
+                assert_eq!(scene.shown(), expected, "{case}");
+            }
+            let fetched = scene.fetch(STUDY);
+            assert_eq!([fetched.clone().ok(), scene.shown()], [expected; 2], "{case}: {fetched:?}");
+            let study = catalogue::study(view, STUDY).expect("a working disk").expect("it stays");
+            assert_eq!(study.description.patient_name == "Phantom^Two", name == "renamed", "{case}");
+            let sop = slice(2, 2).sop_instance;
+            let is_kept =
+                catalogue::is_own(view, &sop, blake3::hash(sop.as_bytes()).as_bytes()).expect("a working disk");
+            assert!(is_kept || !is_pinned, "{case}");
+            lock(&scene.pacs).images = original;
+            scene.change(Change::Rescan);
+            assert_eq!((scene.fetch(STUDY), scene.missing_and_deleted()), (Ok(4), (0, 0)), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_faulty_pacs_withdraws_nothing() {
+    let scene = Scene::new(Fault::None, true);
+    let partial = [
+        Fault::Capped,
+        Fault::NoCounts,
+        Fault::CappedWithoutCounts,
+        Fault::NoUidMatching,
+        Fault::NoSeries,
+        Fault::NoImages,
+    ];
+    let empty = [End::Refused, End::Truncated, End::Success].map(Fault::Empty);
+    for fault in [Fault::Down, Fault::Unreadable].into_iter().chain(partial).chain(empty) {
+        lock(&scene.pacs).fault = fault;
+        assert_eq!(scene.fetch(STUDY).ok(), (fault != Fault::Empty(End::Success)).then_some(4), "{fault:?}");
+        scene.change(Change::Rescan);
+        assert_eq!((scene.shown(), scene.missing_and_deleted().1), (Some(4), 0), "{fault:?}");
+        lock(&scene.pacs).fault = Fault::None;
+        scene.change(Change::Rescan);
+        assert_eq!(scene.missing_and_deleted(), (0, 0), "{fault:?}");
+    }
+}
+
+#[test]
+fn a_trim_is_found_without_counts_and_spares_what_the_pacs_never_had() {
+    for fault in [Fault::NoCounts, Fault::Capped, Fault::CappedWithoutCounts] {
+        let scene = Scene::new(fault, true);
+        scene.world[A].store_quiet(slice(9, 1));
+        lock(&scene.pacs).images.retain(|it| it.series != slice(2, 1).series && *it != slice(1, 2));
+        scene.change(Change::Rescan);
+        assert_eq!(scene.shown(), Some(2), "{fault:?}");
+    }
+}
+
+#[test]
+fn a_silent_pacs_is_relied_on_for_a_while_and_an_emergency_is_marked() {
+    for fault in [Fault::Down, Fault::Hangs] {
+        let scene = Scene::new(Fault::None, true);
+        let (node, doctor) = (&scene.world[B], scene.world[B].physician());
+        lock(&scene.pacs).fault = fault;
+        assert_eq!(scene.fetch(STUDY), Ok(4));
+        scene.world.executor.advance(2 * HOUR_MS);
+        assert!(fault == Fault::Hangs || scene.fetch(STUDY).is_err_and(|why| why.contains("pacs-unconfirmed")));
+        let request = OpenCase {
+            patient: patient(1).reveal_command_form(),
+            holder: scene.world[A].site_id(),
+            reason: "车祸昏迷".into(),
+        };
+        let case = scene
+            .wait(node.access.break_glass.open(&doctor, request, async { Ok(Confirmation::SecondFactor) }))
+            .expect("a case");
+        let marked = case.offered().iter().filter(|it| it.description.starts_with(UNCONFIRMED_MARK));
+        assert_eq!([marked.count(), case.offered().len() - 1], [STUDIES as usize; 2], "one study is not the PACS's");
+        let (id, lock) = (case.id().to_string(), ready(node.base.catalogue.lock_study(STUDY)));
+        scene.wait(node.access.break_glass.fetch(&doctor, &id, Arc::new(drop), &lock)).expect("it proceeds");
+    }
+}
+
+#[test]
+fn the_pacs_is_asked_once_and_only_for_an_allowed_request() {
+    let scene = Scene::new(Fault::None, true);
+    lock(&scene.pacs).asked = 0;
+    assert_eq!(scene.fetch(STUDY), Ok(4));
+    scene.world.executor.advance(31 * 24 * HOUR_MS);
+    assert!(scene.fetch(STUDY).is_err(), "the consent has expired");
+    assert_eq!(lock(&scene.pacs).asked, 1);
+}
+
+#[test]
+fn a_mass_disappearance_waits_for_an_operator() {
+    for (decision, expected, deleted) in [(Change::WithdrawMissing, None, 4), (Change::KeepMissing, Some(4), 0)] {
+        let scene = Scene::new(Fault::None, true);
+        lock(&scene.pacs).images.retain(|it| it.study.as_str() > "2.25.4");
+        scene.change(Change::Rescan);
+        assert!(scene.fetch(STUDY).is_err_and(|why| why.contains("pacs-unconfirmed")));
+        assert_eq!((scene.shown(), scene.missing_and_deleted()), (Some(4), (4, 0)));
+        scene.change(decision);
+        scene.change(Change::Rescan);
+        assert_eq!(
+            (scene.shown(), scene.fetch(STUDY).ok(), scene.missing_and_deleted()),
+            (expected, expected, (0, deleted))
+        );
+    }
+}
+
+#[test]
+fn one_uid_under_two_patients_is_a_conflict_until_either_side_settles_it() {
+    for (is_pinned, settled_by) in [(true, "PACS"), (true, "keep"), (true, "move"), (false, "PACS"), (false, "keep")] {
+        let (scene, case) = (Scene::new(Fault::None, is_pinned), format!("{is_pinned}, {settled_by}"));
+        let (review, operator) = (&scene.world[A].identity.review, scene.world[A].caller());
+        match settled_by {
+            "move" => of_study(&mut lock(&scene.pacs).images, |it| it.patient_id = "2".into()),
+            _ => lock(&scene.pacs).images.push(Description { patient_id: "2".into(), ..slice(3, 1) }),
+        }
+        assert!(scene.fetch(STUDY).is_err(), "{case}");
+        scene.change(Change::Rescan);
+        assert!(scene.is_paused() && ok(review.issues(&operator, 9)).items.len() == 1, "{case}");
+        let decide = |action| {
+            drop(ok(review.decide(&operator, IdentityDecision { action, reason: "已核对".into() }, Arc::new(drop))))
+        };
+        match settled_by {
+            "keep" => decide(IdentityAction::Keep { study: STUDY.into() }),
+            "move" => decide(IdentityAction::Move {
+                study: STUDY.into(),
+                patient_id: "2".into(),
+                issuer: None,
+                attributes: Default::default(),
+            }),
+            _ => drop(lock(&scene.pacs).images.pop()),
+        }
+        scene.world.grant(A, &patient(2));
+        scene.change(Change::Rescan);
+        let expected = if settled_by == "move" { [None, Some(4)] } else { [Some(4), None] };
+        assert_eq!([1, 2].map(|patient| scene.fetch_of(patient, STUDY).ok()), expected, "{case}");
+        assert!(!scene.is_paused(), "{case}");
+    }
+}
+
+#[test]
+fn images_that_keep_their_uids_follow_a_refiled_study() {
+    let scene = Scene::new(Fault::None, true);
+    of_study(&mut lock(&scene.pacs).images, |it| (it.study, it.patient_id) = ("2.25.9".into(), "2".into()));
+    scene.world.grant(A, &patient(2));
+    scene.change(Change::Rescan);
+    assert_eq!((scene.fetch_of(2, "2.25.9"), scene.shown()), (Ok(4), None));
+}
