@@ -31,6 +31,7 @@ export const HARVEST_TEXT = {
     'Until you decide, they are shared only in an emergency. If the PACS has lost them, restore it and list it again. Examples:',
     '处理前，这些检查仅供急诊调阅。如为 PACS 故障，请修复后点击“重新扫描”。部分检查的 UID 如下：',
   ],
+  harvestDecideAt: ['An administrator decides under Devices.', '请管理员在“设备”页面处理。'],
   harvestWithdraw: ['Withdraw them', '撤回这些检查'],
   harvestAskWithdraw: ['Other hospitals lose access. No images are deleted.', '撤回后其他医院将无法调阅，影像不会被删除。确定撤回？'],
   harvestKeep: ['Keep sharing them', '保留并继续共享'],
