@@ -357,6 +357,24 @@ async function administration() {
   await see(page, 'Expert roster · township');
 }
 
-const walks = { figuresBefore, nobodyEligible, reading, audit, figuresAfter, panel, administration };
+/** A man's CT has arrived under the patient's ID. */
+async function doubt() {
+  const doctor = await signIn('doctor', ZH);
+  await go(doctor, '会诊申请');
+  const held = region(doctor, '以下检查因患者身份待核实，尚未送出托管阅片');
+  await held.waitFor();
+  await captureBoth(doctor, 'held');
+  await button(held, '确认患者并送出').click();
+  await button(doctor, '发送').click();
+  await see(doctor, '请核对患者后勾选');
+  await dialog(doctor).getByRole('checkbox').check();
+  await submit(doctor, '发送');
+  await held.waitFor({ state: 'detached' });
+  await openCase(doctor, '胸部CT复查');
+  await see(doctor, '医师已确认患者并送出本检查');
+  await captureBoth(doctor, 'doubt');
+}
+
+const walks = { figuresBefore, nobodyEligible, reading, audit, figuresAfter, panel, administration, doubt };
 assert(Object.hasOwn(walks, chosen), `the walks are: ${Object.keys(walks).join(', ')}`);
 await driver.run([walks[chosen]]);

@@ -115,3 +115,27 @@ impl Round {
         if self == Self::Retry { self } else { other }
     }
 }
+
+/// Runs `check` whenever one of `wake`'s events occurs, and every minute while it returns that it has something to watch.
+/// `wake` is told whether it had nothing. However many events come, checking takes a twentieth of the time at most.
+pub(crate) async fn run_checks<F: Future<Output = Result<bool>>>(
+    runtime: &dyn Runtime,
+    wake: impl Fn(bool) -> Vec<event_listener::EventListener>,
+    check: impl Fn() -> F,
+) -> Result<()> {
+    const INTERVAL: Duration = Duration::from_secs(60);
+    loop {
+        let ([idle, busy], began) = ([true, false].map(|it| future::select_all(wake(it))), runtime.monotonic());
+        let is_idle = match check().await {
+            Ok(has_work) => !has_work,
+            Err(error) => retry_on_error(Err(error), "a check").map(|_| false)?,
+        };
+        if is_idle {
+            idle.await;
+            continue;
+        }
+        let pause = Duration::from_millis(19 * runtime.monotonic().since(began));
+        runtime.sleep(pause.clamp(ROUND_PAUSE, INTERVAL)).await;
+        runtime.timeout(INTERVAL, busy).await;
+    }
+}

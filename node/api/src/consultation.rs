@@ -110,7 +110,8 @@ states! {
     Urgency from clinical::Urgency { Emergency, Urgent, Routine }
     /// What needs attention.
     CaseAlert from site::Alert {
-        CriticalEscalated, Critical, Corrected, StudyChanged, Overdue, Unassigned, Material, Cancelled, Report
+        CriticalEscalated, Critical, Corrected, StudyChanged, Overdue, Unassigned, Material, Cancelled, Report,
+        IdentityInDoubt, ReportWithdrawn
     }
     Duty from clinical::Duty { Write, Audit, Advise }
     ExpertTitle from clinical::Title { Trainee, Resident, Attending, AssociateChief, Chief }
@@ -126,11 +127,14 @@ states! {
     ReportStatus from site::ReportStatus { Preliminary, Final, Corrected, Opinion, Late }
     /// How the patient agreed. A request that a hosting contract made has `notice`.
     Agreement from site::wire::Agreement { Notice, Verbal, SignedForm }
+    /// `confirmed`: the study is still under review, but a clinician has confirmed the patient.
+    CaseIdentity from site::Identity { Undoubted, InDoubt, Confirmed }
     HostingMode from clinical::hosting::Mode { Whole, Half }
     CaseEventKind {
         Requested, Supplemented, Assigned, Unassigned, Accepted, Declined, MaterialRequested, Unanswered, Late, Overdue,
         AssignmentEnded, Reported, Received, Reopened, Cancelled, Note, ImagesAdded, StudyCorrected, StudyWithdrawn,
-        Critical, CriticalEscalated, CriticalAcknowledged, Phoned
+        Critical, CriticalEscalated, CriticalAcknowledged, Phoned, IdentityInDoubt, PatientConfirmed,
+        IdentityResolved, ReportWithdrawn
     }
 }
 
@@ -165,6 +169,9 @@ pub struct NewConsultation {
     pub panel: Option<u8>,
     /// An outstanding associate chief may answer a special request.
     pub accepts_associate: bool,
+    /// The caller, a clinician, has checked that the study is this patient's. It is then sent although its identity is
+    /// under review. Under hosting, such a `hosted` request needs no question, history or agreement.
+    pub confirms_patient: bool,
     pub attachments: Vec<NewAttachment>,
 }
 
@@ -232,6 +239,8 @@ pub enum CaseAction {
     },
     /// The caller has seen the case's news. At the requester it also records that the report was received.
     Seen,
+    /// The caller, a clinician, has checked that the study in doubt is this patient's.
+    ConfirmPatient,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
@@ -327,6 +336,22 @@ pub struct CaseList {
     pub items: Vec<CaseSummary>,
     /// The cursor of the next page.
     pub next: Option<u64>,
+    /// On the first page of the requested cases.
+    #[serde(default)]
+    pub held: Vec<HeldReading>,
+}
+
+/// A study that is not sent for hosted reading while its patient's identity is under review.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct HeldReading {
+    pub study_uid: String,
+    pub patient_name: String,
+    pub patient_id: String,
+    pub sex: String,
+    pub birth_date: String,
+    pub modality: String,
+    pub description: String,
+    pub received: String,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
@@ -337,6 +362,8 @@ pub struct CaseChanges {
     pub now: String,
     /// The caller's open assignments.
     pub worklist: u32,
+    /// The site's studies that are held back from hosted reading.
+    pub held: u32,
     /// Up to 50 of the caller's cases with alerts, critical findings first.
     pub alerts: Vec<CaseSummary>,
 }
@@ -428,6 +455,8 @@ pub struct CaseReport {
     pub superseded: bool,
     /// The study has changed since it was read.
     pub study_changed: bool,
+    /// The requesting site has withdrawn it.
+    pub withdrawn: bool,
     /// At the requester, the SOP Instance UID of the structured report, once it is filed with the study.
     pub filed: Option<String>,
 }
@@ -470,6 +499,7 @@ pub struct Consultation {
     pub summary: CaseSummary,
     /// The caller's site requested it.
     pub outgoing: bool,
+    pub identity: CaseIdentity,
     pub question: String,
     pub history: String,
     pub department: String,

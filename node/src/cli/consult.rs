@@ -31,14 +31,14 @@ pub struct Requesting {
     #[arg(long)]
     pub service: String,
     /// What the expert is asked
-    #[arg(long)]
-    pub question: String,
+    #[arg(long, required_unless_present = "confirm_patient")]
+    pub question: Option<String>,
     /// History, clinical diagnosis and laboratory results
-    #[arg(long)]
-    pub history: String,
+    #[arg(long, required_unless_present = "confirm_patient")]
+    pub history: Option<String>,
     /// How the patient agreed: verbal or signed-form
-    #[arg(long)]
-    pub agreement: String,
+    #[arg(long, required_unless_present = "confirm_patient")]
+    pub agreement: Option<String>,
     /// routine, urgent or emergency [default: routine]
     #[arg(long)]
     pub urgency: Option<String>,
@@ -54,6 +54,9 @@ pub struct Requesting {
     /// Let an outstanding associate chief answer a special request
     #[arg(long)]
     pub accept_associate: bool,
+    /// Send a study whose identity is under review; the user, a clinician, has checked that it is this patient's
+    #[arg(long)]
+    pub confirm_patient: bool,
     /// The requesting department
     #[arg(long)]
     pub department: Option<String>,
@@ -96,6 +99,8 @@ pub enum Consult {
     },
     /// Show a case with its assignments, reports and timeline
     Show(OnCase),
+    /// Let a case in doubt be read; the user, a clinician, has checked that the study is this patient's
+    ConfirmPatient(OnCase),
     /// Add text, priors or attachments to an open case
     Supplement {
         #[command(flatten)]

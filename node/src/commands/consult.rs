@@ -38,6 +38,7 @@ pub async fn run(options: Consult) -> anyhow::Result<()> {
             let new = NewMaterial { case, text: text.unwrap_or_default(), priors, attachments };
             show_as(&acting, api::consultation::supplement_case(new), print_standing).await
         }
+        Consult::ConfirmPatient(on) => act(on, CaseAction::ConfirmPatient).await,
         Consult::Note { on, text } => act(on, CaseAction::Note { text, key_image: None }).await,
         Consult::Cancel { on, reason } => act(on, CaseAction::Cancel { reason }).await,
         Consult::Reopen { on, reason } => act(on, CaseAction::Reopen { reason }).await,
@@ -108,15 +109,16 @@ async fn request(it: Requesting) -> anyhow::Result<()> {
         service: it.service,
         urgency: it.urgency.unwrap_or_default(),
         specialty: it.specialty.unwrap_or_default(),
-        question: it.question,
-        history: it.history,
-        agreement: it.agreement,
+        question: it.question.unwrap_or_default(),
+        history: it.history.unwrap_or_default(),
+        agreement: it.agreement.unwrap_or_default(),
         department: it.department.unwrap_or_default(),
         physician: it.physician.unwrap_or_default(),
         phone: it.phone.unwrap_or_default(),
         experts: it.experts,
         panel: it.panel,
         accepts_associate: it.accept_associate,
+        confirms_patient: it.confirm_patient,
     };
     show_as(&it.acting, api::consultation::request_consultation(new), print_standing).await
 }
@@ -188,6 +190,11 @@ fn print_summary(it: &CaseSummary) {
 }
 
 fn print_list(list: &CaseList) {
+    for it in &list.held {
+        say!("held  {}  {}  {}  {} {}", it.study_uid, it.patient_id, it.patient_name, it.modality, it.description);
+        say!("  the patient's identity is under review; see `tessera identity`, or have a clinician run");
+        say!("  `tessera consult request --study {} --service hosted --confirm-patient`", it.study_uid);
+    }
     if list.items.is_empty() {
         say!("no cases; closed ones are listed only with --all");
     }
@@ -202,6 +209,13 @@ fn print_exclusions(excluded: &[Exclusion]) {
 /// Who has the case and why, and what is wanting.
 fn print_standing(case: &Consultation) {
     print_summary(&case.summary);
+    match case.identity {
+        api::consultation::CaseIdentity::Undoubted => {}
+        api::consultation::CaseIdentity::InDoubt if case.actions.iter().any(|it| it == "confirm-patient") => {
+            say!("  THE PATIENT'S IDENTITY IS UNDER REVIEW; see `tessera consult confirm-patient`")
+        }
+        _ => say!("  THE PATIENT'S IDENTITY IS UNDER REVIEW"),
+    }
     for (it, choice) in case.assignments.iter().map(|it| (it, &it.choice)) {
         say!("    assignment {} to {} for {}: {}", it.number, it.duty, who(&it.expert), it.state);
         let specialty =
@@ -238,7 +252,11 @@ fn print_case(case: &Consultation) {
     for it in &case.reports {
         let version = it.version.map(|version| format!(" {version}")).unwrap_or_default();
         let signer = it.signer.as_ref().map(|signer| format!(", signed by {}", who(signer))).unwrap_or_default();
-        let marks = [(it.superseded, "; superseded"), (it.study_changed, "; the study has changed since")];
+        let marks = [
+            (it.withdrawn, "; WITHDRAWN"),
+            (it.superseded, "; superseded"),
+            (it.study_changed, "; the study has changed since"),
+        ];
         let marks: String = marks.into_iter().filter_map(|(is_so, mark)| is_so.then_some(mark)).collect();
         say!("report{version} ({}) by {}{signer}, {}{marks}", it.status, who(&it.author), it.time);
         let parts = [("findings", &it.text.findings), ("impression", &it.text.impression), ("advice", &it.text.advice)];

@@ -10,7 +10,8 @@ use tessera_federation::{ContractId, MessageId};
 use tessera_policy::{Purpose, Role, UserId, VisibilityClass};
 
 use super::harness::{A, B, C, EXAMINED, World, error_code, examined, ok, ready};
-use crate::features::accounts::NewAccount;
+use crate::catalogue::Description;
+use crate::features::accounts::{AccountChange, NewAccount};
 use crate::features::contracts::ProposeContract;
 use crate::features::peer_review::{Assignment, AssignmentState, Draw, DrawRequest};
 use crate::{Caller, DAY_MS, Result};
@@ -75,6 +76,21 @@ fn is_allowed(world: &World, assignment: &Assignment, change: impl FnOnce(&mut R
     };
     change(&mut request);
     matches!(ok(world[A].disclosure.holder.rule(&request)), Ruling::Allow(_))
+}
+
+impl World {
+    /// The assignment of a study of hospital A, and its reviewer at hospital B, who has fetched it.
+    pub(crate) fn assigned_review(&self, study: &str) -> (tessera_federation::AssignmentId, Caller) {
+        contract(self, Purpose::QualityReview);
+        add_reviewer(self);
+        let drawn = draw(self, "all", 200, false).unwrap().assignments;
+        let id =
+            drawn.iter().find(|it| it.terms.study.study_uid.as_str() == study).expect("a study of May 2026").terms.id;
+        self.settle_cases();
+        let guard = ready(self[B].base.catalogue.lock_study(study));
+        ok(self[B].exchange.peer_review.fetch(&reviewer(self), &id.to_string(), std::sync::Arc::new(drop), &guard));
+        (id, reviewer(self))
+    }
 }
 
 fn assigned() -> (World, ContractId, Assignment) {
@@ -197,4 +213,34 @@ fn a_repeated_message_has_one_effect_and_a_third_site_cannot_interfere() {
     add_reviewer(&world);
     assert_eq!(send(A, A, 3, &assign), None);
     assert_eq!(states(&world)[1], [AssignmentState::Open]);
+}
+
+#[test]
+fn a_review_ends_on_both_sides_when_its_grounds_are_gone() {
+    let add_image: fn(&World) = |world| world[A].store_quiet(examined(EXAMINED, 2, ""));
+    let conflict = |world: &World| {
+        for (uid, sex) in [(EXAMINED, "M"), ("1.2.9", "F")] {
+            world[A].store_quiet(Description { sex: sex.into(), ..examined(uid, 2, "") });
+        }
+        world.register(A);
+        assert_eq!(error_code(draw(world, "b", 1, true)), Some("peer_review.nothing_to_draw"));
+    };
+    let disable = |world: &World| {
+        let change = AccountChange { is_disabled: Some(true), ..AccountChange::default() };
+        ok(world[B].users.accounts.change(&world[B].caller(), REVIEWER, change));
+    };
+    let table = [
+        (add_image, AssignmentState::Open),
+        (|world| world.executor.advance(DAY_MS), AssignmentState::Open),
+        (conflict, AssignmentState::Cancelled),
+        (|world| world.conceal(EXAMINED, VisibilityClass::Hidden), AssignmentState::Cancelled),
+        (disable, AssignmentState::Declined),
+    ];
+    for (number, (event, expected)) in table.into_iter().enumerate() {
+        let world = World::with_assessed_study();
+        world.assigned_review(EXAMINED);
+        event(&world);
+        world.settle_cases();
+        assert_eq!(states(&world), [[expected]; 2], "event {number}");
+    }
 }

@@ -93,6 +93,8 @@ export const CONSULTATION_TERMS = {
     closed: ['Case closed', '会诊已结束'],
   },
   caseAlert: {
+    'identity-in-doubt': ['Patient in doubt', '患者身份待核实'],
+    'report-withdrawn': ['Report withdrawn', '报告已撤回'],
     critical: ['Critical finding', '危急值'],
     'critical-escalated': ['Critical finding overdue', '危急值超时'],
     overdue: ['Overdue', '已超时'],
@@ -164,6 +166,10 @@ export const CONSULTATION_TERMS = {
     late: ['Late reply', '补交意见'],
   },
   caseEvent: {
+    'identity-in-doubt': ['Patient in doubt', '患者身份待核实'],
+    'report-withdrawn': ['Report withdrawn', '报告已撤回'],
+    'patient-confirmed': ['Patient confirmed by a clinician', '医师已确认患者'],
+    'identity-resolved': ['Doubt resolved', '患者身份已核实'],
     requested: ['Requested', '提交申请'],
     supplemented: ['Material added', '补充资料'],
     assigned: ['Assigned', '分配专家'],

@@ -2,6 +2,20 @@
 import type { Entry } from '.';
 
 export const CONSULTATION_TEXT = {
+  // Doubts and withdrawals
+  caseInDoubt: ["The patient's identity is under review. The images may be another person's.", '患者身份待核实，图像可能不属于该患者。'],
+  caseConfirmed: ['A clinician of the requesting hospital confirmed the patient, and sent the study without priors.', '申请医院的医师已确认患者并送出本检查，未附既往检查。'],
+  heldReadings: ["Not sent for hosted reading: the patient's identity is under review", '以下检查因患者身份待核实，尚未送出托管阅片'],
+  heldReadingsHelp: [
+    'A study is sent by itself once the desk resolves it under Identity review. If it cannot wait, a clinician can confirm the patient and send it.',
+    '登记人员在“身份核对”中处理后，检查将自动送出。如需尽快阅片，可由医师确认患者后送出。',
+  ],
+  confirmAndSend: ['Confirm the patient and send', '确认患者并送出'],
+  confirmAndSendHelp: ['No priors are sent. The reader sees the doubt, and the report states it with your name.', '不附既往检查。阅片页面和报告将注明“患者身份待核实”，并记录您的姓名。'],
+  patientChecked: ["I have checked that these images are this patient's", '我已核对，本次检查的图像确属该患者'],
+  checkPatientFirst: ['Check the patient, and tick the box.', '请核对患者后勾选。'],
+  caseReportWithdrawn: ['The requesting hospital has withdrawn this report. Do not rely on it.', '申请医院已撤回本报告，请勿作为诊疗依据。'],
+
   // Lists and alerts
   consultations: ['Consultations', '会诊申请'],
   worklist: ['Worklist', '阅片任务'],

@@ -42,6 +42,9 @@ pub struct Issued {
     pub is_superseded: bool,
     /// The study was corrected or withdrawn after this report.
     pub is_study_changed: bool,
+    /// The patient's identity in the study is under review.
+    pub is_in_doubt: bool,
+    pub is_withdrawn: bool,
     pub service: Service,
     /// The requesting hospital.
     pub requester_name: String,
@@ -84,7 +87,8 @@ impl Issued {
     pub fn signed(&self, predecessor: Option<(String, String)>) -> Signed {
         let signer = self.signer.as_ref();
         Signed {
-            title: self.title(),
+            // A filed report cannot change when the doubt ends.
+            title: self.title() + if self.is_in_doubt { "（签发时患者身份待核实）" } else { "" },
             author: self.author.name.clone(),
             verifier: signer.map(|signer| signer.name.clone()).unwrap_or_default(),
             organisation: signer.map(|signer| signer.site_name.clone()).unwrap_or_default(),
@@ -113,6 +117,8 @@ impl Issued {
     /// The notices that apply, the gravest first.
     fn notices(&self) -> Vec<Notice> {
         let all = [
+            (self.is_withdrawn, "withdrawn", "报告已撤回", "申请医院已撤回本报告，请勿作为诊疗依据。"),
+            (self.is_in_doubt, "identity-in-doubt", "患者身份待核实", "图像可能不属于该患者，使用前请核对。"),
             (self.is_superseded, "superseded", "已被取代", "本报告已有新版本，请勿作为诊疗依据。"),
             (
                 self.is_study_changed,

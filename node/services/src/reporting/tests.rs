@@ -17,6 +17,8 @@ fn filled(text: &str) -> Issued {
         status: Status::Final,
         is_superseded: false,
         is_study_changed: false,
+        is_in_doubt: false,
+        is_withdrawn: false,
         service: Service::Difficult,
         requester_name: text(),
         requested_by: text(),
@@ -101,13 +103,17 @@ fn the_page_and_the_resource_carry_the_notices() {
             "corrected",
             &["已被取代", "更正报告"],
         ),
+        (Issued { is_in_doubt: true, ..ordinary() }, "final", &["身份待核实"]),
+        (Issued { is_withdrawn: true, ..ordinary() }, "entered-in-error", &["报告已撤回"]),
         (Issued { is_study_changed: true, ..ordinary() }, "final", &["检查已变更"]),
     ] {
         let (page, resource) = (report.page(), report.fhir());
         let data = resource["presentedForm"][0]["data"].as_str().expect("data");
         let text = String::from_utf8(data_encoding::BASE64.decode(data.as_bytes()).expect("Base64")).expect("UTF-8");
         assert_eq!(resource["status"], status);
-        for mark in ["初步报告", "更正报告", "已被取代", "检查已变更"] {
+        assert_eq!(report.signed(None).title.contains("身份待核实"), report.is_in_doubt);
+        for mark in ["身份待核实", "报告已撤回", "初步报告", "更正报告", "已被取代", "检查已变更"]
+        {
             let shown = [&page, &text, &resource["meta"].to_string()].map(|output| output.contains(mark));
             assert_eq!(shown, [expected.contains(&mark); 3], "{status}: {mark}");
         }

@@ -102,4 +102,15 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
     for name in ["figuresAfter", "panel", "administration"] {
         walk(name);
     }
+
+    let township = &federation.nodes[TOWNSHIP];
+    township
+        .run(&["consult", "hosting", "--provider", "county", "--mode", "whole", "--responsible", "doctor"])
+        .success();
+    let mut slice = slices(["2.25.403", "", "胸部CT复查"]).remove(0);
+    slice["PatientSex"] = "M".into();
+    township.send(&[&objects(&federation.scratch.folder("doubt"), &[slice])[0].file]);
+    wait_until("the study to be held", WORK_DEADLINE, || township.ask(&["consult", "list"])["held"].get(0).map(drop));
+    township.run(&["status"]).says("1 studies are not sent for hosted reading");
+    walk("doubt");
 }

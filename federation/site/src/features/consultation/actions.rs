@@ -9,6 +9,7 @@ use tessera_policy::Role;
 use super::wire::{EntryId, Event, KeyImage, Person, Source};
 use super::writer::Change;
 use super::{AssignmentState, Case, ConsultationError, Consultations, MINUTE_MS, Phase, checked, invalid, required};
+use super::{Identity, Remark};
 use crate::features::audit::Action;
 use crate::{Caller, Result};
 
@@ -55,6 +56,13 @@ pub enum Step {
         note: String,
     },
     Seen,
+    /// Lets a study whose identity is under review be read.
+    ConfirmPatient,
+}
+
+/// Neither a program nor a clerk can vouch for a patient. The node's operator names the clinician.
+pub(super) fn may_confirm(caller: &Caller) -> bool {
+    !caller.is_confined || matches!(caller.role, Role::Physician | Role::Radiologist)
 }
 
 impl Consultations {
@@ -80,6 +88,10 @@ impl Consultations {
             ("critical", has_read || is_signer || is(AssignmentState::Closed)),
             ("note", is_requester || is_reading || is(AssignmentState::Done)),
             ("supplement", is_requester && state.is_open),
+            (
+                "confirm-patient",
+                is_requester && state.is_open && state.identity == Identity::InDoubt && may_confirm(caller),
+            ),
             ("cancel", is_requester && state.is_open),
             ("reopen", is_reported && (is_requester || is_signer) && state.study().source != Source::Withdrawn),
             ("acknowledge", is_requester && is_person && state.critical.iter().any(|it| it.told.is_none())),
@@ -142,6 +154,9 @@ impl Consultations {
                 change.record.news.clear();
                 return Ok(self.unreceived(caller, case).map(Event::Received));
             }
+            if matches!(step, Step::ConfirmPatient) {
+                return self.writer.append(change, None, self.event_of(caller, case, step)?).map(|()| None);
+            }
             self.event_of(caller, case, step).map(Some)
         })
         .await
@@ -153,6 +168,7 @@ impl Consultations {
         let reason = |text: &str| required("reason", text, TEXT_CHARS_MAX);
         let finding = |id| state.critical.iter().find(|it| it.id == id).ok_or(ConsultationError::NotFound);
         Ok(match step {
+            Step::ConfirmPatient => Remark::Confirmed(&self.person(caller, state.owner())?.name).event(),
             Step::Accept | Step::Seen => Event::Accepted(assignment),
             Step::Decline { reason: text } => Event::Declined { assignment, obstacle: None, reason: reason(&text)? },
             Step::RequestMaterial { text } => {

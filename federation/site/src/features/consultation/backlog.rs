@@ -33,6 +33,10 @@ pub enum NoticeKind {
     StudyChanged,
     /// The study was withdrawn, or has moved to another patient.
     Cancelled,
+    IdentityInDoubt,
+    ReportWithdrawn,
+    /// A study in doubt was not sent for hosted reading. There is no case, so the notice's is zero.
+    Held,
 }
 
 /// It names no patient.

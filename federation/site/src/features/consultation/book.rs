@@ -13,9 +13,10 @@ use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
 use super::wire::{Agreement, Digest, Entry, EntryId};
-use super::{Alert, CaseState};
+use super::{Alert, CaseState, Identity};
 use crate::catalogue::copies::CopyId;
 use crate::features::disclosure::CaseClaim;
+use crate::features::validity::Validity;
 use crate::store::{Prefix, Store};
 use crate::{Result, SiteError, lock};
 
@@ -83,6 +84,7 @@ impl Case {
     pub(super) fn claim(&self) -> CaseClaim {
         let request = &self.state.request;
         CaseClaim {
+            is_patient_confirmed: self.state.identity == Identity::Confirmed,
             has_signed_form: request.agreement == Agreement::SignedForm,
             is_emergency: request.urgency == tessera_clinical::consultation::Urgency::Emergency,
         }
@@ -117,7 +119,7 @@ impl Active {
 }
 
 pub struct CaseBook {
-    store: Arc<Store>,
+    pub(super) store: Arc<Store>,
     active: Mutex<Active>,
     updating: Mutex<()>,
     changed: Signal,
@@ -193,16 +195,30 @@ impl CaseBook {
         self.changed.notify(usize::MAX);
     }
 
-    /// This owner's case with this ID, if an assignment in it names the request's user and exactly its study.
-    pub(crate) fn backing(&self, id: &ConsultationId, request: &RetrievalRequest) -> Result<Option<CaseClaim>> {
+    /// Wakes those who wait for a change, although no case has changed.
+    pub(super) fn announce(&self) {
+        let mut active = lock(&self.active);
+        active.revision = active.revision.wrapping_add(1);
+        self.changed.notify(usize::MAX);
+    }
+
+    /// This owner's case with this ID, if an assignment in it names the request's user and exactly its study, and its
+    /// grounds hold.
+    pub(crate) fn backing(
+        &self,
+        validity: &Validity,
+        id: &ConsultationId,
+        request: &RetrievalRequest,
+    ) -> Result<Option<CaseClaim>> {
         let (site, user) = (ledger_site(request.user.site()), request.user.user().as_str());
-        let is_backed = |case: &Arc<Case>| {
+        let is_assigned = |case: &Arc<Case>| {
             case.is_own()
                 && request.purpose == Purpose::Consultation
                 && case.state.assignment_of(&site, user).is_some_and(|it| it.has_access)
-                && case.state.studies.iter().any(|it| it.reference() == Some(&request.study))
         };
-        Ok(self.get(id)?.filter(is_backed).map(|case| case.claim()))
+        let Some(case) = self.get(id)?.filter(is_assigned) else { return Ok(None) };
+        let study = case.state.studies.iter().find(|it| it.reference() == Some(&request.study));
+        Ok(study.map_or(Ok(false), |it| self.may_send(validity, &case, it))?.then(|| case.claim()))
     }
 
     /// Whether a user may still see a working copy that was fetched for a case. Another of their cases may have it too.

@@ -12,7 +12,7 @@ use tessera_policy::{Role, UserAssertion, UserId};
 use super::candidates::Seat;
 use super::wire::{Ending, Event, Offer, Person, Vacancy};
 use super::writer::Change;
-use super::{Assignment, AssignmentState, Case, Consultations, MINUTE_MS, Notice, NoticeKind};
+use super::{Assignment, AssignmentState, Case, Consultations, Identity, MINUTE_MS, Notice, NoticeKind};
 use crate::features::disclosure::CaseEvidence;
 use crate::retry::{ROUND_PAUSE, retry_on_error};
 use crate::{DAY_MS, Result};
@@ -21,11 +21,11 @@ use crate::{DAY_MS, Result};
 const TICK_MS: u64 = 30_000;
 /// An offer is taken back once its site has been unreachable this long, if another site is reachable.
 const UNREACHABLE_MS: u64 = 30_000;
-const ACCESS_CHECK_MS: u64 = MINUTE_MS;
 /// How long unseen news keep a closed case active.
 const NEWS_MS: u64 = 7 * DAY_MS;
 /// Routing stops here. The case is then still escalated, and can be cancelled.
 const ENTRIES_MAX: usize = 1_000;
+const IN_DOUBT: &str = "the patient's identity is under review; resolve that, or have a clinician confirm the patient";
 
 pub(super) fn assertion(person: &Person, role: Role) -> Result<UserAssertion> {
     let title = person.title.and_then(|title: Title| <&str>::from(title).parse().ok());
@@ -66,14 +66,9 @@ impl Consultations {
 
     /// Apart from the deadlines, because routing may wait for a patient's keys.
     pub(crate) async fn run_routing(self: Arc<Self>) -> Result<()> {
-        let mut checked = self.runtime.monotonic();
         loop {
             let changed = self.book.on_change();
-            let checks_access = self.runtime.monotonic().since(checked) >= ACCESS_CHECK_MS;
-            if checks_access {
-                checked = self.runtime.monotonic();
-            }
-            match self.route_all(checks_access).await? {
+            match self.route_all().await? {
                 true => drop(self.runtime.timeout(Duration::from_millis(TICK_MS), changed).await),
                 false => changed.await,
             }
@@ -120,12 +115,9 @@ impl Consultations {
     }
 
     /// Returns whether any own case is open.
-    pub(crate) async fn route_all(&self, checks_access: bool) -> Result<bool> {
+    pub(crate) async fn route_all(&self) -> Result<bool> {
         let open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.is_own() && it.state.is_open));
         for case in &open {
-            if checks_access {
-                retry_on_error(self.check_access(case).await, "a consultation's access check")?;
-            }
             retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
         }
         Ok(!open.is_empty())
@@ -176,7 +168,11 @@ impl Consultations {
         Ok(())
     }
 
-    fn append_if_unchanged(&self, seen: &Case, events: Vec<Event>) -> Result<Option<Arc<Case>>> {
+    pub(super) fn append_if_unchanged(&self, seen: &Case, events: Vec<Event>) -> Result<Option<Arc<Case>>> {
+        // An expert who joins or leaves must get a log that is true now.
+        if events.iter().any(|it| matches!(it, Event::Assigned(_) | Event::Ended(..))) {
+            self.revalidate(&seen.id())?;
+        }
         let _updating = self.book.lock();
         let Some(case) = self.book.get(&seen.id())?.filter(|it| it.record.log.len() == seen.record.log.len()) else {
             return Ok(None);
@@ -186,7 +182,7 @@ impl Consultations {
         Ok(Some(self.writer.commit(change)?.0))
     }
 
-    async fn evidence(&self, case: &Case, may_ask_core: bool) -> Result<CaseEvidence> {
+    pub(super) async fn evidence(&self, case: &Case, may_ask_core: bool) -> Result<CaseEvidence> {
         let own =
             Vec::from_iter(case.state.studies.iter().filter(|it| it.reference().is_some()).map(|it| it.uid.clone()));
         self.holder.authoriser.case_evidence(&own, case.claim(), may_ask_core).await
@@ -206,6 +202,11 @@ impl Consultations {
                     Ok(offer) if offer.expert.site != *case.state.owner() => offer,
                     chosen => return Ok(chosen.map_err(|vacancy| Vacancy { refusal, ..vacancy })),
                 };
+            if case.state.identity == Identity::InDoubt {
+                refusal = IN_DOUBT.into();
+                refused.insert(offer.expert.site);
+                continue;
+            }
             let read = match evidence {
                 Some(read) => read,
                 None => evidence.insert(self.evidence(case, true).await),
@@ -224,26 +225,5 @@ impl Consultations {
             };
             refused.insert(offer.expert.site);
         }
-    }
-
-    /// Ends the assignments that the rules no longer allow, as after an opt-out or the end of a contract. Old knowledge
-    /// alone ends none: it stops new fetches, and the expert finishes with what has arrived.
-    async fn check_access(&self, case: &Case) -> Result<()> {
-        for study in case.state.studies.iter().filter(|it| it.reference().is_some()) {
-            // A correction pauses disclosure only until the study is registered again.
-            if self.holder.registrations.is_being_replaced(study.uid.as_str())? {
-                return Ok(());
-            }
-        }
-        let elsewhere =
-            case.state.assignments.iter().filter(|it| it.has_access && it.offer.expert.site != *case.state.owner());
-        let (evidence, mut ended) = (self.evidence(case, false).await?, Vec::new());
-        for it in elsewhere {
-            let refusal =
-                self.holder.authoriser.case_refusal(&evidence, &assertion(&it.offer.expert, Role::Radiologist)?)?;
-            let is_refused = refusal.is_some_and(|it| it.is_lasting);
-            ended.extend(is_refused.then_some(Event::Ended(it.id, Ending::AccessEnded)));
-        }
-        if ended.is_empty() { Ok(()) } else { self.append_if_unchanged(case, ended).map(drop) }
     }
 }

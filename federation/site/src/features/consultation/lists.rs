@@ -45,6 +45,8 @@ pub enum Alert {
     Material,
     Cancelled,
     Report,
+    IdentityInDoubt,
+    ReportWithdrawn,
 }
 
 pub struct CasePage {
@@ -93,12 +95,11 @@ impl Case {
         Arc::new(Self { state, record: Record { log, pending: Vec::new(), ..self.record.clone() } })
     }
 
-    pub(super) fn subject(&self) -> Concerning {
-        let (study, uid) = (self.state.study(), self.state.study().uid.to_string());
-        study
-            .copy()
-            .filter(|_| !self.is_own())
-            .map_or(Concerning::Study(uid.clone()), |copy| Concerning::Copy(copy, uid))
+    /// The patient whom the case shows, for the audit trail.
+    pub fn subject(&self) -> Concerning {
+        let (study, patient) = (self.state.study(), &self.state.patient);
+        let patient = crate::catalogue::LocalPatient::of(&patient.issuer, &patient.id);
+        Concerning::Filed { site: study.holder.clone(), study: study.uid.to_string(), patient }
     }
 }
 
@@ -108,12 +109,15 @@ impl Consultations {
         let found = id.trim().parse().ok().map(|id| self.book.get(&id)).transpose()?.flatten();
         let may_see =
             |it: &Arc<Case>| !caller.is_confined || it.is_requested_by(caller) || it.assignment_to(caller).is_some();
+        if let Some(case) = found.as_ref().filter(|it| !may_see(it)) {
+            self.audit.record_refusal(caller, &case.subject(), &format!("not a party to consultation {}", case.id()));
+        }
         Ok(found.filter(may_see).ok_or(ConsultationError::NotFound)?)
     }
 
     /// Like [`Self::find`], for showing the case to the caller.
     pub async fn read(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
-        let case = self.find(caller, id)?;
+        let case = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
         let detail = format!("consultation {}", case.id());
         self.audit
             .record_access(caller, Action::ConsultationRead, case.subject(), detail)
@@ -142,6 +146,7 @@ impl Consultations {
             .filter(|it| it.told.is_none() && (is_requester || it.by.is(&caller.site, &caller.user)));
         let critical = untold.map(|it| if now >= it.due { Alert::CriticalEscalated } else { Alert::Critical });
         let derived = [
+            (state.is_open && state.identity != super::Identity::Undoubted, Alert::IdentityInDoubt),
             (is_requester && state.is_open && now >= state.due, Alert::Overdue),
             (own.is_some_and(|it| it.is_open() && now >= it.offer.due), Alert::Overdue),
             (is_requester && !state.vacancies.is_empty(), Alert::Unassigned),

@@ -18,9 +18,12 @@ mod candidates;
 mod dispatch;
 mod exchange;
 mod figures;
+mod grounds;
+mod hosted;
 mod lists;
 mod party_view;
 mod prefetch;
+mod remarks;
 mod reports;
 mod request;
 mod state;
@@ -42,7 +45,8 @@ pub use book::{Case, CaseBook};
 pub(crate) use figures::count_step;
 pub use figures::{Counts, Figures, Group};
 pub use lists::{Alert, CasePage, List};
-pub use reports::{Draft, Submission, Warning};
+pub use remarks::{Identity, Remark};
+pub use reports::{Draft, Submission, Warning, derived_uid, report_uids};
 pub use request::{NewCase, NewMaterial};
 pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
 pub use writer::CaseWriter;
@@ -93,6 +97,8 @@ pub enum ConsultationError {
     CaseFull,
     #[error("no contract for consultation with {0} is in force")]
     NoContract(SiteId),
+    #[error("the patient's identity in the study or in a prior is under review; resolve that, or leave the priors out")]
+    PriorInDoubt,
 }
 
 fn invalid(field: &'static str, why: impl Into<String>) -> SiteError {

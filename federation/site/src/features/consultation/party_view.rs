@@ -36,6 +36,7 @@ impl<'a, F: Fn(&Person) -> bool> PartyView<'a, F> {
         let is_version = || self.state.reports.iter().any(|it| it.id == entry.id && it.version.is_some());
         let event = match &entry.event {
             _ if position < self.whole || entry.by.as_ref().is_some_and(&self.is_party) => entry.event.clone(),
+            _ if self.holds_report && super::Remark::of(entry).is_some() => entry.event.clone(),
             Event::Reported(_) if self.holds_report && is_version() => entry.event.clone(),
             Event::StudyChanged { study, .. } if self.holds_report && study.uid == self.state.study().uid => {
                 entry.event.clone()

@@ -10,14 +10,18 @@ use tessera_federation::ConsultationId;
 use tessera_policy::{Uid, VisibilityClass};
 use tessera_storage::engine::Ticket;
 
+use super::actions::may_confirm;
 use super::candidates::Seat;
+use super::grounds::OutsideGrounds;
+use super::hosted::HOSTED_QUESTION;
 use super::studies::patient_of;
-use super::wire::{Agreement, Event, Material, Person, Request, Source, Study};
+use super::wire::{Agreement, Event, Material, Person, Request, Source, Study, StudyChange};
 use super::writer::Change;
-use super::{Case, CaseState, ConsultationError, Consultations, File, attachments, checked, invalid};
+use super::{Case, CaseState, ConsultationError, Consultations, File, Remark, attachments, checked, invalid};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::Action;
 use crate::features::history::Occasion;
+use crate::features::validity::Ground;
 use crate::retry::retry_on_error;
 use crate::{Caller, InputError, Result, SiteError};
 
@@ -52,6 +56,8 @@ pub struct NewCase {
     pub named: Vec<(SiteId, String)>,
     pub panel: u8,
     pub accepts_associate: bool,
+    /// The caller has checked that the study is the patient's, although its identity is under review.
+    pub confirms_patient: bool,
 }
 
 impl NewCase {
@@ -91,17 +97,33 @@ impl Consultations {
 
     /// Opens a case and routes it. If nobody is eligible, the case says why, and waits.
     pub async fn request(&self, caller: &Caller, new: NewCase) -> Result<Arc<Case>> {
-        if let missing @ [_, ..] = &new.missing()[..] {
-            return Err(ConsultationError::Incomplete(missing.to_vec()).into());
+        if new.confirms_patient && !may_confirm(caller) {
+            return Err(ConsultationError::NotAllowed("confirm the patient").into());
         }
         let study = self.own_study(caller, &new.study)?;
+        // In place of the request that hosting would have made, which has no history either.
+        let hosted = study.as_ref().filter(|_| new.confirms_patient && new.service == Some(Service::Hosted));
+        let hosting = hosted.map(|it| self.hosting_for(it)).transpose()?.flatten();
+        if let (missing @ [_, ..], None) = (&new.missing()[..], &hosting) {
+            return Err(ConsultationError::Incomplete(missing.to_vec()).into());
+        }
         let study = study.ok_or_else(|| invalid("study", "this hospital has no study with this UID"))?;
-        let mut request = self.request_for(&study, self.person(caller, &study.site.parse()?)?, &new)?;
-        request.material = self.material(caller, &study, (&request, None), &new.material).await?;
+        let (requester, mut grounds) = (self.person(caller, &study.site.parse()?)?, Vec::new());
+        let mut request = self.request_for(&study, requester.clone(), &new)?;
+        request.hosting = hosting.map(|it| it.provider.parse().map(|provider| (provider, it.mode))).transpose()?;
+        request.material = self.material(caller, &study, (&request, None), &new.material, &mut grounds).await?;
         self.check_sensitivity(&study, request.agreement)?;
-        let (case, ticket) = self.open(request, &new.material.files)?;
+        let remark = if new.confirms_patient { Remark::Confirmed(&requester.name) } else { Remark::Doubt };
+        let remark = self.is_in_doubt(&study.description.study)?.then_some(remark);
+        let (case, ticket) = self.open(request, &new.material.files, grounds, remark)?;
+        let confirmation = if matches!(remark, Some(Remark::Confirmed(_))) { ", confirming the patient" } else { "" };
         self.audit
-            .record_change(caller, Action::Consultation, case.subject(), format!("requested {}", case.id()))
+            .record_change(
+                caller,
+                Action::Consultation,
+                case.subject(),
+                format!("requested {}{confirmation}", case.id()),
+            )
             .await;
         retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
         self.store.durable(ticket).await?;
@@ -131,6 +153,7 @@ impl Consultations {
             return Err(ConsultationError::Incomplete(vec!["specialty"]).into());
         }
         let name = Some(checked("physician", &new.physician, LABEL_CHARS_MAX)?).filter(|it| !it.is_empty());
+        let question = if new.question.trim().is_empty() { HOSTED_QUESTION } else { &new.question };
         let mut request = Request {
             salt: self.runtime.random(),
             requester: Person { name: name.unwrap_or(requester.name), ..requester },
@@ -140,7 +163,7 @@ impl Consultations {
             specialty,
             patient: patient_of(study),
             study: described,
-            question: checked("question", &new.question, QUESTION_CHARS_MAX)?,
+            question: checked("question", question, QUESTION_CHARS_MAX)?,
             material: Material::default(),
             agreement: new.agreement.unwrap_or(Agreement::Notice),
             department: checked("department", &new.department, LABEL_CHARS_MAX)?,
@@ -155,7 +178,13 @@ impl Consultations {
         Ok(request)
     }
 
-    pub(super) fn open(&self, request: Request, files: &[File]) -> Result<(Arc<Case>, Ticket)> {
+    pub(super) fn open(
+        &self,
+        request: Request,
+        files: &[File],
+        grounds: OutsideGrounds,
+        remark: Option<Remark<'_>>,
+    ) -> Result<(Arc<Case>, Ticket)> {
         let (_updating, id) = (self.book.lock(), ConsultationId::from_bytes(self.runtime.random()));
         let is_same =
             |it: &CaseState| it.is_open && it.study().uid == request.study.uid && it.request.service == request.service;
@@ -164,6 +193,7 @@ impl Consultations {
         }
         let (mut change, by) = (Change::new(id, true), Some(request.requester.clone()));
         self.writer.append(&mut change, by, Event::Requested(Box::new(request)))?;
+        remark.into_iter().try_for_each(|it| self.writer.append(&mut change, None, it.event()))?;
         let state = change.state().ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
         for (number, (site, user)) in (0..).zip(&state.request.named) {
             self.ledger.require_site(site)?;
@@ -176,9 +206,14 @@ impl Consultations {
                 return Err(ConsultationError::NotEligible { expert: format!("{user}@{site}"), obstacle }.into());
             }
         }
-        self.watch(&mut change, &state.studies)?;
+        self.watch(&mut change, &state.study().uid, &state.studies, grounds)?;
+        self.store.delete(&mut change.batch, crate::store::Prefix::HeldReadings, state.study().uid.as_str().as_bytes());
         self.put_files(&mut change, files);
         self.writer.commit(change)
+    }
+
+    fn require_undoubted(&self, study: &StudyRecord) -> Result<()> {
+        if self.is_in_doubt(&study.description.study)? { Err(ConsultationError::PriorInDoubt.into()) } else { Ok(()) }
     }
 
     fn check_sensitivity(&self, study: &StudyRecord, agreement: Agreement) -> Result<()> {
@@ -198,14 +233,19 @@ impl Consultations {
         study: &StudyRecord,
         (request, known): (&Request, Option<&CaseState>),
         new: &NewMaterial,
+        grounds: &mut OutsideGrounds,
     ) -> Result<Material> {
         let text = checked(if known.is_some() { "text" } else { "history" }, &new.text, HISTORY_CHARS_MAX)?;
         let attachments = attachments::describe(known.map_or(&[], |it| &it.attachments), &new.files)?;
         let had = known.map_or(std::slice::from_ref(&request.study), |it| &it.studies);
+        let had = Vec::from_iter(had.iter().filter(|it| it.source != Source::Withdrawn));
         let mut wanted = BTreeSet::from_iter(new.priors.iter().map(|uid| uid.trim()).filter(|uid| !uid.is_empty()));
         wanted.retain(|uid| had.iter().all(|it| it.uid.as_str() != *uid));
         if had.len() + wanted.len() > 1 + PRIORS_MAX {
             return Err(invalid("priors", "a case has at most 15 priors"));
+        }
+        if !wanted.is_empty() {
+            self.require_undoubted(study)?;
         }
         let (identities, mut priors) = (&self.holder.authoriser.identities, Vec::new());
         let patient = identities.resolve(study)?;
@@ -214,10 +254,11 @@ impl Consultations {
             let uid = Uid::parse(uid).map_err(|error| invalid("priors", error.to_string()))?;
             let prior = match self.own_study(caller, uid.as_str())?.filter(|it| it.site == study.site) {
                 Some(own) if own.patient == study.patient || identities.belongs_to(&own, &identifiers) => {
+                    self.require_undoubted(&own)?;
                     self.check_sensitivity(&own, request.agreement)?;
                     Some(self.describe(&own)?).filter(|it| it.source != Source::Withdrawn)
                 }
-                _ => self.outside_prior(caller, &identifiers[0], &uid).await?,
+                _ => self.outside_prior(caller, (study, &identifiers[0]), &uid, grounds).await?,
             };
             priors.push(prior.ok_or_else(|| invalid("priors", format!("{uid} is not a study of this patient")))?);
         }
@@ -227,13 +268,21 @@ impl Consultations {
     async fn outside_prior(
         &self,
         caller: &Caller,
-        patient: &tessera_policy::Identifier,
+        (main, patient): (&StudyRecord, &tessera_policy::Identifier),
         uid: &Uid,
+        grounds: &mut OutsideGrounds,
     ) -> Result<Option<Study>> {
         let person = self.retrieval.persons.look_up(caller, patient, Occasion::History).await?;
         let elsewhere = person.found.current().into_iter().filter(|it| !self.config.is_own(&it.details.site));
-        let mut shown = elsewhere.filter_map(|it| Some((&it.details.site, it.details.shown.as_ref()?)));
-        Ok(shown.find(|(_, it)| it.study_uid == *uid).map(|(holder, it)| Study {
+        let mut shown = elsewhere.filter_map(|it| Some((it, it.details.shown.as_ref()?)));
+        let Some((found, it)) = shown.find(|(_, it)| it.study_uid == *uid) else { return Ok(None) };
+        if found.details.is_in_doubt() {
+            return Err(ConsultationError::PriorInDoubt.into());
+        }
+        let (holder, study) = (&found.details.site, main.description.study.clone());
+        let ends = [Ground::Identity { study, identifiers: vec![patient.clone()] }, Ground::Record(found.place.tag)];
+        grounds.push((uid.clone(), [person.path_to(holder, found.details.record), &ends].concat()));
+        Ok(Some(Study {
             uid: uid.clone(),
             holder: holder.clone(),
             date: it.study_date.as_ref().map(|date| date.to_string().replace('-', "")).unwrap_or_default(),
@@ -247,12 +296,14 @@ impl Consultations {
 
     /// Adds to an open case of the caller's site. The readings that waited for material go on.
     pub async fn supplement(&self, caller: &Caller, id: &str, new: NewMaterial) -> Result<Arc<Case>> {
-        let seen = self.find(caller, id)?;
+        let seen = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
         self.require(caller, &seen, "supplement")?;
         let study = self
             .own_study(caller, seen.state.study().uid.as_str())?
             .ok_or(InputError::ForeignCaller(caller.site.clone()))?;
-        let material = self.material(caller, &study, (&seen.state.request, Some(&seen.state)), &new).await?;
+        let mut grounds = Vec::new();
+        let mut material =
+            self.material(caller, &study, (&seen.state.request, Some(&seen.state)), &new, &mut grounds).await?;
         if material == Material::default() {
             return Err(invalid("text", "add a text, or a prior or attachment that the case does not have"));
         }
@@ -273,7 +324,16 @@ impl Consultations {
             {
                 return Err(ConsultationError::NotAllowed("supplement").into());
             }
-            self.watch(change, &material.priors)?;
+            self.watch(change, &case.state.study().uid, &material.priors, grounds)?;
+            // A prior that was withdrawn from the case returns to its place.
+            for study in material.priors.extract_if(.., |it| case.state.studies.iter().any(|had| had.uid == it.uid)) {
+                let (study, patient) = (Box::new(study), case.state.patient.clone());
+                self.writer.append(
+                    change,
+                    None,
+                    Event::StudyChanged { change: StudyChange::Corrected, study, patient },
+                )?;
+            }
             self.put_files(change, &new.files);
             let due = self.clock.now().plus_ms(self.time_allowed_ms(&case.state.request)? / 2);
             Ok(Some(Event::Supplemented(material, due)))

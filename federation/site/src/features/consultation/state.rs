@@ -13,6 +13,7 @@ use super::wire::{
     Attachment, Ending, Entry, EntryId, Event, Material, Offer, Patient, Person, Report, Request, Study, StudyChange,
     Vacancy,
 };
+use super::{Identity, Remark};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -78,6 +79,8 @@ pub struct IssuedReport {
     pub report: Report,
     pub author: Person,
     pub signer: Option<Person>,
+    /// The requesting site has withdrawn it from the study.
+    pub is_withdrawn: bool,
     pub at: UnixMillis,
     round: u32,
     pub(super) position: usize,
@@ -104,6 +107,7 @@ pub struct CaseState {
     pub request: Request,
     pub requested: UnixMillis,
     pub patient: Patient,
+    pub identity: Identity,
     /// The study to report on, and then the priors.
     pub studies: Vec<Study>,
     pub attachments: Vec<Attachment>,
@@ -167,6 +171,7 @@ impl CaseState {
             request: (**request).clone(),
             requested: first.at,
             patient: request.patient.clone(),
+            identity: Identity::Undoubted,
             studies: vec![request.study.clone()],
             attachments: Vec::new(),
             assignments: Vec::new(),
@@ -278,7 +283,22 @@ impl CaseState {
         self.in_seat(0).map(|it| it.offer.expert.clone())
     }
 
+    fn apply_remark(&mut self, remark: Remark<'_>) {
+        self.last_notice = self.entries;
+        match remark {
+            Remark::Doubt => self.identity = Identity::InDoubt,
+            Remark::Confirmed(_) => self.identity = Identity::Confirmed,
+            Remark::Resolved => self.identity = Identity::Undoubted,
+            Remark::ReportWithdrawn(version) => {
+                self.reports.iter_mut().for_each(|it| it.is_withdrawn |= it.version == Some(version))
+            }
+        }
+    }
+
     fn apply(&mut self, entry: &Entry) -> Option<Effect> {
+        if let Some(remark) = Remark::of(entry) {
+            self.apply_remark(remark);
+        }
         match &entry.event {
             Event::Supplemented(material, due) => {
                 self.add(material);
@@ -438,6 +458,7 @@ impl CaseState {
             },
             author: earlier.map_or(&offer.expert, |it| &it.author).clone(),
             signer: is_signed.then(|| offer.expert.clone()),
+            is_withdrawn: false,
             at: entry.at,
             round: self.round,
             position: self.entries,

@@ -16,7 +16,7 @@ use super::book::Record;
 use super::party_view::PartyView;
 use super::state::Effect;
 use super::wire::{Body, CaseMessage, Entry, Event, Person};
-use super::{Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, figures, lists};
+use super::{Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, figures, lists};
 use crate::clock::Clock;
 use crate::features::messages::Messages;
 use crate::ledger::AccessChanges;
@@ -204,7 +204,18 @@ impl CaseWriter {
         let holder = requester.or(earlier.last().map(|it| &it.offer.expert));
         let holder =
             holder.filter(|it| entry.by.as_ref() != Some(it) && state.reports.iter().any(|it| it.version.is_some()));
+        let remark = Remark::of(entry);
+        if remark == Some(Remark::Resolved) {
+            record.news.remove(&Alert::IdentityInDoubt);
+        }
         let (kind, news, to) = match (&entry.event, step) {
+            _ if remark == Some(Remark::Doubt) => {
+                let to = requester.or(earlier.last().map(|it| &it.offer.expert));
+                (Some(NoticeKind::IdentityInDoubt), Some(Alert::IdentityInDoubt), to)
+            }
+            _ if matches!(remark, Some(Remark::ReportWithdrawn(_))) => {
+                (Some(NoticeKind::ReportWithdrawn), Some(Alert::ReportWithdrawn), holder)
+            }
             (Event::Assigned(_), _) => {
                 let offered = state.assignment(entry.id).filter(|it| it.is_open()).map(|it| &it.offer.expert);
                 (Some(NoticeKind::Assigned), None, offered.filter(|it| self.config.is_own(&it.site)))

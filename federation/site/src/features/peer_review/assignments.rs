@@ -12,6 +12,7 @@ use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
+use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::store::{Prefix, Store};
 use crate::{Result, lock};
 
@@ -53,6 +54,14 @@ impl Assignment {
 
     pub fn is_for(&self, site: &SiteId, user: &str) -> bool {
         self.terms.reviewer_site == *site && self.terms.reviewer.as_str().to_lowercase() == user.to_lowercase()
+    }
+
+    /// At the holder. Release 0.2 stored no grounds; its assignments name a record, which a move withdraws.
+    pub(super) fn has_grounds(&self, validity: &Validity) -> Result<bool> {
+        let derived =
+            || [Ground::Released, Ground::Undoubted].map(|of| of(self.terms.study.study_uid.to_string())).into();
+        let grounds = validity.stored(Derived::Review, self.terms.id.as_bytes())?.unwrap_or_else(derived);
+        Ok(validity.check(Viewer::Node, &grounds)?.is_none())
     }
 
     pub fn awaits_rectification(&self) -> bool {
@@ -98,11 +107,19 @@ impl Assignments {
     }
 
     /// This holder's own open assignment with this ID, if it names exactly the request's study and user.
-    pub(crate) fn backing(&self, id: &AssignmentId, request: &RetrievalRequest) -> Result<Option<Assignment>> {
+    pub(crate) fn backing(
+        &self,
+        validity: &Validity,
+        id: &AssignmentId,
+        request: &RetrievalRequest,
+    ) -> Result<Option<Assignment>> {
         let (user, is_review) = (&request.user, request.purpose == Purpose::QualityReview);
         let is_named = |it: &Assignment| {
             it.terms.study == request.study && it.is_for(&ledger_site(user.site()), user.user().as_str())
         };
-        Ok(self.open(id)?.filter(|it| is_review && !it.is_incoming && is_named(it)))
+        let Some(named) = self.open(id)?.filter(|it| is_review && !it.is_incoming && is_named(it)) else {
+            return Ok(None);
+        };
+        Ok(named.has_grounds(validity)?.then_some(named))
     }
 }

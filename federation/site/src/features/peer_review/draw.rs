@@ -19,6 +19,7 @@ use crate::catalogue::{self, StudyRecord, holds};
 use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::DisclosureError;
 use crate::features::registration::modalities;
+use crate::features::validity::{Derived, Ground};
 use crate::{Caller, DAY_MS, Result};
 
 const DRAWN_MAX: u32 = 200;
@@ -101,7 +102,8 @@ impl PeerReview {
         Ok(class.visibility == VisibilityClass::Open
             && class.marks.is_empty()
             && self.registrations.certified(uid)?.is_some()
-            && !holds::is_paused(self.catalogue.view(), uid)?)
+            && !holds::is_paused(self.catalogue.view(), uid)?
+            && !self.holder.authoriser.identities.is_under_review(study)?)
     }
 
     fn select(&self, site: &SiteId, request: &DrawRequest) -> Result<Draw> {
@@ -169,10 +171,21 @@ impl PeerReview {
                 Some(known) => *assignment = known,
                 None if is_dry_run => {}
                 None => {
+                    self.put_grounds(&mut batch, &assignment.terms)?;
+                    *crate::lock(&self.watched) = None;
                     self.tell(&mut batch, assignment, &ReviewMessage::Assigned(Box::new(assignment.terms.clone())))?
                 }
             }
         }
-        self.messages.submit(batch)
+        self.messages.submit(batch).inspect(|_| self.changes.local_change())
+    }
+
+    fn put_grounds(&self, batch: &mut Batch, terms: &AssignmentTerms) -> Result<()> {
+        let (validity, uid) = (&self.holder.validity, terms.study.study_uid.to_string());
+        let study = catalogue::study(self.catalogue.view(), &uid)?.ok_or(PeerReviewError::NothingToDraw)?;
+        let mut grounds = validity.of_study(&study)?;
+        grounds.push(Ground::Class { study: uid, accepted: Default::default() });
+        validity.put(batch, Derived::Review, terms.id.as_bytes(), &grounds);
+        Ok(())
     }
 }

@@ -8,6 +8,7 @@
 mod assignments;
 mod draw;
 mod service;
+mod watch;
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;

@@ -1,7 +1,7 @@
 //! The operations on an assignment, and the messages about it from the other site.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use tessera_clinical::Grade;
 use tessera_federation::wire::Format;
@@ -15,7 +15,7 @@ use crate::catalogue::{Catalogue, StudyGuard};
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::{Fetched, Retrieval};
+use crate::features::disclosure::{Fetched, Holder, Retrieval};
 use crate::features::messages::{MessageHandler, Messages};
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
@@ -29,6 +29,8 @@ const FROM_HOLDER_MAX: usize = 5_000;
 
 pub struct PeerReview {
     pub assignments: Arc<Assignments>,
+    pub(crate) watched: Mutex<super::watch::Watched>,
+    pub(crate) holder: Arc<Holder>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) messages: Arc<Messages>,
     pub(crate) retrieval: Arc<Retrieval>,
@@ -177,6 +179,11 @@ impl PeerReview {
         )
     }
 
+    pub(super) fn has_reviewer(&self, Assignment { terms, .. }: &Assignment) -> Result<bool> {
+        let account = self.accounts.enabled(terms.reviewer.as_str())?;
+        Ok(account.is_some_and(|it| it.site == terms.reviewer_site && it.roles.contains(&Role::QualityReviewer)))
+    }
+
     /// Returns whether the holder may assign this. Without such a reviewer here, the assignment is declined.
     fn take(&self, mut new: Assignment, batch: &mut Batch) -> Result<bool> {
         let since = self.clock.now().0.saturating_sub(365 * DAY_MS);
@@ -185,8 +192,8 @@ impl PeerReview {
         if new.terms.assigned.0 < since || self.assignments.all()?.iter().filter(is_recent).count() >= FROM_HOLDER_MAX {
             return Ok(false);
         }
-        let account = self.accounts.enabled(new.terms.reviewer.as_str())?;
-        if account.is_some_and(|it| it.site == new.terms.reviewer_site && it.roles.contains(&Role::QualityReviewer)) {
+        if self.has_reviewer(&new)? {
+            *crate::lock(&self.watched) = None;
             self.assignments.put(batch, &new);
         } else {
             new.state = AssignmentState::Declined;

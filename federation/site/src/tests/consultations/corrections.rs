@@ -48,4 +48,6 @@ fn a_hosted_study_that_moves_to_another_patient_is_requested_again() {
     let cases = alliance.at(CLINIC).page(&alliance.user("doctor").1, List::Requested, true, None).unwrap().cases;
     let found = Vec::from_iter(cases.iter().map(|it| (it.state.patient.id.as_str(), it.state.phase())));
     assert_eq!(found, [("99", Phase::Offered), ("1", Phase::Cancelled)]);
+    let takes_filing = |case: &Arc<Case>| alliance.at(CLINIC).study_of(case).unwrap().is_some();
+    assert_eq!(Vec::from_iter(cases.iter().map(takes_filing)), [true, false]);
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod corrections;
+mod grounds;
 mod reports;
 mod routing;
 
@@ -11,7 +12,7 @@ use tessera_clinical::consultation::Service;
 use tessera_federation::ContractId;
 use tessera_policy::{Purpose, Role};
 
-use super::harness::{A, B, C, CLINIC, HOUR_MS, World, examined, ok, ready};
+use super::harness::{A, B, C, CLINIC, HOUR_MS, Node, World, examined, ok, ready};
 use crate::catalogue::Description;
 use crate::features::accounts::NewAccount;
 use crate::features::consultation::wire::{Agreement, Text};
@@ -65,29 +66,24 @@ fn report(impression: &str) -> Submission {
     Submission { text, ..Submission::default() }
 }
 
-impl Alliance {
-    fn new() -> Self {
-        let world = World::with_study();
-        let contract = |with: usize| {
-            let (with_sites, purposes) = (vec![world[with].site_id()], vec![Purpose::Consultation]);
-            let terms = ProposeContract { with: with_sites, purposes, offline_ms: 96 * HOUR_MS, days: 365 };
-            let id = world
-                .while_committing(world[CLINIC].contracts.propose(&world[CLINIC].caller(), terms))
-                .unwrap()
-                .terms
-                .contract;
-            world.while_committing(world[with].contracts.agree(&world[with].caller(), id)).map(|_| id).unwrap()
-        };
-        let [county_contract, _] = [B, C].map(contract);
-        let this = Self { world, county_contract };
-        this.enrol(B, COUNTY);
-        this.enrol(C, PROVINCE);
-        this[CLINIC].store_quiet(scan(CHEST, 1, "胸部CT平扫"));
-        this[CLINIC].store_quiet(scan(HEAD, 1, "头颅CT平扫"));
-        this.register(CLINIC);
-        this
-    }
+fn contract(world: &World, at: usize, with: usize) -> ContractId {
+    let (with_sites, purposes) = (vec![world[with].site_id()], vec![Purpose::Consultation]);
+    let terms = ProposeContract { with: with_sites, purposes, offline_ms: 96 * HOUR_MS, days: 365 };
+    let id = world.while_committing(world[at].contracts.propose(&world[at].caller(), terms)).unwrap().terms.contract;
+    world.while_committing(world[with].contracts.agree(&world[with].caller(), id)).map(|_| id).unwrap()
+}
 
+fn run_workers(node: &Node) {
+    let (service, messages) = (&node.exchange.consultations, &node.exchange.messages);
+    service.look_at_studies().unwrap();
+    service.keep_deadlines().unwrap();
+    ok(service.check_all());
+    ok(service.route_all());
+    ok(node.exchange.peer_review.check_all());
+    messages.queued().unwrap().iter().for_each(|queued| _ = ok(messages.deliver(queued)));
+}
+
+impl World {
     fn enrol(&self, at: usize, rows: &str) {
         let change = self.propose(at, PolicyDocument::ExpertRoster, &format!("{HEADER}{rows}")).unwrap();
         [A].into_iter().chain((at == CLINIC).then_some(B)).for_each(|core| _ = self.approve(core, &change).unwrap());
@@ -97,6 +93,39 @@ impl Alliance {
                 NewAccount { name: user.into(), display_name: String::new(), site: None, roles, title: None, password };
             ok(self[at].users.accounts.add(&self[at].caller(), account));
         }
+    }
+
+    /// Runs the workers of consultations and peer reviews at hospitals A and B, and delivers their messages.
+    pub(crate) fn settle_cases(&self) {
+        [A, B].repeat(3).into_iter().for_each(|node| run_workers(&self[node]));
+    }
+
+    /// A case on a study of hospital A, and its expert at hospital B, who has fetched the study and the priors.
+    pub(crate) fn assigned_case(&self, study: &str, priors: &[&str]) -> (String, Caller) {
+        contract(self, A, B);
+        self.enrol(B, "auditor,A,chief,county,3A,permanent,permanent,chest,9");
+        let (mut new, expert) = (new_case(study, Service::Hosted), self[B].signed_in("auditor", Role::Radiologist));
+        new.material.priors = priors.iter().map(ToString::to_string).collect();
+        let id = ok(self[A].exchange.consultations.request(&self[A].caller(), new)).id().to_string();
+        self.settle_cases();
+        for uid in [study].iter().chain(priors) {
+            ok(self[B].exchange.consultations.fetch(&expert, &id, uid, Arc::new(drop)));
+        }
+        (id, expert)
+    }
+}
+
+impl Alliance {
+    fn new() -> Self {
+        let world = World::with_study();
+        let [county_contract, _] = [B, C].map(|with| contract(&world, CLINIC, with));
+        let this = Self { world, county_contract };
+        this.enrol(B, COUNTY);
+        this.enrol(C, PROVINCE);
+        this[CLINIC].store_quiet(scan(CHEST, 1, "胸部CT平扫"));
+        this[CLINIC].store_quiet(scan(HEAD, 1, "头颅CT平扫"));
+        this.register(CLINIC);
+        this
     }
 
     fn at(&self, node: usize) -> &Consultations {
@@ -116,11 +145,7 @@ impl Alliance {
     /// Runs the workers' rounds, and delivers what can be delivered, until nothing is left to do.
     fn settle(&self) {
         for node in [CLINIC, B, C].repeat(4) {
-            let (service, messages) = (self.at(node), &self[node].exchange.messages);
-            service.look_at_studies().unwrap();
-            service.keep_deadlines().unwrap();
-            ok(service.route_all(true));
-            messages.queued().unwrap().iter().for_each(|queued| _ = ok(messages.deliver(queued)));
+            run_workers(&self[node]);
         }
     }
 

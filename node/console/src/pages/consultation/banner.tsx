@@ -52,7 +52,8 @@ export function Interruption() {
 
 export function RequestedCount() {
   const { t } = useText();
-  const count = useChanges().alerts.filter(useIsRequester()).length;
+  const { alerts, held } = useChanges();
+  const count = held + alerts.filter(useIsRequester()).length;
   return <Badge className="count" count={count} title={t('casesWaiting', { count })} />;
 }
 

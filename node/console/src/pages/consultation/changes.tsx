@@ -13,13 +13,13 @@ const RETRY_MS = 3000;
 /** The node answers within 20 s. */
 const TIMEOUT_MS = 30_000;
 
-interface Changes extends Pick<Schema['CaseChanges'], 'worklist' | 'alerts'> {
+interface Changes extends Pick<Schema['CaseChanges'], 'worklist' | 'held' | 'alerts'> {
   /** How far the node's clock is ahead of the browser's. */
   clockOffsetMs: number;
   isInterrupted: boolean;
 }
 
-const NONE: Changes = { worklist: 0, alerts: [], clockOffsetMs: 0, isInterrupted: false };
+const NONE: Changes = { worklist: 0, held: 0, alerts: [], clockOffsetMs: 0, isInterrupted: false };
 const ChangesContext = createContext(NONE);
 
 export const useChanges = () => useContext(ChangesContext);

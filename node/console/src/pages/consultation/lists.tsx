@@ -1,12 +1,13 @@
 // The hospital's requests, and the expert's worklist.
 import { Radio } from 'antd';
 import { useState } from 'react';
-import { api, BACKGROUND, call } from '../../api/client';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { caseRoute, CASES, isOpen, type Summary } from '../../api/consultation';
 import { type Column, PagedTable, usePages } from '../../components/table';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { Interruption } from './banner';
+import { HeldReadings } from './identity';
 import { Deadlines, patientOf, StateTags, studyOf, UrgencyTag } from './summary';
 
 type List = 'requested' | 'worklist';
@@ -17,9 +18,11 @@ export const Worklist = () => <CaseList list="worklist" />;
 function CaseList({ list }: { list: List }) {
   const { t } = useText();
   const [all, setAll] = useState(false);
+  const [held, setHeld] = useState<Schema['HeldReading'][]>([]);
   const { query, rows } = usePages([CASES, list, all], async ({ query: { cursor } }) => {
     const params = { query: { list, all, cursor: cursor ? Number(cursor) : undefined } };
-    const { items, next } = await call(api.GET('/consultations', { params, ...BACKGROUND }));
+    const { items, next, held = [] } = await call(api.GET('/consultations', { params, ...BACKGROUND }));
+    if (!cursor) setHeld(held);
     return { items, next: next?.toString(), truncated: false };
   });
   // A case can move between two pages while they are read.
@@ -28,6 +31,7 @@ function CaseList({ list }: { list: List }) {
   return (
     <>
       <Interruption />
+      <HeldReadings studies={held} />
       <div className="row spread">
         <p className="muted grow">{t(list === 'worklist' ? 'worklistHelp' : 'requestedHelp')}</p>
         <Radio.Group value={all} onChange={event => setAll(event.target.value)} options={views} />

@@ -14,6 +14,7 @@ import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
 import { Discussion } from './discussion';
 import { Writing } from './editor';
+import { Doubt } from './identity';
 import { Images, type Show, useIsViewable, type View } from './images';
 import { Material, Question } from './material';
 import { Reports } from './reports';
@@ -43,6 +44,7 @@ function CaseView({ of }: { of: Case }) {
     <>
       <Heading of={of} />
       <CriticalFindings of={of} />
+      <Doubt of={of} />
       <News of={of} />
       <Vacancies of={of} />
       {of.undelivered && <Notice type="info" title={t('undelivered')} />}

@@ -34,12 +34,13 @@ export function Reports({ of }: { of: Case }) {
   );
 }
 
-function Heading({ of: { version, status, signer, superseded, time } }: { of: Report }) {
+function Heading({ of: { version, status, signer, superseded, withdrawn, time } }: { of: Report }) {
   const { t, term } = useText();
   return (
     <>
       {!!version && <strong>{t('versionNumber', { version })} </strong>}
-      <span className={`tag ${superseded ? 'plain' : signer ? 'good' : 'caution'}`}>{term('reportStatus', status)}</span>{' '}
+      <span className={`tag ${superseded || withdrawn ? 'plain' : signer ? 'good' : 'caution'}`}>{term('reportStatus', status)}</span>{' '}
+      {withdrawn && <span className="tag alarm">{term('caseAlert', 'report-withdrawn')}</span>}{' '}
       {superseded && <span className="tag alarm">{t('reportSuperseded')}</span>} <span className="muted">{formatMinute(time)}</span>
     </>
   );
@@ -51,6 +52,7 @@ function Content({ id, of }: { id: string; of: Report }) {
   const address = (form: string) => caseAddress(id, `reports/${of.version}/${form}`);
   return (
     <div className="stack tight report-version">
+      {of.withdrawn && <Notice type="warning" title={t('caseReportWithdrawn')} />}
       {of.study_changed && <Notice type="warning" title={t('studyChangedSince')} />}
       {of.reason && <div><h3>{t('correctionReason')}</h3><p className="written">{of.reason}</p></div>}
       <ReportSections text={of.text} />

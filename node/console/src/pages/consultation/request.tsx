@@ -8,6 +8,7 @@ import { Dialog, Field, FormDialog, TextField } from '../../components/form';
 import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
 import { AttachmentPicker, type Picked, uploadsOf } from './attachments';
+import { Doubt } from './identity';
 import { Assignments, Vacancies } from './routing';
 
 type Study = Schema['HistoryStudy'];
@@ -136,6 +137,7 @@ function Outcome({ of, onClose }: { of: Case; onClose: () => void }) {
       <div className="stack">
         {!!of.assignments.length && <Notice type="success" title={t('requestAssigned')} />}
         {!of.assignments.length && !of.vacancies.length && <Notice type="info" title={t('requestRouting')} />}
+        <Doubt of={of} />
         <Vacancies of={of} />
         <Assignments of={of} />
         <div className="row">

@@ -15,6 +15,8 @@ function useExclusions() {
 export function Vacancies({ of }: { of: Case }) {
   const { t, term } = useText();
   const describe = useExclusions();
+  // The warning about the doubt gives the reason.
+  if (of.identity === 'in-doubt') return null;
   return of.vacancies.map(({ duty, excluded, refusal }, index) => (
     <Notice
       key={index}

@@ -9,6 +9,7 @@ import { Field, FormDialog, TextField } from '../../components/form';
 import { useText } from '../../i18n';
 import { AttachmentPicker, type Picked, uploadsOf } from './attachments';
 import { RaiseDialog } from './critical';
+import { ConfirmPatient } from './identity';
 import { PriorsField } from './request';
 
 const STEPS = ['critical', 'request-material', 'decline', 'supplement', 'reopen', 'cancel'] as const;
@@ -30,6 +31,7 @@ export function Steps({ of }: { of: Case }) {
             {t(of.summary.own?.state === 'offered' ? 'acceptCase' : 'resumeReading')}
           </Button>
         )}
+        <ConfirmPatient of={of} />
         {STEPS.filter(it => of.actions.includes(it)).map(it => (
           <Button key={it} danger={it === 'critical'} onClick={() => setStep(it)}>{term('caseStep', it)}</Button>
         ))}
@@ -59,7 +61,7 @@ function MaterialDialog({ of, onClose }: { of: Case; onClose: () => void }) {
   const { id, patient_id: patient } = of.summary;
   // A lookup is audited and counted, so it waits until it is wanted.
   const history = useQuery({ queryKey: ['case-history', id], queryFn: () => call(api.POST('/patients/history', { body: { patient } })), enabled: false });
-  const known = new Set(of.studies.map(it => it.study_uid));
+  const known = new Set(of.studies.filter(it => !it.withdrawn).map(it => it.study_uid));
   // Several issuers may use the same patient ID.
   const studies = history.data?.studies.some(it => known.has(it.study_uid)) ? history.data.studies : [];
 

@@ -14,6 +14,7 @@ export function CaseTimeline({ of }: { of: Case }) {
     const assignment = of.assignments.find(it => it.number === number);
     const study = of.studies.find(it => it.study_uid === detail);
     const group = kind === 'reported' ? 'reportStatus' : kind === 'declined' ? 'exclusion' : undefined;
+    if (kind === 'report-withdrawn') return [t('versionNumber', { version: detail ?? '' })];
     return [
       assignment && !by && nameOf(assignment.expert),
       assignment && kind === 'assigned' && term('duty', assignment.duty),

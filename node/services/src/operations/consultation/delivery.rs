@@ -9,8 +9,10 @@ use tessera_api::{Error, Result};
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::say;
 use tessera_base::time::rfc3339;
-use tessera_site::features::consultation::wire::{Event, Person, Source};
-use tessera_site::features::consultation::{Case, ConsultationError, Filing, Notice, ReportStatus};
+use tessera_site::features::consultation::wire::{Event, Person};
+use tessera_site::features::consultation::{
+    Case, ConsultationError, Filing, Identity, Notice, NoticeKind, ReportStatus,
+};
 use tessera_site::{SiteError, catalogue};
 use tokio::time::{sleep, timeout};
 
@@ -53,6 +55,8 @@ impl Operations {
             },
             is_superseded: state.is_superseded(it),
             is_study_changed: state.has_study_changed(it),
+            is_in_doubt: state.identity != Identity::Undoubted,
+            is_withdrawn: it.is_withdrawn,
             service: request.service,
             requester_name: self.site_name(state.owner()),
             requested_by: request.requester.name.clone(),
@@ -95,16 +99,22 @@ impl Operations {
         let object =
             catalogue::object(self.archive.catalogue().view(), &consultation_report_uids(case.id(), version).1)?;
         // A withdrawn study may have moved to another patient, and the report with it.
-        let object = object.filter(|_| case.is_requested_by(&caller) && case.state.study().source != Source::Withdrawn);
+        let object =
+            self.answer(self.consultations().study_of(&case))?.and(object).filter(|_| case.is_requested_by(&caller));
         let object = object.ok_or_else(|| {
-            Error::refused("this version is not filed here; the requesting site files the signed ones")
+            Error::refused(
+                "this version is not filed here, or was withdrawn; the requesting site files the signed ones",
+            )
         })?;
         let archive = self.archive.clone();
         Ok(tokio::task::spawn_blocking(move || archive.report_file(&object)).await??)
     }
 
     async fn file_report(&self, Filing { case, version }: &Filing) -> anyhow::Result<()> {
-        let Some(case) = self.consultations().book.get(case)? else { return Ok(()) };
+        let Some(case) = self.consultations().revalidate(case)? else { return Ok(()) };
+        if case.state.version(*version).is_some_and(|it| it.is_withdrawn) {
+            return Ok(());
+        }
         // The study may have been moved to another patient a moment ago.
         let Some(study) = self.consultations().study_of(&case)? else { return Ok(()) };
         let earlier = case.state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
@@ -146,7 +156,8 @@ pub async fn send_notices(operations: Arc<Operations>, webhook: Webhook) -> anyh
         }
         for notice in notices {
             let (Notice { case, entry, site, user, at, .. }, kind) = (&notice, <&str>::from(notice.kind));
-            let data = json!({"consultation": case.to_string(), "site": site.as_str(), "user": user});
+            let id = (notice.kind != NoticeKind::Held).then(|| case.to_string());
+            let data = json!({"consultation": id, "site": site.as_str(), "user": user});
             let body = json!({"type": format!("consultation.{kind}"), "timestamp": rfc3339(at.0), "data": data});
             let is_expired = operations.site.base.clock.now().since(*at) > NOTICE_LIFETIME_MS;
             if is_expired {

@@ -92,6 +92,7 @@ fn parse_step(action: CaseAction) -> Result<Step, InvalidField> {
             Step::Phoned { finding: parse_finding(&finding)?, to, at: parse_time(&time)?, note }
         }
         CaseAction::Seen => Step::Seen,
+        CaseAction::ConfirmPatient => Step::ConfirmPatient,
     })
 }
 
@@ -111,6 +112,7 @@ impl ConsultationApi for Operations {
             phone: call.phone,
             panel: call.panel.unwrap_or(1),
             accepts_associate: call.accepts_associate,
+            confirms_patient: call.confirms_patient,
         };
         let caller = self.caller();
         for study in std::iter::once(&new.study).chain(&new.material.priors) {
@@ -163,7 +165,7 @@ impl ConsultationApi for Operations {
         }
         let (revision, alerting) = (service.book.revision(), service.alerting(&caller));
         if !alerting.is_empty() {
-            self.record_list().await?;
+            self.record_list(alerting.iter().map(|it| it.subject()).collect()).await?;
         }
         let worklist =
             service.book.active().iter().filter(|it| it.assignment_to(&caller).is_some_and(|it| it.is_open())).count();
@@ -171,6 +173,7 @@ impl ConsultationApi for Operations {
             revision,
             now: rfc3339(self.site.base.clock.now().0),
             worklist: worklist as u32,
+            held: self.answer(service.held(&caller))?.len() as u32,
             alerts: alerting.iter().map(|it| self.case_summary(&caller, it)).collect(),
         })
     }
@@ -239,28 +242,26 @@ impl Operations {
         Ok(service::NewMaterial { text, priors, files })
     }
 
-    async fn record_list(&self) -> Result<()> {
-        let caller = self.caller();
-        self.answer(
-            self.site
-                .users
-                .audit
-                .record_access(&caller, Action::ConsultationList, Concerning::Nobody, String::new())
-                .await,
-        )
+    async fn record_list(&self, shown: Vec<Concerning>) -> Result<()> {
+        let (audit, caller) = (&self.site.users.audit, self.caller());
+        self.answer(audit.record_access(&caller, Action::ConsultationList, Concerning::Nobody, String::new()).await)?;
+        self.answer(audit.record_listed(&caller, "consultations", shown).await)
     }
 
     async fn case_list(&self, list: List, is_all: bool, cursor: Option<u64>) -> Result<CaseList> {
-        self.record_list().await?;
         let (this, caller) = (self.clone(), self.caller());
-        tokio::task::spawn_blocking(move || {
+        let read = move || {
             let page = this.answer(this.consultations().page(&caller, list, is_all, cursor))?;
-            Ok(CaseList {
-                items: page.cases.iter().map(|it| this.case_summary(&caller, it)).collect(),
-                next: page.next,
-            })
-        })
-        .await?
+            let items = page.cases.iter().map(|it| this.case_summary(&caller, it)).collect();
+            let held = (list == List::Requested && cursor.is_none()).then(|| this.consultations().held(&caller));
+            let held = Vec::from_iter(this.answer(held.transpose())?.into_iter().flatten().map(shown::held_reading));
+            let subjects = held.iter().map(|it| Concerning::Study(it.study_uid.clone()));
+            let subjects = subjects.chain(page.cases.iter().map(|it| it.subject())).collect();
+            Result::Ok((CaseList { items, next: page.next, held }, subjects))
+        };
+        let read: Result<_> = tokio::task::spawn_blocking(read).await?;
+        let (cases, shown) = read?;
+        self.record_list(shown).await.map(|()| cases)
     }
 
     pub async fn case_attachment(&self, id: &str, attachment: &str) -> Result<File> {
@@ -272,6 +273,10 @@ impl Operations {
         let notices = self.consultations().writer.notices.all().unwrap_or_default();
         let own = || active.iter().filter(|it| it.is_own()).map(|it| &it.state);
         let counts = [
+            (
+                self.consultations().held(&self.caller()).map_or(0, |it| it.len()),
+                "studies are not sent for hosted reading because the patient's identity is under review",
+            ),
             (
                 own().flat_map(|it| &it.critical).filter(|it| it.told.is_none()).count(),
                 "critical findings are not acknowledged",

@@ -3,14 +3,14 @@
 use tessera_api::Result;
 use tessera_api::consultation::{
     CaseAssignment, CaseAttachment, CaseEvent, CaseEventKind as Kind, CaseReport, CaseSummary, Consultation,
-    ConsultedStudy, CriticalAlert, Exclusion, KeyImage, Participant, ReportDraft, RoutingChoice, Vacancy,
+    ConsultedStudy, CriticalAlert, Exclusion, HeldReading, KeyImage, Participant, ReportDraft, RoutingChoice, Vacancy,
 };
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::time::rfc3339;
 use tessera_clinical::consultation::routing::Obstacle;
 use tessera_consensus::UnixMillis;
 use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, StudyChange};
-use tessera_site::features::consultation::{Case, CaseState, IssuedReport};
+use tessera_site::features::consultation::{Case, CaseState, IssuedReport, Remark};
 use tessera_site::{Caller, catalogue};
 
 use super::super::Operations;
@@ -30,8 +30,30 @@ fn exclusions(excluded: &[(Obstacle, u32)]) -> Vec<Exclusion> {
         .collect()
 }
 
+pub(super) fn held_reading(study: catalogue::StudyRecord) -> HeldReading {
+    let it = study.description;
+    HeldReading {
+        study_uid: it.study,
+        patient_name: it.patient_name,
+        patient_id: it.patient_id,
+        sex: it.sex,
+        birth_date: it.birth_date,
+        modality: Vec::from_iter(study.modalities).join("+"),
+        description: it.study_description,
+        received: rfc3339(study.first_received_ms),
+    }
+}
+
 /// An entry's kind, text, assignment and detail. `None` for one that means nothing to people.
 fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a str, Option<EntryId>, Option<String>)> {
+    if let Some(remark) = Remark::of(entry) {
+        return Some(match remark {
+            Remark::Doubt => (Kind::IdentityInDoubt, "", None, None),
+            Remark::Confirmed(by) => (Kind::PatientConfirmed, "", None, Some(by.into())),
+            Remark::Resolved => (Kind::IdentityResolved, "", None, None),
+            Remark::ReportWithdrawn(version) => (Kind::ReportWithdrawn, "", None, Some(version.to_string())),
+        });
+    }
     let finding = |id: &EntryId| state.critical.iter().find(|it| it.id == *id).map_or("", |it| &it.name);
     Some(match &entry.event {
         Event::Requested(_) => (Kind::Requested, "", None, None),
@@ -142,6 +164,7 @@ impl Operations {
             time: time(it.at),
             superseded: case.state.is_superseded(it),
             study_changed: case.state.has_study_changed(it),
+            withdrawn: it.is_withdrawn,
             filed: filed.map(|object| object.description.sop_instance),
         })
     }
@@ -208,6 +231,7 @@ impl Operations {
         Ok(Consultation {
             summary: self.case_summary(caller, case),
             outgoing: case.is_requested_by(caller),
+            identity: state.identity.into(),
             question: request.question.clone(),
             history: request.material.text.clone(),
             department: request.department.clone(),

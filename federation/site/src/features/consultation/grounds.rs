@@ -1,0 +1,246 @@
+//! What each study's place in a case rests on, and what the case's log says once that no longer holds.
+
+use std::sync::Arc;
+
+use tessera_clinical::consultation::routing::Obstacle;
+use tessera_federation::ConsultationId;
+use tessera_policy::{Identifier, Role, Uid};
+
+use super::dispatch::assertion;
+use super::wire::{Ending, Event, Source, Study, StudyChange};
+use super::writer::Change;
+use super::{Assignment, Case, CaseBook, CaseState, Consultations, Identity, Remark, report_uids};
+use crate::Result;
+use crate::catalogue::copies::Closed;
+use crate::catalogue::retired::{self, Retirement};
+use crate::catalogue::{self, LocalPatient, StudyRecord};
+use crate::features::validity::{Derived, Ground, Validity, Viewer};
+use crate::retry::{retry_on_error, run_checks};
+use crate::store::Prefix;
+
+/// The grounds of the priors at third sites, which only the lookup that found them knows.
+pub(super) type OutsideGrounds = Vec<(Uid, Vec<Ground>)>;
+
+fn name_of(case: ConsultationId, study: &Uid) -> Vec<u8> {
+    [case.as_bytes(), study.as_str().as_bytes()].concat()
+}
+
+/// An own study is `patient`'s. A prior is also beyond doubt, and has an identifier of the `main` study.
+fn own_grounds(validity: &Validity, main: &Uid, uid: &Uid, patient: LocalPatient) -> Result<Vec<Ground>> {
+    let mut grounds = vec![Ground::Patient { study: uid.to_string(), patient }, Ground::Released(uid.to_string())];
+    let record = |uid: &Uid| catalogue::study(validity.catalogue.view(), uid.as_str());
+    if let Some((study, prior)) = record(main)?.zip(record(uid)?).filter(|(study, it)| study.patient != it.patient) {
+        let ours = validity.identities.resolve(&study)?;
+        let is_shared = |it: &&Identifier| validity.identities.belongs_to(&prior, std::slice::from_ref(it));
+        let shared = ours.linked.iter().find(is_shared).unwrap_or(&ours.local);
+        grounds.extend(
+            [main, uid].map(|it| Ground::Identity { study: it.to_string(), identifiers: vec![shared.clone()] }),
+        );
+    }
+    grounds.extend((uid != main).then(|| Ground::Undoubted(uid.to_string())));
+    Ok(grounds)
+}
+
+fn readers_elsewhere(state: &CaseState) -> impl Iterator<Item = &Assignment> {
+    state.assignments.iter().filter(|it| it.has_access && it.offer.expert.site != *state.owner())
+}
+
+impl CaseBook {
+    /// A study's cases, each with the patient whose study it was then.
+    pub(super) fn watchers(&self, uid: &str) -> Result<Vec<(ConsultationId, LocalPatient)>> {
+        Ok(self.store.get(Prefix::StudyConsultations, uid.as_bytes())?.unwrap_or_default())
+    }
+
+    /// The grounds of a study in an own case. Release 0.2 stored none, so its cases' follow from present facts.
+    pub(super) fn grounds(&self, validity: &Validity, case: &Case, study: &Study) -> Result<Vec<Ground>> {
+        let main = &case.state.study().uid;
+        match (validity.stored(Derived::Case, &name_of(case.id(), &study.uid))?, &study.source) {
+            (Some(stored), _) => Ok(stored),
+            (None, Source::Elsewhere { patient }) => Ok(vec![Ground::Identity {
+                study: main.to_string(),
+                identifiers: Vec::from_iter(Identifier::parse(patient)),
+            }]),
+            (None, _) => {
+                let then = self.watchers(study.uid.as_str())?.into_iter().find(|(id, _)| *id == case.id());
+                let (_, patient) =
+                    then.ok_or_else(|| crate::SiteError::inconsistent("a consultation's study is not watched"))?;
+                own_grounds(validity, main, &study.uid, patient)
+            }
+        }
+    }
+
+    /// Whether a study of an own case may be sent to its experts now.
+    pub(super) fn may_send(&self, validity: &Validity, case: &Case, study: &Study) -> Result<bool> {
+        let main = case.state.study();
+        let (mut grounds, is_prior) = (self.grounds(validity, case, main)?, study.uid != main.uid);
+        if is_prior {
+            grounds.extend(self.grounds(validity, case, study)?);
+        }
+        if is_prior || case.state.identity != Identity::Confirmed {
+            grounds.push(Ground::Undoubted(main.uid.to_string()));
+        }
+        Ok(validity.check(Viewer::Node, &grounds)?.is_none())
+    }
+}
+
+impl Consultations {
+    pub(super) fn is_in_doubt(&self, uid: &str) -> Result<bool> {
+        Ok(self.holder.validity.check(Viewer::Node, &[Ground::Undoubted(uid.into())])?.is_some())
+    }
+
+    fn why_void(&self, case: &Case, study: &Study) -> Result<Option<Closed>> {
+        let validity = &self.holder.validity;
+        validity.check(Viewer::Node, &self.book.grounds(validity, case, study)?)
+    }
+
+    /// The study of one of this node's cases, unless it was withdrawn or has moved to another patient.
+    pub fn study_of(&self, case: &Case) -> Result<Option<StudyRecord>> {
+        // Read first, so that a move after the check cannot put the new patient's name on a report.
+        let (main, study) =
+            (case.state.study(), catalogue::study(self.catalogue.view(), case.state.study().uid.as_str())?);
+        let stands = case.is_own() && main.source != Source::Withdrawn && self.why_void(case, main)?.is_none();
+        Ok(study.filter(|_| stands))
+    }
+
+    /// Stores the grounds of a case's new studies, and has it told of their changes since they were described.
+    pub(super) fn watch(
+        &self,
+        change: &mut Change,
+        main: &Uid,
+        studies: &[Study],
+        mut grounds: OutsideGrounds,
+    ) -> Result<()> {
+        let (validity, id) = (&self.holder.validity, change.record.id);
+        for uid in studies.iter().filter(|it| it.reference().is_some()).map(|it| &it.uid) {
+            let Some(study) = catalogue::study(self.catalogue.view(), uid.as_str())? else { continue };
+            let mut watchers = self.book.watchers(uid.as_str())?;
+            watchers.retain(|(other, _)| *other != id);
+            watchers.push((id, study.patient.clone()));
+            self.store.put(&mut change.batch, Prefix::StudyConsultations, uid.as_str().as_bytes(), &watchers);
+            catalogue::mark_changed(&mut change.batch, uid.as_str());
+            grounds.push((uid.clone(), own_grounds(validity, main, uid, study.patient)?));
+        }
+        grounds.iter().for_each(|(uid, it)| validity.put(&mut change.batch, Derived::Case, &name_of(id, uid), it));
+        Ok(())
+    }
+
+    /// Brings an own case's log up to the present facts, and returns the case.
+    pub fn revalidate(&self, id: &ConsultationId) -> Result<Option<Arc<Case>>> {
+        let _updating = self.book.lock();
+        let Some(case) = self.book.get(id)? else { return Ok(None) };
+        let events = if case.is_own() {
+            [self.withdrawn_reports(&case)?, self.consequences(&case)?].concat()
+        } else {
+            Vec::new()
+        };
+        if events.is_empty() {
+            return Ok(Some(case));
+        }
+        let mut change = Change::of(&case);
+        events.into_iter().try_for_each(|event| self.writer.append(&mut change, None, event))?;
+        Ok(Some(self.writer.commit(change)?.0))
+    }
+
+    fn withdrawn_reports(&self, case: &Case) -> Result<Vec<Event>> {
+        let (uid, mut events) = (case.state.study().uid.as_str(), Vec::new());
+        for version in case.state.reports.iter().filter(|it| !it.is_withdrawn).filter_map(|it| it.version) {
+            let retired = retired::get(self.catalogue.view(), uid, &report_uids(case.id(), version).1)?;
+            events.extend(
+                retired.filter(|it| it.why == Retirement::Withdrawn).map(|_| Remark::ReportWithdrawn(version).event()),
+            );
+        }
+        Ok(events)
+    }
+
+    /// The entries that follow from grounds that are gone, and from a doubt that has begun or ended.
+    fn consequences(&self, case: &Case) -> Result<Vec<Event>> {
+        let (state, main) = (&case.state, case.state.study());
+        let withdrawal = |study: &Study| Event::StudyChanged {
+            change: StudyChange::Withdrawn,
+            study: Box::new(Study { source: Source::Withdrawn, ..study.clone() }),
+            patient: state.patient.clone(),
+        };
+        if main.source == Source::Withdrawn {
+            return Ok(Vec::new());
+        }
+        if self.why_void(case, main)?.is_some() {
+            let cancellation = state.is_open.then(|| Event::Cancelled { reason: String::new() });
+            return Ok([withdrawal(main)].into_iter().chain(cancellation).collect());
+        }
+        let (is_in_doubt, mut events) = (self.is_in_doubt(main.uid.as_str())?, Vec::new());
+        if is_in_doubt == (state.identity == Identity::Undoubted) && state.phase() != super::Phase::Cancelled {
+            events.push(if is_in_doubt { Remark::Doubt } else { Remark::Resolved }.event());
+        }
+        for prior in state.studies[1..].iter().filter(|it| it.source != Source::Withdrawn) {
+            let is_gone = match self.why_void(case, prior)? {
+                // A third site's newer revision is still the patient's.
+                None | Some(Closed::Revised) => is_in_doubt && state.is_open,
+                Some(Closed::InDoubt) => state.is_open,
+                Some(_) => true,
+            };
+            events.extend(is_gone.then(|| withdrawal(prior)));
+        }
+        // Last, because an expert gets no entry after this one.
+        if is_in_doubt && state.identity != Identity::Confirmed {
+            events.extend(readers_elsewhere(state).map(|it| Event::Ended(it.id, Ending::AccessEnded)));
+        }
+        Ok(events)
+    }
+
+    pub(crate) async fn run_access(self: Arc<Self>) -> Result<()> {
+        let wake = |is_idle: bool| {
+            [self.writer.changes.on_change()].into_iter().chain(is_idle.then(|| self.book.on_change())).collect()
+        };
+        run_checks(&*self.runtime, wake, || self.check_all()).await
+    }
+
+    /// Checks the open cases and the held studies, and returns whether there are any.
+    pub(crate) async fn check_all(&self) -> Result<bool> {
+        let open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.state.is_open));
+        for case in &open {
+            retry_on_error(self.decline_without_account(&case.id()), "a consultation's account check")?;
+            retry_on_error(self.check_access(&case.id()).await, "a consultation's access check")?;
+        }
+        Ok(self.release_held()? || !open.is_empty())
+    }
+
+    /// Hands back the assignments of this node's experts whose accounts have ended, so that others get them.
+    fn decline_without_account(&self, id: &ConsultationId) -> Result<()> {
+        let _updating = self.book.lock();
+        let Some(mut case) = self.book.get(id)? else { return Ok(()) };
+        for it in case.clone().state.assignments.iter().filter(|it| it.is_open()) {
+            let expert = &it.offer.expert;
+            if self.config.is_own(&expert.site) && self.reading_role(&expert.site, &expert.user)?.is_none() {
+                let (mut change, obstacle) = (Change::of(&case), Some(Obstacle::NoAccount));
+                let declined = Event::Declined { assignment: it.id, obstacle, reason: String::new() };
+                self.writer.append(&mut change, Some(expert.clone()), declined)?;
+                case = self.writer.commit(change)?.0;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the assignments that the rules no longer allow, as after an opt-out or the end of a contract. Old knowledge
+    /// alone ends none: it stops new fetches, and the expert finishes with what has arrived.
+    async fn check_access(&self, id: &ConsultationId) -> Result<()> {
+        let case = self.revalidate(id)?.filter(|it| it.is_own() && readers_elsewhere(&it.state).next().is_some());
+        let Some(case) = case else { return Ok(()) };
+        let (was_paused, evidence) = (self.is_paused(&case)?, self.evidence(&case, false).await?);
+        let mut ended = Vec::new();
+        for it in readers_elsewhere(&case.state) {
+            let refusal =
+                self.holder.authoriser.case_refusal(&evidence, &assertion(&it.offer.expert, Role::Radiologist)?)?;
+            ended.extend(refusal.filter(|it| it.is_lasting).map(|_| Event::Ended(it.id, Ending::AccessEnded)));
+        }
+        if ended.is_empty() || was_paused || self.is_paused(&case)? {
+            return Ok(());
+        }
+        self.append_if_unchanged(&case, ended).map(drop)
+    }
+
+    /// A correction pauses disclosure only until the study is registered again.
+    fn is_paused(&self, case: &Case) -> Result<bool> {
+        let mut own = case.state.studies.iter().filter(|it| it.reference().is_some());
+        own.try_fold(false, |any, it| Ok(any || self.holder.registrations.is_being_replaced(it.uid.as_str())?))
+    }
+}

@@ -1,0 +1,111 @@
+//! Hosted reading: a new study becomes a request by itself, or is held while its patient's identity is under review.
+
+use tessera_clinical::Day;
+use tessera_clinical::consultation::hosting::{self, Hosting};
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::wire::Person;
+use super::{Consultations, NewCase, Notice, NoticeKind};
+use crate::catalogue::{self, StudyRecord, declared};
+use crate::features::policy::PolicyDocument;
+use crate::features::reports;
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result};
+
+/// An older study is taken to be part of an archive that is being imported, and is not sent for hosted reading.
+const HOSTED_DAYS_MAX: i32 = 7;
+pub(super) const HOSTED_QUESTION: &str = "托管阅片";
+/// Held studies that are listed.
+const HELD_MAX: usize = 1_000;
+
+impl Consultations {
+    /// The caller's studies that are not sent for hosted reading because of a doubt, oldest first.
+    pub fn held(&self, caller: &Caller) -> Result<Vec<StudyRecord>> {
+        let mut held = Vec::new();
+        for uid in self.store.all::<String>(Prefix::HeldReadings, HELD_MAX)? {
+            held.extend(catalogue::study(self.catalogue.view(), &uid)?.filter(|it| caller.may_see(&it.site)));
+        }
+        held.sort_by_key(|it| it.first_received_ms);
+        Ok(held)
+    }
+
+    fn is_held(&self, uid: &str) -> Result<bool> {
+        Ok(self.store.get::<String>(Prefix::HeldReadings, uid.as_bytes())?.is_some())
+    }
+
+    fn hold(&self, uid: &str, Person { site, user, .. }: Person) -> Result<()> {
+        if self.is_held(uid)? {
+            return Ok(());
+        }
+        let (mut batch, case, entry) =
+            (Batch::new(), ConsultationId::from_bytes([0; 16]), u64::from_be_bytes(self.runtime.random()));
+        self.store.put(&mut batch, Prefix::HeldReadings, uid.as_bytes(), &uid);
+        self.writer
+            .notices
+            .put(&mut batch, &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site, user });
+        self.store.submit(batch).map(|_| self.book.announce())
+    }
+
+    pub(super) fn forget_held(&self, uid: &str) -> Result<()> {
+        if self.is_held(uid)? {
+            self.store.remove(Prefix::HeldReadings, uid.as_bytes())?;
+            self.book.announce();
+        }
+        Ok(())
+    }
+
+    /// Has the held studies looked at again whose doubt or hosting has ended. Returns whether any is held.
+    pub(super) fn release_held(&self) -> Result<bool> {
+        let held = self.held(&Caller::anonymous(self.config.default_site().id.clone()))?;
+        for study in &held {
+            if !self.is_in_doubt(&study.description.study)? || self.hosting_for(study)?.is_none() {
+                let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+                catalogue::mark_changed(&mut batch, &study.description.study);
+                self.store.submit(batch)?;
+            }
+        }
+        Ok(!held.is_empty())
+    }
+
+    /// The hosting entry that a study falls under, if it is recent and was under one when it arrived.
+    pub(super) fn hosting_for(&self, study: &StudyRecord) -> Result<Option<hosting::Entry>> {
+        let (site, modalities) = (study.site.parse()?, Vec::from_iter(study.modalities.iter().cloned()));
+        let hosting = self.standards.hosting(&site)?;
+        let Some(entry) = hosting.value.entry_for(&modalities) else { return Ok(None) };
+        // A study that is only in the hospital's PACS is read there.
+        let harvested = declared::entry(self.catalogue.view(), &study.description.study)?;
+        if harvested.is_some_and(|it| matches!(it.state, declared::State::Declared | declared::State::Retrieved)) {
+            return Ok(None);
+        }
+        let versions = self.standards.documents.versions(&PolicyDocument::Hosting.subject(&site))?;
+        let was_hosted = match versions.iter().find(|it| it.time.0 <= study.first_received_ms) {
+            Some(then) if then.number() == hosting.version => true,
+            Some(then) => Hosting::parse(&self.standards.documents.text(then)?)
+                .is_ok_and(|it| it.entry_for(&modalities).is_some()),
+            None => false,
+        };
+        let is_new =
+            was_hosted && self.clock.now().0.saturating_sub(study.first_received_ms) < HOSTED_DAYS_MAX as u64 * DAY_MS;
+        let today = self.standards.today()?;
+        let is_recent = Day::parse(&study.description.study_date).is_none_or(|day| today.since(day) <= HOSTED_DAYS_MAX);
+        // A review may take longer than a study counts as recent.
+        Ok(((is_new && is_recent) || self.is_held(&study.description.study)?).then(|| entry.clone()))
+    }
+
+    pub(super) fn request_hosted(&self, study: &StudyRecord, entry: hosting::Entry) -> Result<()> {
+        let objects = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
+        if !reports::current(&*self.retrieval.copies.images, &objects)?.is_empty() {
+            return self.forget_held(&study.description.study);
+        }
+        let name = self.accounts.display_name(&entry.responsible)?.filter(|it| !it.is_empty());
+        let (site, user) = (study.site.parse()?, entry.responsible);
+        let requester = Person { site, name: name.unwrap_or_else(|| user.clone()), user, title: None };
+        if self.is_in_doubt(&study.description.study)? {
+            return self.hold(&study.description.study, requester);
+        }
+        let mut request = self.request_for(study, requester, &NewCase::default())?;
+        request.hosting = Some((entry.provider.parse()?, entry.mode));
+        self.open(request, &[], Vec::new(), None).map(drop)
+    }
+}
