@@ -62,6 +62,7 @@ fn a_full_chain_drops_its_link_and_holds_up_no_other() {
     let (node, full, free) = (&world[B], patient(1), patient(2));
     // The commands in the outbox, and all that are pending.
     let counts = || (node.outbox().waiting(), node.pending_commands().expect("a working disk"));
+    node.load_rows(&["TRIAL,1,hospital,TRIAL/2", "TRIAL,2,hospital,TRIAL/3"]);
     fill_chain(node, &full, v1::LINK);
     node.identity.links.queue_retry(&full, &free).expect("a working disk");
     node.identity.links.queue_retry(&free, &patient(3)).expect("a working disk");
@@ -96,6 +97,7 @@ fn retries_wait_while_the_outbox_is_full() {
     let consents @ [conflicted, revoked] = [(); 2].map(|()| world[B].record_grant(&shared));
     world[B].report_consent_outcome(conflicted, Err(rejections::PRESENCE_TAKEN));
     world[B].consent.recorder.revoke_pending(&revoked).expect("a working disk").expect("it is pending");
+    world[B].load_rows(&["TRIAL,1,hospital,TRIAL/2"]);
     world[B].identity.links.queue_retry(&shared, &patient(2)).expect("a working disk");
     let waiting = world[B].outbox().waiting();
 

@@ -49,6 +49,7 @@ pub(super) enum Unlinked {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Basis {
     Rows,
+    #[cfg(test)]
     Unchecked,
 }
 
@@ -85,7 +86,7 @@ impl Links {
                 related.push((unscoped, false));
             }
         }
-        related.extend(self.identities.former_identifiers(identifier)?.into_iter().map(|former| (former, false)));
+        related.extend(self.identities.own_former_identifiers(identifier)?.into_iter().map(|former| (former, false)));
         for (one, other) in self.store.all::<Pair>(Prefix::PendingUnlinks, QUEUE_MAX)? {
             if one == *identifier {
                 related.push((other, false));
@@ -173,6 +174,10 @@ impl Links {
             link.ended.is_none() && link.details.site == *site && link.details.other.as_ref() == Some(local)
         };
         if let Some(link) = history::look_up(self.ledger.replica(), &reading_keys)?.links.iter().find(is_it) {
+            // A replica that is being downloaded again may have the link and not yet its removal.
+            if !self.ledger.progress().caught_up {
+                return self.queue_retry(local, other).map(|()| false);
+            }
             // It was written before a restore from backup.
             return self.store.write(Prefix::Links, &name, &link.place.tag).map(|_| false);
         }
@@ -221,8 +226,13 @@ impl Links {
         links.retain(|FoundLink { ended, details, .. }| {
             ended.is_none() && self.config.is_own(&details.site) && details.other.as_ref() == Some(local)
         });
-        if links.is_empty() && (self.is_linked(local, other)? || self.is_linked(other, local)?) {
-            return Ok(Unlinked::NotYet);
+        // While this node's link is pending or not downloaded yet, those that were found may be earlier ones.
+        for (one, another) in [(local, other), (other, local)] {
+            let own = self.store.get::<Tag>(Prefix::Links, &pair_name(one, another))?;
+            let is_in_replica = own.map(|tag| machine::tag(self.ledger.state(), &tag)).transpose()?.flatten().is_some();
+            if (links.is_empty() || !is_in_replica) && self.is_linked(one, another)? {
+                return Ok(Unlinked::NotYet);
+            }
         }
         // A recovery of the core discards uncertified entries, and the resubmitted removal would overtake its link.
         if links.iter().any(|link| !self.ledger.is_certified(link.place.index)) {
@@ -253,8 +263,7 @@ impl Links {
     /// Rows that state the link again may have been loaded while its removal was pending.
     fn on_unlinked(&self, local: &Identifier, other: &Identifier) -> Result<()> {
         self.store.remove(Prefix::PendingUnlinks, &pair_name(local, other))?;
-        let is_supported = self.identities.supported_pairs(local)?.any(|paired| paired == *other);
-        if is_supported || self.identities.share_a_patient_id(local, other)? {
+        if self.is_backed(local, other)? {
             self.queue_retry(local, other)?;
         }
         Ok(())
@@ -281,9 +290,8 @@ impl Links {
     pub(crate) async fn retry_round(&self) -> Result<Round> {
         let mut round = Round::Done;
         for (local, other) in self.store.all::<Pair>(Prefix::LinkRetries, QUEUE_MAX)? {
-            // A link with a defective identifier needs its confirmed row; release 8905e2b may have queued one without.
-            let basis = if local.defect().or(other.defect()).is_some() { Basis::Rows } else { Basis::Unchecked };
-            let linked = self.link(&local, &other, basis, Priority::Live).await;
+            // Its row may have been removed since.
+            let linked = self.link(&local, &other, Basis::Rows, Priority::Live).await;
             let dequeued = linked.and_then(|_| self.store.remove(Prefix::LinkRetries, &pair_name(&local, &other)));
             round = round.and(retry_on_error(dequeued.map(drop), "a link")?);
         }
