@@ -46,7 +46,7 @@ const BRANCHES: [&str; 25] = [
 ];
 
 /// The same for the site services, which a capacity run does not have.
-pub const SERVICE_BRANCHES: [&str; 41] = [
+pub const SERVICE_BRANCHES: [&str; 46] = [
     "study corrected",
     "working copy closed",
     "fetch refused by the requester",
@@ -88,6 +88,11 @@ pub const SERVICE_BRANCHES: [&str; 41] = [
     "queued transfer completed",
     "harvested study pinned",
     "PACS request failed",
+    "retrieval refused: stale",
+    "merge undone",
+    "wrong copy open to a device",
+    "wrong film closed",
+    "granted by phone",
 ];
 
 /// Counters of faults begin with this.

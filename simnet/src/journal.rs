@@ -47,6 +47,8 @@ pub enum Promise {
     NoneSilentlyLate,
     /// A consultation's images open only under an assignment.
     AccessByAssignment,
+    /// After a wrong merge is undone, nobody reaches the other person's images.
+    RightPerson,
     /// Whatever others send, a node keeps no more than it has room for.
     Bounded,
     /// After the faults stop, all pending work finishes in bounded time.
@@ -57,7 +59,7 @@ pub enum Promise {
 
 impl Promise {
     /// All that are checked, in the order in which people read them.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::NothingLost,
         Self::OneHistory,
         Self::OneOrder,
@@ -71,6 +73,7 @@ impl Promise {
         Self::OneAssignee,
         Self::NoneSilentlyLate,
         Self::AccessByAssignment,
+        Self::RightPerson,
         Self::Bounded,
         Self::Liveness,
         Self::NoPanic,
@@ -90,6 +93,7 @@ impl Promise {
             Self::NoCaseLost | Self::OneAssignee => &["consultation requested"],
             Self::NoneSilentlyLate => &["reading escalated", "consultation overdue", "critical finding escalated"],
             Self::AccessByAssignment => &["opened by an assignment"],
+            Self::RightPerson => &["merge undone"],
             Self::Bounded => &["flood"],
             _ => return true,
         };
@@ -119,6 +123,9 @@ impl Promise {
             Self::AccessByAssignment => {
                 "A consultation's images open only for its assignee, until the assignment ends."
             }
+            Self::RightPerson => {
+                "Within 2 s of learning that a merge was undone, a hospital shows nothing that rested on it."
+            }
             Self::Bounded => "A peer that floods a hospital with requests gets no more than its share of resources.",
             Self::Liveness => "Once all faults have ended, all pending work completes promptly.",
             Self::NoPanic => "No node panics on a state that it considers impossible.",
@@ -142,6 +149,7 @@ impl fmt::Display for Promise {
             Self::OneAssignee => "one assignee per reading",
             Self::NoneSilentlyLate => "no silent delay",
             Self::AccessByAssignment => "access follows the assignment",
+            Self::RightPerson => "no access to the wrong person",
             Self::Bounded => "bounded memory and queues",
             Self::Liveness => "liveness",
             Self::NoPanic => "no panic",

@@ -46,6 +46,7 @@ pub mod plan;
 pub mod rotation;
 pub mod runtime;
 pub mod scenario;
+pub mod script;
 mod services;
 pub mod serving;
 pub mod shrink;

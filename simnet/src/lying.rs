@@ -180,6 +180,11 @@ impl Driver {
                 }
                 FollowReply::State(Some(state))
             }
+            FollowReply::Entries { from, note, mut entries, proof } if self.health.withholds() => {
+                entries.iter_mut().for_each(|entry| entry.sealed = None);
+                FollowReply::Entries { from, note, entries, proof }
+            }
+            FollowReply::Bodies(_) if self.health.withholds() => FollowReply::Bodies(Vec::new()),
             reply => reply,
         }
     }

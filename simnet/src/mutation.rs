@@ -95,13 +95,17 @@ pub enum Mutation {
     OversleepsDeadlines,
     /// Holders open a consultation's study to every user at the assignee's hospital.
     OpensToColleagues,
+    /// Holders' retrieval sessions multiply the freshness limit by 1,000.
+    FreshnessTimesThousand,
+    /// The validity check gets neither a copy's identity grounds nor its recall.
+    IgnoresCorrections,
 }
 
 /// A mutation, the plan in which it shows, and the promise that it breaks.
 pub type Trial = (Mutation, fn(u64) -> Plan, Promise);
 
 /// All of them.
-pub const TRIALS: [Trial; 41] = [
+pub const TRIALS: [Trial; 43] = [
     (Mutation::AcknowledgeBeforeFsync, Plan::first_page, Promise::NothingLost),
     (Mutation::SuccessBeforeFsync, Plan::member_without_power, Promise::NothingLost),
     (Mutation::IgnoreFailedSync, Plan::slow_failing_disk, Promise::NothingLost),
@@ -143,6 +147,8 @@ pub const TRIALS: [Trial; 41] = [
     (Mutation::KeepsReplacedExpert, Plan::county_reads, Promise::OneAssignee),
     (Mutation::OversleepsDeadlines, Plan::county_reads, Promise::NoneSilentlyLate),
     (Mutation::OpensToColleagues, Plan::county_reads, Promise::AccessByAssignment),
+    (Mutation::FreshnessTimesThousand, Plan::quietly_cut_off_holder, Promise::HolderDecides),
+    (Mutation::IgnoresCorrections, Plan::undone_merge, Promise::RightPerson),
 ];
 
 /// The first seed in which a mutation breaks `promise` first. In other seeds it may break another one sooner.

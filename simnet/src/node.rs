@@ -245,6 +245,11 @@ impl Node {
         self.disks().for_each(|disk| disk.slow_down(factor));
     }
 
+    /// The same for its Raft log alone.
+    pub fn slow_down_log(&self, factor: u32) {
+        self.raft.iter().for_each(|disk| disk.slow_down(factor));
+    }
+
     /// One of its disks fails at the next sync.
     pub fn fail_sync(&mut self) {
         let count = self.disks().count();
@@ -266,6 +271,11 @@ impl Node {
     /// It sends wrong pixels, or right ones again.
     pub fn lie(&self, lies: bool) {
         self.health.lies.store(lies, Ordering::Relaxed);
+    }
+
+    /// It withholds sealed bodies, or serves them again.
+    pub fn withhold(&self, withholds: bool) {
+        self.health.withholds.store(withholds, Ordering::Relaxed);
     }
 
     /// It lies about the ledger, or is honest again.
@@ -326,6 +336,10 @@ impl Node {
     /// Its operator asks for other keys, or gives that up.
     pub fn renew_keys(&self, asks: bool) {
         self.key_file.draw_next(asks);
+    }
+
+    pub(crate) fn key_changes(&self) -> u32 {
+        self.key_file.changes()
     }
 
     /// Whether it still goes by the ones before.
@@ -390,6 +404,9 @@ impl Node {
         }
         if self.raft.is_some() {
             self.follow_core()?;
+        }
+        if self.guard.as_ref().is_some_and(|guard| guard.unsynced() > 0) {
+            self.surroundings.journal.event("start with an unsynced signing guard", &[&self.host.bytes()]);
         }
         let life = Life::new();
         let seat = match (&mut self.raft, &mut self.guard) {

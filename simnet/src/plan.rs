@@ -15,8 +15,10 @@ use crate::mutation::Mutation;
 use crate::network::{Host, Line, Lines};
 use crate::next::{NEXT, PREVIOUS};
 use crate::people::{Attempt, Journey, Purpose};
+use crate::script::Script;
 use crate::truth::Door;
 
+mod episodes;
 mod written;
 
 const PROFILES: [Line; 3] = [Line::FIBRE, Line::COUNTY, Line::SATELLITE];
@@ -66,6 +68,8 @@ pub struct Plan {
     pub contracts: Vec<Contract>,
     /// Who requests consultations, and who reads.
     pub ladder: Option<Ladder>,
+    /// What people do at fixed times. A capacity run leaves it out.
+    pub script: Script,
     /// How old a holder's knowledge may be.
     pub freshness_limit_ms: u64,
     /// Before the first fault everybody must hold a state that was certified within this.
@@ -195,6 +199,12 @@ pub enum Fault {
     FullDisk { who: Who },
     /// Each sync takes this many times as long.
     SlowDisk { who: Who, factor: u32 },
+    /// The same for the Raft log's disk alone.
+    SlowLog { who: Who, factor: u32 },
+    /// The process is killed and started again. The machine keeps what was not synced.
+    Kill { who: Who },
+    /// It serves entries without their sealed bodies.
+    WithholdsBodies { who: Who },
     /// The wall clock is wrong by this, and is set right at the end.
     ClockJump { who: Who, by_ms: i64 },
     /// The wall clock stands still.
@@ -366,6 +376,9 @@ impl Fault {
             Self::FailedSync { .. } => "fault: failed sync",
             Self::FullDisk { .. } => "fault: full disk",
             Self::SlowDisk { .. } => "fault: slow disk",
+            Self::SlowLog { .. } => "fault: slow log",
+            Self::Kill { .. } => "fault: kill",
+            Self::WithholdsBodies { .. } => "fault: withheld bodies",
             Self::ClockJump { .. } => "fault: clock jump",
             Self::ClockStopped { .. } => "fault: stopped clock",
             Self::ClockDrift { .. } => "fault: clock drift",
@@ -566,12 +579,14 @@ impl Plan {
             journeys: journeys(size, minutes, &mut people),
             contracts: contracts(size, &mut stream(seed, "plan: contracts")),
             ladder: Ladder::draw(size, minutes, &mut stream(seed, "plan: consultations")),
+            script: Script::default(),
             freshness_limit_ms: [FRESHNESS_LIMIT_MS, 60_000, 15_000].choose(&mut people).copied().unwrap_or_default(),
             lag_ms_max: None,
             patience_ms: 180_000,
             clocks_apart_ms: stream(seed, "plan: clocks").random_range(0..2_000),
             mutation: None,
         }
+        .with_episodes(minutes.max(1))
     }
 
     /// The version of the protocol that a host's program knows, before any is replaced.
@@ -592,7 +607,7 @@ impl Plan {
             _ => journey.at_ms,
         };
         let registered_ms = self.day_ms.unwrap_or(u64::from(self.commands) * self.pause_ms_max);
-        self.journeys.iter().map(ends).max().unwrap_or(0).max(registered_ms)
+        self.journeys.iter().map(ends).max().unwrap_or(0).max(registered_ms).max(self.script.ends_ms())
     }
 
     /// How many times as far apart work items are as in a plan of a minute. Staff keep to the same pace.

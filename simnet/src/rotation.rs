@@ -58,7 +58,7 @@ impl KeyFile {
         self.0.has_next.load(Ordering::Relaxed)
     }
 
-    fn changes(&self) -> u32 {
+    pub(crate) fn changes(&self) -> u32 {
         self.0.changes.load(Ordering::Relaxed)
     }
 

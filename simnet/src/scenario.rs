@@ -15,6 +15,7 @@ use crate::network::{Host, Line, Lines};
 use crate::origin::PAUSE_MS_MIN;
 use crate::people::{Attempt, Journey, Purpose};
 use crate::plan::{Contract, FRESHNESS_LIMIT_MS, Fault, Ladder, Plan, Size, Timed, WIDE_AREA, Who};
+use crate::script::{self, Action, Moment, Person, Pulse, Script};
 use crate::truth::Door;
 
 /// Sizes for which there is a core that decides.
@@ -44,6 +45,8 @@ pub enum ScenarioError {
     NoPatient(u16),
     #[error("[consultation] names a hospital twice; give each hospital one role")]
     TwoRoles,
+    #[error("a step must have `to` if it is a grant, and not otherwise")]
+    Grantee,
 }
 
 /// What a person wrote, as a plan that waits for its seed.
@@ -94,6 +97,22 @@ struct File {
     #[serde(rename = "contract", default)]
     contracts: Vec<Standing>,
     consultation: Option<Consultation>,
+    #[serde(rename = "step", default)]
+    steps: Vec<Step>,
+    /// Every hospital writes a command at this interval, for as long as `over` says.
+    pulse: Option<Span>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Step {
+    at: Span,
+    when: Option<Moment>,
+    by: Named,
+    #[serde(default)]
+    person: Person,
+    to: Option<Named>,
+    #[serde(flatten)]
+    action: Action,
 }
 
 /// Who requests consultations, and who reads.
@@ -259,6 +278,9 @@ enum What {
     FailedSync { who: Vec<Named> },
     FullDisk { who: Vec<Named> },
     SlowDisk { who: Vec<Named>, factor: u32 },
+    SlowLog { who: Vec<Named>, factor: u32 },
+    Kill { who: Vec<Named> },
+    WithholdsBodies { who: Vec<Named> },
     ClockAhead { who: Vec<Named>, by: Span },
     ClockBehind { who: Vec<Named>, by: Span },
     ClockStops { who: Vec<Named> },
@@ -313,6 +335,7 @@ impl Scenario {
             journeys: file.journeys()?,
             contracts: file.contracts()?,
             ladder: file.consultation.as_ref().map(|it| file.ladder(it)).transpose()?,
+            script: file.script()?,
             freshness_limit_ms: file.freshness.map_or(FRESHNESS_LIMIT_MS, |limit| limit.0),
             lag_ms_max: None,
             patience_ms: file.patience.0,
@@ -365,6 +388,9 @@ impl File {
             What::FailedSync { who } => each(who, &|who| Fault::FailedSync { who }),
             What::FullDisk { who } => each(who, &|who| Fault::FullDisk { who }),
             What::SlowDisk { who, factor } => each(who, &|who| Fault::SlowDisk { who, factor: *factor }),
+            What::SlowLog { who, factor } => each(who, &|who| Fault::SlowLog { who, factor: *factor }),
+            What::Kill { who } => each(who, &|who| Fault::Kill { who }),
+            What::WithholdsBodies { who } => each(who, &|who| Fault::WithholdsBodies { who }),
             What::ClockAhead { who, by } => each(who, &|who| Fault::ClockJump { who, by_ms: signed(by) }),
             What::ClockBehind { who, by } => each(who, &|who| Fault::ClockJump { who, by_ms: -signed(by) }),
             What::ClockStops { who } => each(who, &|who| Fault::ClockStopped { who }),
@@ -387,6 +413,18 @@ impl File {
                 Ok(vec![Fault::BadLines { lost_per_10000: *lost_per_10000, repeated_per_10000: *repeated_per_10000 }])
             }
         }
+    }
+
+    fn script(&self) -> Result<Script, ScenarioError> {
+        let step = |it: &Step| {
+            let (host, to) = (self.host(&it.by)?, it.to.as_ref().map(|to| self.host(to)).transpose()?);
+            if to.is_some() != matches!(it.action, Action::Grant | Action::GrantByPhone) {
+                return Err(ScenarioError::Grantee);
+            }
+            Ok(script::Step { at_ms: it.at.0, when: it.when, host, person: it.person, action: it.action, to })
+        };
+        let pulse = self.pulse.map(|every| Pulse { every_ms: every.0.max(1), until_ms: self.over.0 });
+        Ok(Script { steps: self.steps.iter().map(step).collect::<Result<_, _>>()?, pulse })
     }
 
     fn own_lines(&self) -> Result<BTreeMap<Host, Line>, ScenarioError> {

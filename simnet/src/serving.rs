@@ -57,8 +57,8 @@ pub struct Served {
     wire: Wire,
     /// What was decided on.
     shown: Option<(Examination, StudyMatter)>,
-    /// A request in an encounter or an emergency, which consents alone do not decide.
-    is_staff: bool,
+    /// A request that the workload's consents do not decide: in an encounter or emergency, or for a scripted study.
+    has_own_checks: bool,
     /// Where its disclosure is stored, and whether the disk was seen to have it.
     disclosure: Option<(Table, Vec<u8>, bool)>,
     /// Ends when the site has answered this session's newest question. Answers keep their order.
@@ -182,7 +182,7 @@ impl Driver {
             session,
             wire: Wire::default(),
             shown: None,
-            is_staff: false,
+            has_own_checks: false,
             disclosure: None,
             last_question: None,
             closed_here: None,
@@ -338,7 +338,7 @@ impl Driver {
         if let Some((table, key, seen @ false)) = &mut served.disclosure {
             *seen = self.ledger_probe.durable(table, key).is_some();
         }
-        if served.is_staff {
+        if served.has_own_checks {
             if !served.disclosure.as_ref().is_some_and(|(.., durable)| *durable) {
                 self.breach(Promise::HolderDecides, &"images leave before the disclosure is durable");
             }

@@ -34,6 +34,7 @@ mod changing;
 mod conclusion;
 mod membership;
 mod operators;
+mod situations;
 
 /// How often the scenario looks.
 const LOOK: Duration = Duration::from_millis(100);
@@ -344,6 +345,7 @@ impl World {
         }
         let knows = node.knows();
         self.timeline.starts(now_ms(), host);
+        self.note_start(host);
         if knows > crate::next::PREVIOUS && self.said.insert(host) {
             self.people.say(host, knows);
         }
@@ -400,11 +402,18 @@ impl World {
 
     fn begin(&mut self, Timed { fault, lasts_ms, .. }: Timed) {
         let name = fault.name();
+        self.note_fault(&fault);
         let ends = match fault {
             Fault::PowerCut { who } => return self.cut_power(self.find(who), lasts_ms, name),
             Fault::PowerCutInWrite { who } => {
                 let until_us = now_us() + AMBUSH_US_MAX;
                 return self.agenda.put(now_us(), Act::Ambush { victim: self.find(who), until_us, lasts_ms, name });
+            }
+            Fault::Kill { who } => {
+                let host = self.find(who);
+                self.node(host).end_life();
+                self.timeline.goes_down(now_ms(), host);
+                Some(Repair::Boot(host))
             }
             Fault::Removed { who } => return self.expel(self.find(who), name),
             Fault::Suspended { who } => self.suspend(self.find(who), lasts_ms),
@@ -428,7 +437,7 @@ impl World {
             | Fault::ClockJump { .. }
             | Fault::ClockStopped { .. }
             | Fault::ClockDrift { .. } => self.begin_trouble(fault),
-            Fault::FailedSync { .. } | Fault::FullDisk { .. } | Fault::SlowDisk { .. } => {
+            Fault::FailedSync { .. } | Fault::FullDisk { .. } | Fault::SlowDisk { .. } | Fault::SlowLog { .. } => {
                 self.begin_trouble_with_disks(&fault)
             }
             untruth => self.begin_untruth(untruth),
@@ -505,6 +514,12 @@ impl World {
                 self.journal.tell(&format!("disks of {host} are full"));
                 self.node(host).fill(true);
                 Some(Repair::Room(host))
+            }
+            Fault::SlowLog { who, factor } => {
+                let host = self.find(who);
+                self.journal.tell(&format!("the Raft log of {host} takes {factor} times as long"));
+                self.nodes[&host].slow_down_log(factor);
+                Some(Repair::SpeedUp(host))
             }
             Fault::SlowDisk { who, factor } => {
                 let host = self.find(who);
@@ -583,6 +598,11 @@ impl World {
                 self.people.truth.lies(host);
                 Some(Repair::Honest(host))
             }
+            Fault::WithholdsBodies { who } => {
+                let host = self.find(who);
+                self.nodes[&host].withhold(true);
+                Some(Repair::Honest(host))
+            }
             Fault::Flood { who } => {
                 let host = self.find(who);
                 self.journal.tell(&format!("{host} floods the others"));
@@ -617,9 +637,14 @@ impl World {
         }
         self.journal.event(name, &[]);
         let leads = victim == self.leader();
+        let is_log_behind = self.is_log_behind(victim);
         let node = self.node(victim);
         let unsynced = node.unsynced();
         let (raft, ledger) = node.crash();
+        self.note_if(
+            is_log_behind && raft > 0,
+            if leads { "leader loses committed entries" } else { "follower loses committed entries" },
+        );
         self.timeline.goes_down(now_ms(), victim);
         self.journal
             .event(if unsynced == 0 { "crash without unsynced write" } else { "crash between write and sync" }, &[]);
@@ -637,6 +662,7 @@ impl World {
         {
             return; // A new process has begun since, with which nothing is wrong.
         }
+        self.note_repair(&repair);
         let ends = |(trouble, host)| self.timeline.ends(now_ms(), trouble, host);
         repair.troubles().into_iter().for_each(ends);
         match repair {
@@ -690,6 +716,7 @@ impl World {
             }
             Repair::Honest(host) => {
                 self.nodes[&host].lie(false);
+                self.nodes[&host].withhold(false);
                 // Who was left out of a new epoch goes on until it takes the decision.
                 self.nodes[&host].forge(self.is_left_out(host));
             }

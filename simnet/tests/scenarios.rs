@@ -16,8 +16,9 @@ use tessera_simnet::world::run;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SEED: u64 = 1;
+const REGRESSION_SEEDS_MAX: u64 = 12;
 /// The library must have these at least, by what they are about.
-const NAMES: [&str; 30] = [
+const NAMES: [&str; 31] = [
     "address-translation",
     "bridge-partition",
     "changed-core",
@@ -48,6 +49,7 @@ const NAMES: [&str; 30] = [
     "suspended-member",
     "township-contract",
     "two-tongues",
+    "wrong-merge",
 ];
 
 /// Days and weeks, which take minutes: here everything in them goes so many times as fast, what people wait for and how old
@@ -95,9 +97,10 @@ fn quickened(plan: Plan, times: u64) -> Plan {
     }
 }
 
-fn library() -> Vec<PathBuf> {
-    let entries = std::fs::read_dir("scenarios").expect("the library");
+fn library(folder: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder).expect("the library");
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    files.retain(|file| file.is_file());
     files.sort();
     files
 }
@@ -139,7 +142,7 @@ fn faults_of(file: &Path) -> Result<(), String> {
 
 #[test]
 fn every_scenario_happens_as_written_and_breaks_no_promise() {
-    let files = library();
+    let files = library("scenarios");
     assert_eq!(files.iter().map(|file| name(file)).collect::<Vec<_>>(), NAMES);
     let (left, wrong) = (Mutex::new(files), Mutex::new(Vec::new()));
     let next = || left.lock().expect("a lock").pop();
@@ -156,4 +159,24 @@ fn every_scenario_happens_as_written_and_breaks_no_promise() {
     });
     let wrong = wrong.into_inner().expect("a lock");
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+}
+
+/// Each sets up the case of a past bug without the random workload. Only delays differ between seeds, and a case that
+/// is a race may need a few of them.
+#[test]
+fn every_regression_meets_its_case_and_breaks_no_promise() {
+    let mut wrong = Vec::new();
+    for file in library("scenarios/regressions") {
+        let scenario = Scenario::parse(&std::fs::read_to_string(&file).expect("a file")).expect("a scenario");
+        assert!(scenario.plan(SEED).commands == 0 && !scenario.meets.is_empty(), "{}", name(&file));
+        let meets_its_case = |seed| {
+            let record = run(&scenario.plan(seed)).record;
+            wrong.extend(record.breaches.first().map(|breach| format!("{}, seed {seed}: {breach}", name(&file))));
+            scenario.missing(|name| record.counters.contains_key(name)).is_empty()
+        };
+        if !(1..=REGRESSION_SEEDS_MAX).any(meets_its_case) {
+            wrong.push(format!("{}: no seed meets {:?}", name(&file), scenario.meets));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }

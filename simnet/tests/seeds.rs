@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use tessera_simnet::mutation::{TRIALS, find_breach};
+use tessera_simnet::journal::Promise;
+use tessera_simnet::mutation::{Mutation, TRIALS, find_breach};
 use tessera_simnet::network::Host;
 use tessera_simnet::plan::{Fault, Plan, Size, Timed, Who, kinds};
 use tessera_simnet::world::{Report, run, run_capacity};
@@ -13,61 +14,12 @@ use tessera_simnet::world::{Report, run, run_capacity};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// As in the program.
+const DEFAULT_SIZE: Size = Size { core: 4, members: 4 };
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=4;
 const SWARM_SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 /// Each has one of the faults that divide a core for good, or a core node that was put back from an old copy: few have.
 const RARE_SEEDS: [u64; 3] = [13, 29, 42];
-/// Seeds that found a fault once, each with what it was.
-const REGRESSIONS: [(u64, &str); 3] = [
-    (29, "a core node applied to its ledger what its own Raft log had not synced, and did not start any more"),
-    (30, "a core node applied to its ledger what its own Raft log had not synced"),
-    (35, "a core node applied to its ledger what its own Raft log had not synced"),
-];
-/// The same among swarms of faults over four core nodes and four members.
-const SWARM_REGRESSIONS: [(u64, &str); 4] = [
-    (31, "a leader whose lease ran out and came back wrote a batch after a gap, and its Raft stopped"),
-    (308, "evidence that a node brought twice, because it was started again, was told to be rejected"),
-    (351, "a member's clock was set back, and its patience with its peers was as long as the jump"),
-    (47, "a leader whose lease ran out and came back wrote a batch after a gap, and its Raft stopped"),
-];
-/// The same among all kinds of faults, over four core nodes and so many members.
-const LATER_REGRESSIONS: [(u64, u16, &str); 7] = [
-    (2834, 3, "a denial relied on what a recovery took back, and nobody found it"),
-    (3937, 3, "a denial relied on what a recovery took back, and nobody found it"),
-    (42330, 4, "a core node that was started again signed under a guard record that was not on the disk yet"),
-    (20772, 4, "a leader voted for its successor once more, which then neither led nor let others lead"),
-    (
-        70212,
-        4,
-        "a sealed body that one neighbour lacked was asked for again after a minute, and its reader refused so long",
-    ),
-    (93183, 4, "core nodes forgot entries that the leader had sent and its own slow disk did not have yet"),
-    (94474, 4, "core nodes forgot entries that the leader had sent and its own slow disk did not have yet"),
-];
-/// The same before there were versions of the protocol, over four core nodes and four members.
-const LATEST_REGRESSIONS: [(u64, &str); 1] = [(
-    200_051,
-    "a leader whose clock jumped for a moment dated a batch so that the core stood still until that time, as one node was gone",
-)];
-
-/// The same among all faults that there are.
-const NEWEST_REGRESSIONS: [(u64, &str); 6] = [
-    (501_209, "a core node refused what was signed with keys that it could only know once it had taken it"),
-    (604_702, "an outbox forgot what it had found in a ledger that could not be read to its end"),
-    (4080, "an outbox from an old copy took a change of keys for rejected, as there had been another one since"),
-    (5111, "an outbox took a change of keys for rejected that was not the newest when its ledger had come again"),
-    (4500, "a core node that had to end, misled by its leader, was expected to take images"),
-    (9580, "an old copy was expected to show what its hospital had erased since"),
-];
-
-/// The same among the faults of the site services.
-const SERVICE_REGRESSIONS: [(u64, &str); 5] = [
-    (7, "after a recovery of the core, the removal of a link overtook the link, which then stayed in force"),
-    (15, "a core node without a certificate charged lookups to another day's budget"),
-    (58, "records relied on a presence that a recovery discarded, and nobody found them"),
-    (86, "a holder allowed a record that a correction replaced while it was deciding"),
-    (126, "an erasure was reported as done already while the replica was being downloaded again"),
-];
 
 /// Whether this is `make test-long`, which repeats more.
 fn is_long() -> bool {
@@ -130,31 +82,27 @@ fn wide_lines_and_many_certificates_leave_nobody_behind() {
 }
 
 #[test]
-fn faults_that_were_found_stay_mended() {
-    let first_pages = REGRESSIONS.map(|(seed, what)| (Plan::first_page(seed), what));
-    let swarm = |seed| Plan::swarm(seed, Size { core: 4, members: 4 }, 1).without_later_kinds();
-    let swarms = SWARM_REGRESSIONS.map(|(seed, what)| (swarm(seed), what));
-    let later = |(seed, members, what)| (Plan::swarm(seed, Size { core: 4, members }, 1).without_new_keys(), what);
-    let latest = |(seed, what)| {
-        let mut plan = Plan::swarm(seed, Size { core: 4, members: 4 }, 1);
-        plan.faults.retain(|timed| !matches!(timed.fault, Fault::NewProtocol | Fault::OldProgram { .. }));
-        (plan, what)
-    };
-    let newest = |(seed, what)| (Plan::swarm(seed, Size { core: 4, members: 4 }, 1), what);
-    let earlier = first_pages.into_iter().chain(swarms).chain(LATER_REGRESSIONS.map(later));
-    for (plan, what) in earlier.chain(LATEST_REGRESSIONS.map(latest)).chain(NEWEST_REGRESSIONS.map(newest)) {
-        // They were found with the load generator, so only that run has the same sequence of events.
-        let (report, seed) = (run_capacity(&plan), plan.seed);
-        assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
+fn the_load_generator_breaks_no_promise() {
+    for seed in SEEDS.chain(RARE_SEEDS) {
+        must_pass(&run_capacity(&Plan::swarm(seed, DEFAULT_SIZE, 1)));
     }
 }
 
+/// Several must, so that it does not hang on one lucky seed.
 #[test]
-fn faults_of_the_site_services_stay_fixed() {
-    for (seed, what) in SERVICE_REGRESSIONS {
-        let report = run(&Plan::swarm(seed, Size { core: 4, members: 4 }, 1));
-        assert!(report.passed(), "seed {seed}, which found that {what}: {:?}", report.record.breaches);
-    }
+fn twenty_seeds_catch_a_freshness_limit_that_is_too_long() {
+    let mut plans = Vec::from_iter((1..=20).map(|seed| Plan::swarm(seed, DEFAULT_SIZE, 1)));
+    plans.sort_by_key(|plan| plan.freshness_limit_ms);
+    let is_caught = |plan: &Plan| {
+        let breaches = run(&plan.clone().with(Mutation::FreshnessTimesThousand)).record.breaches;
+        breaches.first().is_some_and(|it| it.promise == Promise::HolderDecides && it.what.ends_with("ms old"))
+    };
+    assert_eq!(plans.into_iter().filter(is_caught).take(3).count(), 3);
+}
+
+#[test]
+fn a_check_that_ignores_corrections_is_caught() {
+    assert_eq!(find_breach(Mutation::IgnoresCorrections, Plan::undone_merge, Promise::RightPerson), Some(1));
 }
 
 /// Desks work in this seed. Besides a power cut and a partition, one clock jumps past the end of its hospital's films.

@@ -17,6 +17,7 @@ pub struct DiskHealth {
     pub(super) is_damaged: AtomicBool,
     pub(super) lies: AtomicBool,
     pub(super) forges: AtomicBool,
+    pub(super) withholds: AtomicBool,
     pub(super) floods: AtomicBool,
     /// The core changed: its process gives way to one that takes its place in the new one, or follows.
     pub(super) turns: AtomicBool,
@@ -38,6 +39,7 @@ impl Default for DiskHealth {
             is_damaged: no(),
             lies: no(),
             forges: no(),
+            withholds: no(),
             floods: no(),
             turns: no(),
             is_overtaken: no(),
@@ -68,6 +70,10 @@ impl DiskHealth {
     /// Whether it sends other pixels than it has.
     pub fn lies(&self) -> bool {
         self.lies.load(Ordering::Relaxed)
+    }
+
+    pub fn withholds(&self) -> bool {
+        self.withholds.load(Ordering::Relaxed)
     }
 
     pub fn is_misled(&self) -> bool {

@@ -59,6 +59,14 @@ impl Truth {
         }
     }
 
+    /// A session has put a request to the rules. They refuse stale knowledge too, and must not hide that it did not.
+    pub(crate) fn decided(&self, door: Door, age_ms: u64) {
+        if age_ms > self.grace_ms(door) {
+            let what = format!("{} decides for {} on knowledge that is {age_ms} ms old", door.holder, door.requester);
+            self.journal.breach(Promise::HolderDecides, what);
+        }
+    }
+
     /// Manifest, hashes or pixels leave a holder.
     pub fn leaves(&self, frame: Leaving) {
         let Leaving { door, disclosure_is_durable, withdrawn, closed_here, certified } = frame;

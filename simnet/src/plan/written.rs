@@ -9,15 +9,17 @@ use std::ops::Range;
 use rand::Rng;
 use tessera_consensus::raft::cluster::Timing;
 
+use super::episodes;
 use super::{CALM_MS, FRESHNESS_LIMIT_MS, Fault, Ladder, Plan, Size, Timed, WIDE_AREA, Who, core, stream};
 use crate::images::LARGE_FIRST;
 use crate::matter::study_number;
 use crate::network::{Host, Line, Lines};
 use crate::people::{Attempt, Journey, Purpose};
+use crate::script::Script;
 use crate::truth::Door;
 
 /// A patient lets a hospital see images, which asks for them again and again in this time, milliseconds.
-fn asks_again(door: Door, when_ms: Range<u64>) -> Vec<Journey> {
+pub(super) fn asks_again(door: Door, when_ms: Range<u64>) -> Vec<Journey> {
     let treated = Journey { at_ms: 4_000, door, what: Purpose::Treatment { takes_back: None } };
     let asks = |at_ms| Journey { at_ms, door, what: Purpose::Forbidden(Attempt::Plainly) };
     std::iter::once(treated).chain(when_ms.step_by(4_000).map(asks)).collect()
@@ -58,6 +60,7 @@ impl Plan {
             journeys: Vec::new(),
             contracts: Vec::new(),
             ladder: None,
+            script: Script::default(),
             freshness_limit_ms: FRESHNESS_LIMIT_MS,
             lag_ms_max: None,
             patience_ms: 60_000,
@@ -294,6 +297,19 @@ impl Plan {
         let ladder = Some(Ladder { townships: vec![township], county, province, cases: 20, stale_ms: 3_600_000 });
         let (size, timing) = (Size { core: 1, members: 2 }, WIDE_AREA);
         Self { size, timing, commands: 20, pause_ms_max: 480_000, faults, ladder, ..Self::first_page(seed) }
+    }
+
+    /// A holder undoes a wrong merge while it reaches the core and neither of the hospitals that have copies.
+    pub fn undone_merge(seed: u64) -> Self {
+        let hosts @ [holder, one, other] = [2, 3, 4].map(Host);
+        let cut = |host| Timed {
+            at_ms: 18_000,
+            lasts_ms: 10_000,
+            fault: Fault::Bridge { between: [holder, host].map(Who::Host) },
+        };
+        let script = Script { steps: episodes::wrong_merge(hosts, seed.is_multiple_of(2), 20_000), pulse: None };
+        let (size, faults) = (Size { core: 1, members: 3 }, vec![cut(one), cut(other)]);
+        Self { size, commands: 0, faults, script, ..Self::first_page(seed) }
     }
 
     /// A hospital loses its line in the midst of its work.

@@ -69,7 +69,7 @@ impl Services {
     }
 
     /// A core node activates the protocol and approves what is proposed. The first also proposes access settings.
-    async fn govern(&self, changes_again: bool) -> Result<()> {
+    pub(super) async fn govern(&self, changes_again: bool) -> Result<()> {
         let (base, editor, caller) = (&self.site.base, &self.site.access.policies, self.caller());
         if !base.ledger.is_core()? {
             return Ok(());

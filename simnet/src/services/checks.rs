@@ -17,7 +17,7 @@ use tessera_site::submission::{CommandContext, OutcomeHandler};
 use tessera_site::{Result, Site};
 
 use super::witness::presented_id;
-use super::workload::{is_erased_after, studies_after};
+use super::workload::is_erased_after;
 use super::{Promised, Services, Witness, patient_of, steps_done};
 use crate::founding::{YEAR, has_old_number};
 use crate::images::Examination;
@@ -26,6 +26,7 @@ use crate::network::Host;
 use crate::node::Surroundings;
 use crate::oracle::REPEATED;
 use crate::plan::Fault;
+use crate::script::Person;
 use crate::truth::Door;
 
 /// Checks each outcome as the submitter reports it.
@@ -133,11 +134,14 @@ impl Services {
     /// Without any network, the site must find the newest study that its ledger has from it.
     pub fn check_reads(&self) -> Result<()> {
         let (base, registrations) = (&self.site.base, &self.site.registration.registrations);
-        for (study, _) in Vec::from_iter(studies_after(self.steps_done()?)).into_iter().rev() {
+        for (study, _) in Vec::from_iter(self.own_studies(self.steps_done()?)).into_iter().rev() {
             let uid = self.study(study).study_uid().to_string();
             let Some(registration) = registrations.get(&uid)? else { continue };
             let Some(record) = machine::tag(base.ledger.state(), &registration.tag)? else { continue };
             if record.node != base.ledger.node() || erasure::is_gone(base.ledger.state(), record.index)? {
+                if self.is_restored() {
+                    self.note("restored site has a study whose record is gone");
+                }
                 continue;
             }
             self.world.journal.event("read while others are cut off", &[&self.host.bytes()]);
@@ -155,9 +159,9 @@ impl Services {
     pub fn conclude(&self) -> Result<()> {
         let steps = self.steps_done()?;
         self.world.oracle.steps_kept(self.host, steps);
-        for (study, objects) in studies_after(steps) {
+        for (study, objects) in self.own_studies(steps) {
             let found = history::look_up(self.site.base.ledger.replica(), &self.witness.keys_of(self.patient(study)))?;
-            match is_erased_after(steps, study) {
+            match is_erased_after(steps, study) || self.script().erases(self.host, study) {
                 true => self.check_erased(study, &found),
                 false => {
                     if let Some((promise, what)) = self.registration_fault(study, objects, &found)?
@@ -183,6 +187,7 @@ impl Services {
         self.check_reviews()?;
         self.check_consultations()?;
         self.check_harvest()?;
+        self.check_script()?;
         self.check_copies()
     }
 
@@ -247,7 +252,8 @@ impl Services {
         }
         let patient = self.patient(study);
         let is_linked = found.links.iter().any(|link| link.ended.is_none() && link.details.site == served.site);
-        if has_old_number(patient) && !is_linked && served.identifier != presented_id(patient) {
+        let has_row = has_old_number(patient) && Person::in_study(study).is_none();
+        if has_row && !is_linked && served.identifier != presented_id(patient) {
             return fault(Promise::NothingLost, "is reached by no link of this site");
         }
         Ok(None)
@@ -293,7 +299,8 @@ impl Services {
             self.ask_as_device(study)?;
             let door =
                 Door { patient: patient_of(self.world.plan.size, study), holder: study.host, requester: self.host };
-            let is_closed = self.world.truth.is_closed_in(door, base.ledger.replica().certified_size());
+            let is_closed = Person::in_study(study.number).is_none()
+                && self.world.truth.is_closed_in(door, base.ledger.replica().certified_size());
             match self.site.disclosure.copies.why_closed_to(&self.caller(), copy, None)? {
                 Some(_) => self.world.journal.event("working copy closed", &[&self.host.bytes()]),
                 None if is_closed => {

@@ -65,7 +65,7 @@ impl Services {
         concerned.into_iter().chain([self.host]).any(is_removed).then_some(done)
     }
 
-    fn scope(&self, to: Host) -> GrantScope {
+    pub(super) fn scope(&self, to: Host) -> GrantScope {
         GrantScope {
             to_site: self.world.founding.identity(to).site.clone(),
             purpose: Purpose::Treatment,

@@ -20,15 +20,14 @@ use super::workload::studies_after;
 use crate::journal::Promise;
 use crate::runtime::NodeRuntime;
 
-/// Desks work in the seeds that this divides. Their writes shift all later events, so the other seeds, which scenarios and
-/// regression tests rely on, keep their course.
+/// Desks work in the seeds that this divides, which keeps the others fast.
 const SEED_DIVISOR: u64 = 4;
-const SETTINGS: Settings =
+pub(super) const SETTINGS: Settings =
     Settings { film_days: 1, consent_days: 1, expert_link_seconds: 5, expert_session_minutes: 1 };
 const PAUSE_MS: std::ops::Range<u64> = 200..1_500;
 /// The newest films of a hospital, which people still try.
 const FILMS_MAX: usize = 3;
-const ADDRESS: &str = "192.0.2.1";
+pub(super) const ADDRESS: &str = "192.0.2.1";
 
 /// A film as its holders know it. It survives a crash of the node, but not a restore, which may undo a revocation.
 #[derive(Clone)]

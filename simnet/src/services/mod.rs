@@ -8,6 +8,7 @@
 //! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
 //! - `consultations`, `consultation_checks`, `readings`: consultations, and their four invariants
 //! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
+//! - `steps`, `merges`, `merge_checks`: the plan's script, its wrong merges, and that no access outlasts their undoing
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
 //! - `regulator`: an observer that counts what hospitals seal to it
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
@@ -28,6 +29,8 @@ mod devices;
 mod fetch;
 mod films;
 mod harvest;
+mod merge_checks;
+mod merges;
 mod operator;
 mod order_checks;
 mod orders;
@@ -39,6 +42,7 @@ mod regulator;
 mod review_checks;
 mod reviews;
 mod runtime;
+mod steps;
 mod transfer_checks;
 mod witness;
 mod workload;
@@ -290,7 +294,13 @@ impl Services {
                 let rng = |who: &str| stream(this.world.plan.seed, &format!("{who} of {}, run {run}", this.host));
                 let staff = this.clone().run_staff(rng("staff"));
                 let films = this.run_films(rng("film desk"));
-                futures::join!(staff, films, this.run_doctor(rng("doctor")), this.run_reviews(rng("reviewers")));
+                futures::join!(
+                    staff,
+                    films,
+                    this.run_doctor(rng("doctor")),
+                    this.run_reviews(rng("reviewers")),
+                    this.run_script()
+                );
             }
             this.is_staff_at_work.store(false, Ordering::SeqCst);
         });

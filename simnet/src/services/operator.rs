@@ -77,7 +77,7 @@ impl Services {
         self.site.base.store.submit(batch).map(drop)
     }
 
-    async fn change_row(&self, patient: u16, remove: bool) -> Result<()> {
+    pub(super) async fn change_row(&self, patient: u16, remove: bool) -> Result<()> {
         let (local, presented) = (local_id(patient), presented_id(patient).reveal_command_form());
         let (kind, value) = presented.split_once(':').expect("an identifier has a kind");
         let mut rows = vec![(1, [local.issuer().as_str(), local.reveal(), kind, value].map(str::to_owned).to_vec())];
@@ -102,7 +102,7 @@ impl Services {
         Ok(())
     }
 
-    async fn correct(&self, study: u32) -> Result<()> {
+    pub(super) async fn correct(&self, study: u32) -> Result<()> {
         let uid = self.study(study).study_uid().to_string();
         let registered = self.site.registration.registrations.get(&uid)?;
         let attributes = Attributes { birth_date: Some("1980-01-01".into()), ..Attributes::default() };
@@ -114,7 +114,7 @@ impl Services {
         Ok(())
     }
 
-    async fn erase(&self, study: u32) -> Result<()> {
+    pub(super) async fn erase(&self, study: u32) -> Result<()> {
         let uid = self.study(study).study_uid().to_string();
         let request = EraseStudy { study: uid.clone(), reason: "simulated".into() };
         match self.site.registration.erasure.erase(&self.caller(), request).await {

@@ -24,6 +24,7 @@ use tessera_site::features::consultation::wire::{Body, CaseMessage, Event};
 use tessera_site::ports::{PeerError, PeerReply, Peers};
 use tessera_site::submission::CommandContext;
 
+use super::merge_checks::recalled_study;
 use super::readings::case_message;
 use super::{Process, Services, Witness};
 use crate::driver::answers;
@@ -266,7 +267,14 @@ impl Services {
             self.note("message delivered again");
         }
         self.spawn(|this| async move {
-            let reply = this.site.answer(this.world.founding.identity(from).node, request).await;
+            let recalled = recalled_study(&request);
+            let reply = match recalled.and(this.world.plan.mutation) {
+                Some(Mutation::IgnoresCorrections) => SiteReply::Delivered,
+                _ => this.site.answer(this.world.founding.identity(from).node, request).await,
+            };
+            if let (Some(study), SiteReply::Delivered) = (recalled, &reply) {
+                this.witness.progress().recalled.insert((this.host, study));
+            }
             this.world.network.send(this.host, from, &Message::Answer { call, result: Ok(reply.to_bytes()) });
         });
     }
@@ -275,6 +283,9 @@ impl Services {
     pub fn evaluate(self: &Arc<Self>, from: Host, number: u64, request: BlindRequest) {
         self.spawn(|this| async move {
             let Surroundings { founding, network, journal, oracle, .. } = &*this.world;
+            if this.site.base.ledger.certified_at().is_none() {
+                this.note("lookup at a core node without a certificate");
+            }
             let mut answer = this.site.base.evaluator.evaluate(founding.identity(from).node, &request).await;
             match &mut answer {
                 Ok(BlindAnswer::Evaluated(reply)) => {

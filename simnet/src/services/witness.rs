@@ -17,6 +17,7 @@ use tessera_storage::memory::MemoryEngine;
 use super::casebook::Casebook;
 use super::films::Film;
 use super::recorded::Recorded;
+use super::steps::Progress;
 use super::{TABLES, pacs};
 use crate::clock::true_time;
 use crate::founding::{self, Founding, Identity, PATIENT_PREFIX, has_old_number, identifier, old_identifier};
@@ -26,6 +27,7 @@ use crate::matter::study_number;
 use crate::network::Host;
 use crate::plan::{Plan, Size, stream};
 use crate::runtime::lock;
+use crate::script::Person;
 use crate::truth::{Door, Truth};
 
 /// The issuers of [`local_id`].
@@ -45,7 +47,8 @@ pub(super) fn presented_id(patient: u16) -> Identifier {
 }
 
 pub(crate) fn patient_of(size: Size, study: Examination) -> u16 {
-    size.patient_of(study.host, study_number(study.number))
+    Person::in_study(study.number)
+        .map_or_else(|| size.patient_of(study.host, study_number(study.number)), Person::patient)
 }
 
 /// Something that a site has reported as durable, and that must reach the ledger.
@@ -84,6 +87,7 @@ pub(crate) struct Witness {
     keys: BTreeMap<Identifier, IdentifierKey>,
     seen: Mutex<Seen>,
     casebook: Mutex<Casebook>,
+    progress: Mutex<Progress>,
     /// What the final ledger has of each hospital.
     pub(super) recorded: OnceLock<BTreeMap<Host, Recorded>>,
     pub(super) regulator: Identity,
@@ -95,7 +99,9 @@ impl Witness {
     pub fn new(plan: &Plan, founding: Arc<Founding>, truth: Truth) -> Self {
         let patients = || 0..plan.size.patients();
         let mut keys: BTreeMap<_, _> = patients().map(identifier).zip(founding.patients.iter().cloned()).collect();
-        let linked = patients().filter(|patient| has_old_number(*patient));
+        let scripted = plan.script.steps.iter().map(|it| it.person).chain(plan.script.merges().map(|it| it.survivor));
+        let scripted = BTreeSet::from_iter(scripted.map(Person::patient));
+        let linked = patients().filter(|patient| has_old_number(*patient)).chain(scripted);
         let linked = linked.flat_map(|patient| [local_id(patient), presented_id(patient)]);
         let linked: Vec<Identifier> = linked.chain(pacs::PATIENTS.map(identifier)).collect();
         let mut rng = stream(plan.seed, "keys of linked identifiers");
@@ -110,6 +116,7 @@ impl Witness {
             keys,
             seen: Mutex::default(),
             casebook: Mutex::default(),
+            progress: Mutex::default(),
             recorded: OnceLock::new(),
             regulator,
             regulator_key: Arc::new(regulator_key),
@@ -119,6 +126,10 @@ impl Witness {
 
     pub(super) fn casebook(&self) -> MutexGuard<'_, Casebook> {
         lock(&self.casebook)
+    }
+
+    pub(super) fn progress(&self) -> MutexGuard<'_, Progress> {
+        lock(&self.progress)
     }
 
     /// The disk of the regulator at this host.

@@ -35,7 +35,7 @@ use crate::runtime::NodeRuntime;
 
 const STEPS_DONE: &[u8] = b"steps done";
 /// A study's objects before any late series.
-const OBJECTS: u32 = 2;
+pub(super) const OBJECTS: u32 = 2;
 /// The pause before a step is repeated that the disk refused.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// A site counts as cut off when its newest certificate is this old.
@@ -151,6 +151,11 @@ impl Services {
         Ok(())
     }
 
+    /// This hospital's studies after so many steps and its script, each with its number of objects.
+    pub(super) fn own_studies(&self, steps: u32) -> impl Iterator<Item = (u32, u32)> {
+        studies_after(steps).chain(self.script().studies(self.host).map(|study| (study, OBJECTS)))
+    }
+
     pub(super) fn study(&self, number: u32) -> Examination {
         Examination { host: self.host, number }
     }
@@ -159,7 +164,7 @@ impl Services {
         patient_of(self.world.plan.size, self.study(study))
     }
 
-    fn ingest(&self, study: u32, object: u32) -> Result<Disposition> {
+    pub(super) fn ingest(&self, study: u32, object: u32) -> Result<Disposition> {
         let (base, now) = (&self.site.base, self.site.base.clock.wall());
         let record = object_record(self.study(study), object, self.patient(study), &base.config.default_site().id, now);
         Ok(base.catalogue.record_object(&record, now.0)?.0)

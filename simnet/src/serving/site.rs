@@ -16,11 +16,13 @@ use tessera_site::features::disclosure::Holder;
 use tessera_site::store::{Prefix, VAULT};
 
 use super::Served;
+use crate::clock::true_time;
 use crate::driver::Driver;
 use crate::images::Examination;
 use crate::matter::StudyMatter;
 use crate::mutation::Mutation;
 use crate::oracle::holder_decides::Opening;
+use crate::script::Person;
 use crate::services::{Promised, Request, Services, patient_of};
 use crate::truth::Door;
 
@@ -70,7 +72,8 @@ impl HolderView for MutatedView<'_> {
     }
 
     fn freshness_limit_ms(&self, request: &RetrievalRequest) -> u64 {
-        self.holder.freshness_limit_ms(request)
+        let factor = if self.driver.mutation == Some(Mutation::FreshnessTimesThousand) { 1_000 } else { 1 };
+        self.holder.freshness_limit_ms(request) * factor
     }
 }
 
@@ -127,14 +130,22 @@ impl Driver {
         };
         // The patient's consent does not decide a radiologist's request alone, so it has its own checks.
         let is_staff = request.user.role() == Role::Radiologist;
-        served.is_staff = is_staff;
+        let person = Person::in_study(study.number);
+        served.has_own_checks = is_staff || person.is_some();
         let door = Door { patient: patient_of(self.founding.size, study), holder: self.host, requester: served.peer };
+        let (truth, has_own_checks) = (self.truth.clone(), served.has_own_checks);
+        let age_ms = self.replica.certificate().map_or(u64::MAX, |newest| true_time().since(newest.time()));
         self.ask_site(session, served, Some(before), move |services| async move {
             let is_case = request.purpose == Purpose::Consultation;
-            let ruling = match is_case {
-                true => services.rule_on_case(&request).await,
-                false => services.site.disclosure.holder.rule(&request).await,
+            let ruling = match person {
+                _ if is_case => services.rule_on_case(&request).await,
+                Some(person) => services.rule_on_person(&request, person, door.requester).await,
+                None => services.site.disclosure.holder.rule(&request).await,
             };
+            let is_checked_by_frame = !has_own_checks && matches!(ruling, Ok(Ruling::Allow(_)));
+            if !is_case && request.break_glass.is_none() && !is_checked_by_frame {
+                truth.decided(door, age_ms);
+            }
             let ruling = ruling.unwrap_or_else(|error| {
                 services.judge(&error);
                 Holder::undecided()
@@ -206,7 +217,7 @@ impl Driver {
         let shown =
             StudyMatter { patient, record: *record, salt: allowed.salt, first: study.number, revision: *revision };
         served.shown = Some((study, shown));
-        if served.is_staff {
+        if served.has_own_checks {
             return;
         }
         let present = self.present();
