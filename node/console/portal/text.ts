@@ -44,6 +44,10 @@ const TEXT = {
   validUntil: ['有效期至', 'Valid until'],
   expertNote: ['患者分享给您的检查，可查看至 {time}。', 'Shared by the patient. You can view it until {time}.'],
   showImages: ['查看影像（{count} 幅）', 'View the images ({count})'],
+  reportWithdrawn: [
+    '医院已撤回本次检查的一份报告。此前查看或保存的报告请勿再使用，以本页为准；如有疑问请联系医院。',
+    'The hospital has withdrawn a report of this study. Rely only on this page, not on what you read or saved earlier.',
+  ],
   noReport: ['暂无报告。请稍后再来查看，或咨询医院服务台。', "There is no report yet. Look again later, or ask at the hospital's desk."],
   unreadableReport: ['此报告无法在这里显示，请到医院服务台领取。', "This report cannot be shown here. Ask for it at the hospital's desk."],
   savePdf: ['下载 PDF 报告', 'Download the PDF report'],
@@ -154,7 +158,7 @@ const TERMS = {
     patient: ['持访问码的人（通常是您）', 'Someone with the code, usually you'],
     system: ['医院信息系统', 'A hospital system'],
   },
-  action: { view: ['查看', 'Viewed'], download: ['下载', 'Downloaded'], disclosure: ['调阅', 'Retrieved'] },
+  action: { view: ['查看', 'Viewed'], download: ['下载', 'Downloaded'], disclosure: ['调阅', 'Retrieved'], report: ['查阅报告', 'Read the report'] },
   role: {
     physician: ['临床医师', 'Physician'],
     radiologist: ['影像科医师', 'Radiologist'],

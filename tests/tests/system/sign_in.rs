@@ -61,7 +61,13 @@ fn a_fetch_is_the_signed_in_users_at_both_hospitals() {
     let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
     let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 2, "SITEA").remove(0);
     holder.send(&[&sample.file]);
+    let report = federation.scratch.file("report.txt", "未见异常。");
+    holder.run(&["report", "attach", "--study", &sample.study, &report.to_string_lossy(), "--user", "zhao"]).success();
     federation.settle();
+    holder.run(&["report", "show", "--study", &sample.study, "--user", "zhao"]).success();
+    let visitor = Client::anonymous(holder).with_header("Tessera-User: sun");
+    visitor.get("/dicom-web/studies").json();
+    visitor.get(&format!("/dicom-web/studies/{}/metadata", sample.study)).json();
     let desk = Client::new_user(holder, "desk", &["--role", "registrar,privacy-officer"]);
     let doctor = Client::new_user(requester, "li", &["--role", "physician", "--title", "chief"])
         .with_header("Tessera-User: wang");
@@ -84,11 +90,29 @@ fn a_fetch_is_the_signed_in_users_at_both_hospitals() {
     let program = Client::anonymous(requester).with_header(&format!("Authorization: Bearer {}", token.trim()));
     assert_eq!(program.clone().with_header("Tessera-User: li").post("/api/v1/fetches", &fetch).status, 403);
     let study = format!("/dicom-web/studies/{}", sample.study);
+    requester.run(&["report", "show", "--study", &sample.study, "--id", &patient, "--user", "qian"]).success();
     doctor.get(&format!("{study}/metadata?patient={patient}&purpose=treatment&user=wang")).json();
     assert_eq!([doctor.get(&format!("{study}/series")).status, doctor.get(&study).status], [200, 200]);
     assert_eq!(program.get(&study).status, 403, "a program is not shown the working copy");
 
-    let disclosed = desk.post("/api/v1/disclosures/search", &json!({"patient": sample.patient_id})).json();
+    assert_eq!([desk.get(&study).status, officer.post("/api/v1/fetches", &fetch).status], [403, 403]);
+
+    // Everything stays with this patient when the study goes to another.
+    holder
+        .run(&["identity", "move", &sample.study, "--patient-id", "P77", "--reason", "misfiled", "--user", "zhou"])
+        .success();
+    let trail = |at: &Client, patient: &str| {
+        columns(&at.post("/api/v1/audit/search", &json!({"patient": patient})).json(), &["user", "action"])
+    };
+    let at_holder = "zhao report_read, sun listed, sun view, li@hospital-b access_refused, qian@hospital-b report_read, \
+                     li@hospital-b disclosed, desk access_refused, zhou identity_decided";
+    for (at, expected) in [(&desk, at_holder), (&officer, "officer access_refused, prefetch@token access_refused")] {
+        let found = trail(at, &patient);
+        assert!(expected.split(", ").all(|it| found.contains(&it.to_owned())), "{found:?}");
+    }
+    assert_eq!(trail(&desk, "P77"), ["desk audit_search", "zhou report_withdrawn", "zhou identity_decided"]);
+    let disclosed =
+        desk.post("/api/v1/disclosures/search", &json!({"patient": sample.patient_id, "user": "li"})).json();
     assert_eq!(columns(&disclosed, &["requester", "user", "role", "title"]), ["hospital-b li physician chief"]);
     let trail = officer.post("/api/v1/audit/search", &json!({"patient": patient, "user": "li"})).json();
     let mut actions = columns(&trail, &["action"]);

@@ -6,8 +6,9 @@
 use std::sync::Arc;
 
 use tessera_api::transfers::{FetchCall, FetchDone};
+use tessera_site::catalogue;
 use tessera_site::catalogue::copies::Closed;
-use tessera_site::features::audit::Action;
+use tessera_site::features::audit::{Action, Concerning};
 
 use super::patient_match::lists_copy;
 use super::presence::{Extent, Presence};
@@ -18,11 +19,11 @@ impl Access {
     /// purpose and user, fetches it. That includes a closed or expired copy, on which the holder then decides again.
     /// An own study whose images are in the PACS is retrieved from there.
     pub async fn open(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<StudyAccess, AccessError> {
-        let mut proof = self.find_or_fetch(study, context).await?;
+        let mut proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
         if self.pin(&proof).await? {
-            proof = self.find_or_fetch(study, context).await?;
+            proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
         }
-        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
     }
 
     /// Like [`Self::open`], but returns as soon as the holder has allowed the study. The proof may then be of an
@@ -32,11 +33,13 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let mut proof = self.find_or_fetch_preview(study, context).await?;
+        let mut proof =
+            self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
         if self.pin(&proof).await? {
-            proof = self.find_or_fetch_preview(study, context).await?;
+            proof =
+                self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
         }
-        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
     }
 
     /// Like [`Self::open_listing`], for a copy that may be incomplete.
@@ -45,8 +48,9 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let proof = self.find_or_fetch_preview(study, context).await?;
-        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        let proof =
+            self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
+        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
     }
 
     /// Whether a viewer can open the study now, complete or not. It neither fetches nor audits.
@@ -63,8 +67,8 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let proof = self.find_or_fetch(study, context).await?;
-        self.record(Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        let proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
+        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
     }
 
     /// Opens a study to read its reports, and never fetches. `None` if the study cannot be shown, or if the request names a patient
@@ -77,8 +81,13 @@ impl Access {
         let extent = if self.federated.is_running(study) { Extent::Preview } else { Extent::Complete };
         let proof = match self.presence_of(study, context, extent).await {
             Ok(Presence::Open(proof)) => self.outline(proof).await?,
+            // With a patient, the holder is asked next.
+            Ok(Presence::Closed(why)) if context.patient.is_empty() => {
+                self.refused(study, context, &AccessError::CopyClosed(why));
+                return Ok(None);
+            }
             Ok(_) | Err(AccessError::OtherPatient) => return Ok(None),
-            Err(error) => return Err(error),
+            Err(error) => return Err(error).inspect_err(|it| self.refused(study, context, it)),
         };
         if let Some(copy) = proof.copy().filter(|_| !context.patient.is_empty())
             && let Ok(history) = self.history_with_timeout(context.patient.clone(), context.user.clone()).await
@@ -86,12 +95,29 @@ impl Access {
         {
             return Ok(None);
         }
-        self.record(Action::ReportRead, proof.concerning(), String::new()).await.map(|()| Some(proof))
+        self.record_as(&context.user, Action::ReportRead, proof.concerning(), String::new()).await.map(|()| Some(proof))
     }
 
     /// A gateway calls this before it sends a study's objects as files.
     pub async fn record_export(&self, proof: &StudyAccess) -> Result<(), AccessError> {
         self.record(Action::Export, proof.concerning(), "DICOM objects".into()).await
+    }
+
+    /// Audits an error that withholds what is here. A fetch audits its own failure.
+    fn refused(&self, study: &str, context: &RequestContext, error: &AccessError) {
+        use AccessError as E;
+        let is_refusal = match error {
+            E::CopyClosed(_) | E::ClosedAfterFetch(_) | E::OtherPatient | E::UidCollision | E::PatientUnverified(_) => {
+                true
+            }
+            // Another of the node's sites may hold it.
+            E::NotHeld => matches!(catalogue::study(self.view(), study), Ok(Some(_))),
+            _ => false,
+        };
+        if is_refusal {
+            let about = Concerning::Requested { study: study.to_owned(), patient: context.patient.clone() };
+            self.for_claimed_user(&context.user).record_refusal(about, error);
+        }
     }
 
     async fn find_or_fetch_preview(

@@ -8,7 +8,8 @@
 //!   a transfer (DESIGN P5).
 //! - An incomplete copy is opened only as a preview, whose lists are those of the complete study.
 //! - A request that names a patient is shown nothing of another patient.
-//! - A caller who has signed in sees only its own site's studies and copies, and each access is audited first.
+//! - A caller who has signed in sees only its own site's studies and copies.
+//! - Each access is audited first, and so is each refusal.
 //! - Concurrent requests for a study cause one fetch.
 
 mod error;
@@ -25,9 +26,10 @@ pub mod testing;
 
 use std::sync::Arc;
 
+use futures::FutureExt;
 use tessera_api::history::{HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
-use tessera_policy::Purpose;
+use tessera_policy::{Purpose, Role};
 use tessera_site::Caller;
 use tessera_site::catalogue::StudyRecord;
 use tessera_site::features::audit::{Action, Concerning};
@@ -44,6 +46,7 @@ pub use proof::StudyAccess;
 pub use tessera_api::HolderRefused;
 
 /// The access checks of one node. All gateways share one instance, and with it the lookup cache.
+#[derive(Clone)]
 pub struct Access {
     archive: Arc<Archive>,
     federated: Arc<dyn Federated>,
@@ -51,6 +54,8 @@ pub struct Access {
     headers: Arc<HeaderCache>,
     /// `None` where nobody signs in.
     caller: Option<Caller>,
+    /// There, the user whom the request names.
+    claimed_user: String,
 }
 
 /// What a requester states about a request. The holder decides a fetch on these values. Empty text means not stated.
@@ -78,12 +83,24 @@ impl RequestContext {
 
 impl Access {
     pub fn new(archive: Arc<Archive>, federated: Arc<dyn Federated>) -> Arc<Self> {
-        Arc::new(Self { archive, federated, lookups: Arc::default(), headers: Arc::default(), caller: None })
+        Arc::new(Self {
+            archive,
+            federated,
+            lookups: Arc::default(),
+            headers: Arc::default(),
+            caller: None,
+            claimed_user: String::new(),
+        })
     }
 
     /// The checks for a caller who has signed in.
     pub fn for_caller(&self, caller: &Caller) -> Arc<Self> {
         self.confined(caller, self.federated.clone().for_caller(caller))
+    }
+
+    /// The same checks, audited under the name that a request states where nobody signs in.
+    pub fn for_claimed_user(&self, user: &str) -> Arc<Self> {
+        Arc::new(Self { claimed_user: user.to_owned(), ..self.clone() })
     }
 
     /// The checks for a DICOM device.
@@ -93,7 +110,14 @@ impl Access {
 
     fn confined(&self, caller: &Caller, federated: Arc<dyn Federated>) -> Arc<Self> {
         let (archive, lookups, headers) = (self.archive.clone(), self.lookups.clone(), self.headers.clone());
-        Arc::new(Self { archive, federated, lookups, headers, caller: Some(caller.clone()) })
+        Arc::new(Self {
+            archive,
+            federated,
+            lookups,
+            headers,
+            caller: Some(caller.clone()),
+            claimed_user: String::new(),
+        })
     }
 
     /// The signed-in caller's name, or else the one that the request asserts.
@@ -111,10 +135,36 @@ impl Access {
     }
 
     pub(super) async fn record(&self, action: Action, about: Concerning, detail: String) -> Result<(), AccessError> {
-        if self.caller.is_none() {
-            return Ok(());
+        self.record_as("", action, about, detail).await
+    }
+
+    /// `user` counts only where nobody signs in.
+    async fn record_as(
+        &self,
+        user: &str,
+        action: Action,
+        about: Concerning,
+        detail: String,
+    ) -> Result<(), AccessError> {
+        let (user, mut federated) = (if user.is_empty() { &self.claimed_user } else { user }, self.federated.clone());
+        if self.caller.is_none() && !user.is_empty() {
+            let site = self.archive.config().default_site().id.clone();
+            federated = federated.for_caller(&Caller::operator(site, user, Role::Service));
         }
-        self.federated.record(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
+        federated.record(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
+    }
+
+    /// Adds a refusal to the audit trail, which never waits.
+    pub fn record_refusal(&self, about: Concerning, reason: impl ToString) {
+        if let Some(Err(error)) = self.record(Action::AccessRefused, about, reason.to_string()).now_or_never() {
+            tracing::error!(%error, "failed to write a refusal to the audit log");
+        }
+    }
+
+    /// [`Self::recheck`], with a refusal added to the audit trail.
+    pub fn recheck_audited(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
+        self.recheck(proof)
+            .inspect_err(|why| self.record_refusal(proof.concerning(), AccessError::CopyClosed(why.clone())))
     }
 
     pub fn archive(&self) -> &Arc<Archive> {

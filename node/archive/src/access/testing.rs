@@ -82,8 +82,8 @@ impl Federated for Told {
         self
     }
 
-    fn record(&self, action: Action, _: Concerning, _: String) -> BoxFuture<'_, anyhow::Result<()>> {
-        unreachable!("nobody has signed in, so {action:?} is not audited")
+    fn record(&self, _: Action, _: Concerning, _: String) -> BoxFuture<'_, anyhow::Result<()>> {
+        async { Ok(()) }.boxed()
     }
 
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {

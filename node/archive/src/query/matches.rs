@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 
 use super::cancellation::Cancellation;
+use super::listing::Listing;
 use super::{QueryError, Warning};
 
 /// A batch ends with the study that brings it to this many matches.
@@ -22,6 +23,7 @@ pub struct Matches<T> {
     source: Option<Source<T>>,
     reading: Option<JoinHandle<Batch<T>>>,
     waiting: Arc<()>,
+    listing: Option<Arc<Listing>>,
     warnings: Vec<Warning>,
 }
 
@@ -30,7 +32,19 @@ impl<T: Send + 'static> Matches<T> {
         warnings: Vec<Warning>,
         source: impl FnMut(&Cancellation) -> Result<Option<Vec<T>>, QueryError> + Send + Sync + 'static,
     ) -> Self {
-        Self { ready: VecDeque::new(), source: Some(Box::new(source)), reading: None, waiting: Arc::new(()), warnings }
+        Self {
+            ready: VecDeque::new(),
+            source: Some(Box::new(source)),
+            reading: None,
+            waiting: Arc::new(()),
+            listing: None,
+            warnings,
+        }
+    }
+
+    /// Flushes `listing` before each batch is returned.
+    pub(super) fn audited(self, listing: Option<Arc<Listing>>) -> Self {
+        Self { listing, ..self }
     }
 
     /// Cancel-safe: dropping the future loses no match.
@@ -39,7 +53,15 @@ impl<T: Send + 'static> Matches<T> {
             && let Some(source) = self.source.take()
         {
             let cancellation = Cancellation(Arc::downgrade(&self.waiting));
-            self.reading = Some(tokio::task::spawn_blocking(move || read_batch(source, &cancellation)));
+            let (read, listing) =
+                (tokio::task::spawn_blocking(move || read_batch(source, &cancellation)), self.listing.clone());
+            self.reading = Some(tokio::spawn(async move {
+                let batch = read.await.map_err(|error| QueryError::Internal(error.to_string()))??;
+                if let Some(listing) = listing {
+                    listing.flush().await?;
+                }
+                Ok(batch)
+            }));
         }
         if let Some(reading) = &mut self.reading {
             let batch = reading.await;

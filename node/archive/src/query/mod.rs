@@ -10,6 +10,7 @@ mod candidates;
 mod conditions;
 mod error;
 mod index;
+mod listing;
 mod matches;
 pub mod matching;
 mod names;
@@ -166,6 +167,7 @@ async fn priors(
     let mut warnings = query.warnings(Level::Study);
     warnings.extend(gaps.into_iter().map(Warning::Priors));
     let page = paging::page(studies, query, &mut warnings);
+    listing::record(access, page.iter().map(|it| Concerning::uid(&it.description.study)).collect()).await?;
     let matches = page.into_iter().map(|study| StudyMatch::Local(LocalStudy::new(access.archive(), study)));
     Ok(Found { matches: matches.collect(), warnings })
 }

@@ -6,22 +6,24 @@ use std::sync::Arc;
 use tessera_api::history::HistoryDone;
 use tessera_site::catalogue::copies::{self, CopyState};
 use tessera_site::catalogue::{self, StudyRecord};
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::Concerning;
 
-use super::{QueryError, cancellation};
+use super::{QueryError, cancellation, listing};
 use crate::Archive;
 use crate::access::Access;
 
 /// Returns those of the archive's `limit` newest studies that the caller may see.
 pub async fn latest_studies(access: &Arc<Access>, limit: usize) -> Result<Vec<StudyRecord>, QueryError> {
-    access.record(Action::Search, Concerning::Nobody, "latest studies".into()).await?;
-    let access = access.clone();
-    cancellation::run(move |_| {
-        let uids = catalogue::studies_by_date(access.view(), "", "99999999", limit)?;
-        let records: Result<Vec<_>, _> = uids.iter().map(|(_, uid)| catalogue::study(access.view(), uid)).collect();
-        Ok(records?.into_iter().flatten().filter(|study| access.may_see(study)).collect())
+    let reader = access.clone();
+    let studies: Vec<StudyRecord> = cancellation::run(move |_| {
+        let mut uids = catalogue::studies_by_date(reader.view(), "", "99999999", limit)?;
+        uids.retain(|(_, uid)| !catalogue::declared::is_deleted(reader.view(), uid).unwrap_or(false));
+        let records: Result<Vec<_>, _> = uids.iter().map(|(_, uid)| catalogue::study(reader.view(), uid)).collect();
+        Ok(records?.into_iter().flatten().filter(|study| reader.may_see(study)).collect())
     })
-    .await
+    .await?;
+    listing::record(access, studies.iter().map(Concerning::filed).collect()).await?;
+    Ok(studies)
 }
 
 /// Counts the objects in the working copies of a history's studies, by UID. A copy can be older than its original.

@@ -191,6 +191,9 @@ impl Merge<'_> {
             return Ok(if may_match { Entry::Unassessed } else { Entry::NoMatch });
         }
         let listed = match found.shown {
+            Some(Shown::Own(_)) if catalogue::declared::is_deleted(self.access.view(), uid)? => {
+                return Ok(Entry::NoMatch);
+            }
             Some(Shown::Own(own)) if self.matches_local(&own) => {
                 Listed::Own { date: own.description.study_date, uid: uid.to_owned(), patient: own.patient }
             }
@@ -206,8 +209,8 @@ impl Merge<'_> {
     fn has_report(&self, found: &OfPatient, records: &[&HistoryStudy]) -> Result<bool, QueryError> {
         let is_listed = records.iter().any(|record| record.assessment.as_ref().is_some_and(|it| it.has_report));
         match &found.shown {
-            Some(Shown::Own(own)) => has_report(self.access.view(), own, None),
-            Some(Shown::Copy(copy)) if !is_listed => has_report(self.access.view(), &copy.study, Some(&copy.id)),
+            Some(Shown::Own(own)) => has_report(self.access, own, None),
+            Some(Shown::Copy(copy)) if !is_listed => has_report(self.access, &copy.study, Some(&copy.id)),
             _ => Ok(is_listed),
         }
     }
@@ -257,6 +260,7 @@ impl Merge<'_> {
         Description {
             study: record.study_uid.clone(),
             study_date: record.study_date.clone(),
+            study_description: if record.identity_in_doubt { "身份待核实 IDENTITY UNDER REVIEW" } else { "" }.into(),
             patient_id: self.patient.patient_id.clone(),
             issuer: self.patient.issuer.clone(),
             ..Default::default()

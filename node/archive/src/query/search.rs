@@ -5,12 +5,16 @@ use std::sync::Arc;
 
 use tessera_clinical::facts::is_report;
 use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
-use tessera_site::catalogue::{self, Description, ObjectRecord, SeriesRecord, StudyRecord};
+use tessera_site::catalogue::{self, ObjectRecord, SeriesRecord, StudyRecord};
+use tessera_site::features::audit::Concerning;
 use tessera_storage::engine::View;
 
-use super::attributes::{ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, TagNumber};
+use super::attributes::{
+    ISSUER_OF_PATIENT_ID, Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, STUDY_INSTANCE_UID, TagNumber,
+};
 use super::cancellation::{self, Cancellation};
 use super::candidates::{Candidate, Candidates};
+use super::listing::Listing;
 use super::paging::Page;
 use super::{
     Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, Warning, patients,
@@ -32,6 +36,13 @@ impl Hit {
         Self { study: copy.study, copy: Some(copy.id) }
     }
 
+    fn concerning(&self) -> Concerning {
+        match &self.copy {
+            Some(copy) => Concerning::Copy(copy.clone(), self.study.description.study.clone()),
+            None => Concerning::filed(&self.study),
+        }
+    }
+
     /// The study that a proof opens.
     pub fn opened(view: &dyn View, proof: &StudyAccess) -> Result<Option<Self>, QueryError> {
         match proof.copy() {
@@ -41,19 +52,25 @@ impl Hit {
     }
 }
 
-fn all_series(view: &dyn View, study: &StudyRecord, copy: Option<&CopyId>) -> Result<Vec<SeriesRecord>, QueryError> {
+fn all_series(access: &Access, study: &StudyRecord, copy: Option<&CopyId>) -> Result<Vec<SeriesRecord>, QueryError> {
     match copy {
-        None => Ok(catalogue::series_of(view, &study.description.study)?),
-        Some(copy) => Ok(copies::series(view, copy)?),
+        None => Ok(catalogue::series_of(access.view(), &study.description.study)?),
+        Some(copy) => Ok(access.copy_series(&study.description.study, copy)?),
     }
 }
 
-pub(super) fn has_report(view: &dyn View, study: &StudyRecord, copy: Option<&CopyId>) -> Result<bool, QueryError> {
-    // A PACS lists no SOP class for a series.
-    let is_listed = |it: &Description| it.sop_class.is_empty() && matches!(&*it.modality, "SR" | "DOC");
-    Ok(all_series(view, study, copy)?
-        .iter()
-        .any(|it| is_report(&it.description.sop_class) || is_listed(&it.description)))
+pub(super) fn has_report(access: &Access, study: &StudyRecord, copy: Option<&CopyId>) -> Result<bool, QueryError> {
+    let (view, mut documents) = (access.view(), Vec::new());
+    for SeriesRecord { description: it, .. } in all_series(access, study, copy)? {
+        match copy {
+            // A PACS lists no SOP class for a series.
+            None if it.sop_class.is_empty() && matches!(&*it.modality, "SR" | "DOC") => return Ok(true),
+            _ if !is_report(&it.sop_class) => {}
+            None => documents.extend(catalogue::objects_of(view, &it.study, Some(&it.series))?),
+            Some(copy) => documents.extend(copies::objects(view, copy, Some(&it.series))?),
+        }
+    }
+    Ok(access.archive().with_current_reports(documents).iter().any(|it| is_report(&it.description.sop_class)))
 }
 
 /// Turns a matching study into the results at a search's level.
@@ -75,11 +92,14 @@ pub(super) struct Search {
     progress: Progress,
     /// All series or objects of the incomplete copy that is searched, of which the catalogue has only some.
     incomplete: Option<Contents>,
+    /// `None` within a study, whose opening was audited.
+    listing: Option<Arc<Listing>>,
 }
 
 impl Search {
     pub fn new(access: &Arc<Access>, query: Query, level: Level, within: Option<StudyAccess>) -> Self {
-        Self { access: access.clone(), query, level, progress: Progress::New(within), incomplete: None }
+        let listing = within.is_none().then(|| Listing::new(access));
+        Self { access: access.clone(), listing, query, level, progress: Progress::New(within), incomplete: None }
     }
 
     pub fn within_incomplete(self, incomplete: Option<Contents>) -> Self {
@@ -88,6 +108,7 @@ impl Search {
 
     /// Collects the page that the query asks for.
     pub async fn page<T: Send + 'static>(mut self, expand: Expand<T>) -> Result<Found<T>, QueryError> {
+        let listing = self.listing.clone();
         let collect = move |cancellation: &Cancellation| {
             let (mut page, mut matches, mut in_pacs) = (Page::of(&self.query), Vec::new(), 0);
             let all_match = self.level == Level::Study && self.query.has_only_dates() && !self.access.is_restricted();
@@ -96,19 +117,43 @@ impl Search {
                 let mut skip = |it: &Candidate| all_match && it.is_own && page.skips_next() && !page.admit();
                 let Some(hit) = self.next(cancellation, &mut skip)? else { break };
                 in_pacs += usize::from(self.level == Level::Instance && hit.copy.is_none() && hit.study.is_declared());
-                matches.extend(expand(&self, hit, cancellation)?.into_iter().filter(|_| page.admit()));
+                matches.extend(self.results(hit, expand, cancellation, || page.admit())?);
             }
             let mut warnings = self.query.warnings(self.level);
             warnings.extend((in_pacs > 0).then_some(Warning::InPacs(in_pacs)).into_iter().chain(page.warning()));
             Ok(Found { matches, warnings })
         };
-        cancellation::run(collect).await
+        let found = cancellation::run(collect).await?;
+        if let Some(listing) = listing {
+            listing.flush().await?;
+        }
+        Ok(found)
+    }
+
+    /// The admitted results of a study. If there are any, the study is noted for the audit trail.
+    fn results<T>(
+        &self,
+        hit: Hit,
+        expand: Expand<T>,
+        cancellation: &Cancellation,
+        mut admit: impl FnMut() -> bool,
+    ) -> Result<Vec<T>, QueryError> {
+        let (about, mut results) = (hit.concerning(), expand(self, hit, cancellation)?);
+        results.retain(|_| admit());
+        if let Some(listing) = self.listing.as_ref().filter(|_| !results.is_empty()) {
+            listing.add(about);
+        }
+        Ok(results)
     }
 
     pub fn stream<T: Send + 'static>(mut self, expand: Expand<T>) -> Matches<T> {
+        let listing = self.listing.clone();
         Matches::new(self.query.warnings(self.level), move |cancellation| {
-            self.next(cancellation, &mut |_| false)?.map(|hit| expand(&self, hit, cancellation)).transpose()
+            self.next(cancellation, &mut |_| false)?
+                .map(|hit| self.results(hit, expand, cancellation, || true))
+                .transpose()
         })
+        .audited(listing)
     }
 
     /// Returns the next matching study, newest first.
@@ -132,13 +177,13 @@ impl Search {
                 Progress::Done => None,
             };
             let Some(candidate) = candidate else { return Ok(None) };
-            if skip(&candidate) {
+            if !catalogue::declared::is_deleted(self.access.view(), &candidate.uid)? && skip(&candidate) {
                 continue;
             }
             // Copies of one study may differ in their dates, and it is listed only under one.
             let hit = self.shown(&candidate.uid)?.filter(|hit| hit.study.description.study_date == candidate.date);
             if let Some(hit) = hit
-                && (!self.query.only_with_reports || has_report(self.access.view(), &hit.study, hit.copy.as_ref())?)
+                && (!self.query.only_with_reports || has_report(&self.access, &hit.study, hit.copy.as_ref())?)
             {
                 return Ok(Some(hit));
             }
@@ -149,6 +194,11 @@ impl Search {
     fn shown(&self, uid: &str) -> Result<Option<Hit>, QueryError> {
         let Self { access, query, .. } = self;
         if let Some(own) = catalogue::study(access.view(), uid)? {
+            // A study that was deleted in the PACS may be another patient's, so only its UID finds it.
+            if query.listed_values(STUDY_INSTANCE_UID).is_none() && catalogue::declared::is_deleted(access.view(), uid)?
+            {
+                return Ok(None);
+            }
             return Ok((access.may_see(&own) && query.matches_study(&own)).then(|| Hit::own(own)));
         }
         // A patient ID without an issuer is local: at another site it is another person's.
@@ -185,7 +235,7 @@ fn number_key(text: &str) -> i64 {
 pub(super) fn series(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<SeriesRecord>, QueryError> {
     let mut all = match &search.incomplete {
         Some((series, _)) => series.clone(),
-        None => all_series(search.access.view(), &hit.study, hit.copy.as_ref())?,
+        None => all_series(&search.access, &hit.study, hit.copy.as_ref())?,
     };
     all.retain(|series| search.query.matches(&series.description, Level::Series));
     all.sort_by_key(|series| number_key(&series.description.series_number));
@@ -198,7 +248,7 @@ pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<V
     let mut all = match (&hit.copy, query.listed_values(SOP_INSTANCE_UID)) {
         (Some(copy), _) => match &search.incomplete {
             Some((_, objects)) => objects.clone(),
-            None => copies::objects(view, copy, series)?,
+            None => search.access.copy_objects(study, copy, series, None)?,
         },
         (None, None) => catalogue::objects_of(view, study, series)?,
         (None, Some(uids)) => {

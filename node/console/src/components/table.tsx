@@ -52,23 +52,25 @@ export function usePages<Row>(queryKey: unknown[], read: (params: { query: { cur
 
 type Pages<Row> = ReturnType<typeof usePages<Row>>;
 
-export function PageControls<Row>({ pages: { query } }: { pages: Pages<Row> }) {
+export function PageControls<Row>({ pages: { query }, whyTruncated }: { pages: Pages<Row>; whyTruncated?: string }) {
   const { t } = useText();
   return (
     <>
       <Failure error={query.error} retry={query.refetch} />
-      {query.data?.pages.some(page => page.truncated) && <Notice type="warning" title={t('truncated')} />}
+      {query.data?.pages.some(page => page.truncated) && <Notice type="warning" title={whyTruncated ?? t('truncated')} />}
       {query.hasNextPage && <Button loading={query.isFetching} onClick={() => query.fetchNextPage()}>{t('more')}</Button>}
     </>
   );
 }
 
-export function PagedTable<Row extends object>(props: Props<Row> & { pages: Pages<Row>; keyOf?: (row: Row) => string }) {
-  const { pages, ...table } = props;
+export function PagedTable<Row extends object>(
+  props: Props<Row> & { pages: Pages<Row>; keyOf?: (row: Row) => string; whyTruncated?: string },
+) {
+  const { pages, whyTruncated, ...table } = props;
   return (
     <div className="stack">
       {!pages.query.isLoadingError && <DataTable rows={pages.rows} loading={pages.query.isLoading} {...table} />}
-      <PageControls pages={pages} />
+      <PageControls pages={pages} whyTruncated={whyTruncated} />
     </div>
   );
 }

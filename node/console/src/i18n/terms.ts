@@ -8,7 +8,7 @@ import { FILM_TERMS } from './films';
 import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
 import { TRANSFER_TERMS } from './transfers';
 import { HL7_TERMS } from './hl7';
-import { RECOGNITION_TERMS } from './recognition_terms';
+import { CORRECTION_REASONS, RECOGNITION_TERMS } from './recognition_terms';
 
 export const TERMS = {
   ...CROSSWALK_TERMS,
@@ -101,7 +101,7 @@ export const TERMS = {
     ],
   },
   issue: {
-    resend: ['Resent under another patient ID', '检查以其他患者号重发'],
+    resend: ['Resent under another patient ID, or listed so in the PACS', '检查以其他患者号重发，或在 PACS 中属于其他患者'],
     conflict: ['Patient details conflict', '患者信息冲突'],
     'crosswalk-mismatch': ['Contradicts the crosswalk', '与患者号对照表不符'],
     'invalid-identifier': ['Invalid identifier', '证件号无效'],
@@ -116,6 +116,28 @@ export const TERMS = {
     held: ['In use', '使用中'],
     spare: ['Spare', '备用'],
     failed: ['Failed', '故障'],
+  },
+  auditDetail: {
+    studies: ['studies', '检查列表'],
+    worklist: ['worklist', '设备工作列表'],
+    orders: ['orders', '检查申请列表'],
+    prompts: ['prompts', '互认提醒列表'],
+    alerts: ['alerts', '互认预警列表'],
+    encounters: ['encounters', '就诊列表'],
+    emergencies: ['emergencies', '紧急调阅列表'],
+    consultations: ['consultations', '会诊列表'],
+    transfers: ['transfers', '传输列表'],
+    quality: ['quality', '影像质控'],
+    quarantine: ['quarantine', '隔离区'],
+    recalls: ['recalls', '召回通知列表'],
+    merges: ['merges', '患者合并记录'],
+    'identity review': ['identity review', '身份核对列表'],
+    'identity decisions': ['identity decisions', '身份核对记录'],
+    'only the reports were sent': ['only the reports were sent', '仅调阅报告，未传输影像'],
+    'the link is not in force': ['the link is not in force', '链接已失效'],
+    'the working copy cannot be shown': ['the working copy cannot be shown', '调阅副本已不可查看'],
+    'the study is not available to this device': ['the study is not available to this device', '该设备无法获取此检查'],
+    'auth.forbidden': ['no permission', '没有权限'],
   },
   action: {
     history_lookup: ['History lookup', '查询检查记录'],
@@ -145,6 +167,13 @@ export const TERMS = {
     token_created: ['Token created', '创建令牌'],
     token_revoked: ['Token revoked', '撤销令牌'],
     transfer_list: ['Transfers listed', '查看传输列表'],
+    merge_undone: ['Merge undone', '撤销患者合并'],
+    report_withdrawn: ['Report withdrawn', '撤回报告'],
+    access_refused: ['Access refused', '访问被拒绝'],
+    recalled: ['Study recalled', '召回检查'],
+    pacs_correction: ['Correction in the PACS', 'PACS 更正同步'],
+    listed_unnamed: ['Long list; not all patients are recorded', '批量查询（结果过多，未逐一记录患者）'],
+    listed: ['Shown in a list', '在查询结果中显示'],
     device_changed: ['Device changed', '设备变更'],
     portal_link_changed: ['Cloud film or credential changed', '云胶片或授权凭证变更'],
     audit_search: ['Audit search', '查询审计记录'],
@@ -179,6 +208,7 @@ export const TERMS = {
   },
   reason: {
     ...HARVEST_REASONS,
+    ...CORRECTION_REASONS,
     'no-basis': [
       "No consent covers this access. The patient gets a code at the holding hospital's desk. If the patient has forbidden access, that must first be lifted where it was recorded.",
       '尚无有效的患者授权。请患者到影像所在医院登记处申领授权码。如患者曾禁止调阅，须先到原登记医院解除。',

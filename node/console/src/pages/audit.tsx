@@ -82,18 +82,25 @@ function Identifiers({ of: [first, ...others] }: { of: string[] }) {
 }
 
 function Trail({ search }: { search: Search }) {
-  const { term } = useText();
+  const { term, explain } = useText();
+  // A detail is a holder's reason, or begins with a fixed phrase.
+  const detail = (text: string) => term(
+    'reason',
+    /^for [\w-]+: ([\w-]+): /.exec(text)?.[1] ?? '',
+    text.replace(/^.*?(?=: | for |$)/, start => term('auditDetail', start)),
+  );
   const pages = usePages(['audit', search], params => call(api.POST('/audit/search', { params, body: search.body })));
   return (
     <PagedTable
       pages={pages}
+      whyTruncated={explain({ code: 'audit.incomplete', message: '' })}
       columns={[
         ['time', row => formatTime(row.time)],
         ['user', row => row.user || '—'],
         ['role', row => term('role', row.role ?? '')],
-        ['action', row => term('action', row.action)],
+        ['action', row => term('action', row.action === 'listed' && !row.patient.length ? 'listed_unnamed' : row.action)],
         ['patient', row => <Identifiers of={row.patient} />],
-        ['detail', row => <div className="prose"><p>{row.detail}</p><p className="muted">{row.study}</p></div>],
+        ['detail', row => <div className="prose"><p>{detail(row.detail)}</p><p className="muted">{row.study}</p></div>],
       ]}
     />
   );

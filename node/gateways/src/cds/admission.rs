@@ -74,6 +74,9 @@ impl Admission {
         }
         // The gate goes first even for a JWT: a node that has lost its accounts, for example, refuses everybody.
         let admitted = self.gate.check(Permission::OrderChecks, &request.method, &credentials);
+        if matches!(admitted, Err(AuthError::Forbidden)) {
+            self.gate.record_forbidden(&request.method, &request.uri, &credentials, &serde_json::Value::Null);
+        }
         match (admitted, jwt, &self.verifier) {
             (Ok(_) | Err(AuthError::Required), Some(jwt), Some(verifier)) => {
                 let audience = format!("{}{}", self.origin, request.uri.path());

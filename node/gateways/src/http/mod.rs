@@ -77,7 +77,7 @@ impl Service {
         write: impl FnOnce(&Self, &StudyAccess, &mut Sink) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<Body, error::HttpError> {
         let (service, access, checked) = (self.clone(), self.access.clone(), proof.clone());
-        let judge = move || access.recheck(&checked).map_err(StreamError::Closed);
+        let judge = move || access.recheck_audited(&checked).map_err(StreamError::Closed);
         self.streams.body(turn, judge, move |sink| write(&service, &proof, sink)).await
     }
 }

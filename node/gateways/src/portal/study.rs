@@ -14,7 +14,7 @@ use tessera_dicom::correction::{Correction, age_at};
 use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
 use tessera_dicom::report::{self, Content};
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
-use tessera_site::features::film::{self, FilmError, Visit};
+use tessera_site::features::film::{FilmError, Visit};
 
 use super::{Portal, Result};
 use crate::http::{HttpError, Object, Sink, StreamError, write_stored_zip};
@@ -34,6 +34,7 @@ pub struct Summary {
     film_expires: String,
     series: Vec<Series>,
     reports: Vec<Report>,
+    report_withdrawn: bool,
     download_bytes: u64,
 }
 
@@ -71,15 +72,6 @@ pub struct FrameRequest {
     pub window: Option<Window>,
     /// Of the longer side, in pixels.
     pub size_max: u32,
-}
-
-/// Blocks for the disk.
-fn without_drafts(archive: &Archive, objects: Vec<ObjectRecord>) -> Vec<ObjectRecord> {
-    film::without_drafts(objects, |record| {
-        let object = Object::new(record.clone()).ok()?;
-        let standing = report::standing(archive.source(record, &object.syntax_uid), &object.syntax).ok()?;
-        standing.is_final.then_some(standing.predecessors)
-    })
 }
 
 fn series_of(objects: &[ObjectRecord]) -> Vec<Series> {
@@ -145,7 +137,7 @@ impl Portal {
         let film = visit.clone();
         let summarise = move |portal: &Self, archive: &Archive, objects| {
             let (StudyRecord { description: study, modalities, .. }, objects) =
-                (portal.service.study(&film)?, without_drafts(archive, objects));
+                (portal.service.study(&film)?, archive.with_current_reports(objects));
             Ok(Summary {
                 hospital: portal.service.hospital(&film),
                 patient_name: display_name(&study.patient_name),
@@ -156,6 +148,7 @@ impl Portal {
                 accession: study.accession,
                 modalities,
                 film_expires: rfc3339(film.link.expires_ms),
+                report_withdrawn: archive.has_withdrawn_report(&portal.service.study(&film)?)?,
                 series: series_of(&objects),
                 download_bytes: objects.iter().map(|object| object.size).sum(),
                 reports: archive.read_reports(objects).into_iter().filter_map(report_shown).collect(),
@@ -196,7 +189,7 @@ impl Portal {
     pub async fn report_pdf(self: &Arc<Self>, visit: &Visit, uid: String) -> Result<Body> {
         let (turn, share) = self.workload.download_turn(&self.workload.documents, &visit.link.id).await?;
         let find = move |_: &Self, archive: &Archive, objects| {
-            let mut objects = without_drafts(archive, objects);
+            let mut objects = archive.with_current_reports(objects);
             objects.retain(|object| object.description.sop_instance == uid);
             match archive.read_reports(objects).pop() {
                 Some((_, Ok(report::Document { content: Content::Pdf(file), .. }))) => Ok(file),
@@ -213,7 +206,7 @@ impl Portal {
 
     /// A ZIP archive. Each file has the sharing mark, with the ID of the film or the expert link.
     pub async fn download(self: &Arc<Self>, visit: &Visit) -> Result<Body> {
-        let objects = self.read(visit, None, |_, archive, objects| Ok(without_drafts(archive, objects))).await?;
+        let objects = self.read(visit, None, |_, archive, objects| Ok(archive.with_current_reports(objects))).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
         let now = self.service.record_download(visit, objects.len()).await?;
         let time = format!("{}+0000", rfc3339(now.0).replace(|it: char| !it.is_ascii_digit(), ""));

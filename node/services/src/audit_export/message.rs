@@ -34,10 +34,10 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         SignOut => (AUTHENTICATION, "E", Some(("110123", "Logout"))),
         HistoryLookup | ConsentLookup | RevocationLookup | FetchLookup | LookupDenied | Search | DirectLookup
         | DirectLookupReceived | AccessExplained | BreakGlassQueue | QualityList | AlertList | ConsultationList
-        | TransferList => (QUERY, "E", None),
-        View | ReportRead => (ACCESSED, "R", None),
+        | TransferList | Listed => (QUERY, "E", None),
+        View | ReportRead | AccessRefused => (ACCESSED, "R", None),
         ReportAttached => (ACCESSED, "C", None),
-        StudyGraded | PeerReview | QuarantineDecided => (ACCESSED, "U", None),
+        StudyGraded | PeerReview | QuarantineDecided | ReportWithdrawn | Recalled => (ACCESSED, "U", None),
         // The ledger's records are erased; the images stay.
         StudyErased => (PATIENT_RECORD, "D", None),
         Fetch | FetchFailed => (TRANSFERRED, "C", None),
@@ -47,7 +47,7 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         ConsultationRead => (PATIENT_RECORD, "R", None),
         ConsentCodeIssued | ConsentGranted | ConsentRevoked | OptedOut | CrosswalkChanged | IdentityDecided
         | EncounterOpened | EncounterClosed | ActedForClinician | RecognitionDecided | AlertAcknowledged
-        | Consultation => (PATIENT_RECORD, "U", None),
+        | Consultation | MergeUndone | PacsCorrection => (PATIENT_RECORD, "U", None),
         BreakGlass | BreakGlassReceived => (SECURITY_ALERT, "E", Some(("110127", "Emergency Override Started"))),
         BreakGlassReviewed => (SECURITY_ALERT, "E", None),
         PolicyChanged | ContractChanged | MembershipChanged => {
@@ -113,7 +113,8 @@ fn event(record: &AuditRecord) -> String {
     content.extend(standard_type.map(|code| coded("EventTypeCode", "DCM", code)));
     content += &coded("EventTypeCode", PRIVATE, (name, name));
     content.extend((!detail.is_empty()).then(|| element("EventOutcomeDescription", &[], &escape(detail))));
-    let has_failed = matches!(action, Action::SignInFailed | Action::FetchFailed | Action::LookupDenied);
+    let has_failed =
+        matches!(action, Action::SignInFailed | Action::FetchFailed | Action::LookupDenied | Action::AccessRefused);
     let (time, outcome) = (rfc3339_ms(record.time.0), if has_failed { "4" } else { "0" });
     let attributes = [("EventActionCode", action_code), ("EventDateTime", &time), ("EventOutcomeIndicator", outcome)];
     element("EventIdentification", &attributes, &content)
@@ -143,8 +144,9 @@ fn objects(node: &str, record: &AuditRecord) -> String {
     };
     // The schema demands a name or a query, and the trail holds no names.
     let (event, unnamed, mut objects) = (&record.event, "<ParticipantObjectName/>", String::new());
-    if !record.patient.is_empty() {
-        let ids: Vec<String> = record.patient.iter().map(hl7_cx).collect();
+    let per_patient = if event.action == Action::Listed { 1 } else { usize::MAX };
+    for patient in record.patient.chunks(per_patient) {
+        let ids: Vec<String> = patient.iter().map(hl7_cx).collect();
         objects += &object(&ids.join("~"), ["1", "1"], "RFC-3881", ("2", "Patient Number"), unnamed);
     }
     if let Some(study) = &event.study {

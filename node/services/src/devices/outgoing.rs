@@ -105,6 +105,6 @@ impl Outgoing for Stored {
 
     fn check(&self) -> io::Result<()> {
         let ended = |reason| io::Error::other(format!("access to the study has ended: {reason}"));
-        self.export.access.recheck(&self.export.proof).map_err(ended)
+        self.export.access.recheck_audited(&self.export.proof).map_err(ended)
     }
 }

@@ -19,7 +19,7 @@ impl AuditApi for Context {
         let filter = AuditFilter { before: paging.cursor.map(u64::from), limit: paging.limit, ..filter };
         let page = self.site().users.audit.search(&self.caller, filter).await?;
         let items = page.records.into_iter().map(entry).collect();
-        Ok(Page { items, next: page.next.map(|next| next.to_string()), truncated: false })
+        Ok(Page { items, next: page.next.map(|next| next.to_string()), truncated: page.is_incomplete })
     }
 
     async fn verify_audit(&self) -> Result<AuditVerification> {
@@ -47,6 +47,10 @@ impl Context {
         while before.is_some() {
             let filter = AuditFilter { before, limit: EXPORTED_MAX + 1 - records.len(), ..filter.clone() };
             let page = self.site().users.audit.search(&self.caller, filter).await?;
+            if page.is_incomplete {
+                let message = "cannot look up the patient's IDs at other hospitals; try again later, or export by user";
+                return Err(Error::new(Kind::Unavailable, "audit.incomplete", message));
+            }
             records.extend(page.records.into_iter().map(entry));
             if records.len() > EXPORTED_MAX {
                 return Err(too_many());

@@ -10,14 +10,12 @@ use tessera_api::identity::{
     IdentityListCall, IdentityListDone, IdentityReviewApi,
 };
 use tessera_api::paging::{Page, Paging};
-use tessera_site::features::audit::{Action, Concerning};
 
 use super::Context;
 
 impl QuarantineApi for Context {
     async fn quarantine(&self, paging: Paging) -> Result<Page<QuarantineShown>> {
         self.require_single_site()?;
-        self.record(Action::Search, Concerning::Nobody, "quarantine").await?;
         let call = QuarantineListCall { limit: paging.items_needed(), ..QuarantineListCall::default() };
         let list = self.operations.list_quarantined(call).await?;
         let has_more = list.count > list.items.len() as u64;
@@ -42,7 +40,12 @@ impl IdentityReviewApi for Context {
 
     async fn decide_identity(&self, request: IdentityDecisionRequest) -> Result<IdentityDecideDone> {
         self.require_single_site()?;
-        let call = IdentityDecideCall { action: request.action, by: String::new(), reason: request.reason };
+        let call = IdentityDecideCall {
+            action: request.action,
+            keep_reports: request.keep_reports,
+            by: String::new(),
+            reason: request.reason,
+        };
         self.operations.decide_identity(call).await
     }
 }
@@ -50,8 +53,6 @@ impl IdentityReviewApi for Context {
 impl Context {
     async fn identities(&self, paging: Paging, decided: bool) -> Result<IdentityListDone> {
         self.require_single_site()?;
-        let list = if decided { "identity decisions" } else { "identity review" };
-        self.record(Action::Search, Concerning::Nobody, list).await?;
         self.operations.list_identities(IdentityListCall { limit: paging.items_needed(), decided }).await
     }
 }

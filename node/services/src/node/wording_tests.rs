@@ -14,7 +14,9 @@ use tessera_federation::outbox::{Settled, URGENT_COMMANDS_MAX};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, ConsentPublic, Tag, TagAlgorithm};
 use tessera_policy::{ConsentId, Identifier, Role};
+use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::consent::ConsentError;
+use tessera_site::features::disclosure::DisclosureError;
 use tessera_site::features::history::LookupError;
 use tessera_site::features::identity::IdentityError;
 use tessera_site::features::registration::RegistrationError;
@@ -70,6 +72,9 @@ fn nobody_is_a_physician_by_default() {
 async fn errors_state_their_cause() {
     let world = World::found().await;
     let (site, consent) = (|id: &str| id.parse().expect("a site"), ConsentId::from_bytes([1; 16]));
+    let ended = SiteError::from(DisclosureError::AccessEnded(Closed::Revoked(consent)));
+    let refused = world.nodes[B].operations.attempt_failed(ended.into(), Some(&site("hospital-a"))).refusal;
+    assert_eq!(refused.expect("a refusal").by, world.nodes[A].config.default_site().legal_name);
     let foreign = || ForeignRecord { author: "hospital-a".into() };
     let budget = KeyError::BudgetExhausted { allowed: 2_000, resets_at: UnixMillis(0), retry_in_ms: Some(1_500) };
     let redeemed = format!("already redeemed for consent {consent}");

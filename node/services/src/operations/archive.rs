@@ -4,10 +4,25 @@ use tessera_api::Result;
 use tessera_api::archive::{
     ArchiveApi, ImportCall, ImportDone, QuarantineDecideCall, QuarantineDecideDone, QuarantineDecisionsCall,
     QuarantineDecisionsDone, QuarantineListCall, QuarantineListDone, QuarantineShowCall, QuarantineShowDone,
+    QuarantineShown,
 };
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::{Operations, joined};
+
+/// The patient whom the object itself names, who may not be its study's.
+fn patient_of(item: &QuarantineShown) -> Concerning {
+    Concerning::Patient(format!("hospital:{}", item.patient))
+}
+
+impl Operations {
+    /// Audits a list, and the patients that it is about to show.
+    pub(super) async fn record_search(&self, list: &str, shown: Vec<Concerning>) -> Result<()> {
+        let (audit, caller) = (&self.site.users.audit, self.caller());
+        self.answer(audit.record_access(&caller, Action::Search, Concerning::Nobody, list.to_owned()).await)?;
+        self.answer(audit.record_listed(&caller, list, shown).await)
+    }
+}
 
 impl ArchiveApi for Operations {
     async fn import(&self, call: ImportCall) -> Result<ImportDone> {
@@ -21,14 +36,16 @@ impl ArchiveApi for Operations {
     }
 
     async fn list_quarantined(&self, call: QuarantineListCall) -> Result<QuarantineListDone> {
-        self.archive.aside(call).await
+        let done = self.archive.aside(call).await?;
+        self.record_search("quarantine", done.items.iter().map(patient_of).collect()).await?;
+        Ok(done)
     }
 
     async fn show_quarantined(&self, call: QuarantineShowCall) -> Result<QuarantineShowDone> {
         let action = if call.to.is_some() { Action::Export } else { Action::View };
         let done = self.archive.look(call).await?;
         let detail = format!("quarantined object {} of study {}", done.item.item, done.item.study_uid);
-        self.record(action, Concerning::Nobody, detail).await;
+        self.record(action, patient_of(&done.item), detail).await;
         Ok(done)
     }
 
@@ -42,6 +59,8 @@ impl ArchiveApi for Operations {
     }
 
     async fn quarantine_decisions(&self, call: QuarantineDecisionsCall) -> Result<QuarantineDecisionsDone> {
-        Ok(self.archive.decided(call).await?)
+        let done = self.archive.decided(call).await?;
+        self.record_search("quarantine", done.decisions.iter().map(|it| patient_of(&it.item)).collect()).await?;
+        Ok(done)
     }
 }

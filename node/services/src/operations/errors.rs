@@ -173,9 +173,7 @@ impl Operations {
             DisclosureError::OptedOut { denials } => {
                 here("the holder was not contacted", with_advice(vec![error.to_string()], denials))
             }
-            DisclosureError::AccessEnded(why) => {
-                here("the study was fetched, but access has since ended", vec![why.to_string()])
-            }
+            DisclosureError::AccessEnded(why) => here("access ended during the transfer", vec![why.to_string()]),
             _ => return None,
         })
     }

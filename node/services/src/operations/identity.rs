@@ -45,6 +45,9 @@ fn concerned(action: &IdentityAction) -> (&'static str, Vec<Concerning>) {
 
 fn issue_shown(issue: site::IdentityIssue) -> IdentityIssue {
     let (kind, detail) = match &issue.detail {
+        IssueDetail::Resend(listed) if listed.iter().all(|it| it.sop_instance.is_empty()) => {
+            (IssueKind::Resend, format!("the PACS lists it under {}", joined(listed.iter().map(patient_line), " and ")))
+        }
         IssueDetail::Resend(objects) => {
             let patients: BTreeSet<String> = objects.iter().map(patient_line).collect();
             (IssueKind::Resend, format!("{} objects were resent as {}", objects.len(), joined(patients, " and ")))
@@ -87,7 +90,7 @@ fn correction_done(study: &Description, corrected: Corrected, needs_review: bool
          closes working copies at other hospitals, and the study registered again",
         patient_line(study)
     );
-    IdentityDecideDone { outcome, notes: resends.into_iter().chain(review).collect() }
+    IdentityDecideDone { outcome, notes: resends.into_iter().chain(review).collect(), reports: Vec::new() }
 }
 
 impl IdentityApi for Operations {
@@ -95,10 +98,20 @@ impl IdentityApi for Operations {
         let (review, caller, limit) = (&self.site.identity.review, self.caller(), call.limit as usize);
         if call.decided {
             let page = review.decisions(&caller, limit).await.map_err(|error| self.failed(error))?;
+            let about = |it: &LoggedDecision| match it.subject.contains(':') {
+                true => Concerning::Patient(it.subject.clone()),
+                false => Concerning::Each(it.subject.split([',', ' ']).map(Concerning::uid).collect()),
+            };
+            self.record_search("identity decisions", page.items.iter().map(about).collect()).await?;
             let decisions = page.items.into_iter().map(decision_shown).collect();
             return Ok(IdentityListDone { decisions, more: page.has_more, issues: Vec::new() });
         }
         let page = review.issues(&caller, limit).await.map_err(|error| self.failed(error))?;
+        let about = |it: &site::IdentityIssue| match &it.studies[..] {
+            [] => Concerning::Identifiers(vec![it.patient.clone()]),
+            studies => Concerning::Each(studies.iter().map(|it| Concerning::Study(it.study.clone())).collect()),
+        };
+        self.record_search("identity review", page.items.iter().map(about).collect()).await?;
         let issues = page.items.into_iter().map(issue_shown).collect();
         Ok(IdentityListDone { issues, more: page.has_more, decisions: Vec::new() })
     }
@@ -107,18 +120,29 @@ impl IdentityApi for Operations {
         if let IdentityAction::Correct { study, .. } | IdentityAction::Move { study, .. } = &call.action {
             self.pin_to_correct(&self.caller_named(&call.by), study).await?;
         }
-        let (verb, concerned) = concerned(&call.action);
+        let (verb, mut concerned) = concerned(&call.action);
+        // The first patient's trail shows where the study went.
+        if let IdentityAction::Move { study, .. } = &call.action {
+            let before = tessera_site::catalogue::study(self.archive.catalogue().view(), study.trim())?;
+            concerned.extend(before.as_ref().map(Concerning::filed));
+        }
         let detail = format!("{verb}: {}", call.reason);
         let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };
         let progress = self.on_progress();
-        let decided = self.site.identity.review.decide(&self.caller_named(&call.by), decision, progress).await;
-        let decided = decided.map_err(|error| self.failed(error))?;
+        let decided = self
+            .site
+            .identity
+            .review
+            .decide_keeping(&self.caller_named(&call.by), decision, call.keep_reports, progress)
+            .await;
+        let (decided, moved) = decided.map_err(|error| self.failed(error))?;
         for about in concerned {
             self.record_for(&call.by, Action::IdentityDecided, about, detail.clone()).await;
         }
         let (outcome, notes) = match decided {
             Decided::Corrected { study, corrected, needs_review } => {
-                return Ok(correction_done(&study, corrected, needs_review));
+                let reports = self.moved_reports(&call.by, moved).await?;
+                return Ok(IdentityDecideDone { reports, ..correction_done(&study, corrected, needs_review) });
             }
             Decided::Accepted { studies, still_in_doubt } => {
                 let note = |study| format!("study {study} still needs review; see `tessera identity`");
@@ -140,6 +164,6 @@ impl IdentityApi for Operations {
                 )
             }
         };
-        Ok(IdentityDecideDone { outcome, notes })
+        Ok(IdentityDecideDone { outcome, notes, reports: Vec::new() })
     }
 }

@@ -124,7 +124,9 @@ impl Operations {
             Err(error) if attempted.is_retried && self.queue.sync().await.is_ok() => {
                 Err(continuing(self.transfer_failed(error), &submitted.id))
             }
-            Err(error) => Err(self.transfer_failed(error)),
+            Err(error) => {
+                Err(self.attempt_failed(error, self.queue.get(&submitted.id).and_then(|it| it.record.holder).as_ref()))
+            }
         }
     }
 

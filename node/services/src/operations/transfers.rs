@@ -87,6 +87,17 @@ impl Operations {
         Error::new(kind, error.code(), error)
     }
 
+    /// Access that ends during a transfer is the holder's to refuse, whichever node learns of it first.
+    pub(crate) fn attempt_failed(&self, error: TransferError, holder: Option<&tessera_consensus::SiteId>) -> Error {
+        let (has_ended, error) = (error.code() == "disclosure.access_ended", self.transfer_failed(error));
+        match (error.refusal.clone(), holder.filter(|_| has_ended)) {
+            (Some(refused), Some(holder)) => {
+                tessera_api::HolderRefused { by: self.site_name(holder), ..*refused }.into()
+            }
+            _ => error,
+        }
+    }
+
     fn transfer_shown(&self, caller: &Caller, Snapshot { record, phase, estimate, cause }: Snapshot) -> Transfer {
         let (counts, (error_code, stored_error)) = (record.counts, record.error.clone().unzip());
         // The patient's text may carry the site at which it was typed.
@@ -116,7 +127,8 @@ impl Operations {
                 Phase::Waiting(until_ms) => Some(until_ms.saturating_sub(monotonic().0).div_ceil(1_000)),
                 _ => None,
             },
-            error: stored_error.map(|text| cause.map_or(text, |cause| self.transfer_failed(cause).to_string())),
+            error: stored_error
+                .map(|text| cause.map_or(text, |cause| self.attempt_failed(cause, record.holder.as_ref()).to_string())),
             error_code,
             is_stuck: record.is_stuck(now_ms()),
             is_own: !caller.is_confined || record.is_of(caller),
@@ -131,6 +143,9 @@ impl Operations {
         if found.iter().any(|it| !it.record.is_of(caller)) {
             let audit = &self.site.users.audit;
             self.answer(audit.record_access(caller, Action::TransferList, Concerning::Nobody, String::new()).await)?;
+            let patients = found.iter().filter_map(|it| Some(Concerning::Patient(it.record.source.patient()?.into())));
+            let patients = patients.collect();
+            self.answer(audit.record_listed(caller, "transfers", patients).await)?;
         }
         Ok(found.into_iter().map(|it| self.transfer_shown(caller, it)).collect())
     }

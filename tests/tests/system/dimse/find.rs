@@ -45,6 +45,8 @@ fn a_registered_device_finds_its_own_sites_studies() {
     let trail = officer.post("/api/v1/audit/search", &json!({"user": "AE WS"})).json();
     let is_search = |it: &Value| it["action"] == "search" && it["detail"].as_str().is_some_and(|it| it.contains("=P?"));
     assert!(trail["items"].as_array().is_some_and(|items| items.iter().any(is_search)), "{trail}");
+    let trail = officer.post("/api/v1/audit/search", &json!({"user": "AE WS", "patient": "P2"})).text;
+    assert!(trail.contains(r#""action":"listed""#), "{trail}");
 
     let remove = json!([tessera_program(), "ae", "remove", "WS", "--dir", node.directory]);
     let all = |more| with(request("find", "STUDY", json!({})), more);

@@ -1,8 +1,9 @@
 //! Who viewed, exported or received one study, for its patient. An index finds the records; the chain stays the evidence.
 
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_policy::{Identifier, Purpose, Role};
+use tessera_policy::{Purpose, Role};
 
+use super::disclosures::REPORTS_ONLY;
 use super::{Action, Audit, Event};
 use crate::Result;
 use crate::catalogue::StudyRecord;
@@ -26,7 +27,7 @@ pub struct StudyAccessRecord {
     pub recipient: Option<(SiteId, Purpose)>,
 }
 
-fn indexed(store: &Store, study: &str) -> Result<Index> {
+pub(super) fn indexed(store: &Store, study: &str) -> Result<Index> {
     Ok(store.get(Prefix::StudyAccesses, study.as_bytes())?.unwrap_or_default())
 }
 
@@ -34,12 +35,17 @@ fn through_portal(index: &Index) -> usize {
     index.iter().filter(|(_, is_portal)| *is_portal).count()
 }
 
+/// Whether another site's user received something.
+fn is_sent(event: &Event) -> bool {
+    event.action == Action::Disclosed || event.detail.starts_with(REPORTS_ONLY)
+}
+
 /// If the event is an access to a study: its UID, and its index with the event's `number` added.
 pub(crate) fn index_with(store: &Store, event: &Event, number: u64) -> Result<Option<(String, Index)>> {
     let is_access = matches!(event.action, Action::View | Action::ReportRead | Action::Export | Action::Disclosed);
     let Some(study) = event.study.clone().filter(|_| is_access) else { return Ok(None) };
     let mut numbers = indexed(store, &study)?;
-    numbers.push((number, event.role == Some(Role::Patient) && event.action != Action::Disclosed));
+    numbers.push((number, event.role == Some(Role::Patient) && !is_sent(event)));
     if through_portal(&numbers) > PORTAL_INDEXED_MAX
         && let Some(oldest) = numbers.iter().position(|(_, is_portal)| *is_portal)
     {
@@ -51,7 +57,7 @@ pub(crate) fn index_with(store: &Store, event: &Event, number: u64) -> Result<Op
 
 /// The holder records a disclosure's user as `NAME@SITE`, and ends its detail with the purpose.
 fn recipient(user: &str, event: &Event) -> Option<(SiteId, Purpose)> {
-    let site = user.rsplit_once('@').filter(|_| event.action == Action::Disclosed)?.1;
+    let site = user.rsplit_once('@').filter(|_| is_sent(event))?.1;
     Some((site.parse().ok()?, event.detail.rsplit_once(' ')?.1.parse().ok()?))
 }
 
@@ -59,14 +65,14 @@ impl Audit {
     /// The accesses to one of this site's studies, newest first, and whether older ones may be missing. Blocks for the
     /// disk.
     pub fn accesses(&self, study: &StudyRecord) -> Result<(Vec<StudyAccessRecord>, bool)> {
-        let (numbers, patient) = (indexed(&self.store, &study.description.study)?, self.identities.resolve(study)?);
+        let (numbers, patient) = (indexed(&self.store, &study.description.study)?, self.of_study(study));
         let mut records = Vec::new();
         for (number, _) in numbers.iter().rev() {
             let stored = self.log.record(*number)?;
             let event = stored.event(&self.config.default_site().id);
-            // Another hospital's study of another patient may have the same UID.
-            let is_patients = |it: &Identifier| *it == patient.local || patient.linked.contains(it);
-            if stored.identifiers.is_empty() || stored.identifiers.iter().any(is_patients) {
+            // Only the patient ID counts: the study may have been another patient's, with whom a wrong merge shared
+            // the other identifiers.
+            if stored.identifiers.first().is_some_and(|it| !it.kind().is_person_wide() && patient.contains(it)) {
                 let (time, recipient) = (UnixMillis(stored.time_ms), recipient(&stored.user, &event));
                 let (action, role) = (event.action, event.role);
                 records.push(StudyAccessRecord { time, action, user: stored.user, role, recipient });

@@ -69,6 +69,14 @@ pub enum Action {
     DeviceChanged,
     PortalLinkChanged,
     TransferList,
+    MergeUndone,
+    ReportWithdrawn,
+    AccessRefused,
+    Recalled,
+    /// Patients whom a search or a list showed. Unlike any other record, it can name several. If it names none, the
+    /// list went on with patients who were not recorded.
+    Listed,
+    PacsCorrection,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

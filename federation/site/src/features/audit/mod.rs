@@ -2,23 +2,28 @@
 //! the [lookup log](crate::features::history::LookupLog).
 
 mod accesses;
+mod disclosures;
 mod event;
 mod export;
 mod search;
+mod subjects;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use tessera_consensus::UnixMillis;
-use tessera_policy::Identifier;
+use tessera_consensus::wire::encode;
+use tessera_consensus::{Hash, UnixMillis};
+use tessera_storage::engine::Ticket;
 
 pub use accesses::StudyAccessRecord;
 pub(crate) use accesses::index_with;
+pub use disclosures::Disclosed;
 pub use event::{Action, Event};
-pub use search::{AuditFilter, AuditPage, AuditRecord, Disclosed};
+pub use search::{AuditFilter, AuditPage, AuditRecord};
+pub use subjects::Concerning;
 
-use crate::catalogue::copies::CopyId;
-use crate::catalogue::{self, Catalogue};
+use self::subjects::Subject;
+use crate::catalogue::Catalogue;
 use crate::features::disclosure::CopyOrigins;
 use crate::features::history::LookupLog;
 use crate::features::identity::{Identities, PatientInput};
@@ -29,20 +34,31 @@ use crate::{Caller, Result, SiteConfig, lock};
 /// A viewer sends hundreds of requests for a study, and the console polls its lists. Within this time, one
 /// record stands for all of a user's.
 const REPEAT_MS: u64 = 5 * 60_000;
-const REMEMBERED_MAX: usize = 10_000;
+/// The same for a patient in a list: a scanner polls its worklist all day.
+const LISTED_REPEAT_MS: u64 = 60 * 60_000;
+const REMEMBERED_MAX: usize = 100_000;
 const DETAIL_CHARS_MAX: usize = 1_000;
+/// The results of one search whose patients are recorded.
+pub const LISTED_MAX: usize = 10_000;
+/// Results that are resolved before other tasks get a turn.
+const LISTED_BATCH: usize = 256;
+/// Identifiers at which a record of listed patients is full, so that it fits a syslog message.
+const LISTED_PER_RECORD: usize = 32;
 
-/// Whom an event is about.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Concerning {
-    Nobody,
-    /// An identifier as it was typed.
-    Patient(String),
-    /// As another site named the patient.
-    Identifiers(Vec<Identifier>),
-    /// One of this archive's studies, by its UID.
-    Study(String),
-    Copy(CopyId, String),
+/// Recognises the repeat of a record. The same access for another patient is no repeat.
+struct Fingerprint {
+    access: Hash,
+    patient: Hash,
+}
+
+impl Fingerprint {
+    fn of(caller: &Caller, action: Action, subject: &Subject, detail: &str) -> Self {
+        let patient = Hash::blake3(&[&encode(&subject.identifiers)]);
+        // One refusal can concern several patients under one UID.
+        let of_patient = (subject.study.is_none() || action == Action::AccessRefused).then_some(patient);
+        let access = (&caller.user, caller.role, action, &subject.site, &subject.study, of_patient, detail);
+        Self { access: Hash::blake3(&[&encode(&access)]), patient }
+    }
 }
 
 pub struct Audit {
@@ -54,7 +70,8 @@ pub struct Audit {
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
     pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) recent: Mutex<BTreeMap<(String, Action, Concerning), UnixMillis>>,
+    /// The patient and time of each recent access.
+    pub(crate) recent: Mutex<BTreeMap<Hash, (Hash, UnixMillis)>>,
 }
 
 impl Audit {
@@ -67,78 +84,120 @@ impl Audit {
         about: Concerning,
         detail: String,
     ) -> Result<()> {
-        let (key, now) = ((caller.user.clone(), action, about), self.runtime.monotonic());
-        let is_repetitive = matches!(key.2, Concerning::Study(_) | Concerning::Copy(..))
-            || matches!(
-                action,
-                Action::BreakGlassQueue
-                    | Action::QualityList
-                    | Action::AlertList
-                    | Action::ConsultationList
-                    | Action::TransferList
-            );
-        if is_repetitive && lock(&self.recent).get(&key).is_some_and(|at| now.since(*at) < REPEAT_MS) {
-            return Ok(());
-        }
-        match self.append(caller, action, &key.2, detail).await {
-            Ok(()) => {}
-            Err(error) if error.is_disk_full() => {
-                tracing::error!(user = caller.user, ?action, "the disk is full, so an access is not in the audit log");
+        use Action::{AccessRefused, AlertList, BreakGlassQueue, ConsultationList, Listed, QualityList, TransferList};
+        let about = match (action, about) {
+            (AccessRefused, about) => return self.submit_refusal(caller, &about, &detail),
+            (Listed, Concerning::Each(shown)) => return self.record_listed(caller, &detail, shown).await,
+            (_, about) => about,
+        };
+        let is_polled = matches!(action, BreakGlassQueue | QualityList | AlertList | ConsultationList | TransferList);
+        for subject in self.subjects(caller, action, &about)? {
+            let print =
+                (is_polled || subject.study.is_some()).then(|| Fingerprint::of(caller, action, &subject, &detail));
+            if !print.as_ref().is_some_and(|it| self.is_repeat(it, REPEAT_MS)) {
+                unless_disk_full(self.append(caller, action, vec![subject], &detail).await, caller, action)?;
+                self.remember(print);
             }
-            Err(error) => return Err(error),
         }
-        let mut recent = lock(&self.recent);
-        if recent.len() >= REMEMBERED_MAX {
-            recent.clear();
+        Ok(())
+    }
+
+    /// Like [`Self::record_access`], for the patients whom the search or list called `list` is about to show.
+    pub async fn record_listed(&self, caller: &Caller, list: &str, shown: Vec<Concerning>) -> Result<()> {
+        for batch in shown[..shown.len().min(LISTED_MAX)].chunks(LISTED_BATCH) {
+            let (mut records, mut prints) = (Vec::<Subject>::new(), BTreeMap::new());
+            for subject in self.subjects(caller, Action::Listed, &Concerning::Each(batch.to_vec()))? {
+                let subject = Subject { study: None, ..subject };
+                let print = Fingerprint::of(caller, Action::Listed, &subject, list);
+                if subject.identifiers.is_empty()
+                    || self.is_repeat(&print, LISTED_REPEAT_MS)
+                    || prints.insert(print.access, print).is_some()
+                {
+                    continue;
+                }
+                match records.iter_mut().find(|it| it.site == subject.site && it.identifiers.len() < LISTED_PER_RECORD)
+                {
+                    Some(record) => record.identifiers.extend(subject.identifiers),
+                    None => records.push(subject),
+                }
+            }
+            unless_disk_full(self.append(caller, Action::Listed, records, list).await, caller, Action::Listed)?;
+            self.remember(prints.into_values());
         }
-        recent.extend(is_repetitive.then_some((key, now)));
+        if shown.len() > LISTED_MAX {
+            self.record_change(caller, Action::Listed, Concerning::Nobody, list.to_owned()).await;
+        }
+        Ok(())
+    }
+
+    /// Records that the caller was refused. It does not wait for the disk, because nothing is disclosed.
+    pub fn record_refusal(&self, caller: &Caller, about: &Concerning, reason: &str) {
+        log_failure(self.submit_refusal(caller, about, reason), caller, Action::AccessRefused);
+    }
+
+    fn submit_refusal(&self, caller: &Caller, about: &Concerning, reason: &str) -> Result<()> {
+        for subject in self.subjects(caller, Action::AccessRefused, about)? {
+            let print = Fingerprint::of(caller, Action::AccessRefused, &subject, reason);
+            if !self.is_repeat(&print, REPEAT_MS) {
+                self.submit(caller, Action::AccessRefused, subject, reason)?;
+                self.remember([print]);
+            }
+        }
         Ok(())
     }
 
     /// Records an export to a device durably, before it begins. Repeats are not merged, since each has its own
     /// destination. An error must refuse the export.
     pub async fn record_export(&self, caller: &Caller, about: &Concerning, detail: String) -> Result<()> {
-        self.append(caller, Action::Export, about, detail).await
+        self.append(caller, Action::Export, self.subjects(caller, Action::Export, about)?, &detail).await
     }
 
     /// Records what has already happened, and so cannot be refused any more.
     pub async fn record_change(&self, caller: &Caller, action: Action, about: Concerning, detail: String) {
-        if let Err(error) = self.append(caller, action, &about, detail).await {
-            tracing::error!(user = caller.user, ?action, %error, "failed to write to the audit log");
-        }
+        let append = async { self.append(caller, action, self.subjects(caller, action, &about)?, &detail).await };
+        log_failure(append.await, caller, action);
     }
 
-    async fn append(&self, caller: &Caller, action: Action, about: &Concerning, detail: String) -> Result<()> {
-        let study = match about {
-            Concerning::Study(uid) | Concerning::Copy(_, uid) => Some(uid.clone()),
-            Concerning::Nobody | Concerning::Patient(_) | Concerning::Identifiers(_) => None,
-        };
-        let event =
-            Event { study, detail: detail.chars().take(DETAIL_CHARS_MAX).collect(), ..Event::by(caller, action) };
-        let identifiers = match about {
-            // The caller can read the record, and the aliases may come from another site's crosswalk.
-            Concerning::Patient(text) if self.config.hides_sites_from(caller) => {
-                Vec::from_iter(self.input.parse(text).ok())
-            }
-            _ => self.identifiers(about)?,
-        };
-        self.log.append_event(caller, event, identifiers).await
+    async fn append(&self, caller: &Caller, action: Action, subjects: Vec<Subject>, detail: &str) -> Result<()> {
+        let mut last = None;
+        for subject in subjects {
+            last = Some(self.submit(caller, action, subject, detail)?);
+        }
+        let Some(ticket) = last else { return Ok(()) };
+        self.store.durable(ticket).await
     }
 
-    fn identifiers(&self, about: &Concerning) -> Result<Vec<Identifier>> {
-        match about {
-            Concerning::Nobody => Ok(Vec::new()),
-            Concerning::Patient(text) => {
-                self.input.parse(text).map_or(Ok(Vec::new()), |typed| self.input.aliases(&typed))
-            }
-            Concerning::Identifiers(identifiers) => Ok(identifiers.clone()),
-            Concerning::Copy(copy, _) => self.origins.identifiers(copy),
-            Concerning::Study(uid) => {
-                let study = catalogue::study(self.catalogue.view(), uid)?;
-                // A study without a usable patient ID is still recorded, by its UID.
-                let patient = study.and_then(|study| self.identities.resolve(&study).ok());
-                Ok(patient.into_iter().flat_map(|it| std::iter::once(it.local).chain(it.linked)).collect())
-            }
+    fn submit(&self, caller: &Caller, action: Action, subject: Subject, detail: &str) -> Result<Ticket> {
+        let (Subject { site, study, identifiers }, detail) = (subject, detail.chars().take(DETAIL_CHARS_MAX).collect());
+        self.log.submit_event(caller, Event { site, study, detail, ..Event::by(caller, action) }, identifiers)
+    }
+
+    fn is_repeat(&self, print: &Fingerprint, within_ms: u64) -> bool {
+        let last = lock(&self.recent).get(&print.access).copied();
+        last.is_some_and(|(patient, at)| patient == print.patient && self.runtime.monotonic().since(at) < within_ms)
+    }
+
+    fn remember(&self, prints: impl IntoIterator<Item = Fingerprint>) {
+        let (now, mut recent) = (self.runtime.monotonic(), lock(&self.recent));
+        if recent.len() >= REMEMBERED_MAX {
+            recent.clear();
         }
+        recent.extend(prints.into_iter().map(|it| (it.access, (it.patient, now))));
+    }
+}
+
+fn unless_disk_full(written: Result<()>, caller: &Caller, action: Action) -> Result<()> {
+    match written {
+        Err(error) if error.is_disk_full() => {
+            tracing::error!(user = caller.user, ?action, "the disk is full, so an access is not in the audit log");
+            Ok(())
+        }
+        written => written,
+    }
+}
+
+fn log_failure(written: Result<()>, caller: &Caller, action: Action) {
+    if let Err(error) = written {
+        tracing::error!(user = caller.user, ?action, %error, "failed to write to the audit log");
     }
 }

@@ -168,6 +168,8 @@ impl BreakGlass {
         cases.retain(|case| caller.may_see(case.own_site().as_str()));
         if !cases.is_empty() {
             self.audit.record_access(caller, Action::BreakGlassQueue, Concerning::Nobody, String::new()).await?;
+            let patient = |it: &Case| Some(Concerning::Local(it.own_site().clone(), it.patient.first()?.clone()));
+            self.audit.record_listed(caller, "emergencies", cases.iter().filter_map(patient).collect()).await?;
         }
         Ok(cases)
     }

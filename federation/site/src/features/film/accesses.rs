@@ -45,6 +45,7 @@ pub enum AccessKind {
     Disclosure,
     Download,
     View,
+    Report,
 }
 
 impl Links {
@@ -61,6 +62,7 @@ fn kind_of(record: &StudyAccessRecord) -> AccessKind {
     match record.action {
         Action::Disclosed => AccessKind::Disclosure,
         Action::Export => AccessKind::Download,
+        Action::ReportRead => AccessKind::Report,
         _ => AccessKind::View,
     }
 }
@@ -73,6 +75,13 @@ impl Portal {
         let (mut records, is_full) = self.links.audit.accesses(&study)?;
         let since_ms: Option<u64> = self.links.store.get(Prefix::StudyAccesses, INDEXED_SINCE)?;
         let is_truncated = is_full || since_ms.is_none_or(|since_ms| study.first_received_ms < since_ms);
+        // A report that was read at another hospital began as a disclosure.
+        let mut read = Vec::new();
+        records.retain(|it| {
+            read.extend((it.action == Action::ReportRead && it.recipient.is_some()).then(|| it.user.clone()));
+            let reading = read.iter().position(|user| it.action == Action::Disclosed && *user == it.user);
+            reading.map(|at| read.swap_remove(at)).is_none()
+        });
         records.dedup_by(|older, newer| {
             (&older.user, kind_of(older)) == (&newer.user, kind_of(newer)) && newer.time.since(older.time) < MERGED_MS
         });

@@ -92,7 +92,8 @@ impl Portal {
         {
             return Ok((visit, key.to_owned()));
         }
-        let (film, now_ms) = (self.links.in_force(&film.id)?, self.links.now_ms());
+        let refused = |_: &_| self.links.record_refusal(token.link(), Some(&id));
+        let (film, now_ms) = (self.links.in_force(&film.id).inspect_err(refused)?, self.links.now_ms());
         let idle_ms = u64::from(self.settings.expert_session_minutes) * MINUTE_MS;
         let expires_ms = film.expires_ms.min(now_ms + idle_ms);
         let open = |film: &mut Link| {
@@ -101,7 +102,7 @@ impl Portal {
             (expert.is_opened, expert.expires_ms) = (true, expires_ms);
             Ok(())
         };
-        self.links.update(&film.id, open).await?;
+        self.links.update(&film.id, open).await.inspect_err(refused)?;
         self.begin(Session { link: film.id, expert: Some(id), expires_ms, idle_ms }, from).await
     }
 }

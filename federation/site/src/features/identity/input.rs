@@ -6,11 +6,12 @@ use std::sync::Arc;
 use tessera_federation::history;
 use tessera_policy::{Defect, Identifier, IdentifierKind, Issuer};
 
-use super::issuers::ISSUERS_MAX;
+use super::issuers::{ISSUERS_MAX, Issuers};
 use super::{CONFIRMED, Identities, IdentityError};
-use crate::catalogue::{self, StudyRecord};
+use crate::catalogue::{self, LocalPatient, StudyRecord};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
+use crate::ports::Runtime;
 use crate::{Caller, LocalSite, Result, SiteConfig};
 
 /// Patient IDs are padded with zeros to at most this length when looking for a similar one.
@@ -27,6 +28,8 @@ pub enum Hint {
     UpperCase(Identifier),
     /// The issuer may be a device's, which needs its site.
     AddSite(Issuer),
+    /// The ID looks like a placeholder, so studies are registered under it only if a crosswalk row vouches for it.
+    Placeholder,
 }
 
 pub struct PatientInput {
@@ -77,7 +80,7 @@ impl PatientInput {
     }
 
     pub(super) fn issuer_of(&self, site: &LocalSite) -> Issuer {
-        self.identities.issuers.of_study(site.id.as_str(), &catalogue::LocalPatient::of(&site.issuer, "").issuer)
+        self.identities.issuers.of_study(site.id.as_str(), &LocalPatient::of(&site.issuer, "").issuer)
     }
 
     /// Whether one of this archive's studies is the typed patient's. It asks no other node and reads no ledger record.
@@ -198,6 +201,62 @@ impl PatientInput {
         Ok(!self.meanings(under)?.contains(under))
     }
 
+    fn is_shared(&self, issuer: &str) -> bool {
+        self.config.shared_issuers.iter().any(|it| Issuer::parse(it).is_ok_and(|it| it.as_str() == issuer))
+    }
+
+    /// The patient ID in a study of `site`. This node does not know another site's own issuer, so it scopes that too.
+    pub(crate) fn filed_as(&self, site: &str, patient: &LocalPatient) -> Option<Identifier> {
+        let issuer = match self.config.sites.iter().any(|it| it.id.as_str() == site) || self.is_shared(&patient.issuer)
+        {
+            true => self.identities.issuers.of_study(site, &patient.issuer),
+            false => Issuers::outside(site, &patient.issuer)?,
+        };
+        Identifier::hospital(issuer, &patient.patient_id).ok()
+    }
+
+    /// Whether [`Self::filed_as`] can give this identifier for another node's site.
+    pub(crate) fn may_be_outside(&self, filed: &Identifier) -> bool {
+        self.identities.issuers.of_outside(filed.issuer()).is_some() || self.is_shared(filed.issuer().as_str())
+    }
+
+    /// Matches what [`Self::filed_as`] gives for another site's patient ID, as a case shows it. An ID that is also a
+    /// local patient's means that patient.
+    pub(crate) fn outside_matcher(&self, text: &str) -> Result<impl Fn(&Identifier) -> bool + use<'_>> {
+        let (typed, is_bare) = (self.parse(text)?, self.bare(text).is_some());
+        let (known, meant) = (self.known_with_any_issuer(None, typed.reveal())?, self.meanings(&typed)?);
+        let is_outside = !typed.kind().is_person_wide() && !meant.iter().any(|it| known.contains(it));
+        Ok(move |filed: &Identifier| {
+            is_outside
+                && filed.reveal() == typed.reveal()
+                && self.may_be_outside(filed)
+                && (is_bare || self.identities.issuers.of_outside(filed.issuer()) == Some(typed.issuer().as_str()))
+        })
+    }
+
+    /// What [`Self::filed_as`] can give for a typed patient at other sites, by their records in the ledger.
+    pub(crate) async fn filed_elsewhere(&self, text: &str, runtime: &Arc<dyn Runtime>) -> Result<Vec<Identifier>> {
+        let mut filed = BTreeSet::new();
+        for identifier in self.shared_identifiers(&self.parse(text)?)? {
+            let keys = self.keys.for_reading_as(&identifier, Caching::Forget, Priority::Live).await?;
+            let replica = self.ledger.replica().clone();
+            let found = runtime.offload(move || history::look_up(&replica, &keys)).await?;
+            let links = found.links.iter().filter(|it| it.ended.is_none()).map(|it| &it.details);
+            let linked = links.map(|it| (&it.site, it.other.as_ref().unwrap_or(&identifier)));
+            for (site, local) in linked.chain(found.studies.iter().map(|it| (&it.details.site, &identifier))) {
+                if self.config.is_own(site) || local.kind().is_person_wide() {
+                    continue;
+                }
+                // Images may omit their site's own issuer.
+                let scoped = self.identities.issuers.of_outside(local.issuer());
+                for issuer in scoped.map_or(vec![local.issuer().as_str(), ""], |it| vec![it]) {
+                    filed.extend(self.filed_as(site.as_str(), &LocalPatient::of(issuer, local.reveal())));
+                }
+            }
+        }
+        Ok(filed.into_iter().collect())
+    }
+
     /// Suggestions for a lookup of `typed` that found no study.
     pub(crate) fn hints(&self, typed: &Identifier) -> Result<Vec<Hint>> {
         let (value, issuer, is_local) = (typed.reveal(), typed.issuer(), !typed.kind().is_person_wide());
@@ -207,6 +266,7 @@ impl PatientInput {
             spellings.extend((significant.len()..=PADDED_CHARS_MAX).map(|width| format!("{significant:0>width$}")));
         }
         let (meant, mut hints) = (self.meanings(typed)?, Vec::new());
+        hints.extend((is_local && tessera_policy::is_placeholder_patient_id(value)).then_some(Hint::Placeholder));
         for spelling in spellings {
             let similar =
                 self.known_with_any_issuer(None, &spelling)?.into_iter().filter(|other| !meant.contains(other));

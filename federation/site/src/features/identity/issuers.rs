@@ -59,6 +59,16 @@ impl Issuers {
         self.scope(issuer, &suffix(site))
     }
 
+    /// An issuer, possibly empty, that is valid only at another node's site.
+    pub fn outside(site: &str, issuer: &str) -> Option<Issuer> {
+        Issuer::parse(&scoped(issuer, &suffix(site))).ok()
+    }
+
+    /// The issuer without `@SITE`, if that is another node's site.
+    pub fn of_outside<'a>(&self, issuer: &'a Issuer) -> Option<&'a str> {
+        Some(issuer.as_str().rsplit_once('@').filter(|_| self.without_suffix(issuer.as_str()).is_none())?.0)
+    }
+
     /// Whether an issuer in the ledger is that of a device at `site`.
     pub fn is_scoped_to(&self, site: &str, issuer: &Issuer) -> bool {
         issuer.as_str().ends_with(&suffix(site))

@@ -179,11 +179,18 @@ impl Driver {
         }))
     }
 
-    /// Logs and audits a failure, unless it only repeats the last one. A consultation has its own log.
+    /// Logs and audits a failure, unless it only repeats the last one. A consultation has its own log, so only
+    /// its holder's refusal is audited.
     async fn report(&self, record: &Record, error: &TransferError, is_notable: bool) {
         if is_notable || record.error.as_ref().is_none_or(|(code, _)| code != error.code()) {
             tracing::info!(code = error.code(), transfer = self.id, "a transfer attempt failed");
-            if !matches!(record.source, Source::Consultation { .. }) {
+            if let Source::Consultation { case, .. } = &record.source {
+                if error.code() == "disclosure.refused"
+                    && let Ok(case) = self.queue.consultations.find(&record.caller(), case)
+                {
+                    self.queue.audit.record_refusal(&record.caller(), &case.subject(), &error.to_string());
+                }
+            } else {
                 self.queue.audit_failure(&record.caller(), record.fetch_request(), error.code()).await;
             }
         }

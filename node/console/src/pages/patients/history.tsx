@@ -50,6 +50,7 @@ export function History({ search, onBreakGlass, children }: Props) {
   };
   const listed = history?.decisions?.filter(({ id }) => !decided.some(it => it.id === id)) ?? [];
   const decisions = [...decided, ...listed].sort((one, other) => other.time.localeCompare(one.time));
+  const hints = history?.hints?.map(hint => (hint.includes('looks like a placeholder') ? t('placeholderHint') : hint));
   const orderCheck = !children && may('order-checks') && <OrderCheck />;
   return (
     <CareContext value={care}>
@@ -65,7 +66,7 @@ export function History({ search, onBreakGlass, children }: Props) {
           {orderCheck}
           <Timeline history={history} />
           <Decisions decisions={decisions} />
-          {!!history.hints?.length && <Notice type="info" title={t('hints')} lines={history.hints} />}
+          {!!hints?.length && <Notice type="info" title={t('hints')} lines={hints} />}
         </>
       )}
     </CareContext>

@@ -154,6 +154,13 @@ async fn establish(wire: &mut Wire, peer: SocketAddr, receiver: &Receiver) -> Re
         }
         device => {
             let allowed = device.map(|device| device.allow.clone()).unwrap_or_default();
+            let proposed = request.presentation_contexts.iter();
+            let proposed =
+                Vec::from_iter(proposed.filter_map(|it| service_of(it.abstract_syntax.trim_end_matches('\0'))));
+            let is_forbidden = !proposed.is_empty() && !proposed.iter().any(|it| allowed.contains(it));
+            if let Some(services) = config.services.as_ref().filter(|_| is_forbidden) {
+                services.record_forbidden(title, address, request.called_ae_title.trim_matches([' ', '\0']));
+            }
             negotiate::agree(request, &config.called_ae_titles, &allowed).map_err(|it| (it, SessionError::Refused))
         }
     };

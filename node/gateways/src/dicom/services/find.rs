@@ -71,6 +71,7 @@ impl Find<'_, '_> {
         let holding = spawn_blocking(move || requester.holding(&uid)).await??;
         let query = self.query(if matches!(holding, Holding::Own(_)) { &[] } else { &PATIENT_KEYS })?;
         if !holding.matches(|id, issuer| self.patient.matches(id, issuer)) {
+            self.requester.record_withheld(&study);
             return Ok(());
         }
         let (access, context) = (self.requester.access.clone(), RequestContext::default());
@@ -245,7 +246,8 @@ fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
     let mut study = match study {
         StudyMatch::Remote(study) => study,
         StudyMatch::Local(study) => RemoteStudy {
-            description: study.description,
+            // A remote study's only description is the mark of an identity under review.
+            description: Description { study_description: String::new(), ..study.description },
             modalities: study.modalities.into_iter().collect(),
             body_region: String::new(),
             objects: study.objects,
@@ -254,9 +256,18 @@ fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
         },
     };
     let Description { patient_id, issuer, patient_name, birth_date, sex, .. } = patient.clone();
-    let Description { study: uid, study_date, .. } = study.description;
-    study.description =
-        Description { study: uid, study_date, patient_id, issuer, patient_name, birth_date, sex, ..Default::default() };
+    let Description { study: uid, study_date, study_description, .. } = study.description;
+    study.description = Description {
+        study: uid,
+        study_date,
+        study_description,
+        patient_id,
+        issuer,
+        patient_name,
+        birth_date,
+        sex,
+        ..Default::default()
+    };
     study
 }
 

@@ -16,6 +16,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use dicom_dictionary_std::uids;
+use tessera_policy::Role;
+use tessera_site::Caller;
+use tessera_site::features::audit::Concerning;
 
 use self::commitment::Commitments;
 pub use self::commitment::Transaction;
@@ -66,6 +69,21 @@ impl Services {
         self.node.archive.devices().identify(title, address)
     }
 
+    /// Audits that a device may not use the service that it asked for. It has named no patient yet.
+    pub fn record_forbidden(&self, title: &str, address: IpAddr, called: &str) {
+        // Anybody can make up titles, so only a registered one is recorded.
+        let (site, name) = match self.device(title, address) {
+            Some(device) => (self.node.archive.devices().site_of(&device, called), format!("AE {}", device.title)),
+            None => (self.node.config.site_for(called).id.clone(), String::new()),
+        };
+        let reason = format!("auth.forbidden: DICOM service from {address}");
+        self.node.site.users.audit.record_refusal(
+            &Caller::operator(site, &name, Role::Service),
+            &Concerning::Nobody,
+            &reason,
+        );
+    }
+
     /// Answers one request, up to its final response. Returns the commitment whose report is now due, if it was one.
     pub async fn answer(
         &self,
@@ -99,7 +117,10 @@ impl Services {
             | (Some(found @ (Service::Commit, _)), field::N_ACTION) => found,
             _ => return Ok(Outcome::new(status::UNRECOGNISED_OPERATION, "this SOP class has no such operation")),
         };
-        let requester = Requester::identify(&self.node, exchange.sender, service)?;
+        let sender = exchange.sender;
+        let requester = Requester::identify(&self.node, sender, service).inspect_err(|_| {
+            self.record_forbidden(sender.calling_ae.as_str(), sender.address, sender.called_ae.as_str())
+        })?;
         let (syntax, sets) = (exchange.context.transfer_syntax.clone(), requester.character_sets.clone());
         let decoded = tokio::task::spawn_blocking(move || identifier::decode_as(&data_set, &syntax, sets)).await?;
         let invalid = if service == Service::Commit { status::INVALID_ARGUMENT } else { status::INVALID_IDENTIFIER };

@@ -174,6 +174,7 @@ impl Selection {
         let (device, uid) = (requester.clone(), study.clone());
         if !spawn_blocking(move || device.holding(&uid)).await??.matches(|id, issuer| self.patient.matches(id, issuer))
         {
+            requester.record_withheld(&study);
             return Ok(None);
         }
         // A request without patient, purpose and user never causes a fetch.

@@ -10,6 +10,7 @@ use tessera_dicom::dimse::status;
 use tessera_dicom::sink::Sender;
 use tessera_policy::Role;
 use tessera_services::Node;
+use tessera_site::features::audit::Concerning;
 use tessera_site::features::disclosure::Holding;
 use tessera_site::{Caller, SiteError};
 
@@ -52,6 +53,11 @@ impl Requester {
     pub fn recheck(&self) -> Result<(), Outcome> {
         let device = self.node.archive.devices().identify(self.sender.calling_ae.as_str(), self.sender.address);
         if device.is_some_and(|device| device.allows(self.service)) { Ok(()) } else { Err(not_authorised()) }
+    }
+
+    /// Audits a request for a study that the device does not get.
+    pub fn record_withheld(&self, study: &str) {
+        self.access.record_refusal(Concerning::uid(study), "the study is not available to this device");
     }
 
     /// The issuers that a patient ID without one can mean: the site's own, and those of its HL7 senders.

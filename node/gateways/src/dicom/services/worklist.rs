@@ -89,6 +89,8 @@ pub(super) async fn answer(
     site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, detail).await?;
     let mut orders = site.orders.scheduled(&caller.site);
     orders.retain(|order| search.matches(order));
+    let patients = orders.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();
+    site.users.audit.record_listed(caller, "worklist", patients).await?;
     let search = Arc::new(search);
     for batch in orders.chunks(BATCH_MAX) {
         exchange.check_cancelled()?;

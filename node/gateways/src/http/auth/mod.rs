@@ -3,6 +3,7 @@
 
 mod credentials;
 mod error;
+mod refusal;
 
 use std::sync::Arc;
 
@@ -81,8 +82,19 @@ async fn admit(
     mut request: Request,
     next: Next,
 ) -> Result<Response, AuthError> {
-    let (identity, caller) = gate.check(permission, request.method(), request.headers())?.unzip();
-    let service = caller.as_ref().map_or_else(|| gate.service.clone(), |caller| gate.service.for_caller(caller));
+    let admitted = gate.check(permission, request.method(), request.headers());
+    if matches!(admitted, Err(AuthError::Forbidden)) {
+        gate.record_forbidden_request(request).await;
+        return Err(AuthError::Forbidden);
+    }
+    let (identity, caller) = admitted?.unzip();
+    let claimed = || match refusal::stated(request.headers(), request.uri(), "user") {
+        Some(user) => {
+            Arc::new(Service { access: gate.service.access.for_claimed_user(&user), ..gate.service().clone() })
+        }
+        None => gate.service.clone(),
+    };
+    let service = caller.as_ref().map_or_else(claimed, |caller| gate.service.for_caller(caller));
     let is_change = caller.is_some() && !request.method().is_safe();
     request.extensions_mut().insert(Visitor { identity, caller, access: service.access.clone() });
     request.extensions_mut().insert(service);

@@ -125,6 +125,9 @@ impl HolderHost for Host {
     }
 
     fn write_receipt(&self, receipt: &SignedReceipt) -> bool {
+        if let Err(error) = self.member.site.users.audit.record_receipt(&receipt.receipt) {
+            tracing::error!(%error, "failed to write a report's reading to the audit log");
+        }
         let recorded = self.runtime.block_on(self.services().receipts.record_as_holder(receipt));
         recorded.inspect_err(|error| tracing::error!(%error, "failed to record a receipt")).is_ok()
     }
