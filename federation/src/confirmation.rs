@@ -137,6 +137,11 @@ impl HandedOut {
         }
     }
 
+    /// Tells codes apart without revealing them.
+    pub fn fingerprint(&self) -> [u8; 32] {
+        blake3::derive_key("tessera 2026-12 patient code fingerprint", &self.code)
+    }
+
     pub fn spent(&self) -> Option<ConsentId> {
         self.spent
     }

@@ -28,6 +28,7 @@ use tessera_storage::engine::EngineError;
 
 use crate::history::{FoundConsent, History, Problem};
 use crate::machine::contracts::contracts_of;
+use crate::wire::v1::EvidenceProof;
 use crate::{policy_site, policy_time};
 
 /// Numbers of one patient that a holder follows: more than any hospital gives, and each is linked by this site.
@@ -144,7 +145,7 @@ impl<'a> Inquiry<'a> {
 /// What this node adds to what the ledger says of consents.
 #[derive(Debug)]
 pub struct Witness<'a> {
-    /// For which it speaks.
+    /// Whose codes, attestations and forms count: the holder's, and not those of its node's other sites.
     pub sites: &'a [SiteId],
     /// As far as the newest certificate reaches here.
     pub certified: LedgerSize,
@@ -157,12 +158,14 @@ pub struct Witness<'a> {
 impl Witness<'_> {
     pub fn judge(&self, consent: &FoundConsent) -> KnownConsent {
         let details = &consent.details;
-        let evidence = match (self.confirmed.contains(&details.consent), self.sites.contains(&details.author)) {
-            (true, _) => Some(EvidenceClass::PatientConfirmation),
-            // A class that the author claims without proof counts for what the author's own staff can attest.
-            (false, true) => Some(details.evidence.min(EvidenceClass::SignedForm)),
-            (false, false) => None,
-        };
+        let is_own_code = matches!(&details.proof, EvidenceProof::Code { site, .. } if self.sites.contains(site));
+        let evidence =
+            match (is_own_code && self.confirmed.contains(&details.consent), self.sites.contains(&details.author)) {
+                (true, _) => Some(EvidenceClass::PatientConfirmation),
+                // A class that the author claims without proof counts for what the author's own staff can attest.
+                (false, true) => Some(details.evidence.min(EvidenceClass::SignedForm)),
+                (false, false) => None,
+            };
         let standing = |index: LedgerIndex| match self.certified.contains(index) {
             true => Standing::Certified,
             false => Standing::Recorded,

@@ -15,6 +15,7 @@ mod help;
 mod hl7;
 mod identity;
 mod ledger;
+mod merges;
 mod node;
 mod patients;
 mod quality;
@@ -39,6 +40,7 @@ pub use help::command;
 pub use hl7::Hl7;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
 pub use ledger::{Export, Promote, Protocol, Verify};
+pub use merges::{Merge, MergeDecision};
 pub use node::{Doctor, LogFormat, Node, Status};
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
@@ -144,6 +146,9 @@ pub enum Command {
     Crosswalk(Crosswalk),
     /// Review identity conflicts, correct a study or move it to another patient
     Identity(Identity),
+    /// List the merges of patient IDs, or undo one
+    #[command(subcommand)]
+    Merge(Merge),
     /// List a patient's studies at all sites
     History(History),
     /// Show who looked up a patient at this node, and verify the lookup log

@@ -94,9 +94,21 @@ async function confirm(reason, submit = '确认') {
 
 async function identity() {
   await open('identity');
+  await page.getByRole('tab', { name: '患者合并' }).click();
+  await button('撤销合并', row('0012399')).click();
+  await field('原因').fill('同名的两位患者');
+  await capture('merge-undo-zh');
+  await button('确认').click();
+  await see('请核对以下检查属于哪位患者');
+  await capture('merge-result-zh');
+  await page.locator('.ant-modal-close').click();
+  await button('允许重新合并', row('0012399')).waitFor();
+  await page.getByRole('tab').first().click();
   await row('2.25.4').first().waitFor();
   await capture('identity-zh');
   await button('转至其他患者', row('2.25.4').first()).click();
+  await page.getByRole('checkbox', { name: '平扫报告' }).check();
+  await capture('identity-move-zh');
   await field('正确的患者号').fill('0012345');
   await field('原因').fill('登记时选错患者');
   await button('确认').click();

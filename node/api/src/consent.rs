@@ -19,6 +19,14 @@ operations! {
         #[socket("/consent/grant", anonymous)]
         async fn grant(call: ConsentGrantCall) -> ConsentDone;
 
+        /// Issue a code for one of this node's sites.
+        #[socket("/consent/code-as")]
+        async fn new_code_as(holder: String, call: ConsentCodeCall) -> ConsentCode;
+
+        /// Record a consent for one of this node's sites.
+        #[socket("/consent/grant-as")]
+        async fn grant_as(holder: String, call: ConsentGrantCall) -> ConsentDone;
+
         /// Record that the patient opts out. The denial overrides consents and encounters at every holder until it is
         /// revoked.
         #[socket("/consent/opt-out")]

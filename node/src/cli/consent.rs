@@ -6,6 +6,7 @@ use super::{Dir, PATIENT, PURPOSE};
 
 const ONE_STUDY: &str = "Limit the consent to this study (Study Instance UID). Required for a study that was performed \
                          under another person's identity documents";
+const HOLDER: &str = "The site that holds the images, if this node serves several [default: its first site]";
 const TO_SITE: &str = "Site ID of the recipient (shown in parentheses by `tessera status`)";
 
 #[derive(Subcommand)]
@@ -67,6 +68,8 @@ pub enum Consent {
         id: String,
         #[arg(long = "to-site", value_name = "SITE", help = TO_SITE)]
         to_site: String,
+        #[arg(long, value_name = "SITE", help = HOLDER)]
+        holder: Option<String>,
         #[arg(long, default_value = "treatment", help = PURPOSE)]
         purpose: String,
         #[arg(long, value_name = "UID", help = ONE_STUDY)]
@@ -88,6 +91,8 @@ pub enum Consent {
         id: String,
         #[arg(long = "to-site", value_name = "SITE", help = TO_SITE)]
         to_site: String,
+        #[arg(long, value_name = "SITE", help = HOLDER)]
+        holder: Option<String>,
         #[arg(long, default_value = "treatment", help = PURPOSE)]
         purpose: String,
         #[arg(long, value_name = "UID", help = ONE_STUDY)]

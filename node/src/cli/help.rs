@@ -13,7 +13,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
     ("Users", &["user", "token"]),
     (
         "Patients and images",
-        &["import", "history", "fetch", "transfer", "crosswalk", "identity", "lookups", "quarantine", "erase"],
+        &["import", "history", "fetch", "transfer", "crosswalk", "identity", "merge", "lookups", "quarantine", "erase"],
     ),
     ("Recognition, quality and consultation", &["recognition", "quality", "report", "peer-review", "consult"]),
     ("Consent and access", &["consent", "film", "encounter", "sensitive", "break-glass", "policy", "contract"]),

@@ -13,13 +13,21 @@ use crate::cli::Consent;
 
 pub async fn run(options: Consent) -> anyhow::Result<()> {
     match options {
-        Consent::Code { dir, id, to_site, purpose, study, days } => {
+        Consent::Code { dir, id, to_site, holder, purpose, study, days } => {
             let request = ConsentCodeCall { id, to_site, purpose, study, days };
-            print_code(&call(&dir, api::consent::new_code(request)).await?);
+            let done = match holder {
+                Some(holder) => call(&dir, api::consent::new_code_as(holder, request)).await?,
+                None => call(&dir, api::consent::new_code(request)).await?,
+            };
+            print_code(&done);
         }
-        Consent::Grant { dir, id, to_site, purpose, study, patient_code, form, days } => {
+        Consent::Grant { dir, id, to_site, holder, purpose, study, patient_code, form, days } => {
             let request = ConsentGrantCall { id, to_site, purpose, study, patient_code, days, form };
-            print_state("consent", &call(&dir, api::consent::grant(request)).await?);
+            let done = match holder {
+                Some(holder) => call(&dir, api::consent::grant_as(holder, request)).await?,
+                None => call(&dir, api::consent::grant(request)).await?,
+            };
+            print_state("consent", &done);
         }
         Consent::OptOut { dir, id, site } => {
             let done: ConsentDone = call(&dir, api::consent::opt_out(OptOut { patient: id, site })).await?;

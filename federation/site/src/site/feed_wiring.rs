@@ -4,14 +4,16 @@ use std::sync::Arc;
 
 use super::{AccessServices, Base, IdentityServices, RecognitionServices};
 use crate::Result;
+use crate::features::consent::Consents;
 use crate::features::history::History;
-use crate::features::identity::IdentityFeed;
+use crate::features::identity::{IdentityFeed, Merges};
 use crate::features::orders::{OrderBook, OrderFollowUp, Orders, Step};
 use crate::features::prefetch::PrefetchQueue;
 use crate::supervisor::Supervisor;
 
 pub struct FeedServices {
     pub identity: IdentityFeed,
+    pub merges: Arc<Merges>,
     pub follow_up: Arc<OrderFollowUp>,
 }
 
@@ -22,10 +24,12 @@ impl FeedServices {
         access: &AccessServices,
         recognition: &RecognitionServices,
         history: &Arc<History>,
+        consents: &Arc<Consents>,
     ) -> Result<Self> {
         let (input, audit) = (identity.input.clone(), access.encounters.audit.clone());
+        let validity = access.break_glass.retrieval.copies.validity.clone();
         let orders = Arc::new(Orders {
-            book: OrderBook::open(base.store.clone(), base.clock.clone())?,
+            book: OrderBook::open(base.store.clone(), validity, base.clock.clone())?,
             encounters: access.encounters.clone(),
             input: input.clone(),
             standards: recognition.checks.standards.clone(),
@@ -34,14 +38,29 @@ impl FeedServices {
             runtime: base.ports.runtime.clone(),
         });
         let (checks, retrieval) = (recognition.checks.clone(), access.break_glass.retrieval.clone());
+        let merges = Arc::new(Merges {
+            identities: identity.identities.clone(),
+            input: input.clone(),
+            crosswalk: identity.crosswalk.clone(),
+            review: identity.review.clone(),
+            orders: orders.clone(),
+            consents: consents.clone(),
+            audit: audit.clone(),
+            store: base.store.clone(),
+            changing: Default::default(),
+            retry: Default::default(),
+        });
+        identity.crosswalk.merges.get_or_init(|| Arc::downgrade(&merges));
         Ok(Self {
-            identity: IdentityFeed {
-                input,
-                crosswalk: identity.crosswalk.clone(),
-                review: identity.review.clone(),
-                audit,
-            },
-            follow_up: Arc::new(OrderFollowUp { orders, checks, history: history.clone(), retrieval }),
+            identity: IdentityFeed { input, crosswalk: identity.crosswalk.clone(), merges: merges.clone(), audit },
+            merges,
+            follow_up: Arc::new(OrderFollowUp {
+                orders,
+                checks,
+                changes: recognition.changes.clone(),
+                history: history.clone(),
+                retrieval,
+            }),
         })
     }
 

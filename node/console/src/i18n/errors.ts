@@ -6,6 +6,7 @@ import { CROSSWALK_ERRORS } from './crosswalk';
 import { DEVICE_ERRORS } from './devices';
 import { FILM_ERRORS } from './films';
 import { HL7_ERRORS } from './hl7';
+import { MERGE_ERRORS } from './merges';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 import { TRANSFER_ERRORS } from './transfers';
 
@@ -94,6 +95,10 @@ export const ERRORS = {
   'consent.too_many_codes': ['This patient has too many unused codes.', '该患者未使用的授权码过多。'],
   ...TRANSFER_ERRORS,
   'holder.cannot_decide': ['The holding hospital cannot decide right now.', '影像所在医院暂时无法处理该请求。'],
+  'audit.incomplete': [
+    'The patient’s IDs at other hospitals cannot be looked up now, so consultations and reviews may be missing. Try again later.',
+    '暂时无法查询该患者在其他医院的患者号，会诊和质控评审记录可能不全，请稍后重试。',
+  ],
   'holder.denied': ['The holding hospital denied access.', '影像所在医院拒绝了本次调阅。'],
   'holder.not_here': ['That hospital no longer holds the study.', '该医院已不再保存此检查。'],
   'holder.refused': ['The holding hospital refused the request.', '影像所在医院未接受该请求。'],
@@ -172,6 +177,7 @@ export const ERRORS = {
   ...RECOGNITION_ERRORS,
   ...CONSULTATION_ERRORS,
   ...HL7_ERRORS,
+  ...MERGE_ERRORS,
   ...DEVICE_ERRORS,
   ...FILM_ERRORS,
 } satisfies Record<string, Entry>;

@@ -8,6 +8,7 @@ mod fetches;
 mod film;
 mod harvest;
 mod membership;
+mod merges;
 mod messages;
 mod patients;
 mod reports;

@@ -1,5 +1,7 @@
 //! `tessera consent`.
 
+use std::sync::Arc;
+
 use tessera_api::access::OptOut;
 use tessera_api::consent::{
     ConsentApi, ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown,
@@ -10,6 +12,7 @@ use tessera_base::time::rfc3339;
 use tessera_federation::machine::rejections;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, Grantee, PurposeScope, StudyScope, Uid};
+use tessera_site::Caller;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consent::{
     AccessAfterLifting, BlockingDenial, ConsentEntry, ConsentState, Effect, GrantConsent, GrantScope, IssueCode,
@@ -87,7 +90,29 @@ fn state_code(entry: &ConsentEntry) -> ConsentStatus {
     }
 }
 
+impl Operations {
+    /// The operator, acting for one of the node's sites. The services refuse any other site.
+    fn as_holder(&self, site: &str) -> Result<Arc<Self>> {
+        Ok(self.for_caller(&Caller { site: super::parse_field("holder", site)?, ..self.caller() }))
+    }
+
+    /// A bare patient ID is that site's.
+    fn own_patient(&self, typed: &str) -> String {
+        self.site.identity.input.qualify(&Caller { is_confined: true, ..self.caller() }, typed)
+    }
+}
+
 impl ConsentApi for Operations {
+    async fn new_code_as(&self, holder: String, call: ConsentCodeCall) -> Result<ConsentCode> {
+        let holder = self.as_holder(&holder)?;
+        holder.new_code(ConsentCodeCall { id: holder.own_patient(&call.id), ..call }).await
+    }
+
+    async fn grant_as(&self, holder: String, call: ConsentGrantCall) -> Result<ConsentDone> {
+        let holder = self.as_holder(&holder)?;
+        holder.grant(ConsentGrantCall { id: holder.own_patient(&call.id), ..call }).await
+    }
+
     async fn new_code(&self, call: ConsentCodeCall) -> Result<ConsentCode> {
         let ConsentCodeCall { id, to_site, purpose, study, days } = call;
         let patient = self.patient(&id);

@@ -160,6 +160,10 @@ impl Operations {
                 );
                 Cause::new("crosswalk.other_issuer", text).with_value(known)
             }
+            RowWarning::UndoesMerge => {
+                let text = "removing this row undoes a merge; `tessera merge list` shows the result";
+                Cause::new("crosswalk.undoes_merge", text)
+            }
             RowWarning::LinksDeferred(error) => {
                 let text = format!("the rows are stored; their links will be updated later: {}", self.describe(error));
                 Cause::new("crosswalk.links_deferred", text)

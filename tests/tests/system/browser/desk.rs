@@ -46,7 +46,15 @@ fn the_console_resolves_identity_issues() {
     );
     import(node, scratch, "misfiled", &[image("2.25.4", changed(first, 0, third[0]))]);
     node.run(&["crosswalk", &scratch.file("export", clean()).display().to_string()]).success();
+    let merged = format!("{0},0012399,hospital,{0}/{1},{2}\n", node.seat.issuer, first[0], first[1]);
+    node.run(&["crosswalk", &scratch.file("merged.csv", merged).display().to_string()]).success();
+    let report = scratch.file("report.txt", "未见异常").display().to_string();
+    for title in ["平扫报告", "会诊意见"] {
+        node.run(&["report", "attach", "--study", "2.25.4", &report, "--title", title]).success();
+    }
     walk("identity", node, scratch, "registrar");
+    let kept = node.ask(&["report", "show", "--study", "2.25.4"]);
+    assert!(kept[0]["title"] == "平扫报告" && kept[1].is_null(), "{kept}");
     assert_eq!(node.ask(&["identity"])["issues"], json!([]));
 }
 

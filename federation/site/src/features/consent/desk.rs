@@ -9,6 +9,7 @@ use super::grant::Awaited;
 use super::terms::validity_start;
 use super::{ConsentError, Consents, GrantScope, Submitted};
 use crate::patient_keys::{Caching, Priority};
+use crate::store::Prefix;
 use crate::{Caller, Result};
 
 pub(super) const FORM_CHARS_MAX: usize = 100;
@@ -70,6 +71,9 @@ impl Consents {
     async fn deny_once(&self, site: &SiteId, under: Identifier, terms: &ConsentTerms) -> Result<ConsentId> {
         let _granting = self.granting.lock().await;
         if let Some(denial) = self.earlier_opt_out(site, &under, terms).await? {
+            // After a wrong merge, it may be a second person who asks.
+            let size = self.ledger.replica().size().0;
+            self.store.durable(self.store.write(Prefix::RepeatedDenials, denial.as_bytes(), &size)?).await?;
             return Ok(denial);
         }
         let denial = self.recorder.record(site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;
@@ -81,7 +85,7 @@ impl Consents {
         if own == other { Err(ConsentError::OwnSite(own.clone()).into()) } else { self.ledger.require_site(other) }
     }
 
-    async fn earlier_opt_out(
+    pub(super) async fn earlier_opt_out(
         &self,
         site: &SiteId,
         under: &Identifier,

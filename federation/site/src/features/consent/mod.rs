@@ -18,6 +18,7 @@ mod recorder;
 mod records;
 mod revoke;
 mod terms;
+mod unmerge;
 mod withdrawn;
 
 use std::sync::Arc;
@@ -36,6 +37,8 @@ pub use records::ConsentRecords;
 pub use revoke::{NoDenial, RevokeConsent, Revoked};
 pub use terms::GrantScope;
 pub(crate) use terms::validity_start;
+pub use unmerge::ConsentChange;
+pub(crate) use unmerge::{Period, Watermark};
 #[cfg(test)]
 pub(crate) use {grant::Awaited, recorder::revocation_draft, records::PendingState};
 

@@ -105,7 +105,7 @@ impl Consents {
     }
 
     /// Makes the consent void at this site, even if the outbox has no room for `drafts`.
-    async fn revoke_here(&self, consent: &ConsentId, drafts: Vec<Draft>) -> Result<()> {
+    pub(super) async fn revoke_here(&self, consent: &ConsentId, drafts: Vec<Draft>) -> Result<()> {
         let mut batch = Batch::new();
         self.records.put_revoked(&mut batch, consent, None)?;
         match self.commands.enqueue(drafts, batch.clone()) {
@@ -115,7 +115,7 @@ impl Consents {
     }
 
     /// Returns `false` if the consent is not pending.
-    async fn revoke_pending(&self, consent: &ConsentId) -> Result<bool> {
+    pub(super) async fn revoke_pending(&self, consent: &ConsentId) -> Result<bool> {
         let Some(ticket) = self.recorder.revoke_pending(consent)? else { return Ok(false) };
         self.enforce(ticket).await.map(|()| true)
     }

@@ -1,7 +1,9 @@
 //! Opens, lists and closes encounters. A clinician manages their own; the desk, programs and the operator anybody's.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use tessera_policy::Identifier;
 
 use super::book::is_clinician;
 use super::{Encounter, EncounterBook, EncounterError, EncounterId};
@@ -115,14 +117,40 @@ impl Encounters {
         let mut open = self.book.list(aliases.as_deref());
         open.retain(|encounter| may_manage(caller, encounter));
         open.sort_by_key(|encounter| Reverse(encounter.opened));
+        let patients = open.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();
+        self.audit.record_listed(caller, "encounters", patients).await?;
         Ok(open)
     }
 
     pub async fn close(&self, caller: &Caller, id: &str) -> Result<()> {
         let encounter = self.managed(caller, id)?;
+        self.remove(caller, &encounter, encounter.id.to_string()).await
+    }
+
+    pub(crate) fn ids_under(&self, identifiers: &[Identifier]) -> BTreeSet<EncounterId> {
+        self.book.list(Some(identifiers)).iter().map(|it| it.id).collect()
+    }
+
+    /// Closes a patient's encounters apart from `kept`, and returns their number.
+    pub(crate) async fn close_others(
+        &self,
+        caller: &Caller,
+        identifiers: &[Identifier],
+        kept: &BTreeSet<EncounterId>,
+        why: &str,
+    ) -> Result<u32> {
+        let mut count = 0;
+        for encounter in self.book.list(Some(identifiers)).iter().filter(|it| !kept.contains(&it.id)) {
+            self.remove(caller, encounter, format!("{}: {why}", encounter.id)).await?;
+            count += 1;
+        }
+        Ok(count)
+    }
+
+    async fn remove(&self, caller: &Caller, encounter: &Encounter, detail: String) -> Result<()> {
         let ticket = self.book.remove(&encounter.id)?;
         let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
-        self.audit.record_change(&recorder, Action::EncounterClosed, about(&encounter), encounter.id.to_string()).await;
+        self.audit.record_change(&recorder, Action::EncounterClosed, about(encounter), detail).await;
         self.store.durable(ticket).await
     }
 

@@ -4,7 +4,7 @@ mod amend;
 mod merge;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
 use tessera_policy::{Defect, Disagreement, Identifier, Issuer};
 use tessera_storage::engine::Ticket;
@@ -14,7 +14,7 @@ use super::links::Unlinked;
 use super::lookalikes::Lookalikes;
 use super::resolve::links_for;
 use super::rows::{Row, crosswalk_from};
-use super::{Identities, IdentityError, Links, Reconciler};
+use super::{Identities, IdentityError, Links, Merges, Reconciler};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::features::registration::Registrations;
 use crate::ledger::AccessChanges;
@@ -70,6 +70,8 @@ pub enum RowWarning {
     OtherIssuer { written: String, known: String },
     /// The ledger's links could not be updated now; the registrar will do it.
     LinksDeferred(SiteError),
+    /// Removing the row undoes a merge.
+    UndoesMerge,
 }
 
 /// A request's rows with their line numbers, by local patient ID.
@@ -91,14 +93,17 @@ pub struct CrosswalkLoader {
     pub(crate) store: Arc<Store>,
     pub(crate) changes: Arc<AccessChanges>,
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) merges: OnceLock<Weak<Merges>>,
 }
 
 impl CrosswalkLoader {
     /// Loads or removes rows. Refused rows are reported; the others take effect.
-    pub async fn load(self: &Arc<Self>, _caller: &Caller, request: LoadCrosswalk) -> Result<CrosswalkReport> {
+    pub async fn load(self: &Arc<Self>, caller: &Caller, request: LoadCrosswalk) -> Result<CrosswalkReport> {
+        let undone = self.undo_merges(caller, &request).await?;
         let (this, remove) = (self.clone(), request.remove);
         let (mut report, affected, ticket) = self.runtime.offload(move || this.store_rows(request)).await?;
         if let Some(ticket) = ticket {
+            report = undone.unwrap_or(report);
             // A changed row may contradict another, so running transfers are decided again.
             self.changes.local_change();
             self.store.durable(ticket).await?;
@@ -114,6 +119,22 @@ impl CrosswalkLoader {
         }
         report.warnings.extend(deferred);
         Ok(report)
+    }
+
+    /// Removing the row of a merge undoes the merge. That removes other rows too, so this returns the request's report.
+    async fn undo_merges(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: &LoadCrosswalk,
+    ) -> Result<Option<CrosswalkReport>> {
+        let removed = request.rows.iter().filter(|_| request.remove && !request.dry_run);
+        let rows: Vec<Row> = removed.filter_map(|(_, fields)| self.parse_row(fields.clone(), true).ok()).collect();
+        let merges = self.merges.get().and_then(Weak::upgrade).filter(|_| rows.iter().any(Row::is_merge));
+        let Some(merges) = merges else { return Ok(None) };
+        let (this, preview) = (self.clone(), LoadCrosswalk { rows: request.rows.clone(), remove: true, dry_run: true });
+        let (report, ..) = self.runtime.offload(move || this.store_rows(preview)).await?;
+        merges.undo_by_rows(caller, &rows).await?;
+        Ok(Some(report))
     }
 
     /// Applies the request's rows in one write.
@@ -199,7 +220,12 @@ impl CrosswalkLoader {
             for form in [identifier.clone(), identifier.unified()] {
                 let was_linked =
                     unscoped.as_ref().map_or(Ok(false), |unscoped| self.links.is_linked(unscoped, &form))?;
-                if is_defective || was_linked || self.links.is_linked(local, &form)? {
+                if is_defective
+                    || was_linked
+                    || self.links.is_linked(local, &form)?
+                    || self.links.is_linked(&form, local)?
+                {
+                    self.identities.change_separations([local], |it| _ = it.ignored.remove(&form))?;
                     self.identities.add_former(local, &form)?;
                 }
             }

@@ -36,6 +36,14 @@ pub enum IdentityError {
     LinkNotRemoved(ForeignRecord),
     #[error("the merged patients have different {0} identifiers; remove the wrong one from the crosswalk first")]
     MergeDisputed(IdentifierKind),
+    #[error("the retired patient ID is already merged into another patient; undo that merge first")]
+    AlreadyMerged,
+    #[error("an operator has undone the merge of these patients; if they are one person, run `tessera merge allow`")]
+    MergeUndone,
+    #[error("no such merge was found; name the retired patient ID, as `tessera merge list` shows it")]
+    NotMerged,
+    #[error("the merge is still being undone; retry when the core is reachable")]
+    UndoPending,
 
     #[error("this archive has no study {0}; only the hospital that holds a study can change it")]
     StudyNotFound(String),

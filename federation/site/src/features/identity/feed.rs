@@ -12,8 +12,7 @@ use tessera_policy::{Demographics, Identifier, is_placeholder_patient_id};
 
 use super::crosswalk::Amendment;
 use super::{
-    Attributes, Contradiction, CrosswalkLoader, IdentityAction, IdentityDecision, IdentityError, IdentityReview,
-    PatientInput,
+    Attributes, Contradiction, CrosswalkLoader, IdentityAction, IdentityDecision, IdentityError, Merges, PatientInput,
 };
 use crate::catalogue::{LocalPatient, summary};
 use crate::features::audit::{Action, Audit, Concerning};
@@ -35,6 +34,17 @@ pub struct PatientRecord {
 impl PatientRecord {
     pub(crate) fn demographics(&self) -> Demographics {
         Demographics::read(&self.name, &self.sex, &self.birth_date)
+    }
+
+    /// The decision that moves a study to this patient.
+    pub(super) fn into_move(self, study: &str, reason: &str) -> IdentityDecision {
+        let Self { issuer, patient_id, name, sex, birth_date } = self;
+        let attributes = Attributes { name: Some(name), sex: Some(sex), birth_date: Some(birth_date) };
+        let (study, issuer) = (study.to_owned(), Some(issuer).filter(|it| !it.is_empty()));
+        IdentityDecision {
+            action: IdentityAction::Move { study, patient_id, issuer, attributes },
+            reason: reason.to_owned(),
+        }
     }
 
     fn rows(&self, local: &Identifier, identifiers: &[String]) -> Vec<Vec<String>> {
@@ -61,7 +71,7 @@ pub struct FeedOutcome {
 pub struct IdentityFeed {
     pub(crate) input: Arc<PatientInput>,
     pub(crate) crosswalk: Arc<CrosswalkLoader>,
-    pub(crate) review: Arc<IdentityReview>,
+    pub(crate) merges: Arc<Merges>,
     pub(crate) audit: Arc<Audit>,
 }
 
@@ -84,7 +94,7 @@ fn valid(documents: &[String]) -> Vec<Identifier> {
 }
 
 /// Whether they are different numbers of a kind of which a person has one.
-fn compete(one: &Identifier, other: &Identifier) -> bool {
+pub(super) fn compete(one: &Identifier, other: &Identifier) -> bool {
     one != other && (one.kind(), one.issuer()) == (other.kind(), other.issuer())
 }
 
@@ -106,6 +116,7 @@ impl IdentityFeed {
         if documents.is_empty() {
             return Ok(outcome);
         }
+        let _changing = self.merges.changing.lock().await;
         for local in [vec![local.clone()], self.retired(&local)?].concat() {
             let amendment = Amendment { added: patient.rows(&local, documents), local, dropped: Vec::new() };
             self.amend(caller, amendment, &mut outcome).await?;
@@ -134,6 +145,7 @@ impl IdentityFeed {
     ) -> Result<FeedOutcome> {
         let local = self.local(caller, &survivor.issuer, &survivor.patient_id)?;
         let prior = prior_id.map(|id| self.local(caller, &survivor.issuer, id)).transpose()?.filter(|it| *it != local);
+        let _changing = self.merges.changing.lock().await;
         let mut retired = BTreeSet::from_iter(self.retired(&local)?);
         if let Some(prior) = &prior {
             retired.extend(self.retired(prior)?.into_iter().chain([prior.clone()]).filter(|it| *it != local));
@@ -150,6 +162,9 @@ impl IdentityFeed {
         }
         if let Some(disputed) = all.iter().find(|one| all.iter().any(|other| compete(one, other))) {
             return Err(IdentityError::MergeDisputed(disputed.kind()).into());
+        }
+        if let Some(prior) = &prior {
+            self.merges.journal(caller, (prior, &local, survivor), [&stated, &valid(prior_documents), &dropped])?;
         }
         // The invalid ones too, so that the outcome names them.
         let mut numbers = documents.to_vec();
@@ -186,13 +201,8 @@ impl IdentityFeed {
                 left += 1;
                 continue;
             }
-            let (PatientRecord { issuer, patient_id, name, sex, birth_date }, uid) =
-                (survivor.clone(), study.description.study);
-            let attributes = Attributes { name: Some(name), sex: Some(sex), birth_date: Some(birth_date) };
-            let action = IdentityAction::Move { study: uid.clone(), patient_id, issuer: Some(issuer), attributes };
-            let reason = "the hospital information system merged the unidentified patient".to_owned();
-            self.review.decide(caller, IdentityDecision { action, reason: reason.clone() }, Arc::new(drop)).await?;
-            self.audit.record_change(caller, Action::IdentityDecided, Concerning::Study(uid), reason).await;
+            let reason = "the hospital information system merged the unidentified patient";
+            self.merges.move_study(caller, &study, survivor, reason).await?;
         }
         Ok(left)
     }

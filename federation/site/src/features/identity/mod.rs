@@ -5,7 +5,7 @@
 //! - [`Links`] writes links between a person's identifiers to the ledger
 //! - [`Reconciler`] finds studies whose ledger records no longer match their identity
 //! - [`CrosswalkLoader`] and [`IdentityReview`] are the operator's operations
-//! - [`IdentityFeed`] applies what a hospital information system says about its patients
+//! - [`IdentityFeed`] applies what a hospital information system says about its patients, and [`Merges`] undoes its merges
 
 mod aliases;
 mod conflicts;
@@ -18,10 +18,12 @@ mod issuers;
 mod links;
 mod local_patients;
 mod lookalikes;
+mod merges;
 mod reconcile;
 mod resolve;
 mod review;
 mod rows;
+mod separation;
 mod stale_links;
 
 pub use crosswalk::{Contradiction, CrosswalkLoader, CrosswalkReport, LoadCrosswalk, RowWarning};
@@ -31,6 +33,7 @@ pub use feed::{FeedOutcome, IdentityFeed, PatientRecord};
 pub use input::{Hint, PatientInput};
 pub(crate) use links::CONFIRMED;
 pub use links::Links;
+pub use merges::{Listed, MergeEntry, Merges, Undone};
 pub use reconcile::Reconciler;
 pub use resolve::Identities;
 pub use review::{IdentityIssue, IdentityReview, IssueDetail, OpenReviews, Page};

@@ -34,6 +34,20 @@ impl Row {
         let local = issuers.of_typed(written.local());
         Ok(Self { parsed: written.with_local(local), fields, pair })
     }
+
+    pub fn is_merge(&self) -> bool {
+        is_merge(&self.parsed)
+    }
+
+    pub fn is_same_pair(&self, other: &Self) -> bool {
+        let pair = |row: &Self| (row.parsed.local().clone(), row.parsed.identifier().unified());
+        pair(self) == pair(other)
+    }
+}
+
+/// Whether a row retires its patient ID for another of the same issuer.
+fn is_merge(row: &CrosswalkRow) -> bool {
+    (row.local().kind(), row.local().issuer()) == (row.identifier().kind(), row.identifier().issuer())
 }
 
 /// The rows as the rules see them. A row that release 8905e2b stored under another form of an 18-digit number keeps
@@ -57,6 +71,7 @@ struct Index {
     mentions: BTreeSet<(u64, NameHash)>,
     /// Records whose identifier has a defect, confirmed or not.
     defective: BTreeSet<NameHash>,
+    merges: BTreeSet<NameHash>,
 }
 
 fn hash(identifier: &Identifier) -> u64 {
@@ -75,11 +90,13 @@ impl Index {
         if is_stored {
             self.mentions.extend(mentioned.into_iter().map(|hash| (hash, record)));
             self.defective.extend(defect.map(|_| record));
+            self.merges.extend(is_merge(row).then_some(record));
         } else {
             for hash in mentioned {
                 self.mentions.remove(&(hash, record));
             }
             self.defective.remove(&record);
+            self.merges.remove(&record);
         }
     }
 }
@@ -138,7 +155,7 @@ impl Rows {
         records.into_iter().flatten().map(|fields| self.parse(fields)).collect()
     }
 
-    fn mentioning(&self, identifier: &Identifier) -> Result<Vec<Row>> {
+    pub fn mentioning(&self, identifier: &Identifier) -> Result<Vec<Row>> {
         let hash = hash(identifier);
         let records: Vec<NameHash> = {
             let index = lock(&self.index);
@@ -177,6 +194,17 @@ impl Rows {
         Ok(found)
     }
 
+    /// Each retired patient ID with its surviving one.
+    pub fn merged(&self) -> Result<Vec<(Identifier, Identifier)>> {
+        let (records, mut pairs) = (lock(&self.index).merges.clone(), Vec::new());
+        for record in records {
+            pairs.extend(
+                self.read(record)?.first().map(|it| (it.parsed.local().clone(), it.parsed.identifier().clone())),
+            );
+        }
+        Ok(pairs)
+    }
+
     /// Starts an edit. Read the rows that it changes only after this.
     pub fn edit(&self) -> RowEdit<'_> {
         RowEdit { rows: self, batch: Batch::new(), indexed: Vec::new(), _exclusive: lock(&self.editing) }
@@ -204,6 +232,11 @@ impl RowEdit<'_> {
             }
             self.indexed.push((store.vault().name_hash(&row.pair), row.parsed.clone(), !statements.is_empty()));
         }
+    }
+
+    /// For records that must change together with the rows.
+    pub fn batch(&mut self) -> &mut Batch {
+        &mut self.batch
     }
 
     pub fn submit(self) -> Result<Ticket> {

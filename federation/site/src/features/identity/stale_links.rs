@@ -7,6 +7,15 @@ use super::links::Unlinked;
 use crate::Result;
 
 impl Links {
+    /// Whether supported rows pair two identifiers, or give both to one patient ID. A removed link is written again
+    /// exactly if this holds, so a link that is stale must never pass it: the registrar would wait for ever.
+    pub(super) fn is_backed(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
+        let identities = &self.identities;
+        Ok(identities.rows.crosswalk_around(one)?.states(one, other)
+            && (identities.supported_pairs(one)?.any(|it| it == *other)
+                || identities.share_a_patient_id(one, other)?))
+    }
+
     /// The stale links from or for a patient ID.
     pub(super) fn stale(&self, local: &Identifier) -> Result<Vec<(Identifier, Identifier)>> {
         let identities = &self.identities;
@@ -21,11 +30,11 @@ impl Links {
             }
         }
         let all = || kept.iter().chain(&dropped);
-        let mut candidates: Vec<(&Identifier, &Identifier)> = dropped.iter().map(|other| (local, other)).collect();
-        // Links between two of the patient's other identifiers, unless another patient ID has both.
-        for (one, other) in dropped.iter().flat_map(|one| all().map(move |other| (one, other))) {
-            if one != other && !identities.share_a_patient_id(one, other)? {
-                candidates.extend([(one, other), (other, one)]);
+        let mut candidates: Vec<(&Identifier, &Identifier)> = Vec::new();
+        // Also links between two of the patient's other identifiers. Another patient ID's rows may back any of them.
+        for (one, other) in dropped.iter().flat_map(|one| all().chain([local]).map(move |other| (one, other))) {
+            if one != other && !self.is_backed(one, other)? {
+                candidates.extend([(other, one), (one, other)]);
             }
         }
         let unscoped = identities.unscoped(local);

@@ -11,6 +11,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::order::OrderId;
 use super::{Order, OrderError, OrderState};
 use crate::clock::Clock;
+use crate::features::validity::{Derived, Validity};
 use crate::store::{Prefix, Store};
 use crate::{Result, lock};
 
@@ -44,6 +45,7 @@ fn ids_under<K: Ord + Clone>(index: &BTreeSet<(K, OrderId)>, key: &K) -> Vec<Ord
 
 pub(crate) struct OrderBook {
     pub(super) store: Arc<Store>,
+    pub(super) validity: Arc<Validity>,
     clock: Arc<Clock>,
     index: Mutex<Index>,
     updating: Mutex<()>,
@@ -51,10 +53,10 @@ pub(crate) struct OrderBook {
 }
 
 impl OrderBook {
-    pub(crate) fn open(store: Arc<Store>, clock: Arc<Clock>) -> Result<Self> {
+    pub(crate) fn open(store: Arc<Store>, validity: Arc<Validity>, clock: Arc<Clock>) -> Result<Self> {
         let mut index = Index::default();
         store.vault().for_each(&**store.engine(), Prefix::Orders, |_, order| index.insert(order))?;
-        Ok(Self { store, clock, index: Mutex::new(index), updating: Mutex::default(), changed: Event::new() })
+        Ok(Self { store, validity, clock, index: Mutex::new(index), updating: Mutex::default(), changed: Event::new() })
     }
 
     /// The later of the two clocks, so that setting one back reopens nothing.
@@ -108,13 +110,18 @@ impl OrderBook {
         if evicted.len() < excess {
             return Err(OrderError::TooMany.into());
         }
-        evicted.iter().for_each(|(_, id)| self.store.delete(&mut batch, Prefix::Orders, id));
+        evicted.iter().for_each(|(_, id)| self.delete(&mut batch, id));
         orders.iter().for_each(|order| self.store.put(&mut batch, Prefix::Orders, &order.id, order));
         let ticket = self.store.submit(batch)?;
         evicted.iter().for_each(|(_, id)| index.remove(id));
         orders.into_iter().for_each(|order| index.insert(order));
         self.changed.notify(usize::MAX);
         Ok(ticket)
+    }
+
+    fn delete(&self, batch: &mut Batch, id: &OrderId) {
+        self.store.delete(batch, Prefix::Orders, id);
+        self.validity.delete(batch, Derived::Order, id);
     }
 
     /// Changes an order, unless it is gone.
@@ -132,7 +139,7 @@ impl OrderBook {
         let (mut index, mut batch) = (lock(&self.index), Batch::new());
         let expired: Vec<_> = index.by_id.values().filter(|it| it.expires <= certainly_past).map(|it| it.id).collect();
         if !expired.is_empty() {
-            expired.iter().for_each(|id| self.store.delete(&mut batch, Prefix::Orders, id));
+            expired.iter().for_each(|id| self.delete(&mut batch, id));
             self.store.submit(batch)?;
             expired.iter().for_each(|id| index.remove(id));
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use tessera_policy::{Purpose, Role, VisibilityClass};
 
+use super::OrderError;
 use super::service::is_open;
 use super::{Order, OrderId, Orders, Step};
 use crate::catalogue::StudyGuard;
@@ -15,7 +16,8 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::{DisclosureError, FetchStudy, Fetched, Retrieval};
 use crate::features::history::{History, HistoryEntry};
 use crate::features::prefetch::{Prefetch, PrefetchQueue};
-use crate::features::recognition::{CheckGap, OrderChecks, Prompt};
+use crate::features::recognition::{CheckGap, OrderChecks, Prompt, StudyChanges};
+use crate::features::validity::Viewer;
 use crate::ports::{OnProgress, Priority};
 use crate::retry::{ROUND_PAUSE, retry_on_error};
 use crate::{Caller, Result, SiteError};
@@ -33,6 +35,7 @@ const PROMPTS_MAX: usize = 200;
 pub struct OrderFollowUp {
     pub(crate) orders: Arc<Orders>,
     pub(crate) checks: Arc<OrderChecks>,
+    pub(crate) changes: Arc<StudyChanges>,
     pub(crate) history: Arc<History>,
     pub(crate) retrieval: Arc<Retrieval>,
 }
@@ -75,17 +78,30 @@ impl OrderFollowUp {
         let user = caller.user.to_lowercase();
         let is_own = |it: &Order| it.site == caller.site && it.details.clinician.to_lowercase() == user;
         let orders = self.orders.book.all(|it| it.prompt.is_some() && is_open(it) && is_own(it));
-        let mut prompts = Vec::new();
-        for id in std::collections::BTreeSet::from_iter(orders.iter().filter_map(|it| it.prompt)) {
-            prompts.extend(self.checks.book.get(&id)?.filter(|it| it.decision.is_none()));
+        let mut prompts: Vec<Prompt> = Vec::new();
+        for order in &orders {
+            let prompt = self.standing_prompt(caller, order)?;
+            prompts.extend(prompt.filter(|new| prompts.iter().all(|it| it.id != new.id)));
         }
         prompts.sort_by_key(|it| Reverse(it.at));
         prompts.truncate(PROMPTS_MAX);
         if !prompts.is_empty() {
             let detail = "prompts for own orders".to_owned();
             self.orders.audit.record_access(caller, Action::AlertList, Concerning::Nobody, detail).await?;
+            let patients = prompts.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();
+            self.orders.audit.record_listed(caller, "prompts", patients).await?;
         }
         Ok(prompts)
+    }
+
+    /// An order's undecided prompt. If none of its studies is as it was offered, the order is checked again instead.
+    fn standing_prompt(&self, caller: &Caller, order: &Order) -> Result<Option<Prompt>> {
+        let prompt = order.prompt.map(|id| self.checks.book.get(&id)).transpose()?.flatten();
+        let Some(prompt) = prompt.filter(|it| it.decision.is_none()) else { return Ok(None) };
+        if self.changes.unchanged(&prompt)?.is_empty() {
+            return self.update(order, |it| it.start_over(self.orders.book.now())).map(|()| None);
+        }
+        Ok(self.orders.holds(Viewer::User(caller), order)?.then_some(prompt))
     }
 
     /// Returns whether the answer was complete.
@@ -132,6 +148,17 @@ impl OrderFollowUp {
         progress: OnProgress,
         lock: &StudyGuard,
     ) -> Result<Fetched> {
+        // A merge may have been undone while the fetch was queued.
+        if let Some(order) = self.orders.book.get(order) {
+            let input = &self.orders.input;
+            let is_same_patient = input.aliases(&order.patient)?.contains(&input.parse(&request.patient)?);
+            if !is_same_patient
+                || order.details.clinician.is_empty()
+                || !self.orders.holds(Viewer::User(clinician), &order)?
+            {
+                return Err(OrderError::OtherPatient.into());
+            }
+        }
         let fetched = self.retrieval.fetch_with(clinician, request, Priority::Background, progress, lock).await?;
         self.orders.book.update(order, |it| {
             if !it.prefetched.contains(&request.study) {
@@ -152,6 +179,9 @@ impl OrderFollowUp {
 
     /// Returns whether the step is done.
     async fn attempt(&self, order: &Order, queue: &dyn PrefetchQueue) -> Result<bool> {
+        if !self.orders.renew_grounds(order)? {
+            return Ok(false);
+        }
         let program =
             Caller { is_confined: true, ..Caller::operator(order.site.clone(), &order.placed_by, Role::Service) };
         let Some(clinician) = self.orders.encounters.clinician_of_site(&program, &order.details.clinician)? else {

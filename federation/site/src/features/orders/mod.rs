@@ -5,9 +5,11 @@
 
 mod book;
 mod follow_up;
+mod grounds;
 mod order;
 mod service;
 mod studies;
+mod unmerge;
 
 use strum::{IntoStaticStr, VariantNames};
 

@@ -139,3 +139,12 @@ pub struct Order {
     /// The UIDs of the studies that were prefetched.
     pub prefetched: Vec<String>,
 }
+
+impl Order {
+    /// Drops what was found for the order, and has it checked again.
+    pub(super) fn start_over(&mut self, now: UnixMillis) {
+        (self.step, self.attempts, self.due, self.prompt) = (Step::Check, 0, now, None);
+        self.candidates.clear();
+        self.prefetched.clear();
+    }
+}

@@ -91,6 +91,8 @@ impl Orders {
         self.audit.record_access(caller, Action::Search, Concerning::Nobody, "orders".into()).await?;
         let mut all = self.book.all(|it| caller.may_see(it.site.as_str()));
         all.sort_by_key(|it| Reverse(it.placed));
+        let patients = all.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();
+        self.audit.record_listed(caller, "orders", patients).await?;
         Ok(all)
     }
 

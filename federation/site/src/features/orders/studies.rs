@@ -138,15 +138,20 @@ impl Orders {
 
     fn sweep(&self) -> Result<()> {
         for order in self.book.all(is_open) {
+            retry_on_error(self.review_grounds(&order), "the grounds of an order")?;
             retry_on_error(self.close_if_performed(&order), "the closing of an order")?;
         }
         self.book.delete_expired()
     }
 
-    /// Closes the orders whose studies have arrived, and deletes the expired ones.
+    /// Closes the orders whose studies have arrived, restarts those that lost a link, and deletes the expired ones.
     pub async fn run_closing(self: Arc<Self>) -> Result<()> {
         loop {
-            let changed = future::select(self.catalogue.on_study_opened(), self.book.on_change());
+            let changed = future::select_all([
+                self.catalogue.on_study_opened(),
+                self.book.on_change(),
+                self.input.identities.on_row_removal(),
+            ]);
             let (this, began) = (self.clone(), self.runtime.monotonic());
             retry_on_error(self.runtime.offload(move || this.sweep()).await, "the expiry of orders")?;
             let pause = Duration::from_millis(self.runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
@@ -157,7 +162,7 @@ impl Orders {
 }
 
 /// Whether a study of the order's patient is that order's. `all` are the patient's orders.
-fn fulfils(study: &StudyRecord, order: &Order, all: &[Arc<Order>]) -> bool {
+pub(super) fn fulfils(study: &StudyRecord, order: &Order, all: &[Arc<Order>]) -> bool {
     let (uid, details) = (&study.description.study, &order.details);
     let mut others = all.iter().filter(|it| it.id != order.id && it.state != OrderState::Cancelled);
     let is_others = others.clone().any(|it| it.study_uid == *uid);

@@ -7,11 +7,13 @@ import { DataTable, PageControls, PagedTable, usePages } from '../../components/
 import { formatDate, formatTime } from '../../format';
 import { useText } from '../../i18n';
 import { IdentityDialog, type IdentityTask } from './identity_dialog';
+import { Merges } from './merges';
 
 export function Identity() {
   const { t } = useText();
   const items = [
     { key: 'issues', label: t('issues'), children: <Issues /> },
+    { key: 'merges', label: t('merges'), children: <Merges /> },
     { key: 'decisions', label: t('decisions'), children: <Decisions /> },
   ];
   return <Tabs destroyOnHidden items={items} />;

@@ -6,6 +6,7 @@ use tessera_policy::Identifier;
 
 use super::{CrosswalkLoader, CrosswalkReport, merge};
 use crate::Result;
+use crate::features::identity::IdentityError;
 use crate::features::identity::rows::Row;
 
 /// What is to change for one patient ID.
@@ -32,10 +33,15 @@ impl CrosswalkLoader {
 
     fn store_amendment(&self, Amendment { local, added, dropped }: Amendment) -> Result<(CrosswalkReport, bool)> {
         let (identities, mut report) = (&self.identities, CrosswalkReport::default());
-        let given: Vec<_> =
+        let mut given: Vec<_> =
             self.parse_rows((1..).zip(added).collect(), false, &mut report).into_values().flatten().collect();
         let mut edit = identities.rows.edit();
         let before = identities.rows.of(&local)?;
+        let refused = identities.separation(&local)?.refused;
+        let rejoins =
+            |row: &Row| refused.contains(row.parsed.identifier()) && !before.iter().any(|it| it.is_same_pair(row));
+        let rejoining = given.extract_if(.., |(_, row)| rejoins(row));
+        report.refused.extend(rejoining.map(|(line, _)| (line, IdentityError::MergeUndone.into())));
         // A feed corrects what it said earlier. A file's rows have no order, so there both statements stay.
         let is_corrected = |stored: &Row| {
             let mut same = given.iter().filter(|(_, row)| row.parsed.identifier() == stored.parsed.identifier());

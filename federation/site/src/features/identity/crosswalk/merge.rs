@@ -97,6 +97,7 @@ pub(super) fn without(before: &[Row], given: &[(u64, Row)], report: &mut Crosswa
         if after.iter().any(is_it) {
             after.retain(|stored| !is_it(stored));
             report.removed += 1;
+            report.warnings.extend(row.is_merge().then_some((*line, super::RowWarning::UndoesMerge)));
         } else {
             report.refused.push((*line, IdentityError::RowNotFound.into()));
         }

@@ -1,0 +1,141 @@
+//! Journals merges of patient IDs, and undoes them.
+//!
+//! The journal holds what each patient had before the merge, and an undo gives that back. Whatever else the two have
+//! may be either's, so it fails safe: what opens images ends, denials hold for both, and the rest is listed. A merge
+//! that only a crosswalk row attests has an empty journal.
+
+mod journal;
+mod record;
+mod rows;
+mod undo;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tessera_consensus::UnixMillis;
+use tessera_policy::Identifier;
+
+pub use self::record::{Listed, Undone};
+use self::record::{Merge, pair_name};
+use super::{CrosswalkLoader, Identities, IdentityError, IdentityReview, PatientInput, PatientRecord};
+use crate::catalogue::quarantine::Justification;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::consent::Consents;
+use crate::features::orders::Orders;
+use crate::retry::Trigger;
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result};
+
+/// An older merge is found by its patient.
+const LISTED_MAX: usize = 100;
+
+/// A merge as it is listed, with each patient as they were known before it.
+pub struct MergeEntry {
+    pub retired: (Identifier, PatientRecord),
+    pub survivor: (Identifier, PatientRecord),
+    /// When and by whom, if it was journalled.
+    pub made: Option<(UnixMillis, String)>,
+    pub undone: Option<Undone>,
+}
+
+pub struct Merges {
+    pub(crate) identities: Arc<Identities>,
+    pub(crate) input: Arc<PatientInput>,
+    pub(crate) crosswalk: Arc<CrosswalkLoader>,
+    pub(crate) review: Arc<IdentityReview>,
+    pub(crate) orders: Arc<Orders>,
+    pub(crate) consents: Arc<Consents>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) store: Arc<Store>,
+    /// Held while a merge is made or undone, but not while keys are awaited.
+    pub(crate) changing: futures::lock::Mutex<()>,
+    pub(crate) retry: Trigger,
+}
+
+impl From<Merge> for MergeEntry {
+    fn from(Merge { retired, survivor, made, undo, .. }: Merge) -> Self {
+        let [retired, survivor] = [retired, survivor].map(|party| (party.id, party.shown));
+        Self { retired, survivor, made, undone: undo.map(|undo| undo.report) }
+    }
+}
+
+impl Merges {
+    /// The merges of one patient, or the latest of all. Those that were made or undone last come first.
+    pub async fn list(self: &Arc<Self>, caller: &Caller, patient: Option<&str>) -> Result<Vec<MergeEntry>> {
+        let about = patient.map_or(Concerning::Nobody, |text| Concerning::Patient(text.to_owned()));
+        self.audit.record_access(caller, Action::Search, about, "merges".into()).await?;
+        let aliases = patient.map(|text| self.input.aliases(&self.input.parse(text)?)).transpose()?;
+        let is_wanted = move |retired: &Identifier, survivor: &Identifier| {
+            aliases.as_ref().is_none_or(|ids| ids.contains(retired) || ids.contains(survivor))
+        };
+        let this = self.clone();
+        let read = move || {
+            let undone = this.stored(Prefix::UndoneMerges, |it| is_wanted(&it.retired.id, &it.survivor.id))?;
+            Result::<Vec<_>>::Ok(this.standing(is_wanted)?.into_iter().chain(undone).map(MergeEntry::from).collect())
+        };
+        let mut all = self.review.runtime.offload(read).await?;
+        all.sort_by_key(|it| Reverse(it.undone.as_ref().map(|undone| undone.at).or(it.made.as_ref().map(|it| it.0))));
+        all.truncate(LISTED_MAX);
+        let patients = all.iter().flat_map(|it| [&it.retired.0, &it.survivor.0]);
+        let patients = patients.map(|id| Concerning::Local(caller.site.clone(), id.clone())).collect();
+        self.audit.record_listed(caller, "merges", patients).await?;
+        Ok(all)
+    }
+
+    /// Forgets that the merges of a retired ID were undone, so that the feed may make them again.
+    pub async fn allow(&self, caller: &Caller, retired: &str, reason: &str) -> Result<()> {
+        let (why, id) = (Justification::new(&caller.user, reason)?, self.patient_id(retired)?);
+        let _changing = self.changing.lock().await;
+        let undone = self.stored(Prefix::UndoneMerges, |it| it.retired.id == id)?;
+        if undone.is_empty() {
+            return Err(IdentityError::NotMerged.into());
+        }
+        if undone.iter().any(Merge::is_being_undone) {
+            return Err(IdentityError::UndoPending.into());
+        }
+        for merge in undone {
+            for side in merge.undo.iter().flat_map(|undo| &undo.sides) {
+                self.identities.change_separations(&side.ids, |it| it.refused.clear())?;
+            }
+            self.store.remove(Prefix::UndoneMerges, &merge.name())?;
+            self.record_for_both(caller, &merge, Action::IdentityDecided, format!("allow merge: {}", why.reason)).await;
+        }
+        self.store.sync().await
+    }
+
+    fn patient_id(&self, typed: &str) -> Result<Identifier> {
+        Ok(self.identities.issuers.of_typed(&self.input.parse(typed)?))
+    }
+
+    fn get(&self, prefix: Prefix, retired: &Identifier, survivor: &Identifier) -> Result<Option<Merge>> {
+        self.store.get(prefix, &pair_name(retired, survivor))
+    }
+
+    fn stored(&self, prefix: Prefix, mut is_wanted: impl FnMut(&Merge) -> bool) -> Result<Vec<Merge>> {
+        let mut found = Vec::new();
+        let visit = |_, merge| found.extend(Some(merge).filter(&mut is_wanted));
+        self.store.vault().for_each(&**self.store.engine(), prefix, visit)?;
+        Ok(found)
+    }
+
+    /// The merges in force whose retired and surviving IDs are wanted.
+    fn standing(&self, is_wanted: impl Fn(&Identifier, &Identifier) -> bool) -> Result<Vec<Merge>> {
+        let mut by_rows = BTreeMap::from_iter(self.identities.rows.merged()?);
+        let mut found = self.stored(Prefix::Merges, |it| {
+            by_rows.remove(&it.retired.id);
+            is_wanted(&it.retired.id, &it.survivor.id)
+        })?;
+        for (retired, survivor) in by_rows.iter().filter(|(retired, survivor)| is_wanted(retired, survivor)) {
+            found.push(Merge::of(self.party(retired)?, self.party(survivor)?));
+        }
+        Ok(found)
+    }
+
+    async fn record_for_both(&self, caller: &Caller, merge: &Merge, action: Action, detail: String) {
+        for party in [&merge.retired, &merge.survivor] {
+            let about = Concerning::Patient(party.id.reveal_command_form());
+            self.audit.record_change(caller, action, about, detail.clone()).await;
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Remembers which identifiers an undone merge has shown to be another person's.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use tessera_policy::Identifier;
+
+use super::Identities;
+use crate::Result;
+use crate::store::Prefix;
+
+/// Stored for a patient ID.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Separation {
+    /// The feed may not give them to the patient again: its sender may still take the two for one.
+    pub refused: BTreeSet<Identifier>,
+    /// Former identifiers whose denials are not the patient's.
+    pub ignored: BTreeSet<Identifier>,
+}
+
+impl Identities {
+    pub(super) fn separation(&self, local: &Identifier) -> Result<Separation> {
+        Ok(self.store.get(Prefix::Separations, &local.canonical_bytes())?.unwrap_or_default())
+    }
+
+    pub(super) fn change_separations<'a>(
+        &self,
+        locals: impl IntoIterator<Item = &'a Identifier>,
+        change: impl Fn(&mut Separation),
+    ) -> Result<()> {
+        for local in locals {
+            let before = self.separation(local)?;
+            let mut after = before.clone();
+            change(&mut after);
+            if after != before {
+                self.store.write(Prefix::Separations, &local.canonical_bytes(), &after)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The former identifiers of a patient ID under which denials still count.
+    pub(super) fn own_former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
+        let mut former = self.former_identifiers(local)?;
+        if !former.is_empty() {
+            let ignored = self.separation(local)?.ignored;
+            former.retain(|it| !ignored.contains(it));
+        }
+        Ok(former)
+    }
+}
