@@ -140,6 +140,14 @@ async function ownReport() {
   await see(dialog(page), '甲状腺未见异常。');
   assert.equal(await downloaded(page, button(page, '下载 PDF 报告')), PDF);
   await captureBoth(page, 'own-reports');
+
+  const written = dialog(page).locator('article').filter({ hasText: '甲状腺未见异常。' });
+  await button(written, '撤回报告').click();
+  await field(page, '原因').fill('写错患者');
+  await captureBoth(page, 'withdraw-report');
+  await button(written, '确认').click();
+  await see(dialog(page), '报告已撤回。');
+  await written.waitFor({ state: 'hidden' });
 }
 
 async function alert() {

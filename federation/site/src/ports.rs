@@ -114,6 +114,16 @@ pub struct StudyCorrection {
     pub justification: Justification,
 }
 
+/// What a structured report or a PDF object states about itself.
+#[derive(Clone, Debug)]
+pub struct ReportFacts {
+    /// It is not an algorithm's result, a dose report or a saved measurement.
+    pub is_doctors: bool,
+    pub is_final: bool,
+    /// The SOP Instance UIDs of the reports that it replaces.
+    pub predecessors: Vec<String>,
+}
+
 /// The stored objects. Every method may block.
 pub trait Images: Send + Sync + 'static {
     /// Stores corrected copies of a study's objects and makes them current with
@@ -127,6 +137,11 @@ pub trait Images: Send + Sync + 'static {
 
     /// Reads an object's attributes, and samples its pixels if asked. `None` if its bytes are damaged.
     fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError>;
+
+    /// Reads an object of a report's SOP class. `None` if it is damaged. A store without bytes has only final reports.
+    fn report_facts(&self, _object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
+        Ok(Some(ReportFacts { is_doctors: true, is_final: true, predecessors: Vec::new() }))
+    }
 
     /// Deletes the working copies that have expired, except those being fetched, and returns their IDs.
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError>;

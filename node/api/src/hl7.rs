@@ -37,7 +37,7 @@ operations! {
 }
 
 states! {
-    /// A `disputed` message was applied, but the patient has two numbers of one kind.
+    /// A `disputed` message was applied, but the patient has two numbers of one kind, or a withdrawal left a report.
     MessageState { Rejected, Disputed, Waiting }
     /// An order is `performed` once its study has arrived.
     OrderState from tessera_site::features::orders::OrderState { Scheduled, Cancelled, Completed, Performed }

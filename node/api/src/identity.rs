@@ -100,6 +100,9 @@ pub struct IdentityDecision {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IdentityDecideCall {
     pub action: IdentityAction,
+    /// For a move: the SOP Instance UIDs of the reports that follow the study. Default: none, unless the move identifies
+    /// an unidentified patient.
+    pub keep_reports: Option<Vec<String>>,
     pub by: String,
     pub reason: String,
 }
@@ -128,6 +131,19 @@ pub struct IdentityDecideDone {
     pub outcome: String,
     /// What else the operator should know or do.
     pub notes: Vec<String>,
+    /// The reports that a moved study had.
+    #[serde(default)]
+    pub reports: Vec<MovedReport>,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct MovedReport {
+    pub sop_instance_uid: String,
+    pub title: String,
+    pub author: String,
+    pub time: String,
+    /// It followed the study. Otherwise it is no longer shown to anybody.
+    pub kept: bool,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -147,5 +163,8 @@ pub struct CrosswalkCall {
 #[serde(deny_unknown_fields)]
 pub struct IdentityDecisionRequest {
     pub action: IdentityAction,
+    /// For a move: the SOP Instance UIDs of the reports that follow the study. Default: none, unless the move identifies
+    /// an unidentified patient.
+    pub keep_reports: Option<Vec<String>>,
     pub reason: String,
 }

@@ -38,11 +38,22 @@ operations! {
         #[http(Post "/reports", Reports)]
         async fn attach_report(upload: NewReport) -> AttachedReport;
 
-        /// Read a study's reports, newest first. Another site's are fetched without its images, under the same
-        /// authorisation.
+        /// Read a study's reports: the current ones first, and then the newest. Another site's are fetched without its
+        /// images, under the same authorisation.
         #[socket("/report/show")]
         #[http(Post "/reports/search", Images)]
         async fn read_reports(body: ReportQuery) -> Vec<Report>;
+
+        /// Withdraw a report of one of this site's studies, with the versions that it replaced. The sites that hold or
+        /// recognised the study are told.
+        #[socket("/report/withdraw")]
+        #[http(Post "/reports/withdrawals", Reports)]
+        async fn withdraw_report(body: ReportWithdrawal) -> WithdrawnReports;
+
+        /// List the reports on which a move of the study decides. The desk gets them without their contents.
+        #[socket("/identity/reports")]
+        #[http(Post "/identity/reports", Desk)]
+        async fn reports_to_move(body: StudyToMove) -> Vec<Report>;
     }
 
     /// Peer review between sites.
@@ -85,6 +96,10 @@ states! {
     Severity from tessera_clinical::quality::Severity { Fail, Warning, NotRun }
     /// A structured report is `text`.
     ReportFormat { Text, Pdf, Unreadable }
+    /// Only a `current` one is the study's report. `not-a-report`: an algorithm's result or a saved measurement.
+    ReportStanding from tessera_site::features::reports::Standing {
+        Current, Preliminary, Replaced, Unreadable, NotAReport
+    }
     /// `declined`: the reviewer's site has no such quality reviewer.
     AssignmentState from tessera_site::features::peer_review::AssignmentState {
         Open, Expired, Cancelled, Declined, Reviewed
@@ -179,6 +194,29 @@ pub struct NewReport {
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportWithdrawal {
+    /// Study Instance UID.
+    pub study: String,
+    /// The report's SOP Instance UID.
+    pub report: String,
+    pub reason: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct WithdrawnReports {
+    /// SOP Instance UIDs. Empty if the report was withdrawn before.
+    pub withdrawn: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StudyToMove {
+    /// Study Instance UID.
+    pub study: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
 pub struct AttachedReport {
     pub sop_instance_uid: String,
     /// False if the study had this very report already.
@@ -203,6 +241,7 @@ pub struct ReportQuery {
 pub struct Report {
     pub sop_instance_uid: String,
     pub format: ReportFormat,
+    pub standing: Option<ReportStanding>,
     pub title: String,
     pub author: String,
     /// YYYY-MM-DD HH:MM, as the document states it; empty if it does not.

@@ -185,3 +185,36 @@ fn after_a_crash_a_copy_is_still_a_copy() {
     bench.archive.catalogue().complete_copy(&kept, authorisation(Purpose::Treatment)).expect("all of it is here");
     assert!(bench.has(&own) && bench.has(&listed) && !bench.has(&orphan), "what no copy lists is forgotten");
 }
+
+#[test]
+fn an_object_saved_into_a_copy_stays_its_annotation() {
+    let (bench, id) = (Bench::default(), copy_id("county-b", 1, 1));
+    let [held, early, late] = [1, 2, 3].map(|n| data_set(STUDY, &format!("1.2.3.1.{n}"), "sent"));
+    whole(&bench.archive, &id, std::slice::from_ref(&held));
+    bench.device_sends(&early);
+    bench.device_sends(&held);
+    assert_eq!(bench.archive.evict_expired_copies(now_ms() + 2 * HOUR_MS).expect("evicted").len(), 1);
+    bench.device_sends(&late);
+    let engine = bench.archive.engine().clone();
+    let bench = bench.restart(engine);
+    assert_eq!(catalogue::study(bench.view(), STUDY).expect("the catalogue"), None);
+    assert!(bench.has(&early) && bench.has(&late));
+
+    let of_patient = |id: &[u8; 3], name: &[u8; 3]| {
+        let mut bytes = held.clone();
+        for (old, new) in [(b"H-1", id), (b"One", name)] {
+            let at = bytes.windows(3).position(|it| it == old).expect("the patient");
+            bytes[at..at + 3].copy_from_slice(new);
+        }
+        bytes
+    };
+    // The holder revises the study, and then moves it.
+    for (id, sent, shown) in
+        [(copy_id("county-b", 1, 2), held.clone(), 2), (copy_id("county-b", 2, 3), of_patient(b"H-2", b"Two"), 0)]
+    {
+        whole(&bench.archive, &id, &[sent]);
+        assert_eq!(catalogue::annotations::of_copy(bench.view(), STUDY, &id).expect("annotations").len(), shown);
+    }
+    bench.device_sends(&of_patient(b"H-6", b"Six"));
+    assert!(catalogue::study(bench.view(), STUDY).expect("the catalogue").is_some(), "the UID merely collides");
+}

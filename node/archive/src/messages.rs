@@ -23,7 +23,9 @@ pub fn quarantine_sentence(quarantine: Quarantine) -> &'static str {
         Quarantine::StudyOfAnotherPatient => "its Study Instance UID belongs to another patient in this archive",
         Quarantine::ObjectOfAnotherStudy => "its SOP Instance UID belongs to another study in this archive",
         Quarantine::InvalidUid => "a UID is not valid: it must have at most 64 characters, only digits and dots",
-        Quarantine::OutsideStudy => "it was added to another hospital's study, which this node sent to a device",
+        Quarantine::OutsideStudy => {
+            "it belongs to another hospital's study, and repeats an object or names another patient ID"
+        }
         Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
     }
 }

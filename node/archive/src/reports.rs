@@ -1,5 +1,7 @@
 //! Stores reports with their study as DICOM objects, and reads them.
 
+use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io::Read;
 use std::sync::Arc;
 
@@ -12,9 +14,14 @@ use tessera_dicom::identifiers::Uid;
 use tessera_dicom::part10::{Part10, file_head};
 use tessera_dicom::report::{self, Content, Document, Signed, Subject};
 use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
-use tessera_federation::ConsultationId;
 use tessera_site::catalogue::{self, Disposition, ObjectRecord, StudyRecord, summary};
+use tessera_site::catalogue::{Retirement, retired};
+use tessera_site::features::consultation::derived_uid;
+pub use tessera_site::features::consultation::report_uids as consultation_report_uids;
+use tessera_site::features::reports::{Standing, standings};
+use tessera_site::ports::ReportFacts;
 use tessera_storage::pixels::ObjectHash;
+use tessera_storage::pixels::StoreError;
 
 use crate::charsets::charset_policy;
 use crate::ingest::Origin;
@@ -25,23 +32,6 @@ const READ_BYTES_MAX: u64 = 32 << 20;
 
 /// A report's SOP Instance UID, and its content or why that cannot be shown.
 pub type StoredReport = (String, anyhow::Result<Document>);
-
-/// A UID under the root for UUIDs, which is the same for the same parts.
-fn derived_uid(parts: &[&[u8]]) -> String {
-    let mut hasher = blake3::Hasher::new_derive_key("tessera 2026-12 report UID");
-    parts.iter().for_each(|part| _ = hasher.update(&(part.len() as u64).to_be_bytes()).update(part));
-    let mut uuid = [0; 16];
-    hasher.finalize_xof().fill(&mut uuid);
-    // Version 8, variant 1.
-    (uuid[6], uuid[8]) = (uuid[6] & 0x0f | 0x80, uuid[8] & 0x3f | 0x80);
-    format!("2.25.{}", u128::from_be_bytes(uuid))
-}
-
-/// The series and SOP instance UIDs of one version of a consultation's report.
-pub fn consultation_report_uids(case: ConsultationId, version: u32) -> (String, String) {
-    let sop = derived_uid(&[b"consultation", case.as_bytes(), &version.to_be_bytes()]);
-    (derived_uid(&[sop.as_bytes()]), sop)
-}
 
 fn subject_of(study: &StudyRecord) -> Subject {
     let it = study.description.clone();
@@ -67,25 +57,65 @@ fn invalid(cause: impl Into<anyhow::Error>) -> Error {
     Error::invalid("file", tessera_base::say::whole(&cause.into()))
 }
 
+fn withdrawn() -> Error {
+    Error::new(
+        Kind::Conflict,
+        "report.withdrawn",
+        "this report was withdrawn; attach a corrected one, or give it a new title",
+    )
+}
+
 impl Archive {
     /// Returns the report's SOP Instance UID, and whether it is new. The same title, author and content are one report.
     pub async fn attach_document(self: &Arc<Self>, study: &StudyRecord, document: &Document) -> Result<(String, bool)> {
+        self.attach_version(study, document, &[], false).await?.ok_or_else(withdrawn)
+    }
+
+    /// Like [`Self::attach_document`], for a report that may replace others. `None` if it was withdrawn, and has not been
+    /// signed again since.
+    pub async fn attach_version(
+        self: &Arc<Self>,
+        study: &StudyRecord,
+        document: &Document,
+        replaces: &[ObjectRecord],
+        is_reissued: bool,
+    ) -> Result<Option<(String, bool)>> {
         let content = match &document.content {
             Content::Text(text) => text.as_bytes(),
             Content::Pdf(bytes) => bytes,
         };
-        let sop = derived_uid(&[
+        let mut sop = derived_uid(&[
             study.description.study.as_bytes(),
             document.title.as_bytes(),
             document.author.as_bytes(),
             content,
         ]);
-        if catalogue::object(self.catalogue.view(), &sop)?.is_some() {
-            return Ok((sop, false));
+        let (view, uid) = (self.catalogue.view(), &study.description.study);
+        // The same text for another patient, or under a new signature, is another report.
+        if retired::get(view, uid, &sop)?
+            .is_some_and(|it| catalogue::patient_of(&it.object.description) != study.patient)
+        {
+            sop = derived_uid(&[sop.as_bytes(), study.patient.issuer.as_bytes(), study.patient.patient_id.as_bytes()]);
         }
+        if is_reissued && self.is_retired(uid, &sop)? {
+            sop = derived_uid(&[sop.as_bytes(), document.time.as_bytes()]);
+        }
+        if self.is_retired(uid, &sop)? {
+            return Ok(None);
+        }
+        if catalogue::object(view, &sop)?.is_some() {
+            return Ok(Some((sop, false)));
+        }
+        let replaced = replaces.iter().map(|it| &it.description);
+        let replaced = Vec::from_iter(replaced.map(|it| [&*it.series, &it.sop_class, &it.sop_instance]));
         let data_set =
-            report::write(&subject_of(study), &derived_uid(&[sop.as_bytes()]), &sop, document).map_err(invalid)?;
-        Ok((sop, self.take_report(Uid::parse(EXPLICIT_LITTLE).map_err(Error::internal)?, data_set).await?))
+            report::write_replacing(&subject_of(study), &derived_uid(&[sop.as_bytes()]), &sop, document, &replaced)
+                .map_err(invalid)?;
+        Ok(Some((sop, self.take_report(Uid::parse(EXPLICIT_LITTLE).map_err(Error::internal)?, data_set).await?)))
+    }
+
+    fn is_retired(&self, study: &str, sop: &str) -> Result<bool> {
+        Ok(retired::get(self.catalogue.view(), study, sop)?.is_some_and(|it| it.why != Retirement::Trimmed))
     }
 
     /// The same for a DICOM file, which is stored as it is and must name the study and its patient.
@@ -104,6 +134,9 @@ impl Archive {
             summary::is_same_patient(self.catalogue.view(), study, &found)?,
             "this report names another patient than the study"
         );
+        if self.is_retired(&found.study, &found.sop_instance)? {
+            return Err(withdrawn());
+        }
         Ok((found.sop_instance, self.take_report(transfer_syntax, data_set.to_vec()).await?))
     }
 
@@ -114,7 +147,9 @@ impl Archive {
         (series, sop): (String, String),
         signed: &Signed,
     ) -> anyhow::Result<()> {
-        if catalogue::object(self.catalogue.view(), &sop)?.is_none() {
+        if catalogue::object(self.catalogue.view(), &sop)?.is_none()
+            && !self.is_retired(&study.description.study, &sop)?
+        {
             self.take_report(
                 Uid::parse(EXPLICIT_LITTLE)?,
                 report::write_signed(&subject_of(study), &series, &sop, signed)?,
@@ -151,9 +186,48 @@ impl Archive {
         }
     }
 
-    /// The reports among a study's objects, newest first. Blocks for the disk.
+    /// `None` if the object is lost or malformed. Blocks for the disk.
+    pub fn report_facts(&self, object: &ObjectRecord) -> anyhow::Result<Option<ReportFacts>> {
+        let syntax = TransferSyntax::of(&Uid::parse(&object.receipt.transfer_syntax)?);
+        let reader = match self.pixels.reader(&ObjectHash::blake3(object.hash)) {
+            Err(StoreError::NotFound { .. } | StoreError::Damaged { .. }) => return Ok(None),
+            reader => reader?,
+        };
+        let read = report::standing(tessera_dicom::source::in_file(reader, object.size, &syntax), &syntax).ok();
+        Ok(read.map(|it| ReportFacts {
+            is_doctors: it.is_doctors,
+            is_final: it.is_final,
+            predecessors: it.predecessors,
+        }))
+    }
+
+    /// The standing of each object of a report's SOP class, by its SOP Instance UID. Blocks for the disk.
+    pub fn report_standings(&self, objects: &[ObjectRecord]) -> BTreeMap<String, Standing> {
+        let Ok(all) = standings(objects, |it| Ok::<_, Infallible>(self.report_facts(it).ok().flatten()));
+        all.into_iter().map(|(object, standing)| (object.description.sop_instance.clone(), standing)).collect()
+    }
+
+    /// A study's images and its doctors' current reports. Blocks for the disk.
+    pub fn with_current_reports(&self, mut objects: Vec<ObjectRecord>) -> Vec<ObjectRecord> {
+        let standings = self.report_standings(&objects);
+        objects.retain(|it| standings.get(&it.description.sop_instance).is_none_or(|it| *it == Standing::Current));
+        objects
+    }
+
+    /// Whether a report was withdrawn that the study's present patient may have read.
+    pub fn has_withdrawn_report(&self, study: &StudyRecord) -> tessera_site::Result<bool> {
+        let view = self.catalogue.view();
+        for it in retired::of_study(view, &study.description.study)? {
+            if it.why == Retirement::Withdrawn && summary::is_same_patient(view, study, &it.object.description)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The documents among a study's objects, newest first, whatever their standing. Blocks for the disk.
     pub fn read_reports(&self, mut objects: Vec<ObjectRecord>) -> Vec<StoredReport> {
-        objects.retain(|object| is_report(&object.description.sop_class));
+        objects.retain(catalogue::moves::is_document);
         objects.sort_by_key(|object| std::cmp::Reverse(object.receipt.received_ms));
         let mut room = READ_BYTES_MAX;
         let mut read = |object: &ObjectRecord| {

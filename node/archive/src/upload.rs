@@ -15,6 +15,7 @@ use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::part10::{Part10, Part10Error};
 use tessera_dicom::syntax::TransferSyntax;
+use tessera_site::catalogue::annotations;
 use tessera_site::catalogue::{self, CatalogueError, Description, Disposition, LocalPatient, outside, summary};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_storage::pixels::{LargeWriter, StoreError};
@@ -135,6 +136,9 @@ impl Archive {
         let issuer = outside_issuer(&description.study);
         // A study that is here already keeps its patient, whatever the upload says of its origin.
         let is_outside = match catalogue::study(view, &description.study)? {
+            None if annotations::is_annotation(view, description)? && !outside::is_returned(view, description)? => {
+                false
+            }
             Some(study) if study.site != upload.site.as_str() => return Err(UploadError::OtherSite),
             // Ingest would drop the object as one that has come back.
             Some(_) if outside::is_returned(view, description)? => return Err(UploadError::Shared),

@@ -41,6 +41,7 @@ export interface Study {
   film_expires: string;
   series: Series[];
   reports: Report[];
+  report_withdrawn: boolean;
   download_bytes: number;
 }
 

@@ -27,6 +27,7 @@ function showTabs(session: Session, study: Study, leave: () => void): void {
     report: () => [
       isExpert && el('p', 'note', t('expertNote', { time: formatTime(session.expires) })),
       summary(study, isExpert, () => open('images')),
+      study.report_withdrawn && el('p', 'warning', t('reportWithdrawn')),
       ...(study.reports.length ? study.reports.map(it => report(it, path, isExpert)) : [card(muted(t('noReport')))]),
       card(
         el('h2', '', t('originals')),

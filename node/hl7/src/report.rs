@@ -17,6 +17,8 @@ pub enum ReportStatus {
     Final,
     Corrected,
     Withdrawn,
+    /// The order has no result, so a report that it had is void.
+    Cancelled,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -45,10 +47,13 @@ pub struct Report {
 /// A report is final only if every part of it is.
 fn status(group: &Group<'_>) -> Result<ReportStatus, Fault> {
     let of_parts = group.all("OBX").filter(|it| is_content(*it)).map(|it| it.field(11).code());
-    let codes: BTreeSet<String> = of_parts.chain([group.field("OBR", 25).code()]).collect();
+    let parts = Vec::from_iter(of_parts);
+    let is_void = !parts.is_empty() && parts.iter().all(|it| it == "W" || it == "D");
+    let codes: BTreeSet<String> = parts.into_iter().chain([group.field("OBR", 25).code()]).collect();
     let any = |wanted: &[&str]| wanted.iter().any(|it| codes.contains(*it));
     Ok(match () {
-        () if any(&["W", "D"]) && !any(&["C"]) => ReportStatus::Withdrawn,
+        () if is_void || (any(&["W", "D"]) && !any(&["C"])) => ReportStatus::Withdrawn,
+        () if group.field("OBR", 25).code() == "X" => ReportStatus::Cancelled,
         () if any(&["P", "R", "A", "I", "S"]) => ReportStatus::Preliminary,
         () if any(&["C"]) => ReportStatus::Corrected,
         () if any(&["F"]) => ReportStatus::Final,

@@ -166,6 +166,8 @@ fn a_reports_text_keeps_what_the_sender_meant() {
         ("", "F", ReportStatus::Final),
         ("C", "F", ReportStatus::Corrected),
         ("F", "W", ReportStatus::Withdrawn),
+        ("C", "D", ReportStatus::Withdrawn),
+        ("X", "F", ReportStatus::Cancelled),
     ] {
         let text = format!("{}OBX|1|TX|X||一||||||{part}", head.replace("|CT|F|", &format!("|CT|{order}|")));
         assert_eq!(report(&text).status, expected, "{order} {part}");

@@ -54,6 +54,12 @@ pub enum IdentityCommand {
         /// Issuer of that ID [default: that of the resend, else the study's]
         #[arg(long)]
         issuer: Option<String>,
+        /// Take this report along; repeat for several. Other reports are retired, unless the patient was unidentified
+        #[arg(long, value_name = "UID")]
+        keep_report: Vec<String>,
+        /// Only show the study's reports
+        #[arg(long)]
+        dry_run: bool,
         #[command(flatten)]
         attributes: PatientAttributes,
         #[command(flatten)]

@@ -64,6 +64,18 @@ pub enum Report {
         #[arg(long)]
         author: Option<String>,
     },
+    /// Withdraw a report and the versions that it replaced; hospitals that hold or recognised the study are told
+    Withdraw {
+        #[command(flatten)]
+        acting: Acting,
+        #[arg(long, value_name = "UID", help = STUDY)]
+        study: String,
+        /// The report's UID, as `tessera report show` prints it
+        report: String,
+        /// Reason, recorded in the audit trail
+        #[arg(long)]
+        reason: String,
+    },
     /// Print a study's reports; another site's are fetched without its images
     Show {
         #[command(flatten)]

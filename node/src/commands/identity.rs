@@ -3,6 +3,7 @@
 use tessera_api::identity::{
     Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityListCall, IdentityListDone, IssueKind,
 };
+use tessera_api::quality::{Report, StudyToMove};
 use tessera_api::{self as api, client};
 use tessera_base::say::say;
 
@@ -11,9 +12,12 @@ use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientA
 
 pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
     let wire = |PatientAttributes { name, sex, birth_date }| Attributes { name, sex, birth_date };
+    let mut keep_reports = None;
     let (action, decision) = match options.command.unwrap_or(IdentityCommand::List(options.list)) {
         IdentityCommand::List(options) => return list(options).await,
-        IdentityCommand::Move { study, patient_id, issuer, attributes, decision } => {
+        IdentityCommand::Move { study, dry_run: true, decision, .. } => return show_reports(study, decision).await,
+        IdentityCommand::Move { study, patient_id, issuer, attributes, decision, keep_report, .. } => {
+            keep_reports = Some(keep_report).filter(|it| !it.is_empty());
             (IdentityAction::Move { study, patient_id, issuer, attributes: wire(attributes) }, decision)
         }
         IdentityCommand::Correct { study, attributes, decision } => {
@@ -23,17 +27,43 @@ pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
         IdentityCommand::Keep { study, decision } => (IdentityAction::Keep { study }, decision),
         IdentityCommand::Confirm { patient, id, decision } => (IdentityAction::Confirm { patient, id }, decision),
     };
-    decide(action, decision).await
+    decide(action, keep_reports, decision).await
 }
 
-async fn decide(action: IdentityAction, options: IdentityDecision) -> anyhow::Result<()> {
-    let request = IdentityDecideCall { action, by: options.user.map_or_else(own_name, Ok)?, reason: options.reason };
+async fn show_reports(study: String, options: IdentityDecision) -> anyhow::Result<()> {
+    let acting = cli::Acting { listing: cli::Listing { dir: options.dir, json: options.json }, user: options.user };
+    super::recognition::show_as(
+        &acting,
+        api::quality::reports_to_move(StudyToMove { study }),
+        |reports: &Vec<Report>| {
+            reports.iter().for_each(|it| super::quality::print_report(it, None));
+            say!("nothing was moved; the study has {} reports, and --keep-report UID takes one along", reports.len());
+        },
+    )
+    .await
+}
+
+async fn decide(
+    action: IdentityAction,
+    keep_reports: Option<Vec<String>>,
+    options: IdentityDecision,
+) -> anyhow::Result<()> {
+    let request = IdentityDecideCall {
+        action,
+        keep_reports,
+        by: options.user.map_or_else(own_name, Ok)?,
+        reason: options.reason,
+    };
     let done: IdentityDecideDone =
         client::call(&socket(&options.dir), api::identity::decide_identity(request), bar()).await?;
     if options.json {
         return json(&done);
     }
     say!("{}", done.outcome);
+    for it in &done.reports {
+        let fate = if it.kept { "kept" } else { "retired, because it was written for the first patient" };
+        say!("report {} ({} {} {}): {fate}", it.sop_instance_uid, it.title, it.author, it.time);
+    }
     done.notes.iter().for_each(|note| say!("note: {note}"));
     Ok(())
 }

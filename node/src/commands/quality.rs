@@ -10,7 +10,7 @@ use data_encoding::BASE64;
 use tessera_api as api;
 use tessera_api::quality::{
     Assignment, AssignmentState, AttachedReport, Draw, NewDraw, NewGrade, NewReport, REPORT_BYTES_MAX, Report,
-    ReportFormat, ReportQuery, StudyQuality,
+    ReportFormat, ReportQuery, ReportWithdrawal, StudyQuality, WithdrawnReports,
 };
 use tessera_base::say::say;
 use tessera_policy::Uid;
@@ -79,6 +79,14 @@ pub async fn report(options: cli::Report) -> anyhow::Result<()> {
             })
             .await
         }
+        cli::Report::Withdraw { acting, study, report, reason } => {
+            let request = api::quality::withdraw_report(ReportWithdrawal { study, report, reason });
+            show_as(&acting, request, |it: &WithdrawnReports| match it.withdrawn.is_empty() {
+                true => say!("the report is withdrawn already"),
+                false => say!("withdrawn: {}", it.withdrawn.join(", ")),
+            })
+            .await
+        }
         cli::Report::Show { acting, study, id, purpose, holder, to } => {
             let query = ReportQuery { study, patient: id.unwrap_or_default(), purpose, holder };
             let reports: Vec<Report> = call_as(&acting, api::quality::read_reports(query)).await?;
@@ -109,15 +117,16 @@ fn save_pdf(report: &Report, directory: &Path) -> anyhow::Result<()> {
     Ok(OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?.write_all(&pdf)?)
 }
 
-fn print_report(it: &Report, directory: Option<&Path>) {
-    say!("{}  {}  {}", it.title, it.author, it.time);
+pub(super) fn print_report(it: &Report, directory: Option<&Path>) {
+    let standing = it.standing.map(|it| it.to_string()).unwrap_or_default();
+    say!("{}  {}  {}  {standing}  {}", it.title, it.author, it.time, it.sop_instance_uid);
     match (&it.text, directory) {
         (Some(why), _) if it.format == ReportFormat::Unreadable => {
             say!("    {} cannot be read: {why}", it.sop_instance_uid)
         }
         (Some(text), _) => text.lines().for_each(|line| say!("    {}", line.replace('\t', "    "))),
         (None, Some(directory)) => say!("    {}.pdf", directory.join(&it.sop_instance_uid).display()),
-        (None, None) => say!("    a PDF file; save it with --to DIR"),
+        (None, None) => say!("    a PDF file; save it with `tessera report show --to DIR`"),
     }
 }
 

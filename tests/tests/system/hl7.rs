@@ -196,6 +196,19 @@ fn reports_reach_their_study(node: &Node, scratch: &Scratch, feed: &Feed) {
         [json!(["pdf", null]), json!(["text", "左肺结节\n建议随访"])].iter().all(|it| list(&all)[..2].contains(it)),
         "{all}"
     );
+    let standings = rows(node, &["report", "show", "--study", "2.25.1"], &["standing"]);
+    assert_eq!(standings, json!([["current"], ["current"], ["replaced"]]));
+    feed.send(&[
+        (&result(PID, &report("R1", "W", "")), "AA", ""),
+        (&result(PID, &report("R1", "F", "右肺结节 3~5mm")), "AA", "was withdrawn"),
+        (&result(PID, &report("R1", "F", "未见异常")), "AA", ""),
+        (&result("PID|||P31\n", &report("R31", "F", "错误的报告")), "AA", "has not arrived"),
+        (&result("PID|||P31\n", &report("R31", "D", "")), "AA", "withdrawal will be applied"),
+    ]);
+    assert_eq!(reports(), json!([["text", "未见异常"]]));
+    examine(node, scratch, "2.25.31", &json!({"PatientID": "P31", "AccessionNumber": "R31"}));
+    await_value("both to be applied", || node.ask(&["hl7", "list"]), |it| !it.to_string().contains("waiting"));
+    assert_eq!(node.ask(&["report", "show", "--study", "2.25.31"]), json!([]));
 }
 
 fn reports_avoid_other_examinations(node: &Node, scratch: &Scratch, feed: &Feed) {
@@ -281,6 +294,18 @@ fn merges_join_histories(node: &Node, scratch: &Scratch, feed: &Feed) {
     await_history("P1", &["2.25.1", "2.25.2", "2.25.3"]);
     await_history(&format!("resident:{OTHER_NUMBER}"), &["2.25.4"]);
     feed.accepts("ORU^R01", &[PID, &report("2.25.2", "F", "旧号的报告")]);
+
+    // The scanner took the survivor's ID from the worklist.
+    examine(node, scratch, "2.25.6", &json!({"AccessionNumber": "R6"}));
+    for (retired, study) in [("P2", "2.25.6"), ("E3", "2.25.3")] {
+        let undone = node.ask(&["merge", "undo", retired, "--reason", "不是同一人"]);
+        assert_eq!(undone["returned_studies"][0]["study_uid"], study, "{undone:#}");
+    }
+    await_history(PATIENT, &["2.25.1"]);
+    await_history("P2", &["2.25.2", "2.25.6"]);
+    await_history("E3", &["2.25.3"]);
+    node.run(&["merge", "list", "--id", "P2"]).success().says("returned order");
+    feed.send(&[(&merge("A40", PID, "P2"), "AE", "has undone the merge")]);
 }
 
 /// Whether the node answers on a new connection, which is returned.

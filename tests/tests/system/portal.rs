@@ -203,6 +203,7 @@ fn a_film_opens_one_study_until_it_ends() {
     each_listener_serves_only_its_own(&hospital, &patient);
     let expert = an_expert_link_opens_once(&hospital, &patient);
     accesses_are_listed_and_audited(&hospital, &film, &patient);
+    contents::a_withdrawn_report_is_announced(&hospital, &patient);
 
     let reissued = hospital.change(&film, "reissue");
     hospital.portal.assert_unknown("session", &film);

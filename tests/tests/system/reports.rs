@@ -128,7 +128,41 @@ fn another_site_reads_reports_without_the_images_and_only_with_consent() {
     assert_eq!(without["resumed_bytes"], 0);
     assert_eq!(transferred(&with_reports), without["bytes"].as_u64(), "both studies' images have the same size");
 
+    a_measurement_stays_an_annotation_and_is_no_report(&federation, &doctor);
+
     b.run(&["consent", "revoke", text(&b.ask(&["consent", "list", "--id", PATIENT])[0]["consent"])]).success();
     federation.settle();
     assert_refused();
+    reports_are_withdrawn_and_stay_behind_in_a_move(&federation);
+}
+
+fn a_measurement_stays_an_annotation_and_is_no_report(federation: &Federation, doctor: &Client) {
+    let saved = structured_report(federation, OTHER, 5, "测量");
+    federation.nodes[B].send(std::slice::from_ref(&saved));
+    assert_eq!(federation.nodes[B].status().expect("a status")["objects"], 0);
+    for part in ["series", "instances", "metadata"] {
+        let listed = doctor.get(&format!("/dicom-web/studies/{}/{part}", OTHER.uid)).json();
+        assert!(listed.to_string().contains("2.25.2.8"), "{part}: {listed}");
+    }
+    assert_eq!(doctor.get("/fhir/DiagnosticReport/2.25.2").status, 404);
+    dcmtk("dcmodify", &["-nb", "-m", "(0040,a043)[0].(0008,0100)=126000", &saved]).success();
+    federation.nodes[A].send(&[saved]);
+    assert_eq!(federation.nodes[A].ask(&["report", "show", "--study", OTHER.uid]), json!([]));
+}
+
+fn reports_are_withdrawn_and_stay_behind_in_a_move(federation: &Federation) {
+    let (a, resent) = (&federation.nodes[A], structured_report(federation, STUDY, 3, "设备报告"));
+    let count = || list(&a.ask(&["report", "show", "--study", STUDY.uid])).len() as u32;
+    a.run(&["report", "withdraw", "--study", STUDY.uid, "2.25.1.8.3", "--reason", "写错"]).success().says("withdrawn");
+    a.run(&["report", "attach", "--study", STUDY.uid, &resent]).exits_with(1).says("was withdrawn");
+    a.send(&[resent]);
+    assert_eq!(count(), REPORTS - 1);
+    let move_to = |id, more: &[&str]| {
+        a.run(&[&["identity", "move", STUDY.uid, "--patient-id", id, "--reason", "选错患者"], more].concat())
+    };
+    move_to("P9", &["--dry-run"]).success().says("接口报告");
+    move_to("P9", &["--keep-report", "2.25.1.8.2"]).success().says("): kept").says("): retired");
+    assert_eq!(count(), 1);
+    move_to("P1", &[]).success();
+    assert_eq!(count(), REPORTS - 1);
 }

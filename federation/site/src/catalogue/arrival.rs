@@ -2,13 +2,14 @@
 
 use tessera_storage::engine::{Batch, View};
 
+use super::annotations::{self, Relation};
 use super::keys::{
     CATALOGUE, hash_index_key, key, object_key, quarantine_key, read, receiving_key, store, superseded_key, variant_key,
 };
 use super::records::insert_bounded;
 use super::{
     CatalogueError, ObjectRecord, Phase, Quarantine, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord, Totals, holds,
-    object, put_study, quarantine, study, summary, totals, unlisted_bytes,
+    object, put_study, quarantine, retired, study, summary, totals, unlisted_bytes,
 };
 
 /// A generous estimate of the disk space that a quarantined object's records take.
@@ -44,8 +45,11 @@ pub fn classify_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<D
         return Ok(Disposition::Quarantined(Quarantine::InvalidUid));
     }
     let study = study(view, &description.study)?;
-    if study.is_none() && super::outside::is_study(view, &description.study)? {
-        return Ok(Disposition::Quarantined(Quarantine::OutsideStudy));
+    if may_annotate(view, study.as_ref(), description)?
+        && let Some(disposition) = annotations::disposition(view, arriving)?
+        && (study.is_none() || !matches!(disposition, Disposition::Quarantined(_)))
+    {
+        return Ok(disposition);
     }
     if let Some(known) = &study
         && !summary::is_same_patient(view, known, description)?
@@ -57,6 +61,9 @@ pub fn classify_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<D
         } else {
             Disposition::Quarantined(Quarantine::StudyOfAnotherPatient)
         });
+    }
+    if let Some(disposition) = retired::disposition(view, arriving)? {
+        return Ok(disposition);
     }
     let is_full = study.is_some_and(|known| known.objects as usize >= STUDY_OBJECTS_MAX);
     Ok(match object(view, &description.sop_instance)? {
@@ -72,6 +79,12 @@ pub fn classify_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<D
         }
         Some(_) => Disposition::Variant,
     })
+}
+
+/// Whether an object may be meant for a working copy rather than for the own study with its UID.
+fn may_annotate(view: &dyn View, own: Option<&StudyRecord>, it: &super::Description) -> Result<bool, CatalogueError> {
+    let Some(own) = own else { return Ok(true) };
+    Ok(annotations::is_derived(it) && !summary::is_same_patient(view, own, it)?)
 }
 
 /// Adds everything that records `arriving` to the batch, including the totals. The caller holds the writer lock.
@@ -167,6 +180,16 @@ fn record_new(
     let new_series = series.is_none();
     let mut series = series.unwrap_or_else(|| SeriesRecord { description: d.clone(), objects: 0 });
     let known = study(view, &d.study)?;
+    if may_annotate(view, known.as_ref(), d)?
+        && let Relation::Annotates(patient) = annotations::relation(view, d)?
+    {
+        annotations::put(batch, patient, arriving);
+        return Ok(());
+    }
+    let retired_key = retired::retired_key(&d.study, &d.sop_instance);
+    if view.get(CATALOGUE, &retired_key)?.is_some() {
+        batch.delete(CATALOGUE, retired_key);
+    }
     totals.studies += u64::from(known.is_none());
     totals.objects += 1;
     totals.bytes += arriving.size;

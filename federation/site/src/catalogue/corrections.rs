@@ -87,6 +87,7 @@ impl Catalogue {
     ) -> Result<Ticket, CatalogueError> {
         let first = &copies.first().ok_or(CatalogueError::EmptyStudy)?.description;
         let _writing = self.lock();
+        let (originals, copies) = &self.leave_reports(first, (originals, copies), now_ms)?;
         let mut study = queries::study(self.view(), &first.study)?.ok_or(CatalogueError::ChangedDuringCorrection)?;
         let (before, mut batch) = (study.clone(), Batch::new());
         supersede_all(self.view(), &mut study, originals, copies, &mut batch)?;
@@ -94,6 +95,9 @@ impl Catalogue {
         reopen(&mut study, &mut batch);
         summary::mark_corrected(&mut batch, &first.study);
         holds::add_correction(&mut batch, &first.study);
+        if study.patient != before.patient {
+            holds::dismiss_claims(self.view(), &first.study, &mut batch)?;
+        }
         let verb = if study.patient == before.patient { "corrected" } else { "moved" };
         let (old, new) = (patient_line(&before.description), patient_line(&study.description));
         log(&mut batch, now_ms, justification, &first.study, format!("{verb} from {old} to {new}"));
@@ -109,12 +113,15 @@ impl Catalogue {
         now_ms: u64,
     ) -> Result<Option<(u64, Ticket)>, CatalogueError> {
         let resends = holds::resends(self.view(), study)?;
-        if resends.is_empty() {
+        let mut batch = Batch::new();
+        if !holds::dismiss_claims(self.view(), study, &mut batch)? && resends.is_empty() {
             return Ok(None);
         }
-        let mut batch = Batch::new();
         resends.iter().for_each(|item| holds::remove_resend(&mut batch, item));
-        let what = format!("kept with its patient despite {} resent objects", resends.len());
+        let what = match resends.len() {
+            0 => "kept with its patient although the PACS names another".to_owned(),
+            count => format!("kept with its patient despite {count} resent objects"),
+        };
         log(&mut batch, now_ms, justification, study, what);
         Ok(Some((resends.len() as u64, self.submit(batch)?)))
     }

@@ -19,7 +19,9 @@
 //! | `K<study>` | Study that has changed since the consultations last looked at it |
 //! | `O<study>`, `O<study>\0<sop>` | Another site's study and object that left as a marked copy: [`super::outside`] |
 //! | `D<study>`, `E<device>`, `F<study>` | Harvested studies: [`super::declared`] |
-//! | `H` | The harvests' settings and progress, kept by the node |
+//! | `X`, `Y` | Retired objects: [`super::retired`]; reports that a move keeps: [`super::moves`] |
+//! | `M`, `N` | Studies that were fetched, and objects saved into them: [`super::annotations`] |
+//! | `H` | The harvests' settings and progress, and what each PACS last said of a study |
 //! | `n`, `u` | Totals, quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |

@@ -6,11 +6,12 @@
 //!
 //! Invariants (DESIGN section 8, *Resends*):
 //! - Receiving an object never overwrites or deletes another.
-//! - A received object is exactly one of current, variant, quarantined and superseded, or it was discarded by a
-//!   decision that stays on record.
+//! - A received object is exactly one of current, variant, quarantined, superseded, retired and an annotation, or it
+//!   was discarded by a decision that stays on record.
 //! - Only an operator moves a study to another patient. An object that names another patient under a known Study
 //!   Instance UID is quarantined.
 
+pub mod annotations;
 mod arrival;
 pub mod copies;
 mod copy_lifecycle;
@@ -22,12 +23,14 @@ pub mod evidence;
 mod handle;
 pub mod holds;
 mod keys;
+pub mod moves;
 pub mod outside;
 mod phases;
 pub mod pins;
 pub mod quarantine;
 mod queries;
 mod records;
+pub mod retired;
 mod study_locks;
 pub mod summary;
 
@@ -50,4 +53,5 @@ pub use records::{
     Description, LocalPatient, ObjectRecord, Phase, Quarantine, Receipt, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord,
     Totals, patient_of,
 };
+pub use retired::Retirement;
 pub use study_locks::StudyGuard;

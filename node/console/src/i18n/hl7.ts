@@ -27,7 +27,7 @@ export const HL7_TEXT = {
 export const HL7_TERMS = {
   hl7State: {
     rejected: ['Rejected', '已拒收'],
-    disputed: ['Identity in dispute', '身份信息冲突'],
+    disputed: ['Identity or report in dispute', '身份信息冲突或报告待核对'],
     waiting: ['Waiting for images', '等待图像'],
   },
   orderState: {

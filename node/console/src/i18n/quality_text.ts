@@ -2,6 +2,23 @@
 import type { Entry } from '.';
 
 export const QUALITY_TEXT = {
+  // Withdrawing and moving reports
+  withdrawReport: ['Withdraw the report', '撤回报告'],
+  withdrawReportHelp: [
+    'This cannot be undone. Earlier versions are withdrawn too, and the hospitals that hold or recognised the study are told.',
+    '撤回后不可恢复，该报告的历史版本将一并撤回，并通知已调阅或已互认该检查的医院。',
+  ],
+  reportWithdrawnDone: ['The report is withdrawn.', '报告已撤回。'],
+  standingPreliminary: ['Preliminary: not the final report', '初步报告，非正式报告'],
+  standingReplaced: ['Replaced by a correction', '已被更正，请以新报告为准'],
+  standingNotAReport: ["An algorithm's result or a measurement", '算法结果或测量数据'],
+  keepReports: ['Reports that move with the study', '随检查一并转移的报告'],
+  keepReportsHelp: [
+    'They were written for the first patient and may contain that history. Tick one only after its author has confirmed it; your name is recorded. The others are no longer shown.',
+    '以上报告是为原患者书写的，可能含有其病史。请经报告医师确认后再勾选，系统将记录您的姓名；未勾选的报告不再显示。',
+  ],
+  reportsLoading: ['Look at these reports, and confirm again.', '请核对以上报告后再次确认。'],
+
   // Quality checks
   quality: ['Image quality', '影像质控'],
   qualityRecent: ['The studies that were checked last. The list updates itself.', '显示最近完成质控的检查，列表自动刷新。'],

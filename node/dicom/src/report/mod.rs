@@ -11,7 +11,7 @@ mod writer;
 pub use reader::read;
 pub use signed::{Signed, write_signed};
 pub use standing::{Standing, standing};
-pub use writer::write;
+pub use writer::{write, write_replacing};
 
 use crate::walk::WalkError;
 

@@ -69,7 +69,7 @@ pub fn write_signed(
         .text(tags::CONTINUITY_OF_CONTENT, "SEPARATE");
     observers(&mut out, report, &format!("{date}{time}{offset}"));
     if let Some((series, instance)) = &report.predecessor {
-        predecessor(&mut out, &subject.study_uid, series, instance)?;
+        predecessors(&mut out, &subject.study_uid, &[[series, BASIC_TEXT_SR, instance]])?;
     }
     explicit_sequence(&mut out, tags::CONTENT_SEQUENCE, &content(report));
     Ok(out.write(true))
@@ -118,19 +118,24 @@ fn observers(out: &mut Elements, report: &Signed, verified_at: &str) {
     }
 }
 
-fn predecessor(out: &mut Elements, study_uid: &str, series_uid: &str, instance_uid: &str) -> Result<(), ReportError> {
-    for (field, uid) in [("predecessor's series UID", series_uid), ("predecessor's instance UID", instance_uid)] {
-        Uid::parse(uid).map_err(|_| ReportError::InvalidUid { field })?;
-    }
-    out.item(tags::PREDECESSOR_DOCUMENTS_SEQUENCE, |study| {
+/// Names the reports that this one replaces, each by its series, SOP class and SOP instance UIDs.
+pub(super) fn predecessors(out: &mut Elements, study_uid: &str, replaced: &[[&str; 3]]) -> Result<(), ReportError> {
+    let mut items = Vec::new();
+    for &[series_uid, class_uid, instance_uid] in replaced {
+        for (field, uid) in [("predecessor's series UID", series_uid), ("predecessor's instance UID", instance_uid)] {
+            Uid::parse(uid).map_err(|_| ReportError::InvalidUid { field })?;
+        }
+        let mut study = Elements::new(Characters::Utf8);
         study.text(tags::STUDY_INSTANCE_UID, study_uid).item(tags::REFERENCED_SERIES_SEQUENCE, |series| {
             series.text(tags::SERIES_INSTANCE_UID, series_uid).item(tags::REFERENCED_SOP_SEQUENCE, |instance| {
                 instance
-                    .text(tags::REFERENCED_SOP_CLASS_UID, BASIC_TEXT_SR)
+                    .text(tags::REFERENCED_SOP_CLASS_UID, class_uid)
                     .text(tags::REFERENCED_SOP_INSTANCE_UID, instance_uid);
             });
         });
-    });
+        items.push(study);
+    }
+    explicit_sequence(out, tags::PREDECESSOR_DOCUMENTS_SEQUENCE, &items);
     Ok(())
 }
 

@@ -129,3 +129,40 @@ fn oversized_and_malformed_reports_are_bounded() {
     assert!(matches!(read_back(&whole[..whole.len() - 1]), Err(ReportError::Malformed(_))));
     assert!(matches!(read_back(&[]), Err(ReportError::NotAReport)));
 }
+
+#[test]
+fn only_a_doctors_document_is_a_report() {
+    let is_doctors = |traits: &str| {
+        let (mut out, has) = (DataSetBuilder::new(Encoding::EXPLICIT_LITTLE), |it| traits.contains(it));
+        let concept = |out: &mut DataSetBuilder, code: &str| {
+            out.sequence(0x0040, 0xA043, |it| _ = it.text(0x0008, 0x0100, "SH", code.as_bytes()));
+        };
+        out.text(0x0008, 0x103E, "LO", if has("titled") { b"Lung AI" } else { b"BRAIN" });
+        concept(&mut out, traits.split(' ').next().unwrap());
+        if has("person") {
+            out.sequence(0x0040, 0xA078, |it| _ = it.text(0x0040, 0xA084, "CS", b"PSN"));
+        }
+        out.text(0x0040, 0xA493, "CS", if has("verified") { b"VERIFIED" } else { b"UNVERIFIED" });
+        out.sequence(0x0040, 0xA730, |item| {
+            item.text(0x0040, 0xA040, "CS", if has("number") { b"NUM" } else { b"TEXT" });
+            concept(item, if has("device") { "121013" } else { "121071" });
+        });
+        standing(crate::source::in_memory(out.into_bytes().leak(), &syntax()), &syntax()).unwrap().is_doctors
+    };
+    for (traits, expected) in [
+        ("18748-4", true),
+        ("18748-4 device", false),
+        ("18748-4 device verified", false),
+        ("18748-4 device person", false),
+        ("18748-4 device person verified", true),
+        ("18748-4 person number", false),
+        ("18748-4 titled", false),
+        ("18748-4 titled person", true),
+        ("126000 person verified", false),
+        ("113701", false),
+        ("125200", false),
+        ("125200 verified", true),
+    ] {
+        assert_eq!(is_doctors(traits), expected, "{traits}");
+    }
+}

@@ -26,7 +26,19 @@ pub fn write(
     sop_instance_uid: &str,
     document: &Document,
 ) -> Result<Vec<u8>, ReportError> {
+    write_replacing(subject, series_uid, sop_instance_uid, document, &[])
+}
+
+/// Like [`write()`], for a correction of the reports with these series, SOP class and SOP instance UIDs.
+pub fn write_replacing(
+    subject: &Subject,
+    series_uid: &str,
+    sop_instance_uid: &str,
+    document: &Document,
+    replaced: &[[&str; 3]],
+) -> Result<Vec<u8>, ReportError> {
     let mut out = series(subject, series_uid, sop_instance_uid)?;
+    super::signed::predecessors(&mut out, &subject.study_uid, replaced)?;
     let title = Some(checked_name("title", &document.title)?).filter(|it| !it.is_empty()).unwrap_or(DEFAULT_TITLE);
     let author = checked_name("author", &document.author)?;
     let (date, time) = match document.content {

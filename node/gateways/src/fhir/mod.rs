@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::Value;
 use tessera_api::progress::Reporter;
-use tessera_api::quality::ReportQuery;
+use tessera_api::quality::{ReportQuery, ReportStanding};
 use tessera_archive::access::{Access, RequestContext};
 use tessera_archive::query::{self, Query};
 use tessera_dicom::identifiers::Uid;
@@ -171,7 +171,7 @@ async fn read_study(request: Request, Path(id): Path<String>) -> Result<Resource
 async fn read_report(request: Request, Path(id): Path<String>) -> Result<Resource> {
     check_id(&id)?;
     let (access, context) = (&request.access, request.context());
-    let (study, reports) = match Operations::open_reports(access, &id, &context).await? {
+    let (study, mut reports) = match Operations::open_reports(access, &id, &context).await? {
         Some(proof) => {
             (Study::local(query::study(access, &proof).await?), Operations::read_reports(access, proof).await?)
         }
@@ -183,6 +183,7 @@ async fn read_report(request: Request, Path(id): Path<String>) -> Result<Resourc
             (search::in_history(&request, &id, &context).await?.ok_or_else(|| not_found(UNKNOWN_STUDY))?, reports)
         }
     };
+    reports.retain(|it| matches!(it.standing, Some(ReportStanding::Current | ReportStanding::Unreadable)));
     if reports.is_empty() {
         return Err(not_found("the study has no report"));
     }

@@ -2,7 +2,7 @@
 
 use data_encoding::BASE64;
 use serde_json::{Value, json};
-use tessera_api::quality::{Report, ReportFormat};
+use tessera_api::quality::{Report, ReportFormat, ReportStanding};
 use tessera_archive::query::{LocalStudy, StudyMatch};
 use tessera_dicom::charset::display_name;
 use tessera_services::reporting::fhir::{IDENTIFIER_TYPES, SERVICE_SECTIONS};
@@ -134,7 +134,11 @@ impl Study {
 
 /// The newest report's text. An older text would misrepresent a newer PDF.
 pub fn conclusion(reports: &[Report]) -> Option<&str> {
-    reports.first().filter(|report| report.format == ReportFormat::Text)?.text.as_deref()
+    reports
+        .first()
+        .filter(|it| it.standing == Some(ReportStanding::Current) && it.format == ReportFormat::Text)?
+        .text
+        .as_deref()
 }
 
 fn modality(code: &str) -> Value {

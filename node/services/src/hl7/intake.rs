@@ -14,6 +14,8 @@ use super::translate::{Applied, Translation, fault_of};
 use super::{Gateway, Sender};
 
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
+/// Why a withdrawal is kept.
+pub const WAITING_WITHDRAWAL: &str = "the withdrawn report's study has not arrived";
 
 pub struct Arrival {
     pub address: IpAddr,
@@ -45,7 +47,7 @@ struct Parsed {
     reading: Result<Reading, Fault>,
 }
 
-fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Digest {
+pub fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Digest {
     let mut hasher = blake3::Hasher::new_derive_key("tessera 2026-12 HL7 message");
     parts.into_iter().for_each(|part| _ = hasher.update(&(part.len() as u64).to_be_bytes()).update(part));
     hasher.finalize().into()
@@ -108,10 +110,12 @@ impl Intake<'_> {
         if self.arrival.retried.is_none() && gateway.receipts.contains(&receipt).map_err(fault_of)? {
             return Ok((Outcome::Repeated, Vec::new()));
         }
-        let applied = Translation::apply(self.gateway, sender, self.header, reading?).await?;
-        match &applied.dispute {
+        let received_ms = gateway.kept.get(&self.id).map_or_else(now_ms, |it| it.received_ms);
+        let applied = Translation::apply(self.gateway, sender, self.header, reading?, received_ms).await?;
+        match applied.dispute.as_ref().filter(|_| applied.waiting.is_empty()) {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,
             None if applied.waiting.is_empty() => gateway.kept.remove(&self.id).map_err(fault_of)?,
+            None if applied.is_withdrawal => self.keep(State::Waiting, WAITING_WITHDRAWAL.into(), Some(&applied))?,
             None => self.keep(State::Waiting, "the report's study has not arrived".into(), Some(&applied))?,
         }
         gateway.receipts.add(&receipt).map_err(fault_of)?;

@@ -24,7 +24,7 @@ pub type KeptId = [u8; 8];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
     Rejected,
-    /// It was applied, but left a patient's identity in dispute.
+    /// It was applied, but left a patient's identity or a study's report in dispute.
     Disputed,
     Waiting,
 }

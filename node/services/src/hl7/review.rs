@@ -66,12 +66,27 @@ fn not_kept() -> Error {
     )
 }
 
+/// Everybody whom PID-3 names. It is read from the text, because a kept message may not parse.
+async fn patients(gateway: &Gateway, kept: &Kept) -> Result<Concerning> {
+    const NAMED_MAX: usize = 8;
+    let message = gateway.kept.message(&kept.id)?.unwrap_or_default();
+    let sender = gateway.sender(kept.address, &message);
+    let site = sender.map_or(&gateway.site.base.config.default_site().id, |it| &it.caller.site);
+    let (issuer, charset) = (sender.map_or("", |it| &it.issuer), sender.and_then(|it| it.config.charset()));
+    let text = tokio::task::spawn_blocking(move || Message::display(&message, charset)).await?;
+    let fields = text.lines().filter_map(|line| line.strip_prefix("PID|")?.split('|').nth(2));
+    let ids = fields.flat_map(|it| it.split('~')).filter_map(|it| it.split('^').next()).take(NAMED_MAX);
+    let locals = ids.filter_map(|id| gateway.site.identity.input.local_patient(site, issuer, id).ok());
+    let named = Vec::from_iter(locals.map(|it| Concerning::Local(site.clone(), it)));
+    Ok(if named.is_empty() { Concerning::Nobody } else { Concerning::Each(named) })
+}
+
 /// Finds a message, and records what is about to be done with it.
 async fn open(gateway: &Gateway, caller: &Caller, id: &str, action: Action, verb: &str) -> Result<Arc<Kept>> {
     let id: Option<KeptId> = hex::decode(id.trim()).ok().and_then(|bytes| bytes.try_into().ok());
     let kept = id.and_then(|id| gateway.kept.get(&id)).ok_or_else(not_kept)?;
     let detail = format!("{verb} HL7 message {} ({} {})", hex::encode(kept.id), kept.kind, kept.control_id);
-    gateway.site.users.audit.record_access(caller, action, Concerning::Nobody, detail).await?;
+    gateway.site.users.audit.record_access(caller, action, patients(gateway, &kept).await?, detail).await?;
     Ok(kept)
 }
 

@@ -6,23 +6,25 @@ use tessera_hl7::{
     VisitChange,
 };
 use tessera_site::SiteError;
-use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::encounters::{EncounterError, Visit};
 use tessera_site::features::identity::{Contradiction, FeedOutcome, IdentityError, PatientRecord};
 use tessera_site::features::orders::{OrderChange, OrderDetails, OrderError, OrderRequest, ReportSubject};
+use tessera_site::features::reports::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
 
+use super::intake::digest;
 use super::{Gateway, Sender};
-
-const TITLE: &str = "影像检查报告";
 
 #[derive(Default)]
 pub struct Applied {
     pub warnings: Vec<Fault>,
-    /// Why a person must look at the patient's identity.
+    /// Why a person must look at the patient's identity or the study's reports.
     pub dispute: Option<String>,
     /// The reports whose studies have not arrived.
     pub waiting: Vec<ReportSubject>,
+    /// One of them is a withdrawal.
+    pub is_withdrawal: bool,
 }
 
 pub fn fault_of(error: SiteError) -> Fault {
@@ -32,7 +34,9 @@ pub fn fault_of(error: SiteError) -> Fault {
         }
         SiteError::Order(OrderError::OtherPatient) => (Condition::DuplicateKey, "ORC-2"),
         SiteError::Order(_) => (Condition::UnknownKey, "OBR"),
-        SiteError::Identity(IdentityError::MergeDisputed(_)) => (Condition::DuplicateKey, "MRG-1"),
+        SiteError::Identity(
+            IdentityError::MergeDisputed(_) | IdentityError::MergeUndone | IdentityError::AlreadyMerged,
+        ) => (Condition::DuplicateKey, "MRG-1"),
         SiteError::Input(_) | SiteError::Identity(_) => (Condition::DataType, "PID"),
         SiteError::Encounter(_) => (Condition::DataType, "PV1"),
         _ => (Condition::Internal, ""),
@@ -51,6 +55,8 @@ pub struct Translation<'a> {
     gateway: &'a Gateway,
     sender: &'a Sender,
     header: &'a Header,
+    /// When the message first arrived.
+    received_ms: u64,
     applied: Applied,
 }
 
@@ -60,9 +66,15 @@ impl<'a> Translation<'a> {
         sender: &'a Sender,
         header: &'a Header,
         reading: Reading,
+        received_ms: u64,
     ) -> Result<Applied, Fault> {
-        let mut this =
-            Self { gateway, sender, header, applied: Applied { warnings: reading.warnings, ..Applied::default() } };
+        let mut this = Self {
+            gateway,
+            sender,
+            header,
+            received_ms,
+            applied: Applied { warnings: reading.warnings, ..Applied::default() },
+        };
         match reading.event {
             Event::Ignored(why) => this.warn("", format!("the message was not used: {why}")),
             Event::Patient(patient, visit) => this.patient(&patient, visit).await.map_err(fault_of)?,
@@ -204,17 +216,15 @@ impl<'a> Translation<'a> {
     async fn reports(&mut self, patient: &Patient, reports: Vec<Report>) -> Result<(), Fault> {
         let mut matched = Vec::new();
         for report in reports {
-            match report.status {
-                ReportStatus::Final | ReportStatus::Corrected => {}
+            let kind = match report.status {
+                ReportStatus::Final => FeedKind::Final,
+                ReportStatus::Corrected => FeedKind::Correction,
+                ReportStatus::Withdrawn | ReportStatus::Cancelled => FeedKind::Withdrawal,
                 ReportStatus::Preliminary => {
                     self.warn("OBR-25", "the report is not final, so it was not attached");
                     continue;
                 }
-                ReportStatus::Withdrawn => {
-                    let text = "an attached report cannot be withdrawn; send a correction (status C) that says so";
-                    return Err(Fault::new(Condition::TableValue, "OBX-11", text));
-                }
-            }
+            };
             let subject = ReportSubject {
                 site: self.sender.caller.site.clone(),
                 patient: self.record(patient),
@@ -225,25 +235,94 @@ impl<'a> Translation<'a> {
                 observed: report.observed.clone(),
             };
             match self.gateway.site.orders.study_for_report(&subject).map_err(fault_of)? {
-                Some(study) => matched.push((study, report)),
+                Some(study) => matched.push((study, self.message(kind, &report), report)),
+                // Most cancelled orders never get a study.
+                None if report.status == ReportStatus::Cancelled && !self.has_waiting_report(&subject) => {
+                    self.warn("OBR-25", "the report is not final, so it was not attached");
+                }
+                None if kind == FeedKind::Withdrawal => {
+                    self.warn("OBR", "the study has not arrived; the withdrawal will be applied when it does");
+                    self.applied.waiting.push(subject);
+                    self.applied.is_withdrawal = true;
+                }
                 None => {
                     self.warn("OBR", "the study has not arrived; the report will be attached when it does");
                     self.applied.waiting.push(subject);
                 }
             }
         }
-        for (study, report) in matched {
-            self.attach(&study, report).await?;
+        for (study, message, report) in matched {
+            match message.kind {
+                FeedKind::Withdrawal => self.withdraw(&study, message).await?,
+                _ => self.attach(&study, message, report).await?,
+            }
         }
         Ok(())
     }
 
-    async fn attach(&self, study: &StudyRecord, report: Report) -> Result<(), Fault> {
+    fn has_waiting_report(&self, subject: &ReportSubject) -> bool {
+        self.gateway
+            .kept
+            .all()
+            .iter()
+            .flat_map(|it| &it.subjects)
+            .any(|it| it.patient.patient_id == subject.patient.patient_id)
+    }
+
+    fn message(&self, kind: FeedKind, report: &Report) -> FeedMessage {
+        FeedMessage {
+            kind,
+            order: [&report.accession, &report.filler_number, &report.placer_number, &report.procedure]
+                .map(String::clone),
+            issued: report.issued.clone(),
+            sent: self.header.time.clone(),
+            received_ms: self.received_ms,
+            content: digest(report.contents.iter().map(|it| match it {
+                ReportContent::Text(text) => text.as_bytes(),
+                ReportContent::Pdf(file) => file,
+            })),
+            objects: Vec::new(),
+        }
+    }
+
+    async fn withdraw(&mut self, study: &StudyRecord, message: FeedMessage) -> Result<(), Fault> {
+        if self.gateway.site.reports.withdraw_order(&self.sender.caller, study, message).await.map_err(fault_of)? {
+            let uid = &study.description.study;
+            let text = format!("study {uid} still has a report; if that was meant, use `tessera report withdraw`");
+            self.warn("OBX-11", &text);
+            self.applied.dispute = Some(text);
+        }
+        Ok(())
+    }
+
+    async fn attach(&mut self, study: &StudyRecord, mut message: FeedMessage, report: Report) -> Result<(), Fault> {
+        let reports = &self.gateway.site.reports;
+        match reports.admit(study, &message).map_err(fault_of)? {
+            Admission::Attach { replaces, is_reissued } => {
+                message.objects = self.store(study, report, &replaces, is_reissued).await?
+            }
+            Admission::Withdrawn | Admission::Replaced => {}
+        }
+        if message.objects.is_empty() {
+            self.warn("OBR-25", "the report was withdrawn or corrected, so it was not attached");
+        }
+        reports.note(study, message).map_err(fault_of)
+    }
+
+    /// Returns the SOP Instance UIDs of the report's formats.
+    async fn store(
+        &self,
+        study: &StudyRecord,
+        report: Report,
+        replaces: &[ObjectRecord],
+        is_reissued: bool,
+    ) -> Result<Vec<String>, Fault> {
+        let mut stored = Vec::new();
         let time = minute(if report.issued.is_empty() { &self.header.time } else { &report.issued });
         // With its time, a correction that restores an earlier text is still a report of its own.
         let title = match report.status {
-            ReportStatus::Corrected => format!("{TITLE}（更正 {time}）"),
-            _ => TITLE.to_owned(),
+            ReportStatus::Corrected => format!("{DEFAULT_TITLE}（更正 {time}）"),
+            _ => DEFAULT_TITLE.to_owned(),
         };
         for content in report.contents {
             let content = match content {
@@ -252,10 +331,13 @@ impl<'a> Translation<'a> {
             };
             let document =
                 Document { title: title.clone(), author: report.author.clone(), time: time.clone(), content };
-            let (sop, is_new) = self.gateway.archive.attach_document(study, &document).await.map_err(|error| {
+            let attached = self.gateway.archive.attach_version(study, &document, replaces, is_reissued).await;
+            let attached = attached.map_err(|error| {
                 let condition = if error.field.is_some() { Condition::DataType } else { Condition::Internal };
                 Fault::new(condition, "OBX-5", error.to_string())
             })?;
+            let Some((sop, is_new)) = attached else { continue };
+            stored.push(sop.clone());
             if is_new {
                 let about = Concerning::Study(study.description.study.clone());
                 self.gateway
@@ -266,6 +348,6 @@ impl<'a> Translation<'a> {
                     .await;
             }
         }
-        Ok(())
+        Ok(stored)
     }
 }

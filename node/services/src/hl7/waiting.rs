@@ -36,6 +36,8 @@ fn scan(gateway: &Gateway) -> tessera_site::Result<Vec<Arc<Kept>>> {
             _ => {}
         }
     }
+    // So that a withdrawn report is not shown even for a moment.
+    ready.sort_by_key(|it| it.cause != intake::WAITING_WITHDRAWAL);
     Ok(ready)
 }
 

@@ -1,13 +1,23 @@
 //! The operations on reports. Reading one needs the caller's access checks.
 
 use tessera_api::Result;
-use tessera_api::quality::{AttachedReport, NewReport, Report, ReportApi, ReportQuery};
+use tessera_api::quality::{
+    AttachedReport, NewReport, Report, ReportApi, ReportQuery, ReportWithdrawal, StudyToMove, WithdrawnReports,
+};
 
 use super::Context;
 
 impl ReportApi for Context {
     async fn attach_report(&self, report: NewReport) -> Result<AttachedReport> {
         self.operations.attach_report(report).await
+    }
+
+    async fn withdraw_report(&self, withdrawal: ReportWithdrawal) -> Result<WithdrawnReports> {
+        self.operations.withdraw_report(withdrawal).await
+    }
+
+    async fn reports_to_move(&self, asked: StudyToMove) -> Result<Vec<Report>> {
+        self.operations.reports_to_move(asked.study.trim()).await
     }
 
     async fn read_reports(&self, query: ReportQuery) -> Result<Vec<Report>> {

@@ -4,23 +4,29 @@ use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use data_encoding::BASE64;
-use tessera_api::quality::{AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportFormat, ReportQuery};
+use tessera_api::identity::MovedReport;
+use tessera_api::quality::{
+    AttachedReport, NewReport, REPORT_BYTES_MAX, Report, ReportFormat, ReportQuery, ReportStanding, ReportWithdrawal,
+    WithdrawnReports,
+};
 use tessera_api::{Error, Kind, Result};
+use tessera_archive::Archive;
 use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
 use tessera_archive::reports::StoredReport;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::is_report;
 use tessera_dicom::report::{Content, Document};
 use tessera_policy::Uid;
-use tessera_site::catalogue::{self, StudyRecord, copies};
+use tessera_site::catalogue::moves::MovedReports;
+use tessera_site::catalogue::{self, ObjectRecord, StudyRecord, copies};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::FetchStudy;
+use tessera_site::features::reports::{DEFAULT_TITLE, Standing};
 use tokio::task::spawn_blocking;
 
 use super::catalogue::{decode_file, invalid_file};
 use super::{InvalidField, Operations, parse_field};
 
-const DEFAULT_TITLE: &str = "影像检查报告";
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 const COMPOUND_FILE_MAGIC: &[u8] = b"\xd0\xcf\x11\xe0";
 
@@ -41,7 +47,7 @@ fn content_of(file: Vec<u8>) -> anyhow::Result<Content> {
     }
 }
 
-fn shown((sop_instance_uid, document): StoredReport) -> Report {
+fn shown((sop_instance_uid, document): StoredReport, standing: Standing) -> Report {
     let (title, author, time) =
         document.as_ref().map(|it| (it.title.clone(), it.author.clone(), it.time.clone())).unwrap_or_default();
     let (format, text, pdf) = match document.map(|it| it.content) {
@@ -49,7 +55,21 @@ fn shown((sop_instance_uid, document): StoredReport) -> Report {
         Ok(Content::Pdf(bytes)) => (ReportFormat::Pdf, None, Some(BASE64.encode(&bytes))),
         Err(error) => (ReportFormat::Unreadable, Some(error.to_string()), None),
     };
-    Report { sop_instance_uid, format, title, author, time, text, pdf }
+    Report { sop_instance_uid, format, standing: Some(standing.into()), title, author, time, text, pdf }
+}
+
+/// The documents among a study's objects, the current reports first. Blocks for the disk.
+fn documents(archive: &Archive, objects: Vec<ObjectRecord>) -> Vec<Report> {
+    let (standings, mut all) = (archive.report_standings(&objects), archive.read_reports(objects));
+    let standing = |it: &StoredReport| standings.get(&it.0).copied().unwrap_or(Standing::Unreadable);
+    all.sort_by_key(standing);
+    all.into_iter().map(|it| (standing(&it), it)).map(|(standing, it)| shown(it, standing)).collect()
+}
+
+/// Those that a doctor wrote.
+fn doctors_reports(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<Report> {
+    objects.retain(|it| is_report(&it.description.sop_class));
+    documents(archive, objects).into_iter().filter(|it| it.standing != Some(ReportStanding::NotAReport)).collect()
 }
 
 impl Operations {
@@ -65,6 +85,42 @@ impl Operations {
                 .await;
         }
         Ok(AttachedReport { sop_instance_uid, is_new })
+    }
+
+    pub async fn withdraw_report(&self, call: ReportWithdrawal) -> Result<WithdrawnReports> {
+        let withdrawn =
+            self.site.reports.withdraw(&self.caller(), call.study.trim(), call.report.trim(), &call.reason).await;
+        Ok(WithdrawnReports { withdrawn: self.answer(withdrawn)? })
+    }
+
+    pub async fn reports_to_move(&self, study: &str) -> Result<Vec<Report>> {
+        let (caller, archive) = (self.caller(), self.archive.clone());
+        self.pin_to_correct(&caller, study).await?;
+        let objects = self.answer(self.site.identity.review.reports_to_move(&caller, study))?;
+        let (about, detail) = (Concerning::Study(study.to_owned()), "before a move".to_owned());
+        self.answer(self.site.users.audit.record_access(&caller, Action::ReportRead, about, detail).await)?;
+        let all = spawn_blocking(move || documents(&archive, objects)).await?.into_iter();
+        Ok(all.map(|it| if caller.is_confined { Report { text: None, pdf: None, ..it } } else { it }).collect())
+    }
+
+    /// Audits and lists what a move did with its study's reports.
+    pub(super) async fn moved_reports(&self, by: &str, moved: MovedReports) -> Result<Vec<MovedReport>> {
+        let mut all = Vec::new();
+        for (objects, kept) in [(moved.kept, true), (moved.left, false)] {
+            let (action, verb) =
+                if kept { (Action::ReportAttached, "kept") } else { (Action::ReportWithdrawn, "not kept") };
+            for it in objects.iter().map(|it| &it.description) {
+                let detail = format!("{}: {verb} in a move", it.sop_instance);
+                self.record_for(by, action, Concerning::Study(it.study.clone()), detail).await;
+            }
+            let archive = self.archive.clone();
+            for Report { sop_instance_uid, title, author, time, .. } in
+                spawn_blocking(move || documents(&archive, objects)).await?
+            {
+                all.push(MovedReport { sop_instance_uid, title, author, time, kept });
+            }
+        }
+        Ok(all)
     }
 
     async fn store_report(&self, study: &StudyRecord, user: &str, call: NewReport) -> Result<(String, bool)> {
@@ -95,8 +151,7 @@ impl Operations {
         if let Some(proof) = Self::open_reports(access, study.trim(), &context).await? {
             return Self::read_reports(access, proof).await;
         }
-        let reports = self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)?;
-        Ok(reports.into_iter().map(shown).collect())
+        self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)
     }
 
     /// Like [`Access::open_current`], and retrieves a harvested study if its PACS has a report of it.
@@ -120,10 +175,13 @@ impl Operations {
         let read = move || match arrived.map_or_else(|| access.objects(&proof, None, None), Ok) {
             // All of its objects are in the PACS.
             Err(AccessError::ObjectNotFound) if proof.copy().is_none() => Ok(Vec::new()),
-            objects => objects.map(|objects| access.archive().read_reports(objects)),
+            objects => objects.map(|mut objects| {
+                // What this site saved into a copy is not its holder's report.
+                objects.retain(|it| proof.copy().is_none() || it.receipt.fetched_from.is_some());
+                doctors_reports(access.archive(), objects)
+            }),
         };
-        let reports = spawn_blocking(read).await.map_err(|error| AccessError::Internal(error.to_string()))??;
-        Ok(reports.into_iter().map(shown).collect())
+        spawn_blocking(read).await.map_err(|error| AccessError::Internal(error.to_string()))?
     }
 
     /// Lets a running transfer bring its reports first. If it is interrupted, the fetch of the reports brings them.
@@ -136,7 +194,7 @@ impl Operations {
         arrival.objects(&places).await.or(Ok(()))
     }
 
-    async fn fetch_reports(&self, study: &str, context: RequestContext) -> Result<Vec<StoredReport>> {
+    async fn fetch_reports(&self, study: &str, context: RequestContext) -> Result<Vec<Report>> {
         if context.patient.is_empty() {
             return Err(InvalidField::new(
                 "patient",
@@ -163,7 +221,7 @@ impl Operations {
             (Concerning::Patient(request.patient), format!("{study} from {} for {}", copy.holder, request.purpose));
         self.answer(self.site.users.audit.record_access(&caller, Action::ReportRead, about, detail).await)?;
         let archive = self.archive.clone();
-        spawn_blocking(move || Ok(archive.read_reports(copies::objects(archive.catalogue().view(), &copy, None)?)))
+        spawn_blocking(move || Ok(doctors_reports(&archive, copies::objects(archive.catalogue().view(), &copy, None)?)))
             .await?
     }
 }

@@ -137,6 +137,14 @@ pub fn nothing_else_is_shown(hospital: &Hospital, patient: &Client) {
     assert_eq!(hospital.desk.post("/api/v1/films", &json!({"study": "2.25.999"})).code(), "portal.study_not_found");
 }
 
+pub fn a_withdrawn_report_is_announced(hospital: &Hospital, patient: &Client) {
+    let shown = || patient.get(&format!("studies/{STUDY}")).json();
+    assert_eq!(shown()["report_withdrawn"], false);
+    hospital.node.run(&["report", "withdraw", "--study", STUDY, &format!("{STUDY}.8.2"), "--reason", "写错"]).success();
+    assert_eq!(shown()["report_withdrawn"], true);
+    assert_eq!(column(&shown()["reports"], "format"), json!(["pdf"]), "the replaced report does not return");
+}
+
 pub fn a_study_in_the_pacs_is_retrieved(hospital: &Hospital) {
     let (node, study) = (&hospital.node, "2.25.3");
     let pacs = Orthanc::start("PACS", &[("TESSERA", node.dicom)], json!({}));

@@ -1,13 +1,15 @@
 //! Which study a film's session opens, and which of its objects.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 
-use tessera_clinical::facts::is_report;
 use tessera_consensus::UnixMillis;
 
 use super::{FilmError, Portal, Visit};
 use crate::Result;
 use crate::catalogue::{ObjectRecord, StudyRecord};
+use crate::features::reports::{Standing, standings};
+use crate::ports::ReportFacts;
 
 /// Leaves out the reports that are preliminary, replaced or unreadable. For a final report, `predecessors` returns the
 /// SOP Instance UIDs of those that it replaces; for any other, `None`.
@@ -15,10 +17,11 @@ pub fn without_drafts(
     mut objects: Vec<ObjectRecord>,
     predecessors: impl Fn(&ObjectRecord) -> Option<Vec<String>>,
 ) -> Vec<ObjectRecord> {
-    let mut replaced = BTreeSet::new();
-    objects
-        .retain(|it| !is_report(&it.description.sop_class) || predecessors(it).map(|of| replaced.extend(of)).is_some());
-    objects.retain(|it| !(is_report(&it.description.sop_class) && replaced.contains(&it.description.sop_instance)));
+    let facts = |predecessors| ReportFacts { is_doctors: true, is_final: true, predecessors };
+    let Ok(all) = standings(&objects, |it| Ok::<_, Infallible>(predecessors(it).map(facts)));
+    let others = all.into_iter().filter(|(_, standing)| *standing != Standing::Current);
+    let others = BTreeSet::from_iter(others.map(|(it, _)| it.description.sop_instance.clone()));
+    objects.retain(|it| !others.contains(&it.description.sop_instance));
     objects
 }
 

@@ -10,8 +10,10 @@ use super::conflicts::Statement;
 use super::rows::Row;
 use super::{CrosswalkReport, IdentityError, IdentityReview, LoadCrosswalk};
 use crate::catalogue::corrections::{Corrected, log, patient_line};
+use crate::catalogue::moves::{MovedReports, is_document};
 use crate::catalogue::quarantine::Justification;
-use crate::catalogue::{self, Description, LocalPatient, StudyRecord, holds, summary};
+use crate::catalogue::{self, Description, LocalPatient, ObjectRecord, StudyRecord, holds, summary};
+use crate::features::reports::ReportError;
 use crate::ports::{OnProgress, Progress, Stage, StudyCorrection};
 use crate::{Caller, Result, SiteError};
 
@@ -132,12 +134,24 @@ impl IdentityReview {
         decision: IdentityDecision,
         progress: OnProgress,
     ) -> Result<Decided> {
+        Ok(self.decide_keeping(caller, decision, None, progress).await?.0)
+    }
+
+    /// Like [`Self::decide`]. A move takes along the reports whose SOP Instance UIDs are in `keep`. Without that list it
+    /// takes none, unless it identifies an unidentified patient, for whom they were written all along.
+    pub async fn decide_keeping(
+        self: &Arc<Self>,
+        caller: &Caller,
+        decision: IdentityDecision,
+        keep: Option<Vec<String>>,
+        progress: OnProgress,
+    ) -> Result<(Decided, MovedReports)> {
         let justification = Justification::new(&caller.user, &decision.reason)?;
         if let IdentityAction::Confirm { patient, identifier } = &decision.action {
-            return self.confirm(caller, patient, identifier, &justification).await;
+            return Ok((self.confirm(caller, patient, identifier, &justification).await?, MovedReports::default()));
         }
         let this = self.clone();
-        let work = move || this.decide_on_studies(decision.action, justification, &progress);
+        let work = move || this.decide_on_studies(decision.action, keep, justification, &progress);
         let decided = self.runtime.offload(work).await;
         // Even a decision that failed halfway may have changed a study.
         self.changes.local_change();
@@ -149,10 +163,11 @@ impl IdentityReview {
     fn decide_on_studies(
         &self,
         action: IdentityAction,
+        keep: Option<Vec<String>>,
         justification: Justification,
         progress: &OnProgress,
-    ) -> Result<Decided> {
-        match action {
+    ) -> Result<(Decided, MovedReports)> {
+        let decided = match action {
             IdentityAction::Accept { studies } => self.accept(&studies, &justification),
             IdentityAction::Keep { study } => {
                 match self.catalogue.keep_with_patient(&study, &justification, self.runtime.clocks().wall.0)? {
@@ -168,12 +183,56 @@ impl IdentityReview {
             }
             IdentityAction::Move { study, patient_id, issuer, attributes } => {
                 let study = self.own_study(&study)?;
-                let (patient, attributes) =
-                    self.move_target(&study, &patient_id, issuer.as_deref(), attributes.checked()?)?;
-                self.correct(&study, Some(patient), attributes, justification, progress)
+                let target = self.move_target(&study, &patient_id, issuer.as_deref(), attributes.checked()?)?;
+                return self.move_study(&study, target, keep, &justification, progress);
             }
             IdentityAction::Confirm { .. } => Err(SiteError::inconsistent("a confirmation does not concern a study")),
+        };
+        Ok((decided?, MovedReports::default()))
+    }
+
+    /// The reports on which a move of this study decides. It may block.
+    pub fn reports_to_move(&self, caller: &Caller, study: &str) -> Result<Vec<ObjectRecord>> {
+        let own = Some(self.own_study(study)?).filter(|it| caller.may_see(&it.site));
+        self.documents(&own.ok_or_else(|| IdentityError::StudyNotFound(study.to_owned()))?)
+    }
+
+    fn documents(&self, study: &StudyRecord) -> Result<Vec<ObjectRecord>> {
+        let objects = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
+        Ok(objects.into_iter().filter(is_document).collect())
+    }
+
+    fn move_study(
+        &self,
+        study: &StudyRecord,
+        (patient, attributes): (LocalPatient, Attributes),
+        keep: Option<Vec<String>>,
+        why: &Justification,
+        progress: &OnProgress,
+    ) -> Result<(Decided, MovedReports)> {
+        let (uid, reports) = (&study.description.study, self.documents(study)?);
+        let sop = |it: &ObjectRecord| it.description.sop_instance.clone();
+        let is_unidentified = |it: &Description| summary::demographics(it).is_unidentified();
+        let identifies = is_unidentified(&study.description)
+            && !Demographics::read(attributes.name.as_deref().unwrap_or_default(), "", "").is_unidentified();
+        let own = reports.iter().filter(|it| identifies && is_unidentified(&it.description));
+        let keep = keep.unwrap_or_else(|| own.map(sop).collect());
+        if let Some(unknown) = keep.iter().find(|kept| reports.iter().all(|it| sop(it) != **kept)) {
+            return Err(ReportError::NotFound(unknown.clone()).into());
         }
+        if keep.is_empty() && !study.is_declared() && reports.len() == study.objects as usize {
+            return Err(ReportError::NothingToMove.into());
+        }
+        self.catalogue.keep_reports(uid, &patient, &keep)?;
+        let decided = self.correct(study, Some(patient), attributes, why.clone(), progress)?;
+        self.catalogue.restore_reports(uid)?;
+        let present = BTreeSet::from_iter(self.documents(study)?.iter().map(sop));
+        let (kept, left): (Vec<_>, Vec<_>) = reports.into_iter().partition(|it| present.contains(&sop(it)));
+        let (mut batch, now_ms) = (Batch::new(), self.runtime.clocks().wall.0);
+        kept.iter()
+            .for_each(|it| log(&mut batch, now_ms, why, &sop(it), format!("report kept with moved study {uid}")));
+        self.store.submit(batch)?;
+        Ok((decided, MovedReports { kept, left }))
     }
 
     fn own_study(&self, uid: &str) -> Result<StudyRecord> {
@@ -191,8 +250,8 @@ impl IdentityReview {
         given: Attributes,
     ) -> Result<(LocalPatient, Attributes)> {
         let patient_id = checked_text("patient ID", patient_id)?;
-        let resends = holds::resends(self.catalogue.view(), &study.description.study)?;
-        let mut resent = resends.iter().rev().map(|item| &item.record.description);
+        let resends = holds::disputing(self.catalogue.view(), &study.description.study)?;
+        let mut resent = resends.iter().rev();
         let resent =
             resent.find(|d| catalogue::patient_of(d) == LocalPatient::of(issuer.unwrap_or(&d.issuer), &patient_id));
         let issuer = Issuer::parse(issuer.or(resent.map(|d| d.issuer.as_str())).unwrap_or(&study.patient.issuer))?;
@@ -241,7 +300,7 @@ impl IdentityReview {
         self.reconciler.check_patient(&before)?;
         self.reconciler.check_patient(&resolution.local)?;
         let needs_review = self.identities.is_in_doubt(&study, &resolution)?
-            || !holds::resends(self.catalogue.view(), &study.description.study)?.is_empty();
+            || holds::is_disputed(self.catalogue.view(), &study.description.study)?;
         Ok(Decided::Corrected { study: Box::new(study.description), corrected, needs_review })
     }
 

@@ -1,9 +1,12 @@
 // Asks for the particulars and the reason of an identity decision.
-import { Input, Select } from 'antd';
+import { useQuery } from '@tanstack/react-query';
+import { Checkbox, Form, Input, Select } from 'antd';
 import { api, call, type Schema } from '../../api/client';
+import { Failure } from '../../components/feedback';
 import { Field, FormDialog } from '../../components/form';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
+import { Standing } from '../reports/reading';
 
 export interface IdentityTask {
   kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId';
@@ -33,6 +36,32 @@ function actionOf({ kind, studies = [] }: IdentityTask, values: Values): Schema[
   }
 }
 
+/** The study's reports. The move waits until they are listed. */
+function KeptReports() {
+  const { t } = useText();
+  const study = halfWidth(Form.useWatch<string | undefined>('study') ?? '');
+  const { data, error, refetch } = useQuery({
+    queryKey: ['reports to move', study],
+    queryFn: () => call(api.POST('/identity/reports', { body: { study } })),
+    enabled: !!study,
+  });
+  async function validator() {
+    if (!data && (await refetch()).data?.length !== 0) throw new Error(t('reportsLoading'));
+  }
+  const options = data?.map(it => ({
+    value: it.sop_instance_uid,
+    label: <>{[it.title || t('report'), it.author, it.time].filter(Boolean).join(' · ')} <Standing of={it} /></>,
+  }));
+  return (
+    <>
+      <Failure error={error} />
+      <Field key={study} name="keep_reports" label="keepReports" extra={t('keepReportsHelp')} hidden={!options?.length} preserve={false} rules={[{ validator }]}>
+        <Checkbox.Group className="stack tight" options={options} />
+      </Field>
+    </>
+  );
+}
+
 interface Props {
   task: IdentityTask;
   onDecided: (outcome: Schema['IdentityOutcome']) => void;
@@ -43,8 +72,8 @@ export function IdentityDialog({ task, onDecided, onClose }: Props) {
   const { t, options } = useText();
   const { kind, study, patient } = task;
   const rewrites = kind === 'correct' || kind === 'move';
-  async function decide({ reason, ...values }: Values & { reason: string }) {
-    onDecided(await call(api.POST('/identity/decisions', { body: { action: actionOf(task, values), reason } })));
+  async function decide({ reason, keep_reports = [], ...values }: Values & { reason: string; keep_reports?: string[] }) {
+    onDecided(await call(api.POST('/identity/decisions', { body: { action: actionOf(task, values), reason, keep_reports } })));
   }
   return (
     <FormDialog title={t(kind)} submit="confirm" action={decide} initial={{ study, patient }} onCancel={onClose}>
@@ -72,6 +101,7 @@ export function IdentityDialog({ task, onDecided, onClose }: Props) {
           </div>
         </>
       )}
+      {kind === 'move' && <KeptReports />}
       <Field name="reason" label="reason" required><Input /></Field>
     </FormDialog>
   );

@@ -10,6 +10,7 @@ export function PatientReports({ target, onClose }: { target: Target; onClose: (
     <ReportsDialog
       title={`${target.title} · ${target.siteName}`}
       query={{ study: target.uid, patient, purpose, holder: target.isOwn ? undefined : target.site }}
+      isOwn={target.isOwn}
       refusal={(error, retry) => <Refusal error={error} source={target} retry={retry} />}
       onClose={onClose}
     />

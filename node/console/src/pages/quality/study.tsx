@@ -72,7 +72,7 @@ export function StudyDialog({ first, onClose }: { first: Study; onClose: () => v
         <Findings study={study} />
         <Grades grades={study.grades} />
       </div>
-      {step === 'read' && <ReportsDialog title={title} query={{ study: study.study_uid }} onClose={back} />}
+      {step === 'read' && <ReportsDialog isOwn title={title} query={{ study: study.study_uid }} onClose={back} />}
       {step === 'attach' && <AttachDialog study={study.study_uid} title={title} onAttached={query.refetch} onClose={back} />}
       {step === 'map' && (
         <MappingDialog subject={{ site: study.site, studies: [study.study_uid], items: study.items }} onMapped={query.refetch} onClose={back} />

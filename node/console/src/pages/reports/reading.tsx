@@ -1,16 +1,19 @@
 // Reads a study's reports without its images.
 import { useQuery } from '@tanstack/react-query';
-import { Button, Spin } from 'antd';
+import { Button, Spin, Tag } from 'antd';
 import { type ReactNode, useState } from 'react';
+import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
-import { Dialog } from '../../components/form';
+import { ActionForm, Dialog, TextField } from '../../components/form';
 import { download } from '../../download';
 import { useText } from '../../i18n';
 
 interface Props {
   title: string;
   query: Schema['ReportQuery'];
+  /** The study is this site's, so its reports can be withdrawn. */
+  isOwn?: boolean;
   /** Runs before each attempt. */
   prepare?: () => Promise<unknown>;
   /** Explains an error and offers the next steps. Default: the error, and a retry. */
@@ -18,8 +21,10 @@ interface Props {
   onClose: () => void;
 }
 
-export function ReportsDialog({ title, query: first, prepare, refusal, onClose }: Props) {
+export function ReportsDialog({ title, query: first, isOwn, prepare, refusal, onClose }: Props) {
   const { t } = useText();
+  const { may } = useAbilities();
+  const [isWithdrawn, setWithdrawn] = useState(false);
   const [attempt, setAttempt] = useState({ body: first, number: 0 });
   const { data: reports, error, isFetching } = useQuery({
     queryKey: ['reports', attempt],
@@ -31,13 +36,19 @@ export function ReportsDialog({ title, query: first, prepare, refusal, onClose }
   const [lastError, setLastError] = useState<unknown>();
   if (error && error !== lastError) setLastError(error);
   const retry = (purpose = first.purpose) => setAttempt({ body: { ...first, purpose }, number: attempt.number + 1 });
+  async function withdraw(report: string, reason: string) {
+    await call(api.POST('/reports/withdrawals', { body: { study: first.study, report, reason } }));
+    setWithdrawn(true);
+    retry();
+  }
   return (
     <Dialog title={t('reportsOf', { study: title })} width={reports?.length ? 760 : undefined} onClose={onClose}>
       {isFetching && <Spin />}
       {/* It stays mounted during a retry, so that a mistyped code can be corrected. */}
       <div hidden={!error}>{!!lastError && (refusal?.(lastError, retry) ?? <Failure error={lastError} retry={retry} />)}</div>
+      {isWithdrawn && <Notice type="info" title={t('reportWithdrawnDone')} />}
       {reports?.length === 0 && <Notice type="info" title={t('noReport')} />}
-      {reports?.map(report => <Report key={report.sop_instance_uid} report={report} />)}
+      {reports?.map(report => <Report key={report.sop_instance_uid} report={report} withdraw={isOwn && may('reports') ? withdraw : undefined} />)}
     </Dialog>
   );
 }
@@ -47,18 +58,34 @@ function savePdf({ sop_instance_uid, pdf }: Schema['Report']) {
   download(`report-${sop_instance_uid}.pdf`, new Blob([bytes], { type: 'application/pdf' }));
 }
 
+/** Marks a document that is not the study's current report. */
+export function Standing({ of: { standing } }: { of: Schema['Report'] }) {
+  const { t } = useText();
+  if (!standing || standing === 'current' || standing === 'unreadable') return null;
+  const labels = { preliminary: 'standingPreliminary', replaced: 'standingReplaced', 'not-a-report': 'standingNotAReport' } as const;
+  return <Tag color="red">{t(labels[standing])}</Tag>;
+}
+
 /** A PDF is saved, because the content security policy allows no embedded documents. */
-function Report({ report }: { report: Schema['Report'] }) {
+function Report({ report, withdraw }: { report: Schema['Report']; withdraw?: (report: string, reason: string) => Promise<void> }) {
+  const [isAsking, setAsking] = useState(false);
   const { t } = useText();
   return (
     <article className="stack tight report">
       <div>
         <h2>{report.title || t('report')}</h2>
+        <Standing of={report} />
         <p className="muted">{[report.author, report.time].filter(Boolean).join(' · ')}</p>
       </div>
       {report.format === 'unreadable' ? <Notice type="warning" title={t('reportUnreadable')} lines={[report.text ?? '']} />
         : report.text && <p className="quoted">{report.text}</p>}
       {report.pdf && <div><Button type="primary" onClick={() => savePdf(report)}>{t('savePdf')}</Button></div>}
+      {withdraw && !isAsking && <div><Button danger onClick={() => setAsking(true)}>{t('withdrawReport')}</Button></div>}
+      {withdraw && isAsking && (
+        <ActionForm<{ reason: string }> danger submit="confirm" action={it => withdraw(report.sop_instance_uid, it.reason)} onCancel={() => setAsking(false)}>
+          <TextField name="reason" label="reason" extra={t('withdrawReportHelp')} charsMax={500} required />
+        </ActionForm>
+      )}
     </article>
   );
 }

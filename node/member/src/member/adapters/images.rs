@@ -12,7 +12,7 @@ use tessera_site::catalogue::copies::CopyId;
 use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::identity::Attributes;
-use tessera_site::ports::{ImageError, Images, StudyCorrection};
+use tessera_site::ports::{ImageError, Images, ReportFacts, StudyCorrection};
 
 pub struct ArchiveImages(pub Arc<Archive>);
 
@@ -45,6 +45,10 @@ impl Images for ArchiveImages {
 
     fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError> {
         self.0.inspect(object, with_pixels).map_err(failed)
+    }
+
+    fn report_facts(&self, object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
+        self.0.report_facts(object).map_err(failed)
     }
 
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError> {

@@ -1,0 +1,184 @@
+//! Orders the reports, corrections and withdrawals that a reporting system sends, however they arrive.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Reports, current};
+use crate::catalogue::{self, ObjectRecord, Retirement, StudyRecord, retired};
+use crate::store::Prefix;
+use crate::{Caller, Result, lock};
+
+/// The title of a report that states none. A correction's begins with it.
+pub const DEFAULT_TITLE: &str = "影像检查报告";
+/// Messages that are remembered for one study.
+const MESSAGES_MAX: usize = 1_000;
+
+/// The order of variants is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FeedKind {
+    Final,
+    Correction,
+    Withdrawal,
+}
+
+/// What a message says about one order's report. The order of fields is part of the disk format.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct FeedMessage {
+    pub kind: FeedKind,
+    /// The accession, filler and placer numbers and the procedure, since a study can have several orders.
+    pub order: [String; 4],
+    /// When the report got its status, and when the message was made: `YYYYMMDDHHMMSS` or empty.
+    pub issued: String,
+    pub sent: String,
+    pub received_ms: u64,
+    /// A hash of the report's contents.
+    pub content: [u8; 32],
+    /// The SOP Instance UIDs under which they are stored.
+    pub objects: Vec<String>,
+}
+
+/// What to do with an arriving report.
+#[derive(Debug, PartialEq)]
+pub enum Admission {
+    Attach {
+        replaces: Vec<ObjectRecord>,
+        /// The same text was signed again, so an earlier withdrawal does not apply to it.
+        is_reissued: bool,
+    },
+    Withdrawn,
+    /// Its correction arrived first.
+    Replaced,
+}
+
+impl FeedMessage {
+    fn is_same_order(&self, other: &Self) -> bool {
+        self.order.iter().zip(&other.order).all(|(one, other)| one.is_empty() || other.is_empty() || one == other)
+    }
+
+    /// By the first of their times that both state and that differs.
+    fn precedes(&self, other: &Self) -> bool {
+        let mut times = [(&self.issued, &other.issued), (&self.sent, &other.sent)].into_iter();
+        let telling = times.find(|(one, other)| !one.is_empty() && !other.is_empty() && one != other);
+        telling.map_or(self.received_ms <= other.received_ms, |(one, other)| one < other)
+    }
+
+    /// Whether nothing shows that this report was signed after the other message.
+    fn may_precede(&self, other: &Self) -> bool {
+        match self.issued.is_empty() || other.issued.is_empty() {
+            true => self.sent <= other.sent,
+            false => self.issued <= other.issued,
+        }
+    }
+}
+
+fn is_written_here(object: &ObjectRecord) -> bool {
+    object.description.manufacturer == "Tessera"
+}
+
+/// The messages about one patient do not apply after a move to another.
+fn name(study: &StudyRecord) -> Vec<u8> {
+    [&*study.description.study, &study.patient.issuer, &study.patient.patient_id].join("\0").into_bytes()
+}
+
+impl Reports {
+    /// A study's messages. Reports with the default title that came before any of them count as one of any order.
+    fn messages(&self, study: &StudyRecord) -> Result<Vec<FeedMessage>> {
+        if let Some(messages) = self.store.get(Prefix::ReportFeed, &name(study))? {
+            return Ok(messages);
+        }
+        let mut earlier = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
+        earlier.retain(|it| is_written_here(it) && it.description.series_description.starts_with(DEFAULT_TITLE));
+        let message = |it: ObjectRecord| FeedMessage {
+            kind: if it.description.series_description.contains("（更正") {
+                FeedKind::Correction
+            } else {
+                FeedKind::Final
+            },
+            order: Default::default(),
+            issued: String::new(),
+            sent: String::new(),
+            received_ms: it.receipt.received_ms,
+            content: it.hash,
+            objects: vec![it.description.sop_instance],
+        };
+        Ok(earlier.into_iter().map(message).collect())
+    }
+
+    /// Remembers a message, after [`Self::admit`], with the objects that were stored for it.
+    pub fn note(&self, study: &StudyRecord, message: FeedMessage) -> Result<()> {
+        let _noting = lock(&self.noting);
+        let mut all = self.messages(study)?;
+        all.retain(|it| {
+            it.order.iter().any(|it| !it.is_empty()) || !it.objects.iter().any(|it| message.objects.contains(it))
+        });
+        let identity =
+            |it: &FeedMessage| (it.kind, it.content, it.order.clone(), it.issued.clone(), it.objects.clone());
+        let is_repeat = |it: &FeedMessage| {
+            identity(it) == identity(&message)
+                && (it.kind != FeedKind::Withdrawal || it.received_ms == message.received_ms)
+        };
+        if !all.iter().any(is_repeat) {
+            all.drain(..all.len().saturating_sub(MESSAGES_MAX - 1));
+            all.push(message);
+        }
+        self.store.write(Prefix::ReportFeed, &name(study), &all).map(drop)
+    }
+
+    /// Decides on a final or corrected report.
+    pub fn admit(&self, study: &StudyRecord, report: &FeedMessage) -> Result<Admission> {
+        let messages = self.messages(study)?.into_iter().filter(|it| it.is_same_order(report));
+        let (withdrawals, reports): (Vec<_>, Vec<_>) = messages.partition(|it| it.kind == FeedKind::Withdrawal);
+        let mut same = reports.iter().filter(|it| it.content == report.content);
+        // A repeat is judged as its original, whenever it was sent.
+        let original = same.clone().find(|it| it.kind == report.kind && it.issued == report.issued);
+        let judged = original.unwrap_or(report);
+        for sop in &judged.objects {
+            if retired::get(self.catalogue.view(), &study.description.study, sop)?
+                .is_some_and(|it| it.why == Retirement::Withdrawn)
+            {
+                return Ok(Admission::Withdrawn);
+            }
+        }
+        // A withdrawal or correction that came before any report has overtaken the first one.
+        let first = reports.iter().find(|it| it.kind == FeedKind::Final || it.precedes(judged));
+        let is_first = judged.kind == FeedKind::Final && first.is_none_or(|it| std::ptr::eq(it, judged));
+        if withdrawals.iter().any(|it| judged.precedes(it) || (is_first && judged.may_precede(it))) {
+            return Ok(Admission::Withdrawn);
+        }
+        let is_correction = |it: &&FeedMessage| it.kind == FeedKind::Correction && it.content != report.content;
+        // Without a time of its own, a correction may restore an earlier text.
+        let latest = if report.kind == FeedKind::Correction { report } else { judged };
+        if reports.iter().filter(is_correction).any(|it| latest.precedes(it) && latest.received_ms != it.received_ms) {
+            return Ok(Admission::Replaced);
+        }
+        let mut replaces = Vec::new();
+        let earlier = reports.iter().filter(|it| report.kind == FeedKind::Correction && it.precedes(report));
+        for sop in earlier.flat_map(|it| &it.objects) {
+            replaces.extend(catalogue::object(self.catalogue.view(), sop)?);
+        }
+        let is_later = |it: &FeedMessage| !it.issued.is_empty() && it.issued < report.issued;
+        Ok(Admission::Attach { replaces, is_reissued: same.any(is_later) || withdrawals.iter().any(is_later) })
+    }
+
+    /// Withdraws an order's reports, including those that have yet to arrive. Returns whether a person must look at
+    /// the study, because a report remains that the sender may have meant.
+    pub async fn withdraw_order(&self, caller: &Caller, study: &StudyRecord, withdrawal: FeedMessage) -> Result<bool> {
+        let (uid, mut meant) = (&study.description.study, self.messages(study)?);
+        meant.retain(|it| it.kind != FeedKind::Withdrawal && it.is_same_order(&withdrawal) && it.precedes(&withdrawal));
+        self.note(study, withdrawal)?;
+        let sops = meant.iter().flat_map(|it| it.objects.clone()).collect();
+        self.retire(caller, uid, sops, "withdrawn by the reporting system").await?;
+        let (objects, images) = (catalogue::objects_of(self.catalogue.view(), uid, None)?, self.images.clone());
+        let remains =
+            move || Ok(current(&*images, &objects)?.iter().any(|it| meant.is_empty() || !is_written_here(it)));
+        self.runtime.offload(remains).await
+    }
+
+    /// A report's UID, with those of its message's other formats and of the reports that the message corrected.
+    pub(super) fn sent_with(&self, study: &StudyRecord, report: &ObjectRecord) -> Result<Vec<String>> {
+        let (all, sop) = (self.messages(study)?, &report.description.sop_instance);
+        let Some(own) = all.iter().find(|it| it.objects.contains(sop)) else { return Ok(vec![sop.clone()]) };
+        let corrected =
+            all.iter().filter(|it| own.kind == FeedKind::Correction && it.is_same_order(own) && it.precedes(own));
+        Ok(corrected.chain([own]).flat_map(|it| it.objects.clone()).collect())
+    }
+}

@@ -1,0 +1,149 @@
+//! Decides which objects are a doctor's current report, and withdraws reports.
+
+mod feed;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use tessera_clinical::facts::is_report;
+use tessera_policy::Uid;
+
+pub use feed::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
+
+use crate::catalogue::quarantine::Justification;
+use crate::catalogue::retired::{self, Retirement};
+use crate::catalogue::{self, Catalogue, ObjectRecord};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::identity::IdentityError;
+use crate::ledger::AccessChanges;
+use crate::ports::{Images, ReportFacts, Runtime};
+use crate::store::Store;
+use crate::{Caller, Result};
+
+#[derive(Clone, Debug, thiserror::Error, strum::IntoStaticStr, strum::VariantNames)]
+#[strum(prefix = "report.", serialize_all = "snake_case")]
+pub enum ReportError {
+    #[error("the study has no report {0}; list its reports again")]
+    NotFound(String),
+    #[error("the study consists only of reports, so nothing would move; keep a report, or withdraw them")]
+    NothingToMove,
+}
+
+/// What an object of a report's SOP class is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Standing {
+    /// A doctor's final report that no other replaces. Only this is the study's report.
+    Current,
+    Preliminary,
+    Replaced,
+    Unreadable,
+    /// An algorithm's result, a dose report or a saved measurement.
+    NotAReport,
+}
+
+/// The objects of a report's SOP class among those of one study, each with its standing.
+pub fn standings<E>(
+    objects: &[ObjectRecord],
+    read: impl Fn(&ObjectRecord) -> Result<Option<ReportFacts>, E>,
+) -> Result<Vec<(&ObjectRecord, Standing)>, E> {
+    let (mut all, mut replaced) = (Vec::new(), BTreeSet::new());
+    for object in objects.iter().filter(|it| is_report(&it.description.sop_class)) {
+        let standing = match read(object)? {
+            None => Standing::Unreadable,
+            Some(facts) if !facts.is_doctors => Standing::NotAReport,
+            Some(facts) if !facts.is_final => Standing::Preliminary,
+            Some(facts) => {
+                replaced.extend(facts.predecessors.into_iter().filter(|it| *it != object.description.sop_instance));
+                Standing::Current
+            }
+        };
+        all.push((object, standing));
+    }
+    for (object, standing) in &mut all {
+        if replaced.contains(&object.description.sop_instance) {
+            *standing = Standing::Replaced.max(*standing);
+        }
+    }
+    Ok(all)
+}
+
+/// The doctors' current reports among a study's objects. It may block.
+pub fn current<'a>(images: &dyn Images, objects: &'a [ObjectRecord]) -> Result<Vec<&'a ObjectRecord>> {
+    let all = standings(objects, |object| images.report_facts(object))?;
+    Ok(all.into_iter().filter_map(|(object, standing)| (standing == Standing::Current).then_some(object)).collect())
+}
+
+pub struct Reports {
+    catalogue: Arc<Catalogue>,
+    store: Arc<Store>,
+    changes: Arc<AccessChanges>,
+    audit: Arc<Audit>,
+    images: Arc<dyn Images>,
+    runtime: Arc<dyn Runtime>,
+    /// Held while a study's feed messages are rewritten.
+    noting: Mutex<()>,
+}
+
+impl Reports {
+    pub(crate) fn new(audit: &Arc<Audit>, changes: &Arc<AccessChanges>, images: &Arc<dyn Images>) -> Arc<Self> {
+        Arc::new(Self {
+            catalogue: audit.catalogue.clone(),
+            store: audit.store.clone(),
+            changes: changes.clone(),
+            audit: audit.clone(),
+            images: images.clone(),
+            runtime: audit.runtime.clone(),
+            noting: Mutex::default(),
+        })
+    }
+
+    /// Durably withdraws a report of an own study, with its other formats and the versions that it replaced. Returns
+    /// their SOP Instance UIDs; none if it was withdrawn before.
+    pub async fn withdraw(&self, caller: &Caller, study: &str, report: &str, reason: &str) -> Result<Vec<String>> {
+        let (view, why) = (self.catalogue.view(), Justification::new(&caller.user, reason)?);
+        let own = catalogue::study(view, study)?.filter(|it| caller.may_see(&it.site));
+        let own = own.ok_or_else(|| IdentityError::StudyNotFound(study.to_owned()))?;
+        let object = catalogue::object(view, report)?.or(retired::get(view, study, report)?.map(|it| it.object));
+        let object = object.filter(|it| it.description.study == study && catalogue::moves::is_document(it));
+        let object = object.ok_or_else(|| ReportError::NotFound(report.to_owned()))?;
+        self.retire(caller, study, self.sent_with(&own, &object)?, &why.reason).await
+    }
+
+    async fn retire(&self, caller: &Caller, study: &str, sops: Vec<String>, reason: &str) -> Result<Vec<String>> {
+        let (catalogue, images, uid) = (self.catalogue.clone(), self.images.clone(), study.to_owned());
+        let now_ms = self.runtime.clocks().wall.0;
+        let withdrawn = self.runtime.offload(move || retire_versions(&catalogue, &*images, &uid, sops, now_ms)).await?;
+        self.changes.local_change();
+        self.store.sync().await?;
+        for sop in &withdrawn {
+            let about = Concerning::Study(study.to_owned());
+            self.audit.record_change(caller, Action::ReportWithdrawn, about, format!("{sop}: {reason}")).await;
+        }
+        Ok(withdrawn)
+    }
+}
+
+/// Retires reports with all that they replaced, which would otherwise be current again. Returns those that were here.
+fn retire_versions(
+    catalogue: &Catalogue,
+    images: &dyn Images,
+    study: &str,
+    mut open: Vec<String>,
+    now_ms: u64,
+) -> Result<Vec<String>> {
+    let (mut all, mut present) = (BTreeSet::new(), Vec::new());
+    while let Some(sop) = open.pop() {
+        let object = catalogue::object(catalogue.view(), &sop)?;
+        let is_other = |it: &ObjectRecord| it.description.study != study || !catalogue::moves::is_document(it);
+        if Uid::parse(&sop).is_err() || object.as_ref().is_some_and(is_other) || !all.insert(sop.clone()) {
+            continue;
+        }
+        if let Some(object) = object {
+            let facts = images.report_facts(&object)?.filter(|it| it.is_doctors && it.is_final);
+            open.extend(facts.into_iter().flat_map(|it| it.predecessors));
+            present.push(sop);
+        }
+    }
+    catalogue.retire_objects(study, &Vec::from_iter(all), Retirement::Withdrawn, now_ms)?;
+    Ok(present)
+}
