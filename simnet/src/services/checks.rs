@@ -46,6 +46,10 @@ impl OutcomeCheck {
         self.site.get_or_init(|| Arc::downgrade(site));
     }
 
+    fn may_lose_seat(&self) -> bool {
+        self.world.plan.faults.iter().any(|it| matches!(it.fault, Fault::CoreChange { .. } | Fault::TwoTongues))
+    }
+
     fn check_key(&self, study: &str) -> Result<()> {
         let Some(site) = self.site.get().and_then(Weak::upgrade) else { return Ok(()) };
         let Some(registration) = site.registration.registrations.get(study)? else { return Ok(()) };
@@ -73,6 +77,8 @@ impl OutcomeHandler for OutcomeCheck {
             // The proposal was enacted or overtaken first.
             (Err(rejections::DOCUMENT_CHANGED | rejections::NO_SUCH_RECORD), _)
                 if matches!(settled.kind, v2::DOCUMENT | v2::DOCUMENT_VOTE) => {}
+            // The node left the core while its vote was pending.
+            (Err(rejections::NOT_YOURS), _) if settled.kind == v2::DOCUMENT_VOTE && self.may_lose_seat() => {}
             (Err(rejection), _) => {
                 let (kind, why) = (settled.kind.0, rejections::sentence(rejection));
                 self.world

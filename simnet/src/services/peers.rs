@@ -12,7 +12,7 @@ use openraft::AsyncRuntime;
 use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::raft::intake::SubmitResult;
 use tessera_consensus::wire::v1::Submission;
-use tessera_consensus::{LedgerIndex, NodeId};
+use tessera_consensus::{LedgerIndex, NodeId, kernel};
 use tessera_federation::blind::oprf::Evaluator;
 use tessera_federation::blind::{Allowance, OprfKeys, YearSeeds, found_oprf};
 use tessera_federation::outbox::{Settled, SubmitOutcome};
@@ -289,7 +289,10 @@ impl Services {
             let mut answer = this.site.base.evaluator.evaluate(founding.identity(from).node, &request).await;
             match &mut answer {
                 Ok(BlindAnswer::Evaluated(reply)) => {
-                    let core = this.site.base.ledger.replica().core().map_or(1, |core| core.members().len());
+                    // During a handover, either core's share may have applied.
+                    let ledger = &this.site.base.ledger;
+                    let signers = ledger.replica().core().map_or(1, |core| core.members().len());
+                    let core = kernel::core(ledger.state()).map_or(1, |next| next.seats.len()).min(signers);
                     let share = Allowance::standard(founding.domain.oprf.budget, u64::MAX).share(core);
                     oracle.evaluated_within(this.host, from, request.elements() as u64, share);
                     if this.health.forges() {
