@@ -40,7 +40,7 @@ DATA ?=
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
-	bench-wan test-upgrade package test-package test-git-install fuzz \
+	bench-wan bench-corrections test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
 	compilers rocksdb static-checks
 
@@ -176,8 +176,9 @@ bench-crosswalk: ## Time and memory of loading a crosswalk of a million rows
 bench-backup: ## Full and incremental backups, compared with cp
 bench-recognition: ## Order check among a million records, quality check of a 500-slice CT, statistics of a million decisions
 bench-consultation: ## Request to worklist, routing among 5,000 experts, worklist pages and memory with 100,000 cases
+bench-corrections: ## Cost of a working copy's check, and time until a correction closes it
 bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk \
-	bench-recognition bench-consultation bench-backup: release
+	bench-recognition bench-consultation bench-backup bench-corrections: release
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
@@ -197,7 +198,7 @@ bench-wan: $(if $(filter dev,$(PROFILE)),build,release) ## Transfers at 10 and 2
 	$(CARGO_FRESH) build --locked --workspace --example bench_wan
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_wan $(ARGS)
 
-bench: bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench: bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

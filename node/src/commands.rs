@@ -16,6 +16,7 @@ mod identity;
 mod key_file;
 mod ledger;
 mod membership;
+mod merges;
 mod phantom;
 mod policy;
 mod quality;
@@ -100,6 +101,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Import(options) => import(options).await,
         Command::Crosswalk(options) => crosswalk::run(options).await,
         Command::Identity(options) => identity::run(options).await,
+        Command::Merge(command) => merges::run(command).await,
         Command::History(options) => history(options).await,
         Command::Lookups(options) => lookups(options).await,
         Command::Fetch(options) => transfers::fetch(options).await,
@@ -279,6 +281,9 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         }
         if let Some(link) = study.by_link(&study.under) {
             say!("           {link}");
+        }
+        if study.identity_in_doubt {
+            say!("           its holder is reviewing whose study this is: it may be another person's");
         }
         if study.collides {
             say!("           {}", tessera_archive::messages::COLLIDES);

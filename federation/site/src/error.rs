@@ -33,6 +33,7 @@ use crate::features::peer_review::PeerReviewError;
 use crate::features::policy::PolicyError;
 use crate::features::recognition::RecognitionError;
 use crate::features::registration::RegistrationError;
+use crate::features::reports::ReportError;
 use crate::features::sensitivity::SensitivityError;
 use crate::patient_keys::KeyError;
 use crate::ports::ImageError;
@@ -88,6 +89,8 @@ pub enum SiteError {
     Consultation(#[from] ConsultationError),
     #[error(transparent)]
     Order(#[from] OrderError),
+    #[error(transparent)]
+    Report(#[from] ReportError),
 }
 
 /// A value in a request is invalid.
@@ -173,6 +176,7 @@ impl SiteError {
             Self::Message(error) => error.into(),
             Self::Consultation(error) => error.into(),
             Self::Order(error) => error.into(),
+            Self::Report(error) => error.into(),
         }
     }
 
@@ -202,6 +206,7 @@ impl SiteError {
             MessageError::VARIANTS,
             ConsultationError::VARIANTS,
             OrderError::VARIANTS,
+            ReportError::VARIANTS,
         ]
         .concat()
     }

@@ -84,6 +84,9 @@ pub struct HistoryStudy {
     // A schema cannot list the empty name.
     #[schema(value_type = String)]
     pub state: StudyState,
+    /// Its holder is reviewing whose study it is, so it may be another person's.
+    #[serde(default)]
+    pub identity_in_doubt: bool,
     /// Held by this very node.
     pub here: bool,
     /// A fetched copy is here.

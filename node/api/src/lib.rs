@@ -18,6 +18,7 @@ pub mod hl7;
 pub mod identity;
 pub mod ledger;
 pub mod membership;
+pub mod merges;
 pub mod operation;
 pub mod paging;
 pub mod patient_request;

@@ -46,6 +46,16 @@ operations! {
         #[http(Post "/recognition/prompts/{id}/acknowledgement", Decisions)]
         async fn acknowledge_alerts(id: String) -> Prompt;
 
+        /// The studies that this hospital received and their holders have since corrected, newest first.
+        #[socket("/recalls")]
+        #[http(Get "/recalls", Decisions)]
+        async fn recall_notices() -> Vec<RecallNotice>;
+
+        /// Acknowledge a recall, and list those that remain. Repeating the request changes nothing.
+        #[socket("/recalls/acknowledge")]
+        #[http(Post "/recalls/{id}/acknowledgement", Decisions)]
+        async fn acknowledge_recall(id: String) -> Vec<RecallNotice>;
+
         /// Write the evidence copy of an accepted study to a directory.
         #[socket("/recognition/evidence")]
         async fn export_evidence(id: String, to: PathBuf) -> Vec<PathBuf>;
@@ -102,11 +112,18 @@ states! {
     CheckState from tessera_site::features::recognition::CheckState { Recognisable, None, Unknown, UnknownItem }
     Obstacle from tessera_clinical::recognition::Obstacle {
         OwnSite, SameNode, NotAssessed, NotMapped, OtherSide, OtherContrast, NotCovered, NoHrMark, DateUnknown, Expired,
-        NotAccredited, AccreditationLapsed, QualityNotChecked, QualityFailed, GradeMissing, GradeTooLow
+        NotAccredited, AccreditationLapsed, QualityNotChecked, QualityFailed, GradeMissing, GradeTooLow, IdentityInDoubt
     }
     /// `revised` (objects changed), `reassessed` (now another item, or below the required quality), `withdrawn` (also
-    /// after a correction of the patient's data) or `unlinked` (it may be another person's).
-    AlertKind from tessera_site::features::recognition::AlertKind { Revised, Reassessed, Withdrawn, Unlinked }
+    /// after a correction of the patient's data), `unlinked` or `in-doubt` (it may be another person's) or
+    /// `report-withdrawn`.
+    AlertKind from tessera_site::features::recognition::AlertKind {
+        Revised, Reassessed, Withdrawn, Unlinked, InDoubt, ReportWithdrawn
+    }
+    /// `restricted` never has a notice.
+    RecallCause from tessera_site::features::recalls::Cause {
+        Moved, Withdrawn, InDoubt, Unlinked, Revised, ReportWithdrawn, Restricted, Unconfirmed
+    }
     Doubt from tessera_clinical::mapping::Doubt { NoDescription, NoMatch, Ambiguous, SideMissing, Conflict }
     StatisticsScope { Hospital, Federation }
 }
@@ -451,4 +468,26 @@ pub struct QualityCounts {
 pub struct ViewedStudy {
     /// Study Instance UID.
     pub study: String,
+}
+
+/// A holder's correction of a study that this hospital has received.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RecallNotice {
+    pub id: String,
+    pub cause: RecallCause,
+    /// The cause in English.
+    pub explanation: String,
+    pub time: String,
+    pub holder: String,
+    pub holder_name: String,
+    pub study_uid: String,
+    pub study_date: String,
+    /// As the study named the patient when it was disclosed.
+    pub patient_name: String,
+    /// The identifier that it was fetched for, if its working copy was still here.
+    pub patient: Option<String>,
+    /// Who fetched it or read its reports.
+    pub users: Vec<String>,
+    /// It was sent to a device, where it must be corrected by hand.
+    pub exported: bool,
 }

@@ -100,7 +100,7 @@ fn kind_of(error: &SiteError) -> Kind {
         | E::Disclosure(DisclosureError::StudyNotFound(..))
         | E::Document(DocumentError::ProposalNotFound(..) | DocumentError::VersionNotFound(..))
         | E::Encounter(EncounterError::NotFound)
-        | E::Identity(IdentityError::RowNotFound | IdentityError::StudyNotFound(..))
+        | E::Identity(IdentityError::RowNotFound | IdentityError::NotMerged | IdentityError::StudyNotFound(..))
         | E::PeerReview(PeerReviewError::NotFound)
         | E::Film(FilmError::NotFound | FilmError::StudyNotFound | FilmError::UnknownId)
         | E::Recognition(RecognitionError::EvidenceNotFound | RecognitionError::PromptNotFound)
@@ -165,6 +165,7 @@ fn field_of(error: &SiteError) -> Option<&'static str> {
         E::PeerReview(PeerReviewError::InvalidAction) => "action",
         E::PeerReview(PeerReviewError::NoContract(..)) => "reviewers",
         E::Consultation(ConsultationError::NeedsSignedForm) => "agreement",
+        E::Consultation(ConsultationError::PriorInDoubt) => "priors",
         E::Consultation(ConsultationError::AttachmentTooLarge) => "attachments",
         E::Consultation(ConsultationError::NoContract(..)) => "provider",
         E::Sensitivity(SensitivityError::InvalidCondition) => "description",

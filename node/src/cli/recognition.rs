@@ -101,6 +101,14 @@ pub enum Recognition {
     },
     /// List the accepted studies that have since been corrected or withdrawn
     Alerts(Acting),
+    /// List the fetched studies that their holders have since corrected
+    Recalls {
+        #[command(flatten)]
+        acting: Acting,
+        /// First acknowledge the recall with this ID
+        #[arg(long, value_name = "ID")]
+        acknowledge: Option<String>,
+    },
     /// Acknowledge a prompt's alerts
     Acknowledge {
         #[command(flatten)]

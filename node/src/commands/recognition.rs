@@ -10,7 +10,8 @@ use serde::de::DeserializeOwned;
 use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::recognition::{
     Candidate, CheckState, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery,
-    Prompt, RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment, TableImport,
+    Prompt, RecallNotice, RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment,
+    TableImport,
 };
 use tessera_api::{self as api, Call, client};
 use tessera_base::say::say;
@@ -70,6 +71,10 @@ pub async fn run(options: Recognition) -> anyhow::Result<()> {
         Recognition::Alerts(acting) => {
             let prompts = call_as(&acting, api::recognition::recognition_alerts()).await?;
             print_all(&acting.listing, &prompts, "no accepted study has an unacknowledged change", print_prompt)
+        }
+        Recognition::Recalls { acting, acknowledge } => {
+            let call = acknowledge.map_or_else(api::recognition::recall_notices, api::recognition::acknowledge_recall);
+            print_all(&acting.listing, &call_as(&acting, call).await?, "no recall is unacknowledged", print_recall)
         }
         Recognition::Acknowledge { acting, prompt } => {
             show_as(&acting, api::recognition::acknowledge_alerts(prompt), print_prompt).await
@@ -184,6 +189,14 @@ pub(super) fn print_decision(it: &RecognitionDecision) {
     it.alert.iter().for_each(|kind| say!("    attention: the study has since been {kind}"));
     if !it.certified {
         say!("    the decision is stored here, and enters the ledger when the core has it");
+    }
+}
+
+fn print_recall(it: &RecallNotice) {
+    say!("{}  {} {} at {} ({})", it.id, it.patient_name, it.study_date, it.holder_name, it.study_uid);
+    say!("  {}: {}; fetched by {}", it.time, it.explanation, it.users.join(", "));
+    if it.exported {
+        say!("  it was sent to a device of this hospital: correct it there too");
     }
 }
 

@@ -1,7 +1,9 @@
 //! Corrections and moves: queries, files, history, links and other hospitals' working copies follow them.
 
 use serde_json::Value;
-use tessera_tests::{A, B, Node, copy_directory, curl, dcmtk, files_below, files_with, put_back};
+use tessera_tests::{
+    A, B, Node, WORK_DEADLINE, copy_directory, curl, dcmtk, files_below, files_with, put_back, wait_until,
+};
 
 use crate::identity::{FIRST, NONE, ONE, Pair, SECOND, TWO, image, with};
 
@@ -38,6 +40,9 @@ fn a_resend_under_another_patient_pauses_the_study_until_the_operator_moves_it()
     pair.send(A, &[right.clone(), with(right, "InstanceNumber", 3)]);
     assert_eq!(pair.issues(), ["resend"]);
     pair.fetch("2.25.1", FIRST).exits_with(1).says("reviewing whose study this is");
+    let is_marked = || b.history(&format!("resident:{FIRST}"))[0]["identity_in_doubt"] == true;
+    let is_told = || b.ask(&["recognition", "recalls"])[0]["cause"] == "in-doubt";
+    wait_until("the doubt at the other hospital", WORK_DEADLINE, || (is_marked() && is_told()).then_some(()));
 
     pair.decide(&["move", "2.25.1", "--patient-id", "A2"]).success().says("1 resent objects were added");
     assert_eq!(
@@ -67,7 +72,7 @@ fn a_resend_under_another_patient_pauses_the_study_until_the_operator_moves_it()
     pair.decide(&["move", "2.25.1", "--patient-id", "WRONG1", "--name", ONE[0], "--birth-date", "1980/1/1"]).success();
     assert_eq!((pair.studies(B, SECOND), pair.studies(B, FIRST)), (vec![], vec!["2.25.1".to_owned()]));
     pair.fetch("2.25.1", FIRST).success();
-    a.run(&["erase", "2.25.1", "--reason", "test"]).success().says("5 ");
+    a.run(&["erase", "2.25.1", "--reason", "test"]).success().says("6 ");
     pair.0.settle();
     assert_eq!(pair.studies(B, FIRST), NONE);
 }

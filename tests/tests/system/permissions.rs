@@ -38,8 +38,9 @@ const API: [(&str, &str); 27] = [
     (
         "registrar",
         "POST /consent-codes, POST /consents/attestations, POST /consents/{id}/revocation, GET /identity/issues, \
+         POST /merges/search, POST /merges/undo, POST /merges/allow, \
          GET /identity/decisions, POST /identity/decisions, POST /crosswalk/preview, POST /crosswalk, \
-         POST /consents/forms, POST /consents/opt-outs",
+         POST /identity/reports, POST /consents/forms, POST /consents/opt-outs",
     ),
     (
         "administrator",
@@ -73,11 +74,12 @@ const API: [(&str, &str); 27] = [
     ),
     ("regulator administrator", "GET /statistics"),
     ("token *", "GET /recognition/catalogue, GET /consultations/settings, GET /consultations/experts"),
-    ("physician radiologist token", "POST /recognition/checks, POST /reports"),
+    ("physician radiologist token", "POST /recognition/checks, POST /reports, POST /reports/withdrawals"),
     (
         "physician radiologist",
         "GET /recognition/prompts/{id}, POST /recognition/prompts/{id}/views, POST /recognition/prompts/{id}/decision, \
-         GET /recognition/alerts, GET /recognition/pending, POST /recognition/prompts/{id}/acknowledgement",
+         GET /recognition/alerts, GET /recognition/pending, POST /recognition/prompts/{id}/acknowledgement, \
+         GET /recalls, POST /recalls/{id}/acknowledgement",
     ),
     (
         "radiologist quality-reviewer administrator",

@@ -105,8 +105,37 @@ pub enum Closed {
     NewYear,
     #[error("consent {0} was revoked after it was fetched")]
     Revoked(ConsentId),
-    #[error("the patient has since denied access (denial {0})")]
+    #[error("the patient denied access after it was fetched (denial {0})")]
     Denied(ConsentId),
+    #[error("it was fetched for another user, or the encounter, case or assignment has ended")]
+    OtherUser,
+    #[error("the account is disabled, or no longer has this role")]
+    AccountEnded,
+    #[error("the access rules in force do not open it to this user")]
+    Rules,
+    #[error("the holder has ended access")]
+    Restricted,
+    #[error("the study has been moved to another patient")]
+    Moved,
+    #[error("a link between the patient's identifiers was removed, so it may be another person's")]
+    Unlinked,
+    #[error("the holder is reviewing whose study it is")]
+    InDoubt,
+    #[error("the holder has removed or corrected some of its images or reports")]
+    Revised,
+    #[error("the holder has withdrawn one of its reports")]
+    ReportWithdrawn,
+}
+
+impl Closed {
+    /// Whether the patient or the holder has ended access for everybody, so that a running transfer ends too.
+    pub const fn is_final(&self) -> bool {
+        use Closed::{Denied, InDoubt, Moved, ReportWithdrawn, Restricted, Revised, Revoked, Unlinked, Withdrawn};
+        matches!(
+            self,
+            Revoked(_) | Denied(_) | Withdrawn | Restricted | Moved | Unlinked | InDoubt | Revised | ReportWithdrawn
+        )
+    }
 }
 
 impl CopyRecord {
@@ -143,6 +172,8 @@ impl CopyRecord {
             if purpose.is_none_or(|purpose| authorisation.purpose == purpose) {
                 match against(authorisation)? {
                     None => return Ok(None),
+                    // Why the user's own authorisation has ended says more.
+                    Some(Closed::OtherUser) if reason != Closed::OtherPurpose => {}
                     Some(closed) => reason = closed,
                 }
             }
@@ -283,6 +314,11 @@ pub fn objects(view: &dyn View, id: &CopyId, series: Option<&str>) -> Result<Vec
         Some(series) => key(b'o', &[&id.bytes(), series.as_bytes(), b"\0"]),
     };
     view.scan_prefix(COPIES, &prefix, STUDY_OBJECTS_MAX)?.iter().map(|(_, value)| load(value)).collect()
+}
+
+/// One of the objects that have arrived.
+pub fn any_object(view: &dyn View, id: &CopyId) -> Result<Option<ObjectRecord>, CatalogueError> {
+    view.scan_prefix(COPIES, &key(b'o', &[&id.bytes()]), 1)?.first().map(|(_, value)| load(value)).transpose()
 }
 
 /// Counts the received objects of a copy.

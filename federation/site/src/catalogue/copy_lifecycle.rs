@@ -35,6 +35,7 @@ impl Catalogue {
         copies::copy(self.view(), id)?.ok_or(CatalogueError::CopyEvicted)?;
         let mut batch = Batch::new();
         copies::put_object(&mut batch, id, object);
+        super::annotations::note_copy(self.view(), id, &object.description, &mut batch)?;
         self.submit(batch)?;
         Ok(())
     }

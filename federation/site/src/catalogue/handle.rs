@@ -1,5 +1,7 @@
 //! The shared handle that owns the catalogue's engine and locks.
 
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use event_listener::EventListener;
@@ -18,6 +20,7 @@ pub struct Catalogue {
     writer: Mutex<()>,
     study_locks: StudyLocks,
     pins: Pins,
+    confirmations: Pins,
 }
 
 impl Catalogue {
@@ -31,6 +34,7 @@ impl Catalogue {
             writer: Mutex::new(()),
             study_locks: StudyLocks::default(),
             pins: Pins::default(),
+            confirmations: Pins::default(),
         })
     }
 
@@ -39,7 +43,8 @@ impl Catalogue {
     pub fn upgrade(&self, site_issuers: &[(SiteId, String)]) -> Result<(), CatalogueError> {
         quarantine::build_hash_index(&*self.engine)?;
         summary::record_site_issuers(&*self.engine, site_issuers)?;
-        holds::upgrade(&*self.engine)
+        holds::upgrade(&*self.engine)?;
+        self.upgrade_reports()
     }
 
     pub fn engine(&self) -> &Arc<dyn Engine> {
@@ -52,6 +57,11 @@ impl Catalogue {
 
     pub fn pins(&self) -> &Pins {
         &self.pins
+    }
+
+    /// The pinned studies that their PACS is to confirm.
+    pub fn confirmations(&self) -> &Pins {
+        &self.confirmations
     }
 
     /// Takes the writer lock. Hold it from reading the catalogue until the change is submitted, so that two
@@ -82,6 +92,25 @@ impl Catalogue {
     /// Completes when a resend hold is next added or removed.
     pub fn on_holds_changed(&self) -> EventListener {
         self.events.holds.listen()
+    }
+
+    /// Grows whenever a study or a hold changes.
+    pub(crate) fn study_changes(&self) -> u64 {
+        self.events.study_changes.load(Ordering::SeqCst)
+    }
+
+    /// Has a study's disclosures checked, although its record has not changed.
+    pub(crate) fn touch(&self, study: &str) {
+        self.events.touch(study.to_owned());
+    }
+
+    /// The UIDs of the studies that were changed or touched since the last call.
+    pub(crate) fn take_touched(&self) -> BTreeSet<String> {
+        std::mem::take(&mut crate::lock(&self.events.touched))
+    }
+
+    pub(crate) fn on_touched(&self) -> EventListener {
+        self.events.any_touched.listen()
     }
 
     /// Waits for the exclusive right to fetch or evict copies of a study.

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use event_listener::{Event, EventListener};
 use tessera_federation::machine;
 use tessera_federation::wire::v1::{AMENDMENT, CONSENT, ERASURE, REVOCATION};
 
@@ -27,15 +28,21 @@ pub struct AccessChanges {
     ledger: Arc<Ledger>,
     transfers: Arc<dyn Transfers>,
     counts: Mutex<Counts>,
+    changed: Event,
 }
 
 impl AccessChanges {
     pub(crate) fn new(ledger: Arc<Ledger>, transfers: Arc<dyn Transfers>) -> Self {
-        Self { ledger, transfers, counts: Mutex::default() }
+        Self { ledger, transfers, counts: Mutex::default(), changed: Event::new() }
     }
 
     pub fn current(&self) -> Changes {
         lock(&self.counts).published
+    }
+
+    /// Completes when [`Changes::access`] next changes.
+    pub(crate) fn on_change(&self) -> EventListener {
+        self.changed.listen()
     }
 
     pub(crate) fn ledger_advanced(&self) {
@@ -56,6 +63,9 @@ impl AccessChanges {
         let documents = enacted.map_or(0, |(count, last)| 2 * count - u64::from(!self.ledger.is_certified(last)));
         let in_ledger = documents + [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum::<u64>();
         counts.local += local;
+        if counts.published.access != in_ledger + counts.local {
+            self.changed.notify(usize::MAX);
+        }
         counts.published =
             Changes { announcements: counts.published.announcements + 1, access: in_ledger + counts.local };
         self.transfers.access_changed(counts.published);

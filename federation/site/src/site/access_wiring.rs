@@ -10,8 +10,10 @@ use crate::features::disclosure::{
 };
 use crate::features::encounters::Encounters;
 use crate::features::policy::PolicyEditor;
+use crate::features::recalls::WatchList;
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::Sensitivity;
+use crate::features::validity::Validity;
 
 pub struct DisclosureServices {
     pub authoriser: Arc<Authoriser>,
@@ -20,6 +22,7 @@ pub struct DisclosureServices {
     pub origins: Arc<CopyOrigins>,
     pub copies: Arc<WorkingCopies>,
     pub retrieval: Arc<Retrieval>,
+    pub validity: Arc<Validity>,
 }
 
 impl DisclosureServices {
@@ -46,13 +49,19 @@ impl DisclosureServices {
             clock: base.clock.clone(),
             runtime: base.ports.runtime.clone(),
         });
+        let copies = working_copies(base, identity, registrations, consent);
+        let validity = copies.validity.clone();
+        let audit = audit(base, identity, lookups, &copies);
         let holder = Arc::new(Holder {
+            validity: validity.clone(),
+            watched: WatchList::new(base.store.clone()),
             authoriser: authoriser.clone(),
             cases: base.cases.clone(),
             assignments: base.assignments.clone(),
             consultations: base.consultations.clone(),
+            pacs_checks: Default::default(),
             recent_grounds: Default::default(),
-            log: lookups.log.clone(),
+            audit: audit.clone(),
             registrations: registrations.clone(),
             commands: base.commands.clone(),
             catalogue: base.catalogue.clone(),
@@ -68,7 +77,6 @@ impl DisclosureServices {
             runtime: base.ports.runtime.clone(),
             added: Default::default(),
         });
-        let copies = working_copies(base, identity, consent);
         let direct = Arc::new(DirectLookups {
             config: base.config.clone(),
             input: identity.input.clone(),
@@ -76,7 +84,7 @@ impl DisclosureServices {
             peers: base.ports.peers.clone(),
         });
         let retrieval = Arc::new(Retrieval {
-            audit: audit(base, identity, lookups, &copies),
+            audit,
             config: base.config.clone(),
             input: identity.input.clone(),
             persons: lookups.persons.clone(),
@@ -91,7 +99,7 @@ impl DisclosureServices {
             transfers: base.ports.transfers.clone(),
             runtime: base.ports.runtime.clone(),
         });
-        Self { authoriser, holder, receipts, origins: copies.origins.clone(), copies, retrieval }
+        Self { authoriser, holder, receipts, origins: copies.origins.clone(), copies, retrieval, validity }
     }
 }
 
@@ -109,7 +117,12 @@ fn audit(base: &Base, identity: &IdentityServices, lookups: &LookupServices, cop
     })
 }
 
-fn working_copies(base: &Base, identity: &IdentityServices, consent: &ConsentServices) -> Arc<WorkingCopies> {
+fn working_copies(
+    base: &Base,
+    identity: &IdentityServices,
+    registrations: &Arc<Registrations>,
+    consent: &ConsentServices,
+) -> Arc<WorkingCopies> {
     let origins = Arc::new(CopyOrigins {
         config: base.config.clone(),
         encounters: base.encounters.clone(),
@@ -120,7 +133,26 @@ fn working_copies(base: &Base, identity: &IdentityServices, consent: &ConsentSer
         store: base.store.clone(),
         listing: Default::default(),
     });
+    let validity = Arc::new(Validity {
+        clock: base.clock.clone(),
+        config: base.config.clone(),
+        policy: base.policy.clone(),
+        classifier: base.classifier.clone(),
+        keys: base.keys.clone(),
+        catalogue: base.catalogue.clone(),
+        store: base.store.clone(),
+        ledger: base.ledger.clone(),
+        changes: base.changes.clone(),
+        identities: identity.identities.clone(),
+        input: identity.input.clone(),
+        registrations: registrations.clone(),
+        consents: consent.records.clone(),
+        origins: origins.clone(),
+        answers: Default::default(),
+        copy_facts: Default::default(),
+    });
     Arc::new(WorkingCopies {
+        validity,
         origins,
         config: base.config.clone(),
         consents: consent.records.clone(),
@@ -130,11 +162,9 @@ fn working_copies(base: &Base, identity: &IdentityServices, consent: &ConsentSer
         store: base.store.clone(),
         ledger: base.ledger.clone(),
         pruned: base.pruned.clone(),
-        changes: base.changes.clone(),
         clock: base.clock.clone(),
         images: base.ports.images.clone(),
         runtime: base.ports.runtime.clone(),
-        cache: Default::default(),
         fetched: Default::default(),
         running: Default::default(),
     })

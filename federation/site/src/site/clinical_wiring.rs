@@ -11,6 +11,7 @@ use crate::features::consultation::{Backlog, CaseWriter, Consultations};
 use crate::features::indicators::LocalCounts;
 use crate::features::messages::{Inbox, Messages};
 use crate::features::peer_review::PeerReview;
+use crate::features::recalls::{RecallNotices, Recalls};
 use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, StudyChanges};
 use crate::features::registration::Registrations;
 use crate::store::Prefix;
@@ -33,6 +34,7 @@ impl QualityServices {
         let counts = Arc::new(LocalCounts { store: base.store.clone() });
         let mappings = Mappings { config: base.config.clone(), store: base.store.clone(), listing: Default::default() };
         let assessor = Arc::new(Assessor {
+            identities: users.audit.identities.clone(),
             standards: standards.clone(),
             mappings: Arc::new(mappings),
             published: Arc::new(Published { ledger: base.ledger.clone(), pruned: base.pruned.clone() }),
@@ -90,8 +92,9 @@ impl RecognitionServices {
             clock: base.clock.clone(),
             runtime: base.ports.runtime.clone(),
         });
-        let (published, input) = (book.published.clone(), identity.input.clone());
-        let changes = Arc::new(StudyChanges { published, input, ledger: base.ledger.clone() });
+
+        let changes =
+            Arc::new(StudyChanges { published: book.published.clone(), validity: disclosure.validity.clone() });
         let alerts = Arc::new(Alerts {
             changes: changes.clone(),
             book: book.clone(),
@@ -124,6 +127,8 @@ pub struct ExchangeServices {
     pub inbox: Inbox,
     pub peer_review: Arc<PeerReview>,
     pub consultations: Arc<Consultations>,
+    pub recalls: Arc<Recalls>,
+    pub recall_notices: Arc<RecallNotices>,
 }
 
 impl ExchangeServices {
@@ -135,6 +140,8 @@ impl ExchangeServices {
     ) -> Result<Self> {
         let messages = Arc::new(Messages::open(base)?);
         let peer_review = Arc::new(PeerReview {
+            watched: Default::default(),
+            holder: disclosure.holder.clone(),
             assignments: base.assignments.clone(),
             config: base.config.clone(),
             messages: messages.clone(),
@@ -178,17 +185,28 @@ impl ExchangeServices {
             clock: base.clock.clone(),
             runtime: base.ports.runtime.clone(),
         });
+        let (holder, audit) = (disclosure.holder.clone(), users.audit.clone());
+        let recalls = Arc::new(Recalls {
+            started_ms: base.clock.wall().0,
+            holder,
+            messages: messages.clone(),
+            audit: audit.clone(),
+        });
+        let (origins, catalogue) = (disclosure.origins.clone(), base.catalogue.clone());
+        let (store, clock) = (base.store.clone(), base.clock.clone());
+        let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
         let inbox = Inbox {
             config: base.config.clone(),
             handlers: vec![
                 (Topic::PEER_REVIEW, peer_review.clone()),
                 (Topic::CONSULTATION, consultations.clone()),
                 (Topic::ATTACHMENT, consultations.clone()),
+                (Topic::RECALL, recall_notices.clone()),
             ],
             store: base.store.clone(),
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, peer_review, consultations })
+        Ok(Self { messages, inbox, peer_review, consultations, recalls, recall_notices })
     }
 }

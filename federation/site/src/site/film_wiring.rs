@@ -10,6 +10,7 @@ impl Site {
     /// Without settings, the portal is off. A process constructs one desk, because it serialises the changes of links.
     pub fn film_desk(&self, settings: Option<Settings>) -> Desk {
         let links = Arc::new(Links {
+            validity: self.disclosure.validity.clone(),
             config: self.base.config.clone(),
             classifier: self.base.classifier.clone(),
             registrations: self.registration.registrations.clone(),
@@ -22,6 +23,9 @@ impl Site {
         });
         if let Err(error) = links.note_first_start() {
             tracing::warn!(%error, "failed to note since when accesses are indexed; will retry at the next start");
+        }
+        if let Err(error) = links.derive_missing_grounds() {
+            tracing::warn!(%error, "failed to record what older films and credentials rest on; will retry at the next start");
         }
         let (sensitivity, input) = (self.access.sensitivity.clone(), self.identity.input.clone());
         Desk { settings, links, sensitivity, input, replacing: Default::default() }

@@ -33,8 +33,11 @@ use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::messages::Messages;
 use crate::features::orders::Orders;
+use crate::features::peer_review::PeerReview;
+use crate::features::recalls::Recalls;
 use crate::features::recognition::Alerts;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
+use crate::features::reports::Reports;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
 use crate::features::transfers::Queue;
@@ -88,6 +91,7 @@ pub struct Site {
     pub exchange: ExchangeServices,
     pub feeds: FeedServices,
     pub orders: Arc<Orders>,
+    pub reports: Arc<Reports>,
     pub transfer_queue: Arc<Queue>,
     pub activity: Arc<Activity>,
     pub history: Arc<History>,
@@ -132,7 +136,7 @@ impl Site {
             clock: clock.clone(),
             runtime: ports.runtime.clone(),
         });
-        let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history)?;
+        let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
         let contracts = Arc::new(Contracts {
             config: config.clone(),
@@ -157,8 +161,9 @@ impl Site {
             ports.runtime.clone(),
             handlers,
         ));
-        let supervisor = Supervisor::new(ports.runtime.clone());
         Ok(Self {
+            supervisor: Supervisor::new(ports.runtime.clone()),
+            reports: Reports::new(&users.audit, &base.changes, &base.ports.images),
             base,
             identity,
             registration,
@@ -178,7 +183,6 @@ impl Site {
             contracts,
             statistics,
             submitter,
-            supervisor,
         })
     }
 
@@ -198,14 +202,19 @@ impl Site {
             supervisor.spawn("sensitivity scan", &self.access.sensitivity, Sensitivity::run_scan);
             supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
+            supervisor.spawn("identity doubt", &self.identity.reconciler, Reconciler::watch_doubts);
+            supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             let consultations = &self.exchange.consultations;
             consultations.queue.get_or_init(|| Arc::<Queue>::downgrade(&self.transfer_queue));
             supervisor.spawn("consultation deadline", consultations, Consultations::run_deadlines);
             supervisor.spawn("consultation routing", consultations, Consultations::run_routing);
+            supervisor.spawn("consultation access", consultations, Consultations::run_access);
+            supervisor.spawn("peer review access", &self.exchange.peer_review, PeerReview::run_access);
             supervisor.spawn("consultation prefetch", consultations, Consultations::run_prefetch);
             supervisor.spawn("consultation study watch", consultations, Consultations::run_studies);
         }
+        supervisor.spawn("merge undo", &self.feeds.merges, crate::features::identity::Merges::run);
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
         supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);
         supervisor.spawn("resend hold", &self.identity.reconciler, Reconciler::watch_holds);

@@ -173,6 +173,7 @@ impl IdentityServices {
             runtime: base.ports.runtime.clone(),
         });
         let crosswalk = Arc::new(CrosswalkLoader {
+            merges: Default::default(),
             identities: identities.clone(),
             links: links.clone(),
             reconciler: reconciler.clone(),
@@ -355,6 +356,7 @@ impl UserServices {
             base.config.clone(),
             base.store.clone(),
             audit.clone(),
+            base.changes.clone(),
             base.ports.runtime.clone(),
         )?);
         let tokens = Tokens {

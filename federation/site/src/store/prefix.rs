@@ -2,6 +2,7 @@
 
 /// The first byte of a record's key. Each comment gives the record's name and its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(test, derive(strum::EnumIter))]
 pub enum Prefix {
     /// Identifier and year: the identifier key.
     PatientKeys = 1,
@@ -153,6 +154,8 @@ pub enum Prefix {
     Notices = 104,
     /// Report to file with its study: itself.
     Filings = 105,
+    /// Study UID: it is not sent for hosted reading while its identity is under review.
+    HeldReadings = 175,
     /// Node: what this core node has evaluated for it today, by year.
     KeysEvaluated = 110,
     /// What this node has used of its lookup budget today.
@@ -179,10 +182,32 @@ pub enum Prefix {
     Transfers = 142,
     /// Study UID: the numbers of the audit records of its newest accesses.
     StudyAccesses = 145,
+    /// The patient's identifiers at the time of a disclosure, by its request's challenge.
+    DisclosedPatients = 170,
     /// A cloud film or a consent credential: itself, with the hashes of its secrets.
     PortalLinks = 146,
     /// A study or a patient: the IDs of its cloud films or consent credentials.
     PortalSubjects = 147,
+    /// Retired and surviving patient ID: the journal of their merge.
+    Merges = 155,
+    /// The same, with its undo.
+    UndoneMerges = 156,
+    /// Patient ID: the identifiers that an undone merge has shown to be another person's.
+    Separations = 157,
+    /// Denial: the size of the ledger when it was last declared again.
+    RepeatedDenials = 158,
+    /// Kind and ID of a derived record: what it rests on.
+    Grounds = 150,
+    /// Study UID: itself, while its identity is under review.
+    Doubts = 151,
+    /// Study UID: its disclosures that may still be recalled. Without a name: that older ones were added.
+    WatchedDisclosures = 152,
+    /// Working copy: its recalled disclosures.
+    CopyRecalls = 153,
+    /// Notice of a recall: itself, until it is acknowledged.
+    RecallNotices = 154,
+    /// A reporting system's messages, by study and patient.
+    ReportFeed = 165,
 }
 
 impl Prefix {
@@ -221,8 +246,11 @@ impl Prefix {
             | Self::QueuedMessages
             | Self::MessageBodies
             | Self::Transfers
+            | Self::WatchedDisclosures
+            | Self::CopyRecalls
             | Self::Withdrawals => true,
             Self::Crosswalk
+            | Self::ReportFeed
             | Self::Clock
             | Self::Budgets
             | Self::Disclosures
@@ -267,6 +295,7 @@ impl Prefix {
             | Self::ConsultationCounts
             | Self::Notices
             | Self::Filings
+            | Self::HeldReadings
             | Self::AuditExport
             | Self::Commitments
             | Self::CommitmentObjects
@@ -277,8 +306,16 @@ impl Prefix {
             | Self::Hl7Kept
             | Self::Hl7KeptMessages
             | Self::StudyAccesses
+            | Self::DisclosedPatients
             | Self::PortalLinks
+            | Self::Merges
+            | Self::UndoneMerges
+            | Self::Separations
+            | Self::RepeatedDenials
             | Self::PortalSubjects
+            | Self::Grounds
+            | Self::Doubts
+            | Self::RecallNotices
             | Self::Tokens => false,
         }
     }

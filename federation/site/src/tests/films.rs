@@ -19,7 +19,7 @@ const SETTINGS: Settings =
     Settings { film_days: 2, consent_days: 9, expert_link_seconds: 60, expert_session_minutes: 5 };
 const FROM: &str = "192.0.2.1";
 
-fn services(world: &World) -> (Desk, Portal) {
+pub(super) fn services(world: &World) -> (Desk, Portal) {
     let desk = world[A].film_desk(Some(SETTINGS));
     let portal = world[A].portal(&desk, Arc::new(|_| true)).unwrap();
     (desk, portal)
@@ -30,7 +30,7 @@ fn issue(desk: &Desk, caller: &Caller, reason: Option<&str>) -> Result<Issued> {
     ready(desk.issue_film(caller, request))
 }
 
-fn open(portal: &Portal, issued: &Issued) -> Result<(Visit, String)> {
+pub(super) fn open(portal: &Portal, issued: &Issued) -> Result<(Visit, String)> {
     ready(portal.sign_in(issued.status.link.kind(), &issued.token, &issued.code, FROM))
 }
 

@@ -67,7 +67,7 @@ fn a_study_is_registered_at_the_moment_when_its_quiet_period_ends() {
     assert!(node.registration_of("1.2.3").is_none());
     let mut own = timers(node);
     own.retain(|ms, _| ![CLOCK_FLOOR_MS, LOOKUP_ANCHOR_MS].contains(ms));
-    assert!(own.values().sum::<usize>() <= 16, "a few of each catalogue watcher for each image: {own:?}");
+    assert!(own.values().sum::<usize>() <= 20, "a few of each catalogue watcher for each image: {own:?}");
 
     world.executor.advance(1);
     assert_eq!(node.registration_of("1.2.3").map(|registration| registration.revision), Some(1));
@@ -97,5 +97,8 @@ fn a_conflicted_consent_is_resubmitted_without_a_timer() {
 
 #[test]
 fn a_conflicted_link_is_resubmitted_without_a_timer() {
-    assert_conflict_is_resolved_at_once(LINK, |node| assert!(node.link(&patient(1), &patient(2))));
+    assert_conflict_is_resolved_at_once(LINK, |node| {
+        node.load_rows(&["TRIAL,1,hospital,TRIAL/2"]);
+        assert!(node.link(&patient(1), &patient(2)));
+    });
 }

@@ -111,6 +111,13 @@ pub struct StudyShown {
     pub status: ObjectStatus,
 }
 
+impl StudyDetails {
+    /// Whether the holder is reviewing whose the study is. It then registers a revision that is not released.
+    pub fn is_in_doubt(&self) -> bool {
+        self.shown.as_ref().is_some_and(|shown| shown.state == ReleaseState::Complete)
+    }
+}
+
 impl Format for StudyDetails {
     const WHAT: &'static str = "study details";
     const BYTES_MAX: usize = 4 * 1024;

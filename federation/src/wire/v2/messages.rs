@@ -40,6 +40,8 @@ impl Topic {
     pub const CONSULTATION: Self = Self(2);
     /// Their attachments, which must not hold up the logs.
     pub const ATTACHMENT: Self = Self(3);
+    /// A holder's recall of a disclosure. Release 0.2 refuses it as malformed.
+    pub const RECALL: Self = Self(4);
 }
 
 /// A message that its sender repeats until the recipient has stored it.

@@ -10,7 +10,7 @@ use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
-use tessera_site::catalogue::{Catalogue, StudyGuard, StudyRecord};
+use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 
 use super::RequestContext;
@@ -47,6 +47,11 @@ pub trait Federated: Send + Sync + 'static {
     /// Returns why a copy must not be shown now, or `None` if it may. Without a `purpose`, any purpose counts. Reads
     /// only the local replica.
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;
+    /// Why an own study that was opened as this patient's must no longer be sent.
+    fn own_closed(&self, _study: &str, _patient: &LocalPatient) -> anyhow::Result<Option<Closed>> {
+        Ok(None)
+    }
+
     /// Whether two copies were fetched for the same patient, judging by the keys stored with them.
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool;
     /// Whether a copy may have been fetched for the patient of one of this site's studies.

@@ -77,8 +77,8 @@ impl Candidates {
 
     /// Prefers the own study, then the most recently fetched open copy.
     fn select(self, study: &str, context: &RequestContext, purpose: Option<Purpose>) -> Presence {
-        if self.own.is_some() {
-            return Presence::Open(StudyAccess::own(study.to_owned()));
+        if let Some(own) = self.own {
+            return Presence::Open(StudyAccess::own(study.to_owned(), own.patient));
         }
         let mut presence = Presence::Absent;
         for (copy, check) in self.copies {
@@ -135,10 +135,15 @@ impl Access {
             CopyState::Complete => self.federated.copy_closed(copy, purpose),
             CopyState::Partial => self.federated.preview_closed(copy, purpose),
         };
-        match closed {
-            Ok(None) => Ok(()),
-            Ok(Some(closed)) => Err(CopyUnavailable::Closed(closed)),
-            Err(error) => Err(CopyUnavailable::Unverifiable(format!("{error:#}"))),
-        }
+        availability(closed)
+    }
+}
+
+/// A check that fails counts as a refusal.
+pub(super) fn availability(closed: anyhow::Result<Option<copies::Closed>>) -> Result<(), CopyUnavailable> {
+    match closed {
+        Ok(None) => Ok(()),
+        Ok(Some(closed)) => Err(CopyUnavailable::Closed(closed)),
+        Err(error) => Err(CopyUnavailable::Unverifiable(format!("{error:#}"))),
     }
 }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{self, CopyRecord, CopyState};
-use tessera_site::catalogue::{self, ObjectRecord, SeriesRecord, StudyRecord};
+use tessera_site::catalogue::{self, LocalPatient, ObjectRecord, SeriesRecord, StudyRecord};
 use tessera_site::features::audit::Concerning;
 
+use super::presence::availability;
 use super::{Access, AccessError, CopyUnavailable, RequestContext};
 
-/// Proof that one request may see one study. Access to a working copy can end at any time: see [`Access::recheck`].
+/// Proof that one request may see one study. Access can end at any time: see [`Access::recheck`].
 #[derive(Clone)]
 pub struct StudyAccess {
     study_uid: String,
@@ -26,14 +27,15 @@ struct Preview {
 
 #[derive(Clone)]
 enum Source {
-    Own,
+    /// With the patient that it was opened for.
+    Own(LocalPatient),
     /// A working copy, with the purpose of the request if it stated one.
     Copy(Box<CopyRecord>, Option<Purpose>),
 }
 
 impl StudyAccess {
-    pub(super) fn own(study_uid: String) -> Self {
-        Self { study_uid, source: Source::Own, preview: None }
+    pub(super) fn own(study_uid: String, patient: LocalPatient) -> Self {
+        Self { study_uid, source: Source::Own(patient), preview: None }
     }
 
     pub(super) fn working_copy(
@@ -78,7 +80,7 @@ impl StudyAccess {
     /// The purpose that the request for a working copy stated.
     pub(super) fn purpose(&self) -> Option<Purpose> {
         match &self.source {
-            Source::Own => None,
+            Source::Own(_) => None,
             Source::Copy(_, purpose) => *purpose,
         }
     }
@@ -94,7 +96,7 @@ impl StudyAccess {
     /// The working copy, or `None` for one of this site's own studies.
     pub fn copy(&self) -> Option<&CopyRecord> {
         match &self.source {
-            Source::Own => None,
+            Source::Own(_) => None,
             Source::Copy(copy, _) => Some(copy),
         }
     }
@@ -118,10 +120,7 @@ impl Access {
             (None, None) => catalogue::objects_of(view, &proof.study_uid, series)?,
             (None, Some(instance)) => catalogue::object(view, instance)?.into_iter().filter(is_within).collect(),
             (Some(_), None) if proof.preview.is_some() => return Err(AccessError::Incomplete),
-            (Some(copy), None) => copies::objects(view, &copy.id, series)?,
-            (Some(copy), Some(instance)) => {
-                copies::object(view, &copy.id, series.unwrap_or_default(), instance)?.into_iter().collect()
-            }
+            (Some(copy), _) => self.copy_objects(&proof.study_uid, &copy.id, series, instance)?,
         };
         if objects.is_empty() { Err(AccessError::ObjectNotFound) } else { Ok(objects) }
     }
@@ -129,7 +128,10 @@ impl Access {
     /// Checks that a proof still holds. A gateway calls this before each chunk that it sends and after each wait for
     /// its client, and aborts the transfer on an error. Blocks for the disk.
     pub fn recheck(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
-        let Source::Copy(opened, purpose) = &proof.source else { return Ok(()) };
+        let (opened, purpose) = match &proof.source {
+            Source::Own(patient) => return availability(self.federated.own_closed(&proof.study_uid, patient)),
+            Source::Copy(opened, purpose) => (opened, purpose),
+        };
         match copies::copy(self.view(), &opened.id) {
             // An eviction begins by making the copy partial.
             Ok(Some(copy)) if copy.state == CopyState::Partial && proof.preview.is_none() => {

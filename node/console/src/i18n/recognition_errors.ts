@@ -2,6 +2,9 @@
 import type { Entry } from '.';
 
 export const RECOGNITION_ERRORS = {
+  'report.not_found': ['The study no longer has this report. Open its reports again.', '该检查已没有这份报告，请重新打开报告列表。'],
+  'report.nothing_to_move': ['The study has only reports. Keep one, or withdraw them.', '该检查只有报告、没有图像。请勾选要转移的报告，或撤回这些报告。'],
+  'report.withdrawn': ['This report was withdrawn. Attach a corrected one, or give it a new title.', '该报告已撤回。请上传更正后的报告，或更换报告标题。'],
   'assessment.invalid_mapping': ['Enter a shorter text that is not empty, and choose at most 8 items.', '描述不能为空或过长，且最多选择 8 个项目。'],
   'assessment.invalid_note': [
     'Enter a short note. It is required for grade D, after a technical failure, and for changing a grade.',

@@ -4,6 +4,7 @@ import type { Entry } from '.';
 export const RECOGNITION_TERMS = {
   /** Why a study is not recognisable. */
   objection: {
+    'identity-in-doubt': ["The holding hospital is reviewing whose study it is. It may be another person's.", '影像所在医院正在核实患者身份，该检查可能属于他人。'],
     'same-node': ['It belongs to another hospital on this node, and cannot be opened here. Ask that hospital.', '该检查属于同一节点上的其他医院，无法在此打开，请向该院调阅。'],
     'own-site': ["It is this hospital's own study, which needs no mutual recognition.", '该检查为本院检查，无需互认。'],
     'not-assessed': ['The holding hospital has not published an assessment of it.', '影像所在医院尚未发布该检查的项目和质控信息。'],
@@ -21,7 +22,18 @@ export const RECOGNITION_TERMS = {
     'grade-missing': ["The item requires a reviewer's grade, and the study has none.", '该项目要求人工评级，但此检查尚未评级。'],
     'grade-too-low': ['Its grade is below the one that the item requires.', '图像质量等级低于该项目的要求。'],
   },
+  recall: {
+    moved: ['The holding hospital has moved it to another patient. Do not use it for this one.', '影像所在医院已将该检查改归其他患者，请勿用于本患者的诊疗。'],
+    withdrawn: ['The holding hospital has withdrawn it. Do not use it.', '影像所在医院已撤回该检查，请勿继续使用。'],
+    'in-doubt': ["The holding hospital is reviewing whose study it is. It may be another person's.", '影像所在医院正在核实患者身份，该检查可能属于他人。'],
+    unlinked: ["A merge or link of the patient's records was undone. Check that the study is your patient's.", '患者档案的合并或关联已撤销，请核对该检查是否属于您的患者。'],
+    revised: ["Images were removed, or the patient's details corrected. Open the study again.", '部分图像已删除或患者信息已更正，请重新调阅。'],
+    'report-withdrawn': ['A report was withdrawn. Do not rely on its conclusion.', '该检查的报告已撤回，请勿再引用其结论。'],
+    unconfirmed: ["The holding hospital's PACS could not confirm it. Check the patient's identity.", '对方医院的 PACS 未能确认该检查，请核对患者身份。'],
+  },
   alert: {
+    'in-doubt': ["The holding hospital is reviewing whose study it is. It may be another person's.", '影像所在医院正在核实患者身份，该检查可能属于他人。'],
+    'report-withdrawn': ['Its report was withdrawn.', '该检查的报告已撤回。'],
     revised: ['Its images or reports have changed.', '图像或报告已变更。'],
     reassessed: ['It is now another item, or no longer has the required quality.', '检查项目已更正，或图像质量不再符合要求。'],
     unlinked: ["A link between the patient's identifiers was removed, so it may be another person's.", '患者标识之间的关联已解除，该检查可能属于他人。'],
@@ -93,3 +105,12 @@ export const RECOGNITION_TERMS = {
     reviewed: ['Reviewed', '已评审'],
   },
 } satisfies Record<string, Record<string, Entry>>;
+
+export const CORRECTION_REASONS = {
+  'identity-review': ['The hospital is reviewing whose study this is. Contact that hospital.', '该医院正在核实此检查的患者身份，暂不能调阅，请联系该医院。'],
+  'identity-conflict': [
+    "The patient's details in this study conflict with the hospital's other records. Ask it to resolve that, or obtain a consent for this study alone.",
+    '此检查的患者信息与该医院的其他记录不一致。请该医院先核实，或由患者单独授权此次检查。',
+  ],
+  'revision-gone': ['The study has just been corrected. Look the patient up again in a moment.', '该检查刚被更正，请稍后重新查询患者。'],
+} satisfies Record<string, Entry>;

@@ -38,6 +38,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::identity::CrosswalkApi>::operations(),
         <Context as api::ledger::LedgerApi>::operations(),
         <Context as api::membership::MembershipApi>::operations(),
+        <Context as api::merges::MergeApi>::operations(),
         <Context as api::patients::PatientApi>::operations(),
         <Operations as api::policy::PolicyApi>::operations(),
         <Operations as api::quality::QualityApi>::operations(),

@@ -13,8 +13,9 @@ use tessera_archive::access::{Federated, RequestContext};
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
-use tessera_site::catalogue::{Catalogue, StudyGuard, StudyRecord};
+use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::validity::{Ground, Viewer};
 use tessera_site::{Caller, Site};
 
 use super::Node;
@@ -79,6 +80,13 @@ impl Federated for Federation {
             return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(), copy)?);
         }
         Ok(self.site.disclosure.copies.why_closed_to(&self.operations.caller(), copy, purpose)?)
+    }
+
+    fn own_closed(&self, study: &str, patient: &LocalPatient) -> anyhow::Result<Option<Closed>> {
+        let (caller, ground) =
+            (self.operations.caller(), Ground::Patient { study: study.into(), patient: patient.clone() });
+        let viewer = if self.is_device { Viewer::Device(&caller) } else { Viewer::User(&caller) };
+        Ok(self.site.disclosure.validity.check(viewer, &[ground])?)
     }
 
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool {

@@ -8,6 +8,7 @@ use tessera_api::history::{
 };
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
+use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
 use tessera_site::features::identity::Hint;
 
@@ -22,6 +23,11 @@ fn hint_text(hint: &Hint) -> String {
         Hint::Similar(other) => format!("did you mean {}?", other.reveal_command_form()),
         Hint::UpperCase(other) => {
             format!("patient IDs are case-sensitive; did you mean {}?", other.reveal_command_form())
+        }
+        Hint::Placeholder => {
+            "this patient ID looks like a placeholder that strangers share, so its studies are listed \
+                              only once their hospital links it to an identity document (`tessera crosswalk`)"
+                .into()
         }
         Hint::AddSite(issuer) => {
             format!("if another hospital's device supplied the issuer {issuer}, add that site: {issuer}@SITE")
@@ -94,6 +100,9 @@ impl HistoryApi for Operations {
     }
 
     async fn lookups(&self, call: LookupsCall) -> Result<LookupsDone> {
+        if let Some(patient) = call.id.clone() {
+            self.record(Action::AuditSearch, Concerning::Patient(patient), "lookups".into()).await;
+        }
         let report = self.site.lookups.log.report(&self.caller(), call.id.as_deref()).await;
         let report = report.map_err(|error| self.failed(error))?;
         Ok(LookupsDone {
@@ -145,6 +154,7 @@ impl Operations {
             shown.modalities = study.modalities.iter().map(|modality| modality.as_str().to_owned()).collect();
             shown.body_region = study.body_region.to_string();
             shown.objects = study.objects;
+            shown.identity_in_doubt = study.state == tessera_policy::ReleaseState::Complete;
             shown.state = study.state.into();
         }
         shown

@@ -4,13 +4,15 @@ use std::path::PathBuf;
 
 use tessera_api::Result;
 use tessera_api::recognition::{
-    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecognitionAlert, RecognitionApi,
+    Candidate, ItemName, NewDecision, OrderCheck, OrderQuery, Prompt, RecallNotice, RecognitionAlert, RecognitionApi,
     RecognitionDecision, ViewedStudy,
 };
 use tessera_archive::export::export_objects;
 use tessera_base::time::rfc3339;
 use tessera_clinical::recognition::Obstacle;
 use tessera_site::Caller;
+use tessera_site::catalogue::copies::Closed;
+use tessera_site::features::recalls::{Cause, Notice};
 use tessera_site::features::recognition::{self, CheckGap, Choice, OrderedItem, PriorStudy, RecordedDecision};
 
 use super::catalogue::{ItemNames, item_name};
@@ -80,6 +82,33 @@ impl RecognitionApi for Operations {
 
     async fn acknowledge_alerts(&self, id: String) -> Result<Prompt> {
         self.prompt_shown(self.answer(self.site.recognition.alerts.acknowledge(&self.caller(), &id).await)?)
+    }
+
+    async fn recall_notices(&self) -> Result<Vec<RecallNotice>> {
+        let notices = self.answer(self.site.exchange.recall_notices.list(&self.caller()).await)?;
+        let shown = |it: Notice| RecallNotice {
+            cause: it.recall.cause.into(),
+            explanation: match it.recall.cause {
+                Cause::Unconfirmed => "the holder's PACS could not confirm it; check the patient's identity".into(),
+                cause => Closed::from(cause).to_string(),
+            },
+            time: rfc3339(it.at.0),
+            holder: it.recall.study.site.to_string(),
+            holder_name: self.site_name(&it.recall.study.site),
+            study_uid: it.recall.study.study_uid.to_string(),
+            study_date: it.recall.label.study_date,
+            patient_name: it.recall.label.patient_name,
+            patient: it.patient.first().map(|it| it.reveal_command_form()),
+            users: Vec::from_iter(it.users),
+            exported: it.is_exported,
+            id: it.id,
+        };
+        Ok(notices.into_iter().map(shown).collect())
+    }
+
+    async fn acknowledge_recall(&self, id: String) -> Result<Vec<RecallNotice>> {
+        self.answer(self.site.exchange.recall_notices.acknowledge(&self.caller(), &id).await)?;
+        self.recall_notices().await
     }
 
     async fn export_evidence(&self, id: String, to: PathBuf) -> Result<Vec<PathBuf>> {
@@ -193,7 +222,7 @@ impl Operations {
                 (Some(decision.by.clone()), Some(decision.note.clone()).filter(|it| !it.is_empty()));
             shown.evidence_objects = decision.evidence;
             shown.alert = prompt.alerts.last().map(|alert| alert.kind.into());
-            if shown.accepted {
+            if shown.accepted && !prompt.may_be_of_other_person() {
                 let day = settings.map(|it| it.value.day_at(decision.at.0).to_string()).unwrap_or_default();
                 cite(&mut shown, &decision.study, &prompt.item, &day, names);
             }
@@ -227,6 +256,10 @@ impl Operations {
         let alerts = site.recognition.alerts.open_count()?;
         warnings.extend((alerts > 0).then(|| {
             format!("{alerts} studies that this hospital accepted have changed since; see `tessera recognition alerts` or the console")
+        }));
+        let recalls = site.exchange.recall_notices.open_count()?;
+        warnings.extend((recalls > 0).then(|| {
+            format!("other hospitals have corrected {recalls} studies that were fetched here; see `tessera recognition recalls` or the console")
         }));
         let assignments =
             site.base.assignments.all()?.into_iter().filter(|it| !it.is_incoming && it.awaits_rectification());

@@ -46,6 +46,8 @@ pub enum Bench {
     },
     /// Measure how long the access rules take to decide a request
     Decision,
+    /// Measure the check of a working copy, and how soon a correction closes one
+    Corrections,
     /// Measure order checks, the quality check of a large CT and a regulator's statistics
     Recognition {
         /// Study records in the ledger

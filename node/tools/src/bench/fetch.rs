@@ -22,8 +22,8 @@ use super::study::{self, SLICE_BYTES, SLICES_MAX, Study};
 use super::{machine, scratch};
 use crate::demo::federation::Federation;
 
-const HOLDER: usize = 0;
-const REQUESTER: usize = 1;
+pub(super) const HOLDER: usize = 0;
+pub(super) const REQUESTER: usize = 1;
 const PURPOSE: &str = "treatment";
 /// Frames of a long object: about 64 MiB.
 const LONG_FRAMES: u32 = 128;
@@ -76,7 +76,7 @@ async fn measure(
 }
 
 /// Imports the study at the holder, and waits until the requester's replica shows it.
-async fn register(federation: &mut Federation, study: &Study, files: &Path) -> anyhow::Result<()> {
+pub(super) async fn register(federation: &mut Federation, study: &Study, files: &Path) -> anyhow::Result<()> {
     for member in [HOLDER, REQUESTER] {
         let call = CrosswalkCall { csv: study.crosswalk.clone(), remove: false, ..CrosswalkCall::default() };
         let done: CrosswalkDone = federation.call(member, api::identity::load_crosswalk(call)).await?;
@@ -102,7 +102,7 @@ async fn settle(federation: &mut Federation) -> anyhow::Result<()> {
     federation.wait("everything is registered and certified", settled).await.map(drop)
 }
 
-async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<()> {
+pub(super) async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<()> {
     let agreed = ConsentCodeCall {
         study: None,
         id: patient.to_owned(),
@@ -125,7 +125,7 @@ async fn consent(federation: &mut Federation, patient: &str) -> anyhow::Result<(
 }
 
 /// Fetches the study and prints how long it took; megabytes a second end to end.
-async fn fetch(federation: &Federation, study: &Study) -> anyhow::Result<f64> {
+pub(super) async fn fetch(federation: &Federation, study: &Study) -> anyhow::Result<f64> {
     let id = study.patient.clone();
     let history: HistoryDone =
         federation.call(REQUESTER, api::history::history(HistoryCall { id: id.clone(), user: String::new() })).await?;

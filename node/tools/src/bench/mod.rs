@@ -9,6 +9,7 @@ mod alone;
 mod arguments;
 mod backup;
 mod consultation;
+mod corrections;
 mod crosswalk;
 mod decision;
 mod etcd;
@@ -57,6 +58,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::Fetch { megabytes, rounds } => fetch::run(megabytes, rounds).await,
         Bench::Crosswalk { rows } => crosswalk::run(rows).await,
         Bench::Backup { megabytes } => backup::run(megabytes).await,
+        Bench::Corrections => corrections::run().await,
         Bench::Decision => decision::run(),
         Bench::Query { records } => query::run(records).await,
         Bench::Recognition { records, decisions, slices, patients } => {

@@ -54,6 +54,7 @@ pub enum Obstacle {
     QualityFailed,
     GradeMissing,
     GradeTooLow,
+    IdentityInDoubt,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,6 +96,7 @@ impl Obstacle {
             Self::QualityNotChecked => "its images have not been checked",
             Self::QualityFailed => "it failed the technical quality check",
             Self::GradeMissing => "the item requires a reviewer's grade, and it has none",
+            Self::IdentityInDoubt => "its holder is reviewing whose study it is",
             Self::GradeTooLow => "its grade is below the one required",
         }
     }

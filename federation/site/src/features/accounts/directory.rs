@@ -14,6 +14,7 @@ use super::sessions::Sessions;
 use super::totp::SecondFactor;
 use super::{AccountError, Password, Principal, tokens};
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::ledger::AccessChanges;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
 use crate::{Caller, Result, SiteConfig, lock};
@@ -79,6 +80,7 @@ pub struct Accounts {
     pub(super) config: Arc<SiteConfig>,
     pub(super) store: Arc<Store>,
     pub(super) audit: Arc<Audit>,
+    changes: Arc<AccessChanges>,
     pub(super) runtime: Arc<dyn Runtime>,
     pub(super) hasher: Hasher,
     pub(super) sessions: Mutex<Sessions>,
@@ -133,6 +135,7 @@ impl Accounts {
         config: Arc<SiteConfig>,
         store: Arc<Store>,
         audit: Arc<Audit>,
+        changes: Arc<AccessChanges>,
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
         Ok(Self {
@@ -144,6 +147,7 @@ impl Accounts {
             config,
             store,
             audit,
+            changes,
             runtime,
         })
     }
@@ -224,6 +228,7 @@ impl Accounts {
             })
         });
         let changed = changed.await?;
+        self.changes.local_change();
         if has_new_password || change.remove_totp || changed.is_disabled {
             lock(&self.sessions).end_all_of(&key, None);
         }

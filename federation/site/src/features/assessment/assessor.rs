@@ -18,6 +18,7 @@ use super::{Assessment, Checked, Mappings, Published, Standards};
 use crate::Result;
 use crate::catalogue::{self, Catalogue, StudyRecord};
 use crate::clock::Clock;
+use crate::features::identity::Identities;
 use crate::features::indicators::LocalCounts;
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
@@ -51,6 +52,7 @@ pub struct Assessor {
     pub(crate) counts: Arc<LocalCounts>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) classifier: Arc<Classifier>,
+    pub(crate) identities: Arc<Identities>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
@@ -124,8 +126,12 @@ impl Assessor {
             let recent: Vec<String> = std::iter::once(uid.clone()).chain(others).take(RECENT_MAX).collect();
             self.store.put(&mut batch, Prefix::RecentChecks, after.site.as_str().as_bytes(), &recent);
         }
-        if catalogue::is_changed(self.catalogue.view(), uid)? {
-            catalogue::clear_changed(&mut batch, uid);
+        // A replica that is being downloaded again may lack the study's record, so the publication is repeated later.
+        let is_provisional = !self.ledger.progress().caught_up && self.registrations.get(uid)?.is_some();
+        match (catalogue::is_changed(self.catalogue.view(), uid)?, is_provisional) {
+            (true, false) => catalogue::clear_changed(&mut batch, uid),
+            (false, true) => catalogue::mark_changed(&mut batch, uid),
+            _ => {}
         }
         let ticket = match self.publication(study, &after, &mut batch)? {
             Some(draft) => self.commands.enqueue(vec![draft], batch)?,
@@ -147,6 +153,7 @@ impl Assessor {
         }
         let objects = catalogue::objects_of(self.catalogue.view(), uid, None)?.into_iter();
         let (reports, objects): (Vec<_>, Vec<_>) = objects.partition(|it| is_report(&it.description.sop_class));
+        let reports = crate::features::reports::current(&*self.images, &reports)?;
         let (reports, content) = (reports.len() as u32, fingerprint(objects.iter().map(|it| it.hash.as_slice())));
         if let Some(known) = known.filter(|known| known.content == content) {
             return Ok((known, reports, false));

@@ -73,6 +73,8 @@ impl Assessor {
         let Some((known, salt)) = self.registrations.certified(uid)? else { return Ok(None) };
         let is_open = self.classifier.visibility(study)?.max(self.classifier.published(uid)?) == VisibilityClass::Open;
         let may_write = is_open && self.ledger.has_protocol_2()? && self.ledger.foreign(&known.tag)?.is_none();
+        // Without an assessment, not even a node of release 0.2 offers a study in doubt for recognition.
+        let may_write = may_write && !self.identities.has_noted_doubt(uid)?;
         Ok(may_write.then_some((known.tag, salt)))
     }
 
@@ -106,7 +108,12 @@ impl Assessor {
         let Some((of, salt)) = self.record_of(study)? else { return Ok(None) };
         // An item's name could tell everybody who knows the patient's identifier what the mark is for.
         if !self.classifier.classify(study)?.class.marks.is_empty() {
-            summary.items.clear();
+            // Those that are published stay, because their disappearance would betray the mark.
+            let queued = self.last_publication(uid)?.map(|it| it.summary);
+            let public = Vec::from_iter(
+                queued.into_iter().chain(self.published.assessment(&of, &salt)?).flat_map(|it| it.items),
+            );
+            summary.items.retain(|item| public.contains(item));
         }
         let newest = newest_assessment(self.ledger.state(), &of)?.map_or(0, |(number, _)| number);
         let is_current = |it: Publication| it.is_pending || (it.of, it.number, &it.summary) == (of, newest, &summary);

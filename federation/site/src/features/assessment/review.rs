@@ -61,8 +61,10 @@ impl QualityReview {
     /// The studies that were checked last, or those of one day. The newest check comes first.
     pub async fn list(self: &Arc<Self>, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {
         self.audit.record_access(caller, Action::QualityList, Concerning::Nobody, String::new()).await?;
-        let (this, caller) = (self.clone(), caller.clone());
-        self.assessor.runtime.offload(move || this.read_list(&caller, day)).await
+        let (this, reader) = (self.clone(), caller.clone());
+        let listed = self.assessor.runtime.offload(move || this.read_list(&reader, day)).await?;
+        self.audit.record_listed(caller, "quality", listed.iter().map(|it| Concerning::filed(&it.0)).collect()).await?;
+        Ok(listed)
     }
 
     fn read_list(&self, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {

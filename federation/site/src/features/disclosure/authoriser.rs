@@ -117,7 +117,7 @@ pub(super) struct PatientConsents {
 }
 
 /// The consents already read for one request, by a study's identifiers.
-pub(super) type ConsentCache = BTreeMap<(Vec<Identifier>, Identifier), Arc<PatientConsents>>;
+pub(super) type ConsentCache = BTreeMap<(Vec<Identifier>, Identifier, SiteId), Arc<PatientConsents>>;
 
 /// What is known of a study, whoever asks for it.
 pub(super) struct Evidence {
@@ -199,9 +199,9 @@ impl Authoriser {
             Some(study) => self.identifiers_of(study)?,
             None => (vec![held.under.clone()], false),
         };
-        let key = (identifiers.clone(), held.under.clone());
+        let key = (identifiers.clone(), held.under.clone(), held.site.clone());
         if !cache.contains_key(&key) {
-            let read = self.consents_of(identifiers, &held.under, need);
+            let read = self.consents_of(identifiers, held, need);
             let consents = match need {
                 Need::Emergency => self.runtime.timeout(EMERGENCY_KEY_WAIT, read).await.and_then(Result::ok),
                 _ => Some(read.await?),
@@ -263,6 +263,11 @@ impl Authoriser {
         }
         let verdict = decide(consents, ground, break_glass, None);
         let Some(review) = evidence.review.filter(|_| verdict.decision.is_allowed()) else { return Ok(verdict) };
+        if matches!(claim, Claim::Consultation(CaseClaim { is_patient_confirmed: true, .. }))
+            && !holds::is_corrected(self.catalogue.view(), evidence.facts.study.as_str())?
+        {
+            return Ok(verdict);
+        }
         // The study may be another person's, so only a consent that names it counts, and no encounter or emergency.
         let counts = |known: &&KnownConsent| {
             known.terms.decision() == ConsentDecision::Deny
@@ -319,12 +324,11 @@ impl Authoriser {
         self.keys.years().filter_map(|year| self.keys.cached(identifier, year).transpose()).collect()
     }
 
-    /// Every consent that concerns the patient with these identifiers, judged by this site's evidence. The study is
-    /// registered `under` one.
-    async fn consents_of(&self, own: Vec<Identifier>, under: &Identifier, need: Need) -> Result<PatientConsents> {
+    /// Every consent that concerns the patient with these identifiers, judged by the holding site's evidence.
+    async fn consents_of(&self, own: Vec<Identifier>, held: &HeldStudy, need: Need) -> Result<PatientConsents> {
         let sites = self.config.site_ids();
         let mut visited: BTreeSet<Identifier> = own.iter().cloned().collect();
-        let (mut inquiry, mut pending) = (Inquiry::new(&sites, own, under), Vec::new());
+        let (mut inquiry, mut pending) = (Inquiry::new(&sites, own, &held.under), Vec::new());
         while let Some(identifier) = inquiry.next() {
             let keys = self.keys_for(&identifier, need).await?;
             // Before the ledger is read, because a denial stops being pending once the ledger has it.
@@ -348,7 +352,7 @@ impl Authoriser {
         for consent in found.iter().map(|found| found.details.consent) {
             revoked_here.extend(self.consents.is_revoked_here(&consent)?.then_some(consent));
         }
-        let witness = Witness { sites: &sites, certified, confirmed, revoked_here };
+        let witness = Witness { sites: std::slice::from_ref(&held.site), certified, confirmed, revoked_here };
         let judged = found.iter().map(|consent| witness.judge(consent)).chain(pending.into_iter().map(pending_denial));
         Ok(PatientConsents { judged: judged.collect(), found })
     }

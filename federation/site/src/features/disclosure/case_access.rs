@@ -16,6 +16,8 @@ pub struct CaseClaim {
     /// The patient agreed to it on a signed form.
     pub has_signed_form: bool,
     pub is_emergency: bool,
+    /// A clinician has confirmed the patient of a study whose identity is under review.
+    pub is_patient_confirmed: bool,
 }
 
 pub(crate) struct CaseEvidence(Vec<Evidence>, CaseClaim);
@@ -26,7 +28,26 @@ pub(crate) struct CaseRefusal {
     pub is_lasting: bool,
 }
 
+fn is_lasting(reasons: &[tessera_policy::Reason]) -> bool {
+    reasons.iter().any(|it| !matches!(it.code, ReasonCode::Stale | ReasonCode::TimeUntrusted))
+}
+
 impl Authoriser {
+    /// Whether all of these users would be refused a study that is assigned to them, even with fresh knowledge.
+    pub(crate) async fn refuses_review(
+        &self,
+        study: &catalogue::StudyRecord,
+        users: Vec<UserAssertion>,
+    ) -> Result<bool> {
+        let evidence = self.evidence(&self.held(study)?, Need::Cached, &mut ConsentCache::new()).await?;
+        // Without trusted time the contract's term cannot be judged.
+        users.into_iter().try_fold(self.clock.trusted().is_ok(), |all, user| {
+            let (requester, purpose) = (ledger_site(user.site()), Purpose::QualityReview);
+            let request = AccessRequest { user, requester, purpose, action: Action::Fetch, claim: Claim::Assignment };
+            Ok(all && matches!(self.evaluate(&request, &evidence)?.decision, Decision::Deny { reasons } if is_lasting(&reasons)))
+        })
+    }
+
     pub(crate) async fn case_evidence(
         &self,
         studies: &[Uid],
@@ -56,8 +77,7 @@ impl Authoriser {
         };
         for study in &evidence.0 {
             if let Verdict { decision: Decision::Deny { reasons }, review, .. } = self.evaluate(&request, study)? {
-                let is_lasting =
-                    reasons.iter().any(|it| !matches!(it.code, ReasonCode::Stale | ReasonCode::TimeUntrusted));
+                let is_lasting = is_lasting(&reasons);
                 let worded = || Vec::from_iter(reasons.iter().map(ToString::to_string)).join("; ");
                 return Ok(Some(CaseRefusal { text: review.map_or_else(worded, |_| UNDER_REVIEW.into()), is_lasting }));
             }

@@ -1,27 +1,19 @@
-//! Decides whether a working copy may be shown, by what has happened to the patient's consents since it was fetched.
-//!
-//! Every opening is checked, strictly. The copy closes on a revocation of any consent that lets this site see the study,
-//! on a denial, and on the holder's withdrawal, even before the entry is certified. Only a new fetch, and so a new
-//! decision by the holder, opens it again. The patient's keys are stored with the copy, so no network is needed.
+//! Authorises and evicts working copies, and puts their grounds to [`Validity::check`] at every opening.
 //!
 //! An incomplete copy passes the same checks, but only as a *preview*: for every other use it counts as closed.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use tessera_consensus::LedgerIndex;
 use tessera_federation::DisclosureId;
 use tessera_federation::blind::IdentifierKey;
-use tessera_federation::history::{self, Cause, FoundStudy, Problem};
 use tessera_federation::wire::v2::UNREGISTERED;
-use tessera_policy::{ConsentDecision, ConsentId, Purpose, Uid};
+use tessera_policy::Purpose;
 
+use super::CopyOrigins;
 use super::grants::FetchScope;
 use super::running::RunningTransfers;
-use super::{CopyOrigins, DisclosureError};
 use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord, CopyState};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::clock::Clock;
@@ -29,12 +21,13 @@ use crate::features::break_glass::Case;
 use crate::features::consent::ConsentRecords;
 use crate::features::history::Person;
 use crate::features::identity::Identities;
-use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
-use crate::patient_keys::{PatientKeys, stored_key};
+use crate::features::validity::{Validity, Viewer, WITHOUT_CONSENTS};
+use crate::ledger::{Ledger, PrunedEntries};
+use crate::patient_keys::PatientKeys;
 use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
-use crate::store::{Prefix, Store};
-use crate::{Caller, Result, SiteConfig, lock};
+use crate::store::Store;
+use crate::{Caller, Result, SiteConfig};
 
 /// How often expired copies are evicted while there are any copies.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
@@ -43,34 +36,6 @@ const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
 const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
 /// The lifetime of a copy that no ledger record names. The holder's withdrawal cannot close it.
 const UNREGISTERED_LIFETIME_MS: u64 = 24 * 3_600_000;
-/// In place of a ledger size: the copy was fetched in an emergency or under an assignment, so no consent entry closes it.
-const WITHOUT_CONSENTS: u64 = u64::MAX;
-/// Copies whose consents are cached; beyond this the cache is cleared.
-const CACHED_MAX: usize = 10_000;
-
-/// A patient's key for one year, as it is stored with a copy.
-#[derive(Serialize, Deserialize)]
-struct CopyKey {
-    year: u16,
-    #[serde(with = "serde_bytes")]
-    secret: Vec<u8>,
-}
-
-struct RelevantConsent {
-    id: ConsentId,
-    is_denial: bool,
-    recorded: LedgerIndex,
-    revoked: Option<LedgerIndex>,
-}
-
-/// What the ledger says about a copy.
-pub(crate) struct CopyFacts {
-    /// The count of access changes when this was read.
-    as_of: u64,
-    newest_key_year: u16,
-    consents: Vec<RelevantConsent>,
-    is_withdrawn: bool,
-}
 
 /// A holder's decision, and whether all objects have arrived under it.
 #[derive(Clone, Copy)]
@@ -89,6 +54,7 @@ pub struct IncompleteCopy {
 }
 
 pub struct WorkingCopies {
+    pub(crate) validity: Arc<Validity>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) consents: Arc<ConsentRecords>,
     pub(crate) origins: Arc<CopyOrigins>,
@@ -98,11 +64,9 @@ pub struct WorkingCopies {
     pub(crate) store: Arc<Store>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) pruned: Arc<PrunedEntries>,
-    pub(crate) changes: Arc<AccessChanges>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) images: Arc<dyn Images>,
     pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) cache: Mutex<BTreeMap<CopyId, Arc<CopyFacts>>>,
     pub(crate) fetched: Trigger,
     pub(crate) running: RunningTransfers,
 }
@@ -117,30 +81,21 @@ fn share_a_key(ours: &[IdentifierKey], theirs: &[IdentifierKey]) -> bool {
 impl WorkingCopies {
     /// Why a copy may not be shown now, for a purpose or for any; `None` if it may. It may block.
     pub fn why_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
-        let now = self.clock.wall().max(self.clock.lower_bound());
-        copy.closed(purpose, now.0, |authorisation| self.closed_by_ledger(copy, authorisation))
+        self.check(Viewer::Node, copy, purpose)
     }
 
     pub(super) fn why_preview_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> Result<Option<Closed>> {
-        let now = self.clock.wall().max(self.clock.lower_bound());
-        copy.preview_closed(purpose, now.0, |authorisation| self.closed_by_ledger(copy, authorisation))
+        Ok(self.why_closed(copy, purpose)?.filter(|why| *why != Closed::Incomplete))
     }
 
-    fn closed_by_ledger(&self, copy: &CopyRecord, authorisation: &Authorisation) -> Result<Option<Closed>> {
-        match authorisation.seen {
-            WITHOUT_CONSENTS => Ok(self.facts(copy).is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
-            seen => Ok(self.closed_since(&*self.facts(copy)?, seen)),
-        }
-    }
-
-    /// Like [`Self::why_closed`] for one caller, who may use only what was fetched for its site.
+    /// Like [`Self::why_closed`] for one caller.
     pub fn why_closed_to(
         &self,
         caller: &Caller,
         copy: &CopyRecord,
         purpose: Option<Purpose>,
     ) -> Result<Option<Closed>> {
-        self.why_closed(&self.origins.as_seen_by(caller, copy)?, purpose)
+        self.check(Viewer::User(caller), copy, purpose)
     }
 
     /// The same for a viewer, which marks an incomplete copy and so may show it.
@@ -150,7 +105,17 @@ impl WorkingCopies {
         copy: &CopyRecord,
         purpose: Option<Purpose>,
     ) -> Result<Option<Closed>> {
-        self.why_preview_closed(&self.origins.as_seen_by(caller, copy)?, purpose)
+        Ok(self.why_closed_to(caller, copy, purpose)?.filter(|why| *why != Closed::Incomplete))
+    }
+
+    pub(super) fn check(
+        &self,
+        viewer: Viewer<'_>,
+        copy: &CopyRecord,
+        purpose: Option<Purpose>,
+    ) -> Result<Option<Closed>> {
+        let now = self.clock.wall().max(self.clock.lower_bound());
+        copy.closed(purpose, now.0, |authorisation| self.validity.check(viewer, &self.grounds(copy, authorisation)?))
     }
 
     /// The newest incomplete copy of a study that is meant, and that the caller may view. It may block.
@@ -176,23 +141,25 @@ impl WorkingCopies {
         }))
     }
 
-    /// Whether all users of the caller's site may see a copy for this purpose.
+    /// Whether a copy is open for this purpose, and not limited to named users of the caller's site.
     pub(super) fn is_open_to_site(&self, id: &CopyId, caller: &Caller, purpose: Purpose) -> Result<bool> {
         let Some(copy) = copies::copy(self.catalogue.view(), id)? else { return Ok(false) };
         let colleague = Caller { user: String::new(), ..caller.clone() };
-        Ok(self.why_preview_closed_to(&colleague, &copy, Some(purpose)).is_ok_and(|closed| closed.is_none()))
+        Ok(self.origins.is_entitled(&colleague, id, purpose)?
+            && matches!(self.why_preview_closed(&copy, Some(purpose)), Ok(None)))
     }
 
     /// Whether two copies were fetched for one patient.
     pub fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> Result<bool> {
         // A copy from an emergency may have no keys.
         let (ours, theirs) = (self.origins.identifiers(&one.id)?, self.origins.identifiers(&other.id)?);
-        Ok(ours.iter().any(|it| theirs.contains(it)) || share_a_key(&self.keys_of(one)?, &self.keys_of(other)?))
+        Ok(ours.iter().any(|it| theirs.contains(it))
+            || share_a_key(&self.validity.keys_of(&one.id)?, &self.validity.keys_of(&other.id)?))
     }
 
     /// Whether a copy may be of the patient of one of this archive's studies. It may if that patient's keys are unknown.
     pub fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> Result<bool> {
-        let (theirs, patient, mut ours) = (self.keys_of(copy)?, self.identities.resolve(own)?, Vec::new());
+        let (theirs, patient, mut ours) = (self.validity.keys_of(&copy.id)?, self.identities.resolve(own)?, Vec::new());
         for identifier in patient.linked.iter().chain([&patient.local]) {
             for key in &theirs {
                 ours.extend(self.keys.cached(identifier, key.year())?);
@@ -205,7 +172,7 @@ impl WorkingCopies {
     pub async fn restore_pruned_entries(&self) -> Result<bool> {
         let mut is_complete = true;
         for copy in copies::all(self.catalogue.view())? {
-            if let Ok(keys) = self.keys_of(&copy) {
+            if let Ok(keys) = self.validity.keys_of(&copy.id) {
                 is_complete &= self.pruned.restore_for(&keys).await?;
             }
         }
@@ -229,7 +196,7 @@ impl WorkingCopies {
         ];
         let expires_ms =
             limits.into_iter().flatten().fold(fetched_ms.saturating_add(self.config.working_copy_ms), u64::min);
-        self.store_keys(copy, &person.keys)?;
+        self.validity.store_keys(copy, &person.keys)?;
         self.open(copy, (purpose, allowed), seen, fetched_ms..expires_ms).await
     }
 
@@ -240,12 +207,12 @@ impl WorkingCopies {
         case: &Case,
         allowed: Allowed,
     ) -> Result<CopyRecord> {
-        if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
+        if !self.validity.has_keys(copy)? {
             let mut keys = Vec::new();
             for (identifier, year) in case.patient.iter().flat_map(|it| self.keys.years().map(move |year| (it, year))) {
                 keys.extend(self.keys.cached(identifier, year)?);
             }
-            self.store_keys(copy, &keys)?;
+            self.validity.store_keys(copy, &keys)?;
         }
         let (purpose, fetched_ms) = (Purpose::Emergency, self.clock.now().0);
         // The limit of each user ends with their own case, so another user's fetch must not shorten it.
@@ -261,19 +228,12 @@ impl WorkingCopies {
         purpose: Purpose,
         allowed: Allowed,
     ) -> Result<CopyRecord> {
-        if self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_none() {
-            self.store_keys(copy, &[])?;
+        if !self.validity.has_keys(copy)? {
+            self.validity.store_keys(copy, &[])?;
         }
         let (fetched_ms, is_review) = (self.clock.now().0, purpose == Purpose::QualityReview);
         let expires_ms = fetched_ms + if is_review { PARTIAL_LOOKUP_LIFETIME_MS } else { UNREGISTERED_LIFETIME_MS };
         self.open(copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
-    }
-
-    fn store_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {
-        let stored = |key: &IdentifierKey| CopyKey { year: key.year(), secret: key.secret_bytes().to_vec() };
-        self.store.write(Prefix::CopyKeys, &copy.bytes(), &keys.iter().map(stored).collect::<Vec<_>>())?;
-        lock(&self.cache).remove(copy);
-        Ok(())
     }
 
     async fn open(
@@ -290,82 +250,6 @@ impl WorkingCopies {
             false => catalogue.authorise_copy(&id, authorisation),
         };
         Ok(self.runtime.offload(open).await?)
-    }
-
-    /// What has closed a copy that was fetched at the certified size `seen`. What cannot be read closes it.
-    fn closed_since(&self, facts: &CopyFacts, seen: u64) -> Option<Closed> {
-        if facts.is_withdrawn {
-            return Some(Closed::Withdrawn);
-        }
-        if !self.keys.last_year_in_ledger().is_ok_and(|last| facts.newest_key_year >= last) {
-            return Some(Closed::NewYear);
-        }
-        facts.consents.iter().find_map(|&RelevantConsent { id, is_denial, recorded, revoked }| {
-            // A local revocation at the very size of the fetch may have come after it.
-            let revoked_at = revoked.map_or_else(|| self.consents.revoked_here_at(&id), |index| Ok(Some(index.0)));
-            if revoked_at.map_or(true, |at| at.is_some_and(|at| at >= seen)) {
-                return Some(Closed::Revoked(id));
-            }
-            (is_denial && recorded.0 >= seen).then_some(Closed::Denied(id))
-        })
-    }
-
-    fn facts(&self, copy: &CopyRecord) -> Result<Arc<CopyFacts>> {
-        let as_of = self.changes.current().access;
-        if let Some(cached) = lock(&self.cache).get(&copy.id).filter(|cached| cached.as_of == as_of) {
-            return Ok(cached.clone());
-        }
-        let facts = Arc::new(self.read_facts(copy, as_of)?);
-        let mut cache = lock(&self.cache);
-        if cache.len() >= CACHED_MAX {
-            cache.clear();
-        }
-        cache.insert(copy.id.clone(), facts.clone());
-        Ok(facts)
-    }
-
-    fn read_facts(&self, copy: &CopyRecord, as_of: u64) -> Result<CopyFacts> {
-        let (keys, id) = (self.keys_of(copy)?, &copy.id);
-        // In this order, because a denial stops being pending once the ledger has it.
-        let identifiers = self.origins.identifiers(id)?;
-        let pending = self.consents.pending_denials(|identifier| identifiers.contains(identifier))?;
-        let found = history::look_up(self.ledger.replica(), &keys)?;
-        if let Some(problem) = found.problems.iter().find(|problem| problem.may_hide_something()) {
-            return Err(DisclosureError::CopyConsentsUnreadable(problem.clone()).into());
-        }
-        let study = Uid::parse(&copy.study.description.study)?;
-        let relevant = found.consents.iter().filter(|consent| self.concerns(&consent.details.terms, &study));
-        let consents = relevant.map(|consent| RelevantConsent {
-            id: consent.details.consent,
-            is_denial: consent.details.terms.decision() == ConsentDecision::Deny,
-            recorded: consent.place.index,
-            revoked: consent.revoked,
-        });
-        let pending = pending.iter().filter(|denial| self.concerns(&denial.terms, &study)).map(|denial| {
-            RelevantConsent { id: denial.consent, is_denial: true, recorded: LedgerIndex(u64::MAX), revoked: None }
-        });
-        let is_of_copy = |study: &&FoundStudy| study.details.record == id.record && study.details.site == id.holder;
-        let mut revisions = found.studies.iter().filter(is_of_copy).peekable();
-        // An erased record is no longer found.
-        let is_erasure =
-            |problem: &Problem| problem.cause == Cause::Erased && problem.site.as_ref() == Some(&id.holder);
-        let is_erased =
-            id.revision != UNREGISTERED && revisions.peek().is_none() && found.problems.iter().any(is_erasure);
-        Ok(CopyFacts {
-            as_of,
-            newest_key_year: keys.iter().map(IdentifierKey::year).max().unwrap_or(0),
-            consents: consents.chain(pending).collect(),
-            is_withdrawn: is_erased || revisions.any(|study| study.withdrawn.is_some()),
-        })
-    }
-
-    fn keys_of(&self, copy: &CopyRecord) -> Result<Vec<IdentifierKey>> {
-        let stored: Option<Vec<CopyKey>> = self.store.get(Prefix::CopyKeys, &copy.id.bytes())?;
-        stored
-            .ok_or(DisclosureError::CopyKeysMissing)?
-            .into_iter()
-            .map(|key| stored_key(key.year, key.secret))
-            .collect()
     }
 
     pub(crate) async fn run_eviction(self: Arc<Self>) -> Result<()> {
@@ -387,7 +271,7 @@ impl WorkingCopies {
         if !evicted.is_empty() {
             for copy in &evicted {
                 self.origins.forget(copy)?;
-                lock(&self.cache).remove(copy);
+                self.forget_grounds(copy)?;
             }
             tracing::info!(copies = evicted.len(), "evicted expired working copies");
         }

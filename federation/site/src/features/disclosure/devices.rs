@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::UNREGISTERED;
-use tessera_policy::{Purpose, Role};
+use tessera_policy::Purpose;
 
 use super::{EXPORT_PURPOSES, WorkingCopies};
 use crate::catalogue::copies::{self, Closed, CopyRecord};
 use crate::catalogue::{self, Description, LocalPatient};
 use crate::features::identity::PatientInput;
+use crate::features::validity::Viewer;
 use crate::{Caller, Result};
 
 /// Why a working copy is not sent to a device.
@@ -56,12 +57,11 @@ impl WorkingCopies {
     /// A device may have a copy that every user of its site may open for the patient's care. That excludes one that is
     /// limited to named users, and one of a hidden study, which only its short lifetime protects.
     pub fn why_closed_to_device(&self, device: &Caller, copy: &CopyRecord) -> Result<Option<Closed>> {
-        let anybody = Caller { user: String::new(), role: Role::Physician, ..device.clone() };
         let mut reason = Closed::OtherPurpose;
         for purpose in EXPORT_PURPOSES.into_iter().filter(|_| copy.id.revision != UNREGISTERED) {
-            match self.why_closed_to(&anybody, copy, Some(purpose))? {
+            match self.check(Viewer::Device(device), copy, Some(purpose))? {
                 None => return Ok(None),
-                Some(Closed::OtherPurpose) => {}
+                Some(Closed::OtherPurpose | Closed::OtherUser) => {}
                 Some(closed) => reason = closed,
             }
         }

@@ -192,8 +192,7 @@ impl Download<'_> {
                 return Err(DisclosureError::AccessEnded(why).into());
             }
             let why = |copy| self.retrieval.copies.why_preview_closed(&copy, Some(self.intent.purpose)).ok().flatten();
-            let is_final = |why: &Closed| matches!(why, Closed::Revoked(_) | Closed::Denied(_) | Closed::Withdrawn);
-            closed = self.stored()?.and_then(why).filter(is_final);
+            closed = self.stored()?.and_then(why).filter(Closed::is_final);
         }
     }
 
@@ -211,18 +210,22 @@ impl Download<'_> {
     async fn authorise(&self, allowed: Allowed, is_audited: bool) -> Result<CopyRecord> {
         let (Retrieval { copies, audit, .. }, caller) = (self.retrieval, self.caller);
         let (copy, purpose) = (self.copy(), self.intent.purpose);
+        copies.drop_outdated_viewers(&copy, purpose)?;
         let record = match self.entitlement {
             Entitlement::Patient(person, encounter) => self.authorise_for_patient(person, encounter, allowed).await?,
             Entitlement::Emergency(case) => {
                 copies.origins.put(&copy, &case.patient, purpose, caller, Some(Limit::Case(case.id())))?;
+                copies.put_grounds(&copy, self.intent, self.entitlement)?;
                 copies.authorise_in_emergency(&copy, case, allowed).await?
             }
             Entitlement::Assigned(limit) => {
                 copies.origins.put(&copy, &[], purpose, caller, Some(limit))?;
+                copies.put_grounds(&copy, self.intent, self.entitlement)?;
                 copies.authorise_assigned(&copy, purpose, allowed).await?
             }
         };
-        if !is_audited {
+        // Only the images name an assigned study's patient, so the record of the offer names nobody.
+        if !is_audited || (allowed.is_complete && matches!(self.entitlement, Entitlement::Assigned(_))) {
             let detail = self.audit_detail();
             audit.record_change(caller, Action::Fetch, Concerning::Copy(copy, self.uid().to_owned()), detail).await;
         }
@@ -254,6 +257,8 @@ impl Download<'_> {
         let is_shared = copies.is_open_to_site(copy, caller, purpose)?;
         let limit = encounter.filter(|_| !is_shared).map(|id| Limit::Encounter { id, is_approved });
         copies.origins.put(copy, &person.identifiers, purpose, caller, limit)?;
+        // Colleagues have no part in the encounter, so a shared copy does not rest on it.
+        copies.put_grounds(copy, self.intent, Entitlement::Patient(person, encounter.filter(|_| !is_shared)))?;
         let scope = FetchScope { holder: &study.site, study: &study.study_uid, purpose, at: clock.now() };
         let record = copies.authorise(copy, person, &scope, allowed, self.intent.seen.size.0).await?;
         if limit.is_none() {

@@ -2,9 +2,8 @@
 
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::history::History;
-use tessera_federation::policy_site;
 use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof};
-use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Purpose, Uid};
+use tessera_policy::{ConsentDecision, ConsentId, Purpose, Uid};
 
 use super::WorkingCopies;
 use crate::Result;
@@ -18,26 +17,16 @@ pub(crate) struct FetchScope<'a> {
 }
 
 impl WorkingCopies {
-    /// Whether a consent is about this node's access to a study.
-    pub(super) fn concerns(&self, terms: &ConsentTerms, study: &Uid) -> bool {
-        let is_ours = match terms.grantee() {
-            Grantee::AllTreatingSites => true,
-            Grantee::Site(site) => self.config.sites.iter().any(|own| policy_site(&own.id) == *site),
-        };
-        is_ours && terms.studies().covers(study)
-    }
-
     /// The grants in force whose evidence the holder can count: its own code, or its own attestation. Each comes with
     /// whether it was revoked at this site.
     fn grants<'a>(&self, found: &'a History, scope: &FetchScope<'_>) -> Result<Vec<(&'a ConsentDetails, bool)>> {
-        let holders = self.ledger.node_of(scope.holder)?.map(|node| node.join.join.sites).unwrap_or_default();
-        let is_holders = |site: &SiteId| holders.iter().any(|declared| declared.id == *site);
+        let is_holders = |site: &SiteId| site == scope.holder;
         let applies = |ConsentDetails { terms, proof, author, .. }: &&ConsentDetails| {
             terms.decision() == ConsentDecision::Grant
                 && terms.purposes().covers(scope.purpose)
                 && terms.not_after().is_none_or(|end| scope.at.0 < end.as_u64())
                 && (matches!(proof, EvidenceProof::Code { site, .. } if is_holders(site)) || is_holders(author))
-                && self.concerns(terms, scope.study)
+                && self.validity.concerns(terms, scope.study)
         };
         let in_force = found.consents.iter().filter(|found| found.revoked.is_none()).map(|found| &found.details);
         in_force.filter(applies).map(|grant| Ok((grant, self.consents.is_revoked_here(&grant.consent)?))).collect()

@@ -16,42 +16,50 @@ use tessera_federation::retrieve::{Allowed, HolderView, NewDisclosure, Requester
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, Manifest, ObjectStatus};
 use tessera_federation::wire::v2::{self, DisclosureBasisPublic, UNREGISTERED};
-use tessera_policy::{Action, Decision, Reason, ReasonCode};
+use tessera_policy::{Action, Decision, Purpose, Reason, ReasonCode, UserAssertion};
 use tessera_storage::engine::Batch;
 
+use super::authoriser::{ConsentCache, Need};
 use super::grounds::{named_assignment, named_case, named_consultation, names_encounter};
 use super::offers::break_glass_of;
 use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, PinStage, Review, Verdict};
-use crate::catalogue::{self, Catalogue, declared};
+use crate::catalogue::{self, Catalogue, StudyRecord, declared};
 use crate::clock::Clock;
-use crate::features::audit::{self, Event};
+use crate::features::audit::Audit;
 use crate::features::break_glass::Cases;
 use crate::features::consultation::CaseBook;
-use crate::features::history::LookupLog;
 use crate::features::peer_review::Assignments;
+use crate::features::recalls::{Disclosed, Position, WatchList};
 use crate::features::registration::Registrations;
+use crate::features::validity::{Ground, Validity, Viewer};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
 use crate::submission::{CommandContext, Commands};
-use crate::{Caller, Result, SiteError, lock};
+use crate::{Result, SiteError, lock};
 
 const GROUNDS_REMEMBERED: usize = 4 * SESSIONS_MAX;
-const PAUSED: &str =
-    "the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
-const IN_DOUBT: &str = "the patient data in this study conflict with the holder's other records, so a patient-wide \
+const PAUSED: &str = "identity-review: the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
+const IN_DOUBT: &str = "identity-conflict: the patient data in this study conflict with the holder's other records, so \
+                        a patient-wide \
                         consent does not cover it; ask the holder to resolve the conflict, or obtain a consent for \
                         this study alone";
-const REVISION_GONE: &str = "the holder no longer has this revision; look the history up again";
+const REVISION_GONE: &str = "revision-gone: the holder no longer has this revision; look the history up again";
 const UNDECIDED: &str = "the holder could not decide now; try again later";
 
+/// The rules that allowed a request, and the study as it was then if the disclosure is to be watched.
+type Allowance = (Grounds, Option<Disclosed>);
+
 pub struct Holder {
+    pub(crate) validity: Arc<Validity>,
+    pub(crate) watched: WatchList,
+    pub(crate) pacs_checks: super::pinning::PacsChecks,
     pub(crate) authoriser: Arc<Authoriser>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) cases: Arc<Cases>,
     pub(crate) assignments: Arc<Assignments>,
     pub(crate) consultations: Arc<CaseBook>,
-    pub(crate) log: Arc<LookupLog>,
+    pub(crate) audit: Arc<Audit>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
@@ -59,7 +67,7 @@ pub struct Holder {
     pub(crate) clock: Arc<Clock>,
     pub(crate) runtime: Arc<dyn Runtime>,
     /// By session, the newest last.
-    pub(crate) recent_grounds: Mutex<VecDeque<(Challenge, Grounds)>>,
+    pub(crate) recent_grounds: Mutex<VecDeque<(Challenge, Allowance)>>,
 }
 
 fn refusal(code: RefusalCode, why: &str) -> Ruling {
@@ -83,6 +91,14 @@ impl Holder {
 
     /// Decides a request whose signature the retrieval session has verified.
     pub async fn rule(&self, request: &RetrievalRequest) -> Result<Ruling> {
+        let ruling = self.ruling_on(request).await?;
+        if let Ruling::Deny { code: RefusalCode::DENIED, reasons } = &ruling {
+            self.audit.record_denied(request, reasons);
+        }
+        Ok(ruling)
+    }
+
+    async fn ruling_on(&self, request: &RetrievalRequest) -> Result<Ruling> {
         let wanted = &request.study;
         // Only a permitted requester learns whether a study is here.
         let no_basis = || Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));
@@ -94,6 +110,9 @@ impl Holder {
         let Some(held) = self.held(wanted)? else { return no_basis() };
         // Before the decision, so that none on a PACS's attributes alone discloses a study that is pinned meanwhile.
         let was_declared = declared::is_declared(self.catalogue.view(), &held.uid)?;
+        // Also before it, so that a correction made while the decision waits is recalled.
+        let study = catalogue::study(self.catalogue.view(), &held.uid)?.filter(|_| Self::is_watched(request));
+        let mut then = study.map(|it| Disclosed::of(&self.validity, &it, request.purpose)).transpose()?;
         let (user, requester) = (request.user.clone(), request.requester_site.clone());
         let access = AccessRequest { user, requester, purpose: request.purpose, action: Action::Fetch, claim };
         let Verdict { decision, until, review, versions } = self.authoriser.decide(&access, &held).await?;
@@ -116,7 +135,13 @@ impl Holder {
         if was_declared {
             return self.pin(uid).await;
         }
-        let verified = self.registrations.manifest_for(wanted)?.filter(|(it, _)| it.status() == ObjectStatus::Verified);
+        if self.needs_confirmation(request)? {
+            return match self.confirm(request).await? {
+                Some(refusal) => Ok(refusal),
+                None => Box::pin(self.ruling_on(request)).await,
+            };
+        }
+        let verified = self.manifest_for(wanted)?.filter(|(it, _)| it.status() == ObjectStatus::Verified);
         let Some((manifest, salt)) = verified else {
             let is_pinned = declared::entry(view, uid)?.is_some_and(|it| it.state != declared::State::Held);
             return Ok(if is_pinned {
@@ -125,14 +150,64 @@ impl Holder {
                 refusal(RefusalCode::NOT_HERE, REVISION_GONE)
             });
         };
-        self.remember(request, Grounds { basis, versions });
+        // No registration keeps this manifest, and a recall needs it.
+        if wanted.revision == UNREGISTERED && self.registrations.manifest(wanted.record, UNREGISTERED)?.is_none() {
+            let mut batch = Batch::new();
+            self.registrations.put_manifest(&mut batch, &manifest, salt);
+            self.store.submit(batch)?;
+        }
+        then.iter_mut().for_each(|it| it.is_unconfirmed = self.pacs_checks.is_unconfirmed(request));
+        self.remember(request, (Grounds { basis, versions }, then));
         let (readings, until) = (self.character_sets(&manifest)?, until.into_iter().chain(case_ends).min());
         Ok(Ruling::Allow(Box::new(Allowed { manifest, salt, readings, until })))
     }
 
     /// Whether a reference still names a study and a manifest here.
     pub(crate) fn can_serve(&self, study: &StudyRef) -> Result<bool> {
-        Ok(self.held(study)?.is_some() && self.registrations.manifest_for(study)?.is_some())
+        Ok(self.held(study)?.is_some() && self.manifest_for(study)?.is_some())
+    }
+
+    /// A revision's manifest and salt, unless it lists an object that was since withdrawn or replaced.
+    fn manifest_for(&self, study: &StudyRef) -> Result<Option<(Manifest, [u8; 16])>> {
+        let is_outdated = self.validity.check(Viewer::Node, &[Ground::Revision(study.clone())])?.is_some();
+        if is_outdated { Ok(None) } else { self.registrations.manifest_for(study) }
+    }
+
+    /// Consultations and peer reviews follow their studies themselves.
+    pub(crate) fn is_watched(request: &RetrievalRequest) -> bool {
+        let is_review = request.purpose == Purpose::QualityReview && named_assignment(&request.basis).is_some();
+        !is_review && named_consultation(&request.basis).is_none()
+    }
+
+    /// Decides an earlier request now, as if its user had each of these positions. It asks no other node.
+    pub(crate) async fn decide_again(
+        &self,
+        request: &RetrievalRequest,
+        study: &StudyRecord,
+        positions: &[Position],
+    ) -> Result<Vec<Decision>> {
+        let Some((claim, _)) = self.claim(request)? else { return Ok(Vec::new()) };
+        let evidence =
+            self.authoriser.evidence(&self.authoriser.held(study)?, Need::Cached, &mut ConsentCache::new()).await?;
+        let decide = |&(role, title): &Position| {
+            let user = UserAssertion::new(request.user.site().clone(), request.user.user().clone(), role, title);
+            let (requester, claim) = (request.requester_site.clone(), claim.clone());
+            let access = AccessRequest { user, requester, purpose: request.purpose, action: Action::Fetch, claim };
+            Ok(self.authoriser.evaluate(&access, &evidence)?.decision)
+        };
+        positions.iter().map(decide).collect()
+    }
+
+    /// Begins to watch the disclosure of an allowed request, and returns the rules that allowed it.
+    pub(crate) fn watch(&self, id: DisclosureId, request: &RetrievalRequest) -> Result<Grounds> {
+        let found =
+            lock(&self.recent_grounds).iter().find(|(of, _)| *of == request.challenge).map(|(_, it)| it.clone());
+        let (grounds, then) = found.ok_or_else(|| SiteError::inconsistent("a disclosure has no decision"))?;
+        if let Some(then) = then {
+            self.watched.add(id, self.now(), request, then)?;
+            self.catalogue.touch(request.study.study_uid.as_str());
+        }
+        Ok(grounds)
     }
 
     fn held(&self, wanted: &StudyRef) -> Result<Option<HeldStudy>> {
@@ -152,14 +227,17 @@ impl Holder {
     fn claim(&self, request: &RetrievalRequest) -> Result<Option<(Claim, Option<UnixMillis>)>> {
         if request.break_glass.is_none() {
             if let Some(id) = named_assignment(&request.basis)
-                && let Some(assignment) = self.assignments.backing(&id, request)?
+                && let Some(assignment) = self.assignments.backing(&self.validity, &id, request)?
             {
                 return Ok(Some((Claim::Assignment, Some(assignment.terms.expires))));
             }
             // A fetch for a consultation rests on its assignment, or on nothing: the copy is not closed by consents.
             if let Some(id) = named_consultation(&request.basis) {
                 let until = Some(self.now().plus_ms(crate::DAY_MS));
-                return Ok(self.consultations.backing(&id, request)?.map(|it| (Claim::Consultation(it), until)));
+                return Ok(self
+                    .consultations
+                    .backing(&self.validity, &id, request)?
+                    .map(|it| (Claim::Consultation(it), until)));
             }
             return Ok(Some((if names_encounter(&request.basis) { Claim::Encounter } else { Claim::None }, None)));
         }
@@ -179,7 +257,7 @@ impl Holder {
     }
 
     /// Keeps a session's grounds for its disclosure, which the session asks for next.
-    fn remember(&self, request: &RetrievalRequest, grounds: Grounds) {
+    fn remember(&self, request: &RetrievalRequest, grounds: Allowance) {
         let mut recent = lock(&self.recent_grounds);
         recent.retain(|(challenge, _)| *challenge != request.challenge);
         if recent.len() == GROUNDS_REMEMBERED {
@@ -214,8 +292,7 @@ impl Holder {
         let public = disclosure.public(&self.ledger.node(), self.runtime.random());
         public.validate()?;
         let challenge = disclosure.signed.request.challenge;
-        let grounds = lock(&self.recent_grounds).iter().find(|(of, _)| *of == challenge).map(|(_, it)| it.clone());
-        let grounds = grounds.ok_or_else(|| SiteError::inconsistent("a disclosure has no decision"))?;
+        let grounds = self.watch(public.disclosure, &disclosure.signed.request)?;
         let mut batch = Batch::new();
         self.store.put(&mut batch, Prefix::Disclosures, public.disclosure.as_bytes(), &disclosure.signed);
         self.store.put(&mut batch, Prefix::DisclosureGrounds, challenge.as_bytes(), &grounds);
@@ -227,23 +304,8 @@ impl Holder {
             drafts.push(draft(v2::DISCLOSURE_BASIS, basis.to_bytes()));
         }
         self.commands.enqueue_all_durably(drafts, batch).await?;
-        if let Err(error) = self.audit(disclosure) {
-            tracing::error!(%error, "failed to write a disclosure to the audit log");
-        }
+        self.audit.record_disclosed(&disclosure.signed.request, disclosure.objects);
         Ok(public.disclosure)
-    }
-
-    /// The transfer does not wait for this record, because the disclosure itself is durable already.
-    fn audit(&self, disclosure: &NewDisclosure) -> Result<()> {
-        let RetrievalRequest { study, user, purpose, .. } = &disclosure.signed.request;
-        let name = format!("{}@{}", user.user(), user.site());
-        let caller = Caller { is_confined: true, ..Caller::operator(study.site.clone(), &name, user.role()) };
-        let (uid, detail) = (study.study_uid.as_str(), format!("{} objects for {purpose}", disclosure.objects));
-        let stored = catalogue::study(self.catalogue.view(), uid)?;
-        let patient = stored.and_then(|stored| self.authoriser.identities.resolve(&stored).ok());
-        let identifiers = patient.into_iter().flat_map(|it| std::iter::once(it.local).chain(it.linked)).collect();
-        let event = Event { study: Some(uid.to_owned()), detail, ..Event::by(&caller, audit::Action::Disclosed) };
-        self.log.submit_event(&caller, event, identifiers).map(drop)
     }
 }
 

@@ -10,6 +10,7 @@
 mod authoriser;
 mod case_access;
 mod copies;
+mod copy_grounds;
 mod devices;
 mod direct;
 mod download;

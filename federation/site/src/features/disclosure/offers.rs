@@ -143,7 +143,7 @@ impl Offers {
             Err(reason) => return Ok(denied(reason)),
         };
         let request = AccessRequest { claim: break_glass_of(&case, budget), ..request };
-        let (studies, withheld) = self.describe(lookup, &request).await?;
+        let (studies, withheld) = self.describe_in_emergency(lookup, &request).await?;
         self.cases.set_answer(&case.id(), Answer::Offered { studies: studies.clone(), withheld }).await?;
         Ok(SiteReply::Studies { studies, withheld })
     }
@@ -191,7 +191,11 @@ impl Offers {
     }
 
     /// The studies that the rules allow, newest first, and how many others the requester may be told of.
-    async fn describe(&self, lookup: &DirectLookup, request: &AccessRequest) -> Result<(Vec<OfferedStudy>, u32)> {
+    pub(super) async fn describe(
+        &self,
+        lookup: &DirectLookup,
+        request: &AccessRequest,
+    ) -> Result<(Vec<OfferedStudy>, u32)> {
         let (authoriser, mut identifiers) = (&self.authoriser, lookup.patient.clone());
         identifiers.retain(|identifier| identifier.defect() != Some(Defect::Placeholder));
         let mut studies = authoriser.identities.studies_under(&identifiers)?;

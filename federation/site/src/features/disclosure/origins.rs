@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::UNREGISTERED;
-use tessera_federation::{AssignmentId, BreakGlassId, ConsultationId};
-use tessera_policy::{Identifier, Purpose, Role};
+use tessera_federation::{AssignmentId, BreakGlassId, ConsultationId, DisclosureId};
+use tessera_policy::{Duty, Identifier, Purpose, Role};
 use tessera_storage::engine::Batch;
 
 use crate::catalogue::copies::{CopyId, CopyRecord};
@@ -19,6 +19,7 @@ use crate::features::consultation::CaseBook;
 use crate::features::encounters::{EncounterBook, EncounterId};
 use crate::features::peer_review::Assignments;
 use crate::features::policy::Policy;
+use crate::features::recalls::{Cause, Position};
 use crate::store::{Prefix, Store};
 use crate::{Caller, Result, SiteConfig, lock};
 
@@ -43,6 +44,17 @@ pub(super) enum Limit {
     Case(BreakGlassId),
     Assignment(AssignmentId),
     Consultation(ConsultationId),
+}
+
+impl Limit {
+    pub(super) const fn duty(self) -> Option<Duty> {
+        match self {
+            Self::Encounter { .. } => Some(Duty::Encounter),
+            Self::Case(_) => None,
+            Self::Assignment(_) => Some(Duty::Order),
+            Self::Consultation(_) => Some(Duty::Consultation),
+        }
+    }
 }
 
 /// For each limited purpose, its users.
@@ -109,6 +121,18 @@ impl CopyOrigins {
         Ok(())
     }
 
+    /// Limits the copy to nobody, until a user is added or the limits are removed.
+    pub(super) fn clear_viewers(&self, copy: &CopyId, purpose: Purpose) -> Result<()> {
+        let (_listing, mut viewers) = (lock(&self.listing), self.viewers(copy)?);
+        viewers.insert(purpose, BTreeMap::new());
+        self.store.write(Prefix::CopyViewers, &copy.bytes(), &viewers).map(drop)
+    }
+
+    /// The copy's disclosures that its holder has recalled.
+    pub(crate) fn recalls(&self, copy: &CopyId) -> Result<BTreeMap<DisclosureId, (Cause, Vec<Position>)>> {
+        Ok(self.store.get(Prefix::CopyRecalls, &copy.bytes())?.unwrap_or_default())
+    }
+
     pub(super) fn forget(&self, copy: &CopyId) -> Result<()> {
         let (_listing, mut batch) = (lock(&self.listing), Batch::new());
         for identifier in self.identifiers(copy)?.iter().filter(|_| copy.revision == UNREGISTERED) {
@@ -119,7 +143,7 @@ impl CopyOrigins {
                 false => self.store.put(&mut batch, Prefix::UnregisteredCopies, &name, &listed),
             }
         }
-        for prefix in [Prefix::CopyOrigins, Prefix::CopyViewers, Prefix::CopyKeys] {
+        for prefix in [Prefix::CopyOrigins, Prefix::CopyViewers, Prefix::CopyKeys, Prefix::CopyRecalls] {
             self.store.delete(&mut batch, prefix, &copy.bytes());
         }
         self.store.submit(batch).map(drop)
@@ -130,7 +154,7 @@ impl CopyOrigins {
     }
 
     /// The site that holds a copy's authorisation for a purpose, if there is one.
-    pub(super) fn site_for(&self, copy: &CopyId, purpose: Purpose) -> Result<SiteId> {
+    pub(crate) fn site_for(&self, copy: &CopyId, purpose: Purpose) -> Result<SiteId> {
         Ok(self.get(copy)?.sites.remove(&purpose).unwrap_or_else(|| self.config.default_site().id.clone()))
     }
 
@@ -139,25 +163,25 @@ impl CopyOrigins {
         Ok(self.store.get(Prefix::UnregisteredCopies, &patient.canonical_bytes())?.unwrap_or_default())
     }
 
-    /// The copy with only those authorisations that the caller may use. An unattended program may use none, because
-    /// no holder would have disclosed the study to it.
+    /// The copy with only those authorisations that were given for the caller.
     pub fn as_seen_by(&self, caller: &Caller, copy: &CopyRecord) -> Result<CopyRecord> {
-        let (mut copy, viewers) = (copy.clone(), self.viewers(&copy.id)?);
-        if caller.is_confined {
-            let (sites, default) = (self.get(&copy.id)?.sites, &self.config.default_site().id);
-            copy.authorisations
-                .retain(|it| *sites.get(&it.purpose).unwrap_or(default) == caller.site && caller.role != Role::Service);
-            // Nor would a holder have disclosed to a quality reviewer what was fetched for care.
-            copy.authorisations
-                .retain(|it| caller.role != Role::QualityReviewer || it.purpose == Purpose::QualityReview);
+        let mut authorisations = Vec::new();
+        for it in &copy.authorisations {
+            authorisations.extend(self.is_entitled(caller, &copy.id, it.purpose)?.then(|| it.clone()));
         }
-        for (purpose, users) in viewers {
-            let limit = users.get(&caller.user).filter(|_| caller.is_confined);
-            if !limit.map_or(Ok(false), |limit| self.lasts(limit, caller, &copy.id))? {
-                copy.authorisations.retain(|it| it.purpose != purpose);
-            }
+        Ok(CopyRecord { authorisations, ..copy.clone() })
+    }
+
+    /// An unattended program is never entitled, because no holder would have disclosed the study to it.
+    pub(crate) fn is_entitled(&self, caller: &Caller, copy: &CopyId, purpose: Purpose) -> Result<bool> {
+        if caller.is_confined && (caller.role == Role::Service || self.site_for(copy, purpose)? != caller.site) {
+            return Ok(false);
         }
-        Ok(copy)
+        let Some(users) = self.viewers(copy)?.remove(&purpose) else { return Ok(true) };
+        users
+            .get(&caller.user)
+            .filter(|_| caller.is_confined)
+            .map_or(Ok(false), |limit| self.lasts(limit, caller, copy))
     }
 
     fn lasts(&self, limit: &Limit, caller: &Caller, copy: &CopyId) -> Result<bool> {

@@ -5,7 +5,9 @@ use tessera_policy::Role;
 use super::record::{Link, LinkKind, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
 use super::{FilmError, MINUTE_MS, Portal};
+use crate::catalogue::declared;
 use crate::features::audit::Action;
+use crate::features::harvest::{self, Confirmation};
 use crate::{Caller, Result};
 
 /// How the audit trail's name for an expert begins.
@@ -26,7 +28,7 @@ const fn session_minutes(kind: LinkKind) -> (u64, u64) {
     }
 }
 
-fn holder_of(link: &Link, expert: Option<&str>) -> Caller {
+pub(super) fn holder_of(link: &Link, expert: Option<&str>) -> Caller {
     let user = match (expert, link.kind()) {
         (Some(expert), _) => format!("{EXPERT_USER}{expert}"),
         (None, LinkKind::Film) => format!("film:{}", link.id),
@@ -73,7 +75,7 @@ impl Portal {
         if !link.token.is(&token.digest()) || link.kind() != kind {
             return Err(FilmError::NotFound.into());
         }
-        self.links.in_force(&link.id)?;
+        self.links.in_force(&link.id).inspect_err(|_| self.links.record_refusal(&link.id, None))?;
         let count = |link: &mut Link| {
             if link.is_locked() {
                 return Err(FilmError::Locked.into());
@@ -96,6 +98,14 @@ impl Portal {
     }
 
     pub(super) async fn begin(&self, session: Session, from: &str) -> Result<(Visit, String)> {
+        let (catalogue, link) = (&self.links.catalogue, self.check(session.clone())?.link);
+        // A declared study is confirmed when it is retrieved.
+        if let Some(uid) = link.subject.study()
+            && !declared::is_declared(catalogue.view(), uid)?
+            && harvest::confirm(catalogue, &self.links.runtime, uid).await? != Confirmation::Current
+        {
+            return Err(FilmError::Busy.into());
+        }
         let visit = self.check(session)?;
         let key = self.sessions.begin(visit.session.clone(), self.links.runtime.random(), self.links.now_ms())?;
         self.links.record(&visit.caller(), &visit.link, Action::SignIn, format!("from {from}")).await;
@@ -117,12 +127,17 @@ impl Portal {
     }
 
     fn check(&self, session: Session) -> Result<Visit> {
-        let link = self.links.in_force(&session.link).map_err(FilmError::NoSession.if_not_found())?;
+        let refused = || self.links.record_refusal(&session.link, session.expert.as_deref());
+        let link = self
+            .links
+            .in_force(&session.link)
+            .inspect_err(|_| refused())
+            .map_err(FilmError::NoSession.if_not_found())?;
         let now_ms = self.links.now_ms();
         let is_invited = |id: &String| link.experts.iter().any(|it| it.id == *id && !it.has_ended(now_ms));
         match now_ms < session.expires_ms && session.expert.as_ref().is_none_or(is_invited) {
             true => Ok(Visit { session, link }),
-            false => Err(FilmError::NoSession.into()),
+            false => Err(FilmError::NoSession.into()).inspect_err(|_| refused()),
         }
     }
 }

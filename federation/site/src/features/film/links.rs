@@ -7,11 +7,12 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::FilmError;
 use super::record::{Link, Subject};
-use crate::catalogue::{self, Catalogue, StudyRecord, holds};
+use crate::catalogue::{self, Catalogue, StudyRecord};
 use crate::clock::Clock;
-use crate::features::audit::{Action, Audit};
+use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
+use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
@@ -22,6 +23,8 @@ const PER_SUBJECT_MAX: usize = 32;
 const EXPIRED_KEPT_MS: u64 = 30 * DAY_MS;
 const SWEEP_INTERVAL: Duration = Duration::from_millis(DAY_MS);
 const SWEPT_MAX: usize = 100_000;
+/// Names the record that says that all links have grounds. No link has this ID.
+const MIGRATED: &[u8] = b"migrated";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkState {
@@ -29,11 +32,13 @@ pub enum LinkState {
     Locked,
     Expired,
     Revoked,
-    /// The study has gone to another patient, is withdrawn, erased or under review, or has become more sensitive.
+    /// The study has gone to another patient, is withdrawn, erased or under review, or has become more sensitive;
+    /// or a crosswalk row that identified the patient was removed.
     Closed,
 }
 
 pub(crate) struct Links {
+    pub validity: Arc<Validity>,
     pub config: Arc<SiteConfig>,
     pub classifier: Arc<Classifier>,
     pub registrations: Arc<Registrations>,
@@ -44,6 +49,29 @@ pub(crate) struct Links {
     pub runtime: Arc<dyn Runtime>,
     /// Held from reading a record until its change is submitted.
     pub changing: Mutex<()>,
+}
+
+fn kind_of(subject: &Subject) -> Derived {
+    if subject.study().is_some() { Derived::Film } else { Derived::Credential }
+}
+
+/// The grounds that a link's own record states.
+fn grounds_of(subject: &Subject) -> Vec<Ground> {
+    let Subject::Film { study, patient, accepted } = subject.clone() else { return Vec::new() };
+    vec![
+        Ground::Patient { study: study.clone(), patient },
+        Ground::Released(study.clone()),
+        Ground::Undoubted(study.clone()),
+        Ground::Class { study, accepted },
+    ]
+}
+
+/// The patient for whom a link was issued, even if its study has since been moved.
+fn concerning(link: &Link) -> Concerning {
+    match link.subject.clone() {
+        Subject::Film { study, patient, .. } => Concerning::Filed { site: link.site.clone(), study, patient },
+        subject => subject.concerning(),
+    }
 }
 
 impl Links {
@@ -89,11 +117,12 @@ impl Links {
             self.store.put(&mut batch, Prefix::PortalLinks, id.as_bytes(), &Link { is_revoked: true, ..self.get(id)? });
         }
         if let Some(id) = evicted {
-            self.store.delete(&mut batch, Prefix::PortalLinks, id.as_bytes());
+            self.delete(&mut batch, &id);
         }
         let ids: Vec<String> = siblings.into_iter().map(|it| it.id).chain([link.id.clone()]).collect();
         self.store.put(&mut batch, Prefix::PortalSubjects, &name, &ids);
         self.store.put(&mut batch, Prefix::PortalLinks, link.id.as_bytes(), link);
+        self.put_grounds(&mut batch, link)?;
         self.store.submit(batch)
     }
 
@@ -120,14 +149,51 @@ impl Links {
 
     /// A film's study, unless it has since gone to another patient, is withheld, or has become more sensitive.
     pub(super) fn study(&self, film: &Subject) -> Result<Option<StudyRecord>> {
-        let Subject::Film { study: uid, patient, accepted } = film else { return Ok(None) };
-        let view = self.catalogue.view();
-        let study = catalogue::study(view, uid)?.filter(|it| it.patient == *patient && it.fetched_from.is_none());
-        let Some(study) = study else { return Ok(None) };
-        let class = self.classifier.classify(&study)?.class;
-        let is_accepted = class.visibility <= accepted.visibility && class.marks.is_subset(&accepted.marks);
-        let is_withheld = holds::is_paused(view, uid)? || self.registrations.is_withdrawn(uid)?;
-        Ok((is_accepted && !is_withheld).then_some(study))
+        let Some(uid) = film.study() else { return Ok(None) };
+        let study = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.fetched_from.is_none());
+        Ok(if self.validity.check(Viewer::Node, &grounds_of(film))?.is_none() { study } else { None })
+    }
+
+    fn is_closed(&self, link: &Link) -> Result<bool> {
+        let rows = self.validity.stored(kind_of(&link.subject), link.id.as_bytes())?.unwrap_or_default();
+        Ok(self.validity.check(Viewer::Node, &[grounds_of(&link.subject), rows].concat())?.is_some())
+    }
+
+    /// Stores the crosswalk rows that join the patient's identifiers. If one was wrong, either person may hold the link.
+    fn put_grounds(&self, batch: &mut Batch, link: &Link) -> Result<()> {
+        let patient = match &link.subject {
+            Subject::Consent(patient) => patient.clone(),
+            Subject::Film { study, .. } => match catalogue::study(self.catalogue.view(), study)? {
+                Some(study) => self.validity.identities.resolve(&study)?.local,
+                None => return Ok(()),
+            },
+        };
+        self.validity.put(batch, kind_of(&link.subject), link.id.as_bytes(), &self.validity.of_patient(&patient)?);
+        Ok(())
+    }
+
+    /// Gives the links of release 0.2 the present rows as their grounds, once.
+    pub(crate) fn derive_missing_grounds(&self) -> Result<()> {
+        if self.validity.stored(Derived::Film, MIGRATED)?.is_some() {
+            return Ok(());
+        }
+        let (mut links, mut batch, now_ms) = (Vec::new(), Batch::new(), self.clock.lower_bound().0);
+        let visit = |_, link: Link| links.extend((!link.has_ended(now_ms)).then_some(link));
+        self.store.vault().for_each(&**self.store.engine(), Prefix::PortalLinks, visit)?;
+        for link in &links {
+            if self.validity.stored(kind_of(&link.subject), link.id.as_bytes())?.is_none() {
+                self.put_grounds(&mut batch, link)?;
+            }
+        }
+        self.validity.put(&mut batch, Derived::Film, MIGRATED, &[]);
+        self.store.submit(batch).map(drop)
+    }
+
+    fn delete(&self, batch: &mut Batch, id: &str) {
+        self.store.delete(batch, Prefix::PortalLinks, id.as_bytes());
+        [Derived::Film, Derived::Credential]
+            .into_iter()
+            .for_each(|kind| self.validity.delete(batch, kind, id.as_bytes()));
     }
 
     pub(super) fn state(&self, link: &Link) -> Result<LinkState> {
@@ -135,7 +201,7 @@ impl Links {
             LinkState::Revoked
         } else if link.has_ended(self.now_ms()) {
             LinkState::Expired
-        } else if link.subject.study().is_some() && self.study(&link.subject)?.is_none() {
+        } else if self.is_closed(link)? {
             LinkState::Closed
         } else if link.is_locked() {
             LinkState::Locked
@@ -153,10 +219,18 @@ impl Links {
         }
     }
 
+    /// Audits that somebody with a link's token was refused.
+    pub(super) fn record_refusal(&self, id: &str, expert: Option<&str>) {
+        if let Ok(link) = self.get(id) {
+            let caller = super::admission::holder_of(&link, expert);
+            self.audit.record_refusal(&caller, &concerning(&link), "the link is not in force");
+        }
+    }
+
     /// Records what has happened, for the auditors of the link's site.
     pub(super) async fn record(&self, caller: &Caller, link: &Link, action: Action, detail: String) {
         let caller = Caller { site: link.site.clone(), ..caller.clone() };
-        self.audit.record_change(&caller, action, link.subject.concerning(), detail).await;
+        self.audit.record_change(&caller, action, concerning(link), detail).await;
     }
 
     /// Deletes the links that expired long ago, and the films of erased studies.
@@ -188,7 +262,7 @@ impl Links {
                 true => self.store.delete(&mut batch, Prefix::PortalSubjects, &subject),
                 false => self.store.put(&mut batch, Prefix::PortalSubjects, &subject, &ids),
             }
-            self.store.delete(&mut batch, Prefix::PortalLinks, id.as_bytes());
+            self.delete(&mut batch, &id);
             self.store.submit(batch)?;
         }
         Ok(())

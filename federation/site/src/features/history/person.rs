@@ -13,6 +13,7 @@ use super::{LookupLog, Occasion, UnreadableRecords};
 use crate::features::identity::{CONFIRMED, Identities, Links, PatientInput};
 use crate::features::policy::LookupGate;
 use crate::features::registration::Registrations;
+use crate::features::validity::Ground;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
@@ -54,6 +55,10 @@ pub struct Person {
     pub(super) studies_under: BTreeMap<(SiteId, RecordId), Identifier>,
     /// Whose links lead from the given identifier to each further one.
     pub(super) linked_by: BTreeMap<Identifier, Vec<SiteId>>,
+    /// The rows and links that were followed.
+    pub(crate) grounds: Vec<Ground>,
+    /// Those of them that lead to each further identifier.
+    pub(super) paths: BTreeMap<Identifier, Vec<Ground>>,
 }
 
 impl Person {
@@ -71,6 +76,12 @@ impl Person {
     pub(crate) fn sites_linking(&self, holder: &SiteId, record: RecordId) -> &[SiteId] {
         let under = self.studies_under.get(&(holder.clone(), record));
         under.and_then(|under| self.linked_by.get(under)).map_or(&[], Vec::as_slice)
+    }
+
+    /// The rows and links that lead there.
+    pub(crate) fn path_to(&self, holder: &SiteId, record: RecordId) -> &[Ground] {
+        let under = self.studies_under.get(&(holder.clone(), record));
+        under.and_then(|under| self.paths.get(under)).map_or(&[], Vec::as_slice)
     }
 
     /// Whether a consent and a study's record lie under the same identifier.
@@ -108,6 +119,9 @@ impl Person {
     }
 }
 
+/// A further identifier, the site that says so, and the row or link that leads there.
+type Step = (Identifier, SiteId, Ground);
+
 /// The breadth-first search over a person's identifiers.
 struct Search {
     queue: VecDeque<Identifier>,
@@ -117,7 +131,7 @@ struct Search {
 }
 
 impl Search {
-    fn follow(&mut self, person: &mut Person, from: &Identifier, to: Identifier, site: SiteId) {
+    fn follow(&mut self, person: &mut Person, from: &Identifier, (to, site, ground): Step) {
         if self.seen.len() == IDENTIFIERS_MAX && !self.seen.contains(&to) {
             if !person.gaps.iter().any(|gap| matches!(gap, Gap::TooManyIdentifiers)) {
                 person.gaps.push(Gap::TooManyIdentifiers);
@@ -128,6 +142,9 @@ impl Search {
                 sites.push(site);
             }
             person.linked_by.insert(to.clone(), sites);
+            let path = person.paths.get(from).into_iter().flatten().chain([&ground]).cloned().collect();
+            person.paths.insert(to.clone(), path);
+            person.grounds.push(ground);
             self.queue.push_back(to);
         }
     }
@@ -187,8 +204,8 @@ impl Persons {
                 search.own_only.insert(unscoped.clone());
                 search.queue.push_back(unscoped);
             }
-            for (other, site) in self.links_from(&identifier, &found)? {
-                search.follow(&mut person, &identifier, other, site);
+            for step in self.links_from(&identifier, &found)? {
+                search.follow(&mut person, &identifier, step);
             }
             self.unreadable.record(&found.problems, self.runtime.monotonic());
             person.add(identifier, keys, found);
@@ -215,12 +232,25 @@ impl Persons {
 
     /// The identifiers that are linked to this one, each with the site that says so. The ledger does not name the other
     /// end of a link under a patient ID, so this node's own links come from its records.
-    fn links_from(&self, identifier: &Identifier, found: &History) -> Result<Vec<(Identifier, SiteId)>> {
+    fn links_from(&self, identifier: &Identifier, found: &History) -> Result<Vec<Step>> {
         let own = &self.config.default_site().id;
-        let local = self.links.linked_here(identifier)?.into_iter().map(|other| (other, own.clone()));
+        let local = self
+            .links
+            .linked_here(identifier)?
+            .into_iter()
+            .map(|other| (other.clone(), own.clone(), Ground::Row(identifier.clone(), other)));
         let in_force = found.links.iter().filter(|link| link.ended.is_none());
-        let named = in_force.filter_map(|link| Some((link.details.other.clone()?, link.details.site.clone())));
-        Ok(local.chain(named).collect())
+        let named = in_force.filter_map(|link| {
+            Some((link.details.other.clone()?, link.details.site.clone(), Ground::Link(link.place.tag)))
+        });
+        let mut steps = Vec::from_iter(local);
+        for (other, site, ground) in named {
+            // This node's own correction counts before the ledger has it.
+            if !(self.config.is_own(&site) && self.identities.were_separated(identifier, &other)?) {
+                steps.push((other, site, ground));
+            }
+        }
+        Ok(steps)
     }
 
     /// A patient ID without this site's scope, while studies that release 8905e2b registered are still under it.

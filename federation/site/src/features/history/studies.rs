@@ -13,7 +13,7 @@ use tessera_policy::{Identifier, PersonName, VisibilityClass};
 
 use super::{Gap, Occasion, Person, Persons};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
-use crate::catalogue::{Catalogue, Description, StudyRecord};
+use crate::catalogue::{self, Catalogue, Description, StudyRecord};
 use crate::clock::Clock;
 use crate::features::disclosure::{IncompleteCopy, WorkingCopies};
 use crate::features::encounters::{Encounter, EncounterBook};
@@ -115,7 +115,12 @@ impl History {
     fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person) -> Result<PatientHistory> {
         let unregistered = self.unregistered_copies(person)?;
         let listed = person.found.current().into_iter().filter(|it| it.details.visibility != VisibilityClass::Hidden);
-        let mut studies = listed.map(|study| self.entry(caller, person, study)).collect::<Result<Vec<_>>>()?;
+        let mut studies = Vec::new();
+        for study in listed {
+            if !self.is_disowned(person, study)? {
+                studies.push(self.entry(caller, person, study)?);
+            }
+        }
         self.add_concealed(caller, person, &unregistered, &mut studies)?;
         for entry in &mut studies {
             self.add_local_images(caller, entry, person, &unregistered)?;
@@ -136,8 +141,9 @@ impl History {
                 .collect(),
             names_disagree: names_disagree(names),
             // Hints name the patient IDs of any of the node's sites.
-            hints: if studies.is_empty() && !self.config.hides_sites_from(caller) {
-                self.input.hints(&patient)?
+            hints: if studies.is_empty() {
+                let is_told = |it: &Hint| *it == Hint::Placeholder || !self.config.hides_sites_from(caller);
+                self.input.hints(&patient)?.into_iter().filter(is_told).collect()
             } else {
                 Vec::new()
             },
@@ -147,6 +153,16 @@ impl History {
             patient,
             studies,
         })
+    }
+
+    /// Whether an own study is no longer this person's, although the ledger does not have its withdrawal yet.
+    fn is_disowned(&self, person: &Person, FoundStudy { details, .. }: &FoundStudy) -> Result<bool> {
+        let Some(shown) = details.shown.as_ref().filter(|_| self.config.is_own(&details.site)) else {
+            return Ok(false);
+        };
+        let own = catalogue::study(self.catalogue.view(), shown.study_uid.as_str())?;
+        Ok(own.is_some_and(|own| !self.identities.belongs_to(&own, &person.identifiers) && own.fetched_from.is_none())
+            && self.registrations.is_awaited(shown.study_uid.as_str())?)
     }
 
     fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
@@ -198,6 +214,11 @@ impl History {
         entry.has_copy = !entry.is_own && has_copy;
         entry.collides = found.collides;
         if let Some(Shown::Own(own)) = found.shown.as_ref().filter(|_| entry.is_own) {
+            if let Some(shown) = entry.study.as_mut()
+                && self.identities.has_noted_doubt(uid)?
+            {
+                shown.state = tessera_policy::ReleaseState::Complete;
+            }
             entry.class = self.classifier.classify(own)?.class;
         }
         entry.description = found.shown.and_then(|shown| match shown {

@@ -10,11 +10,11 @@ use tessera_storage::engine::Batch;
 
 use super::Identities;
 use crate::Result;
-use crate::catalogue::{StudyRecord, summary};
+use crate::catalogue::{self, StudyRecord, declared, holds, summary};
 use crate::store::Prefix;
 
 /// Identifiers of one person that are followed; the same bound as that of a holder's decision.
-const IDENTIFIERS_MAX: usize = 256;
+pub(super) const IDENTIFIERS_MAX: usize = 256;
 
 /// What a study, or the crosswalk row of a patient without studies, says about the person with a local patient ID.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,6 +65,8 @@ impl Identities {
             if identifier == *local && !studies.iter().any(|other| other.description.study == study.description.study) {
                 studies.push(study.clone());
             }
+            // Deleting a misfiled study in the PACS ends the conflict that it caused.
+            studies.retain(|it| !declared::is_deleted(self.catalogue.view(), &it.description.study).unwrap_or(false));
             self.add_to_group(&mut group, &identifier, studies)?;
             for (other, is_supported) in self.paired_with(&identifier)? {
                 if is_supported && seen.len() < IDENTIFIERS_MAX && seen.insert(other.clone()) {
@@ -151,6 +153,45 @@ impl Identities {
             };
             self.changes.local_change();
         }
+        self.note_doubt(
+            uid,
+            holds::is_disputed(self.catalogue.view(), uid)? || (needs_review && self.is_in_doubt(study, resolution)?),
+        )?;
+        if needs_review {
+            let group = self.group_of(study, &resolution.local)?;
+            for (other, _) in &group.studies {
+                if self.first_conflict(group.pairs_with(other))?.is_some() {
+                    self.note_doubt(&other.description.study, true)?;
+                }
+            }
+        }
         Ok(needs_review)
+    }
+
+    /// Whether a study conflicts with its patient's other records, or is claimed for another patient too.
+    pub fn is_under_review(&self, study: &StudyRecord) -> Result<bool> {
+        Ok(holds::is_disputed(self.catalogue.view(), &study.description.study)?
+            || self.is_in_doubt(study, &self.resolve(study)?)?)
+    }
+
+    /// Whether the study's ledger record shows a doubt, or is about to.
+    pub(crate) fn has_noted_doubt(&self, uid: &str) -> Result<bool> {
+        Ok(self.store.get::<String>(Prefix::Doubts, uid.as_bytes())?.is_some())
+    }
+
+    /// Reopens a study whose doubt has begun or ended, so that the registrar publishes that.
+    pub(super) fn note_doubt(&self, uid: &str, is_in_doubt: bool) -> Result<()> {
+        if self.has_noted_doubt(uid)? == is_in_doubt {
+            return Ok(());
+        }
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        match is_in_doubt {
+            true => self.store.put(&mut batch, Prefix::Doubts, uid.as_bytes(), &uid),
+            false => self.store.delete(&mut batch, Prefix::Doubts, uid.as_bytes()),
+        }
+        if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
+            catalogue::reopen(&mut study, &mut batch);
+        }
+        self.store.submit(batch).map(drop)
     }
 }

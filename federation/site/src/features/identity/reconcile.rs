@@ -12,24 +12,28 @@ use tessera_policy::{Identifier, Resolution};
 use tessera_storage::engine::Batch;
 
 use super::{Identities, Links};
-use crate::catalogue::{self, Catalogue, StudyRecord, summary};
+use crate::catalogue::{self, Catalogue, StudyRecord, holds, summary};
 use crate::clock::Clock;
 use crate::features::registration::Registrations;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
 use crate::ports::Runtime;
-use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE};
+use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, retry_on_error};
 use crate::store::{Prefix, Store};
 use crate::{DAY_MS, Result};
 
 /// Raised when the identity rules change, so that every stored study is checked again.
-const RULES_VERSION: u32 = 1;
+const RULES_VERSION: u32 = 2;
 /// Studies that the scan checks in one round.
 const SCAN_PAGE: usize = 256;
 /// Identifier keys that the scan may use in a day, so that clinical lookups go on even with a core of release 8905e2b.
 const SCAN_KEYS_PER_DAY: u64 = 1_000;
 /// How often a scan that has used its keys looks whether a new day has begun.
 const NEW_DAY_CHECK: Duration = Duration::from_secs(600);
+/// Doubts that are evaluated again after a change.
+const DOUBTS_MAX: usize = 100_000;
+/// That is followed by a pause this many times as long.
+const PAUSE_FACTOR: u64 = 20;
 const SCAN: &[u8] = b"scan";
 
 /// How far the stored studies have been checked against the present rules and configuration.
@@ -74,6 +78,7 @@ impl Reconciler {
     pub(super) fn check(&self, study: &StudyRecord) -> Result<()> {
         let resolution = self.identities.resolve(study)?;
         self.identities.update_review_mark(study, &resolution)?;
+        self.catalogue.touch(&study.description.study);
         if !self.is_outdated(study, &resolution)? {
             return Ok(());
         }
@@ -107,6 +112,27 @@ impl Reconciler {
             self.changes.local_change();
             self.runtime.sleep(ROUND_PAUSE).await;
         }
+    }
+
+    /// Notes the doubts that a resend raises, and those that a change of another study or patient ID has resolved.
+    pub(crate) async fn watch_doubts(self: Arc<Self>) -> Result<()> {
+        loop {
+            let (changed, began, this) = (self.changes.on_change(), self.runtime.monotonic(), self.clone());
+            retry_on_error(self.runtime.offload(move || this.update_doubts()).await, "the studies in doubt")?;
+            let pause = Duration::from_millis(self.runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
+            self.runtime.sleep(pause.max(ROUND_PAUSE)).await;
+            changed.await;
+        }
+    }
+
+    pub(crate) fn update_doubts(&self) -> Result<()> {
+        let (view, noted) = (self.catalogue.view(), self.store.all::<String>(Prefix::Doubts, DOUBTS_MAX)?);
+        for uid in holds::studies_with_resends(view, DOUBTS_MAX)?.iter().chain(&noted) {
+            let is_in_doubt =
+                catalogue::study(view, uid)?.map_or(Ok(false), |it| self.identities.is_under_review(&it))?;
+            self.identities.note_doubt(uid, is_in_doubt)?;
+        }
+        Ok(())
     }
 
     /// Checks every stored study after an upgrade or a change of the configured issuers, and ends when that is done.

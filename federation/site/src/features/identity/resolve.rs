@@ -1,12 +1,13 @@
 //! Resolves a study to its identifiers, from the catalogue and the crosswalk.
 
+use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use event_listener::EventListener;
 use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid, UnlinkedReason};
 
-use super::conflicts::Statement;
+use super::conflicts::{IDENTIFIERS_MAX, Statement};
 use super::issuers::Issuers;
 use super::rows::{Rows, crosswalk_from};
 use crate::catalogue::{self, Catalogue, Description, LocalPatient, StudyRecord, summary};
@@ -128,6 +129,33 @@ impl Identities {
             paired.push((local.clone(), self.is_supported(&crosswalk, local, identifier)?));
         }
         Ok(paired)
+    }
+
+    /// The identifiers that rows pair with `identifier`, whether or not the images bear that out.
+    pub(crate) fn in_rows_with(&self, identifier: &Identifier) -> Result<Vec<Identifier>> {
+        let crosswalk = self.rows.crosswalk_around(identifier)?;
+        Ok(crosswalk.identifiers_of(identifier).chain(crosswalk.locals_of(identifier)).cloned().collect())
+    }
+
+    /// Whether a row once paired the two, and none does now.
+    pub(crate) fn were_separated(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
+        let were_paired =
+            self.former_identifiers(one)?.contains(other) || self.former_identifiers(other)?.contains(one);
+        Ok(were_paired && !self.in_rows_with(one)?.contains(other))
+    }
+
+    /// Supported pairings that together reach every identifier of a person.
+    pub(crate) fn rows_joining(&self, patient: &Identifier) -> Result<Vec<(Identifier, Identifier)>> {
+        let (mut rows, mut open) = (Vec::new(), VecDeque::from([patient.clone()]));
+        while let Some(one) = open.pop_front() {
+            for other in self.supported_pairs(&one)? {
+                if rows.len() < IDENTIFIERS_MAX && other != *patient && rows.iter().all(|(_, known)| *known != other) {
+                    rows.push((one.clone(), other.clone()));
+                    open.push_back(other);
+                }
+            }
+        }
+        Ok(rows)
     }
 
     /// The identifiers in supported pairings with `identifier`.

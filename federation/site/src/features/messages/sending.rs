@@ -88,7 +88,8 @@ impl Messages {
 
     /// Refuses new work for a site that has a long backlog. Replies need not ask.
     pub(crate) fn require_room(&self, to: &SiteId) -> Result<()> {
-        let waiting = self.queued()?.iter().filter(|it| it.recipient() == to).count();
+        // Recalls wait for as long as the site runs release 0.2.
+        let waiting = self.queued()?.iter().filter(|it| it.recipient() == to && it.lane.2 != Topic::RECALL).count();
         if waiting < QUEUED_MAX { Ok(()) } else { Err(MessageError::QueueFull.into()) }
     }
 
@@ -163,6 +164,11 @@ impl Messages {
         let request = SiteRequest::Deliver(Message { id, from, to, topic, body: body.into_vec() });
         match self.peers.ask_site(node.join.node_id(), request).await {
             Ok(SiteReply::Delivered) => {}
+            Ok(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) if topic == Topic::RECALL => {
+                // The site is reachable, and takes the recall once it is upgraded.
+                lock(&self.failing).remove(queued.recipient());
+                return Ok(false);
+            }
             Ok(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => {
                 tracing::warn!(to = %queued.recipient(), %id, "a site rejected a message, which is not sent again");
             }

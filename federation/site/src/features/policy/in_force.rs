@@ -96,6 +96,15 @@ impl Policy {
 }
 
 impl InForce {
+    pub(crate) fn has_default_rules(&self) -> bool {
+        self.versions.iter().all(|it| it.version == 0 || it.document_type == PolicyDocument::AccessSettings as u8)
+    }
+
+    /// Leaves out the operator's own rules, which concern only this node's studies.
+    pub(crate) fn ledger_rules_allow(&self, request: &Request) -> bool {
+        self.rules.decide(request).is_allowed()
+    }
+
     pub fn decide(&self, request: &Request) -> Decision {
         let (mut basis, mut reasons) = (Vec::new(), BTreeSet::new());
         for rules in std::iter::once(&self.rules).chain(&self.local_rules) {

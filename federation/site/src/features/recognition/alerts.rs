@@ -16,6 +16,7 @@ use tessera_federation::wire::v2::{self, AssessmentPublic};
 use tessera_federation::{RecognitionId, history, machine};
 use tessera_storage::engine::Batch;
 
+use super::changes::Change;
 use super::decisions::about;
 use super::{Alert, AlertKind, PriorStudy, Prompt, PromptBook, StudyChanges};
 use crate::clock::Clock;
@@ -87,6 +88,8 @@ impl Alerts {
         prompts.sort_by_key(|prompt| std::cmp::Reverse(prompt.alerts.last().map(|alert| alert.at)));
         if !prompts.is_empty() {
             self.audit.record_access(caller, Action::AlertList, Concerning::Nobody, String::new()).await?;
+            let patients = prompts.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();
+            self.audit.record_listed(caller, "alerts", patients).await?;
         }
         Ok(prompts)
     }
@@ -133,7 +136,7 @@ impl Alerts {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         self.ledger.caught_up().await;
         loop {
-            let grew = future::select(self.ledger.on_growth(), self.changes.input.identities.on_row_removal());
+            let grew = future::select(self.ledger.on_growth(), self.changes.validity.identities.on_row_removal());
             let pause = match self.round().await {
                 Ok(true) => None,
                 Ok(false) => {
@@ -184,7 +187,7 @@ impl Alerts {
         let replica = self.ledger.replica();
         let (until, read) = (replica.certified_size().min(replica.size()), lock(&self.progress).read);
         let (mut from, mut needs_all) = (read.unwrap_or(until), read.is_none_or(|read| read < replica.kept().entries));
-        let removals = self.changes.input.identities.row_removals();
+        let removals = self.changes.validity.identities.row_removals();
         needs_all |= std::mem::replace(&mut lock(&self.progress).row_removals, removals) != removals;
         while from < until && !needs_all {
             let leaves = replica.leaves_here(from, until)?;
@@ -235,7 +238,11 @@ impl Alerts {
     /// Adds the alerts that the prompt lacks, and returns whether there were any.
     fn raise(&self, prompt: &mut Prompt, watch: &Watch) -> Result<bool> {
         let Some(decision) = &prompt.decision else { return Ok(false) };
-        let mut changes = self.changes.of(prompt, &decision.study, (&watch.tag, watch.salt.as_ref()))?;
+        let changes = self.changes.of(prompt, &decision.study, (&watch.tag, watch.salt.as_ref()))?;
+        Ok(self.add_alerts(prompt, changes))
+    }
+
+    fn add_alerts(&self, prompt: &mut Prompt, mut changes: Vec<Change>) -> bool {
         // Each revision is seen once, and every other change for as long as it lasts.
         changes.retain(|(kind, assessed)| {
             let mut same = prompt.alerts.iter().filter(|it| (it.kind, &it.assessed) == (*kind, assessed));
@@ -247,7 +254,7 @@ impl Alerts {
             prompt.alerts.push(Alert { kind, at: self.clock.now(), acknowledged_by: None, assessed });
         }
         prompt.alerts.drain(..prompt.alerts.len().saturating_sub(OF_PROMPT_MAX));
-        Ok(has_any)
+        has_any
     }
 
     fn tag_at(&self, index: LedgerIndex) -> Result<Option<Tag>> {
@@ -255,7 +262,8 @@ impl Alerts {
         Ok(Some(StudyPublic::from_bytes(&Leaf::from_bytes(&entry.leaf)?.command.body.public)?.tag))
     }
 
-    /// Finds a later revision's salt among the patient's records, so that its assessments can be read.
+    /// Finds a later revision's salt among the patient's records, so that its assessments can be read, and
+    /// raises the doubt that it publishes.
     async fn read_salt(&self, watch: &Watch) -> Result<()> {
         let prompt = watch.prompts.first().map(|id| self.book.get(id)).transpose()?.flatten();
         for identifier in prompt.iter().flat_map(|prompt| &prompt.identifiers) {
@@ -263,6 +271,13 @@ impl Alerts {
             let studies = history::look_up(self.ledger.replica(), &keys)?.studies;
             if let Some(found) = studies.iter().find(|found| found.place.tag == watch.tag) {
                 let (_updating, mut batch) = (self.book.lock(), Batch::new());
+                for id in watch.prompts.iter().filter(|_| found.details.is_in_doubt()) {
+                    if let Some(mut prompt) = self.book.get(id)?
+                        && self.add_alerts(&mut prompt, vec![(AlertKind::InDoubt, None)])
+                    {
+                        self.book.put(&mut batch, &prompt);
+                    }
+                }
                 self.add(&mut batch, Watch { tag: watch.tag, salt: Some(found.details.salt), prompts: Vec::new() })?;
                 return self.store.submit(batch).map(drop);
             }

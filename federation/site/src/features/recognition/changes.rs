@@ -3,22 +3,20 @@
 use std::sync::Arc;
 
 use tessera_clinical::recognition::Assessed;
-use tessera_federation::machine;
 use tessera_federation::wire::v1::Tag;
 
 use super::{AlertKind, PriorStudy, Prompt};
 use crate::Result;
+use crate::catalogue::copies::Closed;
 use crate::features::assessment::Published;
-use crate::features::identity::PatientInput;
-use crate::ledger::Ledger;
+use crate::features::validity::{Ground, Validity, Viewer};
 
 /// A change, with the assessment that is the cause.
 pub(super) type Change = (AlertKind, Option<Assessed>);
 
 pub struct StudyChanges {
     pub(crate) published: Arc<Published>,
-    pub(crate) input: Arc<PatientInput>,
-    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) validity: Arc<Validity>,
 }
 
 impl StudyChanges {
@@ -40,32 +38,27 @@ impl StudyChanges {
         offered: &PriorStudy,
         (tag, salt): (&Tag, Option<&[u8; 16]>),
     ) -> Result<Vec<Change>> {
-        let unlinked = self.is_unlinked(prompt, offered)?.then_some((AlertKind::Unlinked, None));
-        let changed = match machine::tag(self.ledger.state(), tag)? {
-            Some(record) if record.withdrawn.is_some() => Some((AlertKind::Withdrawn, None)),
-            Some(record) if record.ended.is_some() => Some((AlertKind::Revised, None)),
-            _ => {
-                let is_worse = |now: &Assessed| {
-                    now.quality_obstacle(prompt.item.required_grade).is_some()
-                        || offered.assessed.iter().flat_map(|then| &then.items).any(|item| !now.items.contains(item))
-                };
+        let numbers =
+            offered.mapped_to.iter().map(|it| Ground::Number { patient: prompt.patient.clone(), number: it.clone() });
+        let identity = Vec::from_iter(offered.links.iter().copied().map(Ground::Link).chain(numbers));
+        let unlinked = self.validity.check(Viewer::Node, &identity)?.map(|_| (AlertKind::Unlinked, None));
+        let changed = match self.validity.check(Viewer::Node, &[Ground::Record(*tag)])? {
+            Some(Closed::Withdrawn) => vec![(AlertKind::Withdrawn, None)],
+            Some(_) => vec![(AlertKind::Revised, None)],
+            None => {
                 let present = salt.map(|salt| self.published.assessment(tag, salt)).transpose()?.flatten();
-                present.filter(is_worse).map(|now| (AlertKind::Reassessed, Some(Assessed { has_report: false, ..now })))
+                present.map(|now| reassessments(prompt, offered, now)).unwrap_or_default()
             }
         };
         Ok(unlinked.into_iter().chain(changed).collect())
     }
+}
 
-    fn is_unlinked(&self, prompt: &Prompt, study: &PriorStudy) -> Result<bool> {
-        for link in &study.links {
-            if machine::tag(self.ledger.state(), link)?.is_some_and(|record| record.ended.is_some()) {
-                return Ok(true);
-            }
-        }
-        if study.mapped_to.is_empty() {
-            return Ok(false);
-        }
-        let present = self.input.person_wide(&prompt.patient)?;
-        Ok(study.mapped_to.iter().any(|identifier| !present.contains(identifier)))
-    }
+fn reassessments(prompt: &Prompt, offered: &PriorStudy, now: Assessed) -> Vec<Change> {
+    let then = offered.assessed.clone().unwrap_or_default();
+    let is_worse = now.quality_obstacle(prompt.item.required_grade).is_some()
+        || then.items.iter().any(|item| !now.items.contains(item));
+    let unreported = (then.has_report && !now.has_report).then_some((AlertKind::ReportWithdrawn, None));
+    let worse = is_worse.then_some((AlertKind::Reassessed, Some(Assessed { has_report: false, ..now })));
+    unreported.into_iter().chain(worse).collect()
 }

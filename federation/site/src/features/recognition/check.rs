@@ -16,7 +16,7 @@ use tessera_federation::wire::v2::PromptStep;
 use tessera_policy::{Identifier, VisibilityClass};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::{AlertKind, OrderedItem, PriorStudy, Prompt, PromptBook, RecognitionError};
+use super::{OrderedItem, PriorStudy, Prompt, PromptBook, RecognitionError};
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
 use crate::features::history::{Gap, Occasion, Person, Persons};
@@ -195,7 +195,10 @@ impl OrderChecks {
             let (is_own, is_on_node) = (details.site == *ordering, self.config.is_own(&details.site));
             let prior =
                 Prior { site, is_own, is_on_node, date, modalities: &modalities, region, assessed: assessed.as_ref() };
-            let Some(judged) = scheme.judge(ordered, &prior) else { continue };
+            let Some(mut judged) = scheme.judge(ordered, &prior) else { continue };
+            if details.is_in_doubt() {
+                judged.obstacles = vec![Obstacle::IdentityInDoubt];
+            }
             let linking = person.sites_linking(&details.site, details.record);
             let links =
                 person.found.links.iter().filter(|link| link.ended.is_none() && linking.contains(&link.details.site));
@@ -247,9 +250,7 @@ impl OrderChecks {
     fn recent_prompt(&self, caller: &Caller, patient: &[Identifier], item: &OrderedItem) -> Result<Option<Prompt>> {
         let is_same = |it: &Prompt| it.site == caller.site && it.item.code == item.code;
         let newest = self.book.of_patient(patient)?.into_iter().find(is_same);
-        Ok(newest.filter(|it| {
-            self.clock.now().since(it.at) < SAME_PROMPT_MS && it.alerts.iter().all(|it| it.kind != AlertKind::Unlinked)
-        }))
+        Ok(newest.filter(|it| self.clock.now().since(it.at) < SAME_PROMPT_MS && !it.may_be_of_other_person()))
     }
 
     async fn raise(

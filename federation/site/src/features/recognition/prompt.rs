@@ -80,6 +80,10 @@ pub enum AlertKind {
     Withdrawn,
     /// A link that led to the study was removed, so it may be another person's.
     Unlinked,
+    /// Its holder is reviewing whose study it is.
+    InDoubt,
+    /// It had a report, and has none now.
+    ReportWithdrawn,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -116,6 +120,11 @@ impl Prompt {
     /// Whether the accepted study may no longer stand for the order. A later report or series is no such doubt.
     pub(super) fn is_in_doubt(&self) -> bool {
         self.alerts.iter().any(|alert| alert.kind != AlertKind::Revised)
+    }
+
+    /// Whether the accepted study may be another person's, and so must not be cited in the patient's record.
+    pub fn may_be_of_other_person(&self) -> bool {
+        self.alerts.iter().any(|it| matches!(it.kind, AlertKind::Unlinked | AlertKind::InDoubt))
     }
 
     pub fn has_open_alert(&self) -> bool {

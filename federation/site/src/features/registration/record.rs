@@ -80,7 +80,7 @@ fn counts(study: &StudyRecord, manifest: &Manifest) -> (u32, u32) {
 /// Whether a declared study's record shows what the PACS states now, which its manifest does not commit to.
 pub(super) fn shows_declared(details: &StudyDetails, study: &StudyRecord) -> bool {
     let now = shown(study, study.series, study.objects, ObjectStatus::Declared).ok();
-    details.shown.is_none() || details.shown == now
+    details.shown.clone().is_none_or(|shown| Some(StudyShown { state: ReleaseState::Released, ..shown }) == now)
 }
 
 /// What an open record says of a study.

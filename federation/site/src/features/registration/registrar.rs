@@ -100,6 +100,14 @@ impl Registrar {
         if !self.finish_concealment(&study, &resolution)? || !self.withdraw_outdated(&study, &resolution).await? {
             return Ok(());
         }
+        if study.objects == 0 && !study.is_declared() {
+            // Its only report was withdrawn. An object that has arrived since keeps it open.
+            let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+            if let Some(mut empty) = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.objects == 0) {
+                catalogue::close(&mut empty, &mut batch);
+            }
+            return self.store.submit(batch).map(drop);
+        }
         let visibility = self.classifier.visibility(&study)?;
         if !self.conceal(&study, &resolution, visibility).await? || !self.links.remove_stale(&resolution.local).await? {
             return Ok(());
@@ -189,8 +197,10 @@ impl Registrar {
         self.classifier.put_published(&mut batch, &uid, target.visibility);
         let objects = catalogue::objects_of(self.catalogue.view(), &uid, None)?;
         let manifest = record::manifest(&study, &objects, &target.site, target.record, target.revision)?;
+        let is_in_doubt = target.visibility == VisibilityClass::Open && self.identities.has_noted_doubt(&uid)?;
         let is_current = |found: &&FoundStudy| {
             found.is_of(&manifest)
+                && found.details.is_in_doubt() == is_in_doubt
                 && found.details.visibility == target.visibility
                 && (!study.is_declared() || record::shows_declared(&found.details, &study))
         };
@@ -206,7 +216,10 @@ impl Registrar {
             return self.store.submit(batch).map(drop);
         };
         let (salt, is_unlinked) = (self.runtime.random(), resolution.linked.is_empty());
-        let details = record::details(&study, &manifest, salt, is_unlinked, target.visibility)?;
+        let mut details = record::details(&study, &manifest, salt, is_unlinked, target.visibility)?;
+        if let Some(shown) = details.shown.as_mut().filter(|_| is_in_doubt) {
+            shown.state = tessera_policy::ReleaseState::Complete;
+        }
         if let Some(previous) = &target.previous {
             self.restore.carry_over(&mut batch, previous, &details, slot.tag)?;
         }

@@ -32,13 +32,14 @@ static RULES: LazyLock<Arc<Rules>> = LazyLock::new(|| Arc::new(Rules::federation
 #[derive(Clone)]
 pub struct Host {
     pub config: SiteConfig,
+    pub local_rules: Option<Arc<Rules>>,
     /// How many urgent and bulk commands the outbox holds.
     pub outbox_room: (u64, u64),
     pub credentials: Credentials,
     pub runtime: Arc<TestRuntime>,
     /// Holds the catalogue, the store and the outbox. Writes are durable at once, unless a test changes that.
     pub disk: MemoryEngine,
-    ledger_disk: MemoryEngine,
+    pub ledger_disk: MemoryEngine,
     genesis: Genesis,
     network: Arc<Network>,
 }
@@ -62,7 +63,17 @@ impl Host {
         };
         let [disk, ledger_disk] = [&[CATALOGUE, COPIES, OUTBOX, VAULT][..], &replica::TABLES]
             .map(|tables| MemoryEngine::open(tables).expect("valid tables").auto_flush(true));
-        Self { config, outbox_room: (u64::MAX, u64::MAX), credentials, runtime, disk, ledger_disk, genesis, network }
+        Self {
+            config,
+            local_rules: None,
+            outbox_room: (u64::MAX, u64::MAX),
+            credentials,
+            runtime,
+            disk,
+            ledger_disk,
+            genesis,
+            network,
+        }
     }
 
     /// Cuts the power: whatever is not durable is lost.
@@ -92,13 +103,13 @@ impl Host {
             sealing: credentials.sealing.clone(),
             domain: DomainGenesis::from_bytes(&genesis.domain).expect("a valid genesis"),
             rules: RULES.clone(),
-            local_rules: None,
+            local_rules: self.local_rules.clone(),
             clock: clock::load(&store, &replica, BootId([1; 16]), runtime.clocks().wall).expect("a working disk"),
             replica,
-            catalogue,
+            catalogue: catalogue.clone(),
             store,
             outbox: Arc::new(outbox),
-            ports: Ports { runtime: runtime.clone(), peers, images: Arc::new(NoImages), transfers },
+            ports: Ports { runtime: runtime.clone(), peers, images: Arc::new(NoImages(catalogue)), transfers },
             outcome_handler: None,
         }
     }
@@ -150,5 +161,6 @@ impl Node {
     pub fn retry_conflicts(&self) {
         ok(self.consent.recorder.retry_round());
         ok(self.identity.links.retry_round());
+        ok(self.feeds.merges.round());
     }
 }

@@ -19,7 +19,7 @@ use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
-use crate::catalogue::{ObjectRecord, StudyRecord};
+use crate::catalogue::{self, Catalogue, ObjectRecord, StudyRecord};
 use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, StudyCorrection};
 use crate::{Site, lock};
 
@@ -116,11 +116,21 @@ impl Peers for TestPeers {
 }
 
 /// Objects exist only in the catalogue.
-pub(super) struct NoImages;
+pub(super) struct NoImages(pub Arc<Catalogue>);
 
 impl Images for NoImages {
-    fn correct(&self, _: &StudyRecord, _: &StudyCorrection, _: &dyn Fn(u64)) -> Result<Corrected, ImageError> {
-        Err(ImageError("a test node stores no images".into()))
+    fn correct(&self, study: &StudyRecord, to: &StudyCorrection, _: &dyn Fn(u64)) -> Result<Corrected, ImageError> {
+        let originals = catalogue::objects_of(self.0.view(), &study.description.study, None).expect("a working disk");
+        let mut copies = originals.clone();
+        for ObjectRecord { description: it, hash, .. } in &mut copies {
+            (it.issuer, it.patient_id) = (to.patient.issuer.clone(), to.patient.patient_id.clone());
+            let stated = to.attributes.clone();
+            [it.patient_name, it.sex, it.birth_date] =
+                [stated.name, stated.sex, stated.birth_date].map(Option::unwrap_or_default);
+            *hash = blake3::hash(hash).into();
+        }
+        self.0.replace_objects(&originals, &copies, &to.justification, 1).map_err(|it| ImageError(it.to_string()))?;
+        Ok(Corrected { objects: copies.len() as u64, ..Corrected::default() })
     }
 
     fn inspect(&self, object: &ObjectRecord, _: bool) -> Result<Option<ImageFacts>, ImageError> {

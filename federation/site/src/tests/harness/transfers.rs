@@ -60,6 +60,8 @@ impl TestTransfers {
             Ruling::Deny { code, reasons } => return Err(refused(code, reasons)),
         };
         let (disclosure, objects) = (DisclosureId::of(&holder, retrieval.as_bytes()), manifest.objects.len() as u32);
+        other.disclosure.holder.watch(disclosure, &request).expect("a working disk");
+        other.users.audit.record_disclosed(&request, objects);
         if !transfer.is_joining {
             site.base.catalogue.begin_copy(&transfer.copy, &manifest, time.0, time.0).expect("a working disk");
             (transfer.offered)(disclosure);

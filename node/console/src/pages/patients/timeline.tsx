@@ -166,7 +166,7 @@ function Entry({ study, transfer, showsName, children }: { study: Study; transfe
   const linkedBy = study.linked_by?.filter(name => name !== study.site_name).join(', ');
   const isFetched = study.copy_here || transfer?.state === 'completed';
   const isPartial = !isFetched && (!!study.incomplete_copy || isIncomplete(transfer));
-  const state = term('studyState', study.state, '');
+  const state = !study.identity_in_doubt && term('studyState', study.state, '');
   return (
     <li>
       <time>{formatDate(study.study_date)}</time>
@@ -184,6 +184,7 @@ function Entry({ study, transfer, showsName, children }: { study: Study; transfe
         <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
         {isPartial && transfer && <TransferProgress transfer={transfer} />}
         {!!linkedBy && <p className="muted">{t('linked', { sites: linkedBy })}</p>}
+        {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
         {study.collides && <Notice type="warning" title={t('collides')} />}
       </div>
       <div className="row">{children}</div>

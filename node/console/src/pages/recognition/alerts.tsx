@@ -11,6 +11,7 @@ import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { promptRoute } from './link';
 import { PendingPrompts, usePendingPrompts } from './pending';
+import { Recalls, useRecalls } from './recalls';
 
 type Prompt = Schema['Prompt'];
 
@@ -29,7 +30,7 @@ function useAlerts() {
 
 export function AlertCount() {
   const { t } = useText();
-  const pending = usePendingPrompts().data?.length ?? 0;
+  const pending = (usePendingPrompts().data?.length ?? 0) + (useRecalls().data?.length ?? 0);
   const count = (useAlerts().data?.length ?? 0) + pending;
   return <Badge className="count" count={count} title={t(pending ? 'pendingCount' : 'alertCount', { count })} />;
 }
@@ -58,6 +59,7 @@ export function Alerts() {
   );
   return (
     <>
+      <Recalls />
       <PendingPrompts />
       <p className="muted">{t('alertsHelp')}</p>
       <Loaded query={query}>{table}</Loaded>

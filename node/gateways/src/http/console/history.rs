@@ -121,6 +121,9 @@ fn hospital(study: &HistoryStudy) -> String {
 }
 
 fn state(study: &HistoryStudy) -> String {
+    if study.identity_in_doubt {
+        return "患者身份待核实 (identity under review)".into();
+    }
     let version = if study.revision > 1 { format!(", version {}", study.revision) } else { String::new() };
     format!("{}{version}{}", study.state, if study.certified { "" } else { ", not yet certified" })
 }

@@ -1,0 +1,124 @@
+//! The grounds of a working copy's authorisation for one purpose.
+
+use std::collections::BTreeSet;
+
+use tessera_federation::history::{self, FoundLink};
+use tessera_federation::retrieve::Intent;
+use tessera_policy::{Duty, Modality, Purpose, Uid};
+use tessera_storage::engine::Batch;
+
+use super::WorkingCopies;
+use super::download::Entitlement;
+use crate::Result;
+use crate::catalogue::copies::{self, Authorisation, CopyId, CopyRecord};
+use crate::features::history::Person;
+use crate::features::registration::modalities;
+use crate::features::validity::{Derived, Ground, Permission, WITHOUT_CONSENTS};
+
+fn name(copy: &CopyId, purpose: Purpose) -> Vec<u8> {
+    [&copy.bytes(), purpose.as_str().as_bytes()].concat()
+}
+
+fn modalities_in_ledger(person: &Person, copy: &CopyId) -> BTreeSet<Modality> {
+    let revisions = person.found.studies.iter().filter(|it| it.details.record == copy.record);
+    revisions.filter_map(|it| it.details.shown.as_ref()).flat_map(|it| it.modalities.clone()).collect()
+}
+
+impl WorkingCopies {
+    pub(super) fn grounds(&self, record: &CopyRecord, authorisation: &Authorisation) -> Result<Vec<Ground>> {
+        let (copy, &Authorisation { purpose, disclosure, seen, .. }) = (&record.id, authorisation);
+        let mut grounds = vec![
+            Ground::Entitlement { copy: copy.clone(), purpose },
+            Ground::Consents { copy: copy.clone(), study: record.study.description.study.clone(), seen },
+            Ground::Disclosure { copy: copy.clone(), id: disclosure },
+        ];
+        let stored = self.validity.stored(Derived::WorkingCopy, &name(copy, purpose))?;
+        grounds.extend(stored.map_or_else(|| self.derived_grounds(record, authorisation), Ok)?);
+        // A copy's own modalities are known only once it is complete.
+        if let Some(Ground::Rules(permission)) = grounds.last_mut() {
+            permission.modalities.extend(modalities(&record.study));
+        }
+        Ok(grounds)
+    }
+
+    /// Stores the identity links that led to the study, and what the holder has allowed.
+    pub(super) fn put_grounds(&self, copy: &CopyId, intent: &Intent, entitlement: Entitlement<'_>) -> Result<()> {
+        let rules = |duty, modalities| {
+            Result::<_>::Ok(Ground::Rules(Box::new(Permission {
+                user: Some(intent.user.clone()),
+                holder: copy.holder.clone(),
+                study: intent.study.study_uid.clone(),
+                modalities,
+                purpose: intent.purpose,
+                duty,
+                versions: self.validity.policy.in_force(&copy.holder)?.versions.clone(),
+            })))
+        };
+        let grounds = match entitlement {
+            Entitlement::Patient(person, encounter) => {
+                let rules = rules(encounter.map(|_| Duty::Encounter), modalities_in_ledger(person, copy))?;
+                person.grounds.iter().cloned().chain([rules]).collect()
+            }
+            // No rule ends an emergency, but a wrong row of this site may have named another person to the holder.
+            Entitlement::Emergency(case) => {
+                let mut rows = case.patient.first().map_or(Ok(Vec::new()), |it| self.validity.of_patient(it))?;
+                rows.retain(
+                    |it| matches!(it, Ground::Row(a, b) if case.patient.contains(a) && case.patient.contains(b)),
+                );
+                rows
+            }
+            Entitlement::Assigned(limit) => vec![rules(limit.duty(), BTreeSet::new())?],
+        };
+        let mut batch = Batch::new();
+        self.validity.put(&mut batch, Derived::WorkingCopy, &name(copy, intent.purpose), &grounds);
+        self.store.submit(batch).map(drop)
+    }
+
+    /// The grounds of a copy that an earlier release fetched: the links that were in force then, and the present rules.
+    fn derived_grounds(&self, copy: &CopyRecord, authorisation: &Authorisation) -> Result<Vec<Ground>> {
+        let &Authorisation { purpose, seen, .. } = authorisation;
+        if seen == WITHOUT_CONSENTS {
+            return Ok(Vec::new());
+        }
+        let links = history::look_up(self.ledger.replica(), &self.validity.keys_of(&copy.id)?)?.links;
+        let named = || links.iter().filter(|it| it.details.other.is_some());
+        let was_used = |it: &&FoundLink| it.place.index.0 < seen && it.ended.is_none_or(|end| end.0 >= seen);
+        let is_replaced = |it: &FoundLink| {
+            it.ended.is_some() && named().any(|other| other.ended.is_none() && other.details.other == it.details.other)
+        };
+        let used = named().filter(was_used).filter(|it| !is_replaced(it));
+        let mut grounds = Vec::from_iter(used.map(|it| Ground::Link(it.place.tag)));
+        // Only this node's crosswalk leads from a patient ID to a person-wide number.
+        if let [typed, number, ..] = &self.origins.identifiers(&copy.id)?[..]
+            && !typed.kind().is_person_wide()
+            && number.kind().is_person_wide()
+        {
+            grounds.push(Ground::Row(typed.clone(), number.clone()));
+        }
+        grounds.push(Ground::Rules(Box::new(Permission {
+            user: None,
+            holder: copy.id.holder.clone(),
+            study: Uid::parse(&copy.study.description.study)?,
+            modalities: BTreeSet::new(),
+            purpose,
+            duty: Some(Duty::Encounter),
+            versions: Vec::new(),
+        })));
+        Ok(grounds)
+    }
+
+    /// A new decision for one user must not reopen a corrected or recalled copy to those who had it before.
+    pub(super) fn drop_outdated_viewers(&self, copy: &CopyId, purpose: Purpose) -> Result<()> {
+        let Some(record) = copies::copy(self.catalogue.view(), copy)? else { return Ok(()) };
+        match self.why_closed(&record, Some(purpose)) {
+            Ok(Some(why)) if why.is_final() => self.origins.clear_viewers(copy, purpose),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn forget_grounds(&self, copy: &CopyId) -> Result<()> {
+        let mut batch = Batch::new();
+        Purpose::ALL.iter().for_each(|it| self.validity.delete(&mut batch, Derived::WorkingCopy, &name(copy, *it)));
+        self.store.submit(batch).map(drop)
+    }
+}

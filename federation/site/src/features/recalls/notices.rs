@@ -1,0 +1,127 @@
+//! Receives recalls: closes the working copy, and keeps a notice until somebody acknowledges it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::wire::encode;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::retrieve::wire::v1::SignedReceipt;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Message;
+use tessera_policy::Identifier;
+use tessera_storage::engine::Batch;
+
+use super::{Cause, Recall};
+use crate::catalogue::copies::{self, CopyId};
+use crate::catalogue::{Catalogue, outside};
+use crate::clock::Clock;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::disclosure::CopyOrigins;
+use crate::features::messages::MessageHandler;
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result};
+
+const LISTED_MAX: usize = 10_000;
+/// Recalled disclosures of one copy, and users of one notice.
+const OF_STUDY_MAX: usize = 4_096;
+
+/// The recalls of one study for one cause. The order of fields is part of the disk format.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Notice {
+    pub id: String,
+    pub site: SiteId,
+    pub at: UnixMillis,
+    pub recall: Recall,
+    /// For whom the study was fetched, if its copy was still here.
+    pub patient: Vec<Identifier>,
+    pub users: BTreeSet<String>,
+    /// The study was sent to a device, which no recall reaches.
+    pub is_exported: bool,
+}
+
+impl Notice {
+    fn is_for(&self, caller: &Caller) -> bool {
+        let is_private = self.recall.label.is_private && caller.is_confined;
+        caller.may_see(self.site.as_str()) && (!is_private || self.users.contains(&caller.user))
+    }
+}
+
+pub struct RecallNotices {
+    pub(crate) origins: Arc<CopyOrigins>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) clock: Arc<Clock>,
+}
+
+impl RecallNotices {
+    pub fn open_count(&self) -> Result<usize> {
+        Ok(self.store.all::<Notice>(Prefix::RecallNotices, LISTED_MAX)?.len())
+    }
+
+    /// Newest first.
+    pub async fn list(&self, caller: &Caller) -> Result<Vec<Notice>> {
+        let mut notices = self.store.all::<Notice>(Prefix::RecallNotices, LISTED_MAX)?;
+        notices.retain(|it| it.is_for(caller));
+        notices.sort_by_key(|it| Reverse(it.at));
+        if !notices.is_empty() {
+            self.audit.record_access(caller, Action::AlertList, Concerning::Nobody, "recalls".into()).await?;
+            let patients = notices.iter().map(|it| Concerning::Identifiers(it.patient.clone())).collect();
+            self.audit.record_listed(caller, "recalls", patients).await?;
+        }
+        Ok(notices)
+    }
+
+    /// Deletes a notice, unless a colleague has already. The audit trail keeps who did.
+    pub async fn acknowledge(&self, caller: &Caller, id: &str) -> Result<()> {
+        caller.assertion()?;
+        let notice = self.store.get::<Notice>(Prefix::RecallNotices, id.trim().as_bytes())?;
+        let Some(Notice { id, site, recall, patient, .. }) = notice.filter(|it| it.is_for(caller)) else {
+            return Ok(());
+        };
+        let ticket = self.store.remove(Prefix::RecallNotices, id.as_bytes())?;
+        let detail =
+            format!("recall of {} by {}: {}", recall.study.study_uid, recall.study.site, <&str>::from(recall.cause));
+        let (caller, about) = (Caller { site, ..caller.clone() }, Concerning::Identifiers(patient));
+        self.audit.record_change(&caller, Action::AlertAcknowledged, about, detail).await;
+        self.store.durable(ticket).await
+    }
+
+    fn put_notice(&self, batch: &mut Batch, site: &SiteId, recall: Recall, patient: Vec<Identifier>) -> Result<()> {
+        let subject = encode(&(site, &recall.study.site, &recall.study.study_uid, recall.cause, &recall.label));
+        let id = format!("{:016x}", self.store.vault().name_hash(&subject));
+        let known = self.store.get::<Notice>(Prefix::RecallNotices, id.as_bytes())?;
+        let (mut users, earlier) = known.map(|it| (it.users, it.patient)).unwrap_or_default();
+        users.extend((users.len() < OF_STUDY_MAX).then(|| recall.user.to_string()));
+        let patient = if earlier.is_empty() { patient } else { earlier };
+        let is_exported = outside::is_study(self.catalogue.view(), recall.study.study_uid.as_str())?;
+        let notice = Notice { id, site: site.clone(), at: self.clock.now(), recall, patient, users, is_exported };
+        self.store.put(batch, Prefix::RecallNotices, notice.id.as_bytes(), &notice);
+        Ok(())
+    }
+}
+
+impl MessageHandler for RecallNotices {
+    fn receive(&self, message: &Message, mut batch: Batch) -> Result<bool> {
+        let Some(recall) = Recall::from_bytes(&message.body).ok().filter(|it| it.study.site == message.from) else {
+            return Ok(false);
+        };
+        let copy =
+            CopyId { holder: message.from.clone(), record: recall.study.record, revision: recall.study.revision };
+        let (is_here, mut recalled) =
+            (copies::copy(self.catalogue.view(), &copy)?.is_some(), self.origins.recalls(&copy)?);
+        if is_here && recall.cause != Cause::Unconfirmed && recalled.len() < OF_STUDY_MAX {
+            recalled.insert(recall.disclosure, (recall.cause, recall.only_for.clone()));
+            self.store.put(&mut batch, Prefix::CopyRecalls, &copy.bytes(), &recalled);
+        }
+        let receipt = self.store.get::<SignedReceipt>(Prefix::SignedReceipts, recall.disclosure.as_bytes())?;
+        let was_received = is_here || receipt.is_some_and(|it| it.receipt.commitment == recall.study.commitment);
+        // That warning is sent with the disclosure, and may overtake it.
+        if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted {
+            self.put_notice(&mut batch, &message.to, recall, self.origins.identifiers(&copy)?)?;
+        }
+        self.store.submit(batch).map(|_| true)
+    }
+}

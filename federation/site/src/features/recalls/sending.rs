@@ -1,0 +1,218 @@
+//! Checks the holder's disclosures, and recalls those whose grounds have failed.
+//!
+//! A changed study is checked at once. All are swept at startup, and after a change of rules or crosswalk rows.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future;
+use tessera_consensus::UnixMillis;
+use tessera_consensus::wire::encode;
+use tessera_federation::retrieve::wire::v1::{SignedReceipt, SignedRequest};
+use tessera_federation::wire::v2::Topic;
+use tessera_policy::{Decision, Level, Role, Title};
+use tessera_storage::engine::Batch;
+
+use super::watch_list::Watch;
+use super::{Cause, Disclosed, Position, Recall};
+use crate::catalogue::copies::Closed;
+use crate::catalogue::{self, StudyRecord};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::disclosure::Holder;
+use crate::features::messages::Messages;
+use crate::features::validity::Viewer;
+use crate::retry::{ROUND_PAUSE, Round, retry_on_error};
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result};
+
+/// The longest lifetime that a node can give its working copies.
+const WATCHED_MS: u64 = 366 * DAY_MS;
+/// A rule change is applied to disclosures up to this age. The requester applies it to all its copies.
+const RULE_CHANGE_MS: u64 = 30 * DAY_MS;
+/// Studies that a sweep checks before changed ones have their turn again.
+const SWEEP_PAGE: usize = 64;
+/// A sweep is followed by a pause this many times as long.
+const PAUSE_FACTOR: u64 = 10;
+
+pub struct Recalls {
+    pub(crate) holder: Arc<Holder>,
+    pub(crate) messages: Arc<Messages>,
+    pub(crate) audit: Arc<Audit>,
+    /// When this process started. The operator's rule file changes only with a restart.
+    pub(crate) started_ms: u64,
+}
+
+impl Recalls {
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        self.holder.ledger.caught_up().await;
+        future::try_join(self.follow_studies(), self.sweep_after_changes()).await.map(drop)
+    }
+
+    async fn follow_studies(self: &Arc<Self>) -> Result<()> {
+        let Holder { catalogue, runtime, .. } = &*self.holder;
+        loop {
+            let touched = catalogue.on_touched();
+            self.check_touched().await?;
+            runtime.sleep(ROUND_PAUSE).await;
+            touched.await;
+        }
+    }
+
+    async fn sweep_after_changes(self: &Arc<Self>) -> Result<()> {
+        let Holder { catalogue, runtime, validity, .. } = &*self.holder;
+        loop {
+            let (changed, began, this) = (validity.changes.on_change(), runtime.monotonic(), self.clone());
+            let studies = runtime.offload(move || this.watched_studies()).await?;
+            for (number, page) in studies.chunks(SWEEP_PAGE).enumerate() {
+                if number > 0 {
+                    runtime.sleep(ROUND_PAUSE).await;
+                }
+                page.iter().for_each(|study| catalogue.touch(study));
+            }
+            let pause = Duration::from_millis(runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
+            runtime.sleep(pause.max(ROUND_PAUSE)).await;
+            changed.await;
+        }
+    }
+
+    pub(crate) fn watched_studies(&self) -> Result<Vec<String>> {
+        retry_on_error(self.watch_older(), "the disclosures of an earlier release")?;
+        self.holder.watched.studies()
+    }
+
+    /// Watches the disclosures of earlier releases, once, with the present facts as their grounds.
+    fn watch_older(&self) -> Result<()> {
+        let Holder { store, catalogue, validity, .. } = &*self.holder;
+        if store.get::<Vec<Watch>>(Prefix::WatchedDisclosures, b"")?.is_some() {
+            return Ok(());
+        }
+        let mut receipts = Vec::new();
+        store.vault().for_each(&**store.engine(), Prefix::SignedReceipts, |_, it: SignedReceipt| {
+            receipts.extend((!self.is_outdated(it.receipt.time)).then_some((it.receipt.disclosure, it.receipt.time)));
+        })?;
+        for (id, at) in receipts {
+            if let Some(SignedRequest { request, .. }) = store.get(Prefix::Disclosures, id.as_bytes())?
+                && let Some(study) = catalogue::study(catalogue.view(), request.study.study_uid.as_str())?
+                && Holder::is_watched(&request)
+                // Otherwise the present name may be another patient's. The ledger has closed that copy.
+                && self.holder.can_serve(&request.study)?
+            {
+                self.holder.watched.add(id, at, &request, Disclosed::of(validity, &study, request.purpose)?)?;
+            }
+        }
+        store.write(Prefix::WatchedDisclosures, b"", &Vec::<Watch>::new()).map(drop)
+    }
+
+    fn is_outdated(&self, disclosed: UnixMillis) -> bool {
+        self.holder.clock.lower_bound().since(disclosed) > WATCHED_MS
+    }
+
+    pub(crate) async fn check_touched(self: &Arc<Self>) -> Result<()> {
+        for uid in self.holder.catalogue.take_touched() {
+            if retry_on_error(self.check_study(&uid).await, "a study's disclosures")? == Round::Retry {
+                self.holder.catalogue.touch(&uid);
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_study(self: &Arc<Self>, uid: &str) -> Result<()> {
+        for before in self.holder.watched.of(uid)? {
+            let Some(study) = catalogue::study(self.holder.catalogue.view(), uid)? else { break };
+            let (this, mut watch, present) = (self.clone(), before.clone(), study.clone());
+            let compare = move || this.corrections(&mut watch, &present).map(|causes| (watch, causes));
+            let (mut watch, mut causes) = self.holder.runtime.offload(compare).await?;
+            let is_open = watch.told.iter().chain(&causes).all(|(cause, _)| *cause == Cause::Unconfirmed);
+            if is_open && self.is_restricted(&mut watch, &study).await? {
+                causes.push((Cause::Restricted, 0));
+            }
+            let only_for =
+                if is_open && causes.is_empty() { self.newly_refused(&mut watch, &study).await? } else { Vec::new() };
+            causes.extend(watch.then.is_unconfirmed.then_some((Cause::Unconfirmed, 0)));
+            causes.retain(|cause| watch.told.insert(*cause));
+            if watch != before || self.is_outdated(watch.at) {
+                let partial = (!only_for.is_empty()).then_some((Cause::Restricted, only_for));
+                self.send(watch, causes.iter().map(|it| (it.0, Vec::new())).chain(partial).collect()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn corrections(&self, watch: &mut Watch, study: &StudyRecord) -> Result<Vec<(Cause, u32)>> {
+        let (validity, mut causes) = (&self.holder.validity, Vec::new());
+        match validity.check(Viewer::Node, &watch.then.grounds)? {
+            Some(Closed::Withdrawn) if validity.registrations.has_erasure_decision(&study.description.study)? => {
+                return Ok(vec![(Cause::Restricted, 0)]);
+            }
+            Some(why @ (Closed::Moved | Closed::Withdrawn)) => return Ok(vec![(why.into(), 0)]),
+            why => causes.extend(why.map(|why| (why.into(), 0))),
+        }
+        let hash = blake3::hash(&encode(study)).into();
+        if std::mem::replace(&mut watch.compared, hash) != hash {
+            causes.extend(validity.lost_objects(&watch.request.study)?.map(|(why, count)| (why.into(), count)));
+        }
+        Ok(causes)
+    }
+
+    /// Decides again if the study's class or the rules have changed. Neither ends an emergency.
+    async fn is_restricted(&self, watch: &mut Watch, study: &StudyRecord) -> Result<bool> {
+        let (validity, Watch { then, request, at, .. }) = (&self.holder.validity, watch);
+        let (class, policy) =
+            (validity.classifier.classify(study)?.class, validity.policy.in_force(&request.study.site)?);
+        let has_new_rules = then.versions != policy.versions && self.holder.now().since(*at) < RULE_CHANGE_MS;
+        let is_exempt = request.break_glass.is_some() && class.visibility <= then.class.visibility;
+        if is_exempt || (then.class == class && !has_new_rules) {
+            return Ok(false);
+        }
+        (then.class, then.versions) = (class, policy.versions.clone());
+        let decided = self.holder.decide_again(request, study, &[(request.user.role(), request.user.title())]).await;
+        Ok(!decided.is_ok_and(|all| all.iter().any(Decision::is_allowed)))
+    }
+
+    /// The requester's users whom the operator's rule file refuses, unless the requester has been told.
+    async fn newly_refused(&self, watch: &mut Watch, study: &StudyRecord) -> Result<Vec<Position>> {
+        let is_due = watch.refused.1 != self.started_ms && self.holder.now().since(watch.at) < RULE_CHANGE_MS;
+        if !is_due || !self.holder.validity.policy.has_local_rules() || watch.request.break_glass.is_some() {
+            return Ok(Vec::new());
+        }
+        let titles = || Title::ALL.iter().copied().map(Some).chain([None]);
+        let roles = BTreeSet::from([
+            Role::Physician,
+            Role::Radiologist,
+            Role::Technologist,
+            Role::Nurse,
+            watch.request.user.role(),
+        ]);
+        let all = Vec::from_iter(roles.into_iter().flat_map(|role| titles().map(move |title| (role, title))));
+        let is_by_site = |it: &Decision| matches!(it, Decision::Deny { reasons } if reasons.iter().any(|it| it.level == Some(Level::Site)));
+        let decided = self.holder.decide_again(&watch.request, study, &all).await?;
+        let refused = Vec::from_iter(all.into_iter().zip(decided).filter(|(_, it)| is_by_site(it)).map(|(it, _)| it));
+        let (told, _) = std::mem::replace(&mut watch.refused, (refused.clone(), self.started_ms));
+        Ok(if told == refused { Vec::new() } else { refused })
+    }
+
+    /// Queues the recalls, and stores or ends the watch in the same write.
+    async fn send(&self, watch: Watch, causes: Vec<(Cause, Vec<Position>)>) -> Result<()> {
+        let (Watch { id, request, then, .. }, mut batch) = (&watch, Batch::new());
+        let (study, to) = (&request.study, &request.requester_site);
+        for (cause, only_for) in causes.clone() {
+            let (user, label) = (request.user.user().clone(), then.label.clone());
+            let recall = Recall { disclosure: *id, study: study.clone(), user, cause, label, only_for };
+            self.messages.put(&mut batch, (study.site.clone(), to.clone(), Topic::RECALL), *id.as_bytes(), &recall)?;
+        }
+        // What becomes of a moved study is the second patient's business.
+        let has_ended = self.is_outdated(watch.at) || watch.told.contains(&(Cause::Moved, 0));
+        self.holder.watched.update(study.study_uid.as_str(), batch, |all| match has_ended {
+            true => all.retain(|it| it.id != *id),
+            false => all.iter_mut().filter(|it| it.id == *id).for_each(|it| it.clone_from(&watch)),
+        })?;
+        for (cause, _) in causes {
+            self.messages.wake();
+            let about = Concerning::Identifiers(then.patient.clone());
+            let detail = format!("{} from {to}: {}", study.study_uid, <&str>::from(cause));
+            self.audit.record_change(&Caller::anonymous(study.site.clone()), Action::Recalled, about, detail).await;
+        }
+        Ok(())
+    }
+}

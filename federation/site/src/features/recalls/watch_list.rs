@@ -1,0 +1,128 @@
+//! The holder's disclosures that may still be recalled, by study. The order of fields is part of the disk format.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::UnixMillis;
+use tessera_federation::DisclosureId;
+use tessera_federation::retrieve::wire::v1::RetrievalRequest;
+use tessera_federation::wire::v2::{DocumentVersion, OFFERED_TEXT_CHARS_MAX};
+use tessera_policy::{Identifier, Purpose, VisibilityClass};
+use tessera_storage::engine::Batch;
+
+use super::{Cause, Label, Position};
+use crate::catalogue::StudyRecord;
+use crate::features::sensitivity::Class;
+use crate::features::validity::{Ground, Validity};
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
+
+/// Disclosures of one study; the oldest makes room.
+const OF_STUDY_MAX: usize = 1_024;
+
+/// A study as it was when the holder decided.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Disclosed {
+    pub(super) patient: Vec<Identifier>,
+    pub(super) grounds: Vec<Ground>,
+    pub(super) class: Class,
+    pub(super) versions: Vec<DocumentVersion>,
+    pub(super) label: Label,
+    pub is_unconfirmed: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Watch {
+    pub id: DisclosureId,
+    pub at: UnixMillis,
+    pub request: RetrievalRequest,
+    pub then: Disclosed,
+    /// A hash of the study's record when its objects were last compared.
+    pub compared: [u8; 32],
+    /// The recalls so far, each with the number of objects that it was about.
+    pub told: BTreeSet<(Cause, u32)>,
+    /// Whom the operator's rule file refuses, and the run of this node that found that out.
+    pub refused: (Vec<Position>, u64),
+}
+
+impl Disclosed {
+    pub fn of(validity: &Validity, study: &StudyRecord, purpose: Purpose) -> Result<Self> {
+        let (mut grounds, class) = (validity.of_study(study)?, validity.classifier.classify(study)?.class);
+        // A consent that names a study opens it despite a doubt.
+        if validity.identities.is_under_review(study)? {
+            grounds.retain(|it| !matches!(it, Ground::Undoubted(_)));
+        }
+        // The consent or the encounter may have been under any identifier that the rows joined.
+        let resolution = validity.identities.resolve(study)?;
+        grounds.extend(validity.of_patient(&resolution.local)?);
+        let patient = std::iter::once(resolution.local).chain(resolution.linked).collect();
+        let text = |text: &str| text.chars().take(OFFERED_TEXT_CHARS_MAX).collect();
+        let label = Label {
+            patient_name: text(&study.description.patient_name),
+            study_date: text(&study.description.study_date),
+            is_private: class.visibility != VisibilityClass::Open
+                || !matches!(purpose, Purpose::Treatment | Purpose::Recognition),
+        };
+        Ok(Self {
+            is_unconfirmed: false,
+            patient,
+            grounds,
+            class,
+            versions: validity.policy.in_force(&study.site.parse()?)?.versions.clone(),
+            label,
+        })
+    }
+}
+
+pub(crate) struct WatchList {
+    store: Arc<Store>,
+    updating: Mutex<()>,
+}
+
+impl WatchList {
+    pub fn new(store: Arc<Store>) -> Self {
+        Self { store, updating: Mutex::default() }
+    }
+
+    pub(super) fn of(&self, study: &str) -> Result<Vec<Watch>> {
+        Ok(self.store.get(Prefix::WatchedDisclosures, study.as_bytes())?.unwrap_or_default())
+    }
+
+    /// The UIDs of the studies with a disclosure.
+    pub(super) fn studies(&self) -> Result<Vec<String>> {
+        let mut studies = Vec::new();
+        let visit = |_, all: Vec<Watch>| studies.extend(all.first().map(|it| it.request.study.study_uid.to_string()));
+        self.store.vault().for_each(&**self.store.engine(), Prefix::WatchedDisclosures, visit)?;
+        Ok(studies)
+    }
+
+    /// Does nothing if the disclosure is watched already.
+    pub fn add(&self, id: DisclosureId, at: UnixMillis, request: &RetrievalRequest, then: Disclosed) -> Result<()> {
+        self.update(request.study.study_uid.as_str(), Batch::new(), |all| {
+            if all.iter().all(|it| it.id != id) {
+                all.push(Watch {
+                    id,
+                    at,
+                    request: request.clone(),
+                    then,
+                    compared: [0; 32],
+                    told: BTreeSet::new(),
+                    refused: Default::default(),
+                });
+                all.drain(..all.len().saturating_sub(OF_STUDY_MAX));
+            }
+        })
+    }
+
+    /// Changes a study's list, in one write with `batch`.
+    pub(super) fn update(&self, study: &str, mut batch: Batch, change: impl FnOnce(&mut Vec<Watch>)) -> Result<()> {
+        let (_updating, mut all) = (lock(&self.updating), self.of(study)?);
+        change(&mut all);
+        match all.is_empty() {
+            true => self.store.delete(&mut batch, Prefix::WatchedDisclosures, study.as_bytes()),
+            false => self.store.put(&mut batch, Prefix::WatchedDisclosures, study.as_bytes(), &all),
+        }
+        self.store.submit(batch).map(drop)
+    }
+}

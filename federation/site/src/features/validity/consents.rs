@@ -1,0 +1,171 @@
+//! What the ledger has recorded about a working copy's study and its patient's consents since the fetch.
+//!
+//! The copy closes on a revocation of any consent that lets this site see the study, on a denial, and on the holder's
+//! withdrawal or doubt, even before the entry is certified. The patient's keys are stored with the copy.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::LedgerIndex;
+use tessera_federation::blind::IdentifierKey;
+use tessera_federation::history::{self, Cause, FoundStudy, Place, Problem};
+use tessera_federation::wire::v2::UNREGISTERED;
+use tessera_federation::{machine, policy_site};
+use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Uid};
+
+use super::{Validity, insert_bounded};
+use crate::catalogue::copies::{Closed, CopyId};
+use crate::features::disclosure::DisclosureError;
+use crate::patient_keys::stored_key;
+use crate::store::Prefix;
+use crate::{Result, lock};
+
+/// In place of a ledger size: the copy was fetched in an emergency or under an assignment, so no consent entry closes it.
+pub(crate) const WITHOUT_CONSENTS: u64 = u64::MAX;
+
+/// A power failure can lose the certificates of this long.
+const LOST_IN_CRASH_MS: u64 = 60_000;
+
+/// A patient's key for one year, as it is stored with a copy.
+#[derive(Serialize, Deserialize)]
+struct CopyKey {
+    year: u16,
+    #[serde(with = "serde_bytes")]
+    secret: Vec<u8>,
+}
+
+struct RelevantConsent {
+    id: ConsentId,
+    is_denial: bool,
+    recorded: LedgerIndex,
+    revoked: Option<LedgerIndex>,
+}
+
+pub(crate) struct CopyFacts {
+    /// The count of access changes when this was read.
+    as_of: u64,
+    newest_key_year: u16,
+    consents: Vec<RelevantConsent>,
+    is_withdrawn: bool,
+    /// The study's newest revision, and whether it publishes a doubt.
+    newest: Option<(Place, bool)>,
+    /// A revision after the copy's has fewer objects than the one before it.
+    is_trimmed: bool,
+}
+
+impl Validity {
+    /// Whether a consent is about this node's access to a study.
+    pub(crate) fn concerns(&self, terms: &ConsentTerms, study: &Uid) -> bool {
+        let is_ours = match terms.grantee() {
+            Grantee::AllTreatingSites => true,
+            Grantee::Site(site) => self.config.sites.iter().any(|own| policy_site(&own.id) == *site),
+        };
+        is_ours && terms.studies().covers(study)
+    }
+
+    pub(super) fn closed_by_ledger(&self, copy: &CopyId, study: &str, seen: u64) -> Result<Option<Closed>> {
+        let facts = self.facts(copy, study);
+        match seen {
+            WITHOUT_CONSENTS => Ok(facts.is_ok_and(|facts| facts.is_withdrawn).then_some(Closed::Withdrawn)),
+            _ if self.has_lost_entries(seen) => Err(DisclosureError::NotCaughtUp.into()),
+            seen => Ok(self.closed_since(&*facts?, seen)),
+        }
+    }
+
+    /// Whether the replica is being downloaded again, and so may lack the entry that closed a copy.
+    fn has_lost_entries(&self, seen: u64) -> bool {
+        let once_certified = lock(self.clock.state()).floor(self.clock.runtime.clocks()).certified;
+        self.ledger.replica().size().0 < seen
+            || once_certified.since(self.ledger.certified_at().unwrap_or_default()) > LOST_IN_CRASH_MS
+    }
+
+    /// What has closed a copy that was fetched at the certified size `seen`. What cannot be read closes it.
+    fn closed_since(&self, facts: &CopyFacts, seen: u64) -> Option<Closed> {
+        if facts.is_withdrawn {
+            return Some(Closed::Withdrawn);
+        }
+        if facts.newest.is_some_and(|(place, is_in_doubt)| is_in_doubt && place.index.0 >= seen) {
+            return Some(Closed::InDoubt);
+        }
+        if !self.keys.last_year_in_ledger().is_ok_and(|last| facts.newest_key_year >= last) {
+            return Some(Closed::NewYear);
+        }
+        let by_patient = facts.consents.iter().find_map(|&RelevantConsent { id, is_denial, recorded, revoked }| {
+            if is_denial {
+                return (recorded.0 >= seen).then_some(Closed::Denied(id));
+            }
+            // A local revocation at the very size of the fetch may have come after it.
+            let revoked_at = revoked.map_or_else(|| self.consents.revoked_here_at(&id), |index| Ok(Some(index.0)));
+            revoked_at.map_or(true, |at| at.is_some_and(|at| at >= seen)).then_some(Closed::Revoked(id))
+        });
+        by_patient.or(facts.is_trimmed.then_some(Closed::Revised))
+    }
+
+    fn facts(&self, copy: &CopyId, study: &str) -> Result<Arc<CopyFacts>> {
+        let as_of = self.changes.current().access;
+        let cached = lock(&self.copy_facts).get(copy).filter(|cached| cached.as_of == as_of).cloned();
+        if let Some(cached) = cached {
+            // A new revision is no access change, because every registration would then empty the cache.
+            let newest = cached.newest.map(|(place, _)| machine::tag(self.ledger.state(), &place.tag)).transpose()?;
+            if newest.flatten().is_none_or(|record| record.ended.is_none()) {
+                return Ok(cached);
+            }
+        }
+        let facts = Arc::new(self.read_facts(copy, &Uid::parse(study)?, as_of)?);
+        insert_bounded(&self.copy_facts, copy.clone(), facts.clone());
+        Ok(facts)
+    }
+
+    fn read_facts(&self, copy: &CopyId, study: &Uid, as_of: u64) -> Result<CopyFacts> {
+        let (keys, identifiers) = (self.keys_of(copy)?, self.origins.identifiers(copy)?);
+        // In this order, because a denial stops being pending once the ledger has it.
+        let pending = self.consents.pending_denials(|identifier| identifiers.contains(identifier))?;
+        let found = history::look_up(self.ledger.replica(), &keys)?;
+        if let Some(problem) = found.problems.iter().find(|problem| problem.may_hide_something()) {
+            return Err(DisclosureError::CopyConsentsUnreadable(problem.clone()).into());
+        }
+        let relevant = found.consents.iter().filter(|consent| self.concerns(&consent.details.terms, study));
+        let consents = relevant.map(|consent| RelevantConsent {
+            id: consent.details.consent,
+            is_denial: consent.details.terms.decision() == ConsentDecision::Deny,
+            recorded: consent.place.index,
+            revoked: consent.revoked,
+        });
+        let pending = pending.iter().filter(|denial| self.concerns(&denial.terms, study)).map(|denial| {
+            RelevantConsent { id: denial.consent, is_denial: true, recorded: LedgerIndex(u64::MAX), revoked: None }
+        });
+        let is_of_copy = |study: &&FoundStudy| study.details.record == copy.record && study.details.site == copy.holder;
+        let mut revisions = Vec::from_iter(found.studies.iter().filter(is_of_copy));
+        revisions.sort_by_key(|it| it.details.revision);
+        // An erased record is no longer found.
+        let is_erasure =
+            |problem: &Problem| problem.cause == Cause::Erased && problem.site.as_ref() == Some(&copy.holder);
+        let is_erased = copy.revision != UNREGISTERED && revisions.is_empty() && found.problems.iter().any(is_erasure);
+        let since = revisions.iter().filter(|it| it.details.revision >= copy.revision);
+        Ok(CopyFacts {
+            as_of,
+            newest_key_year: keys.iter().map(IdentifierKey::year).max().unwrap_or(0),
+            consents: consents.chain(pending).collect(),
+            is_withdrawn: is_erased || revisions.iter().any(|study| study.withdrawn.is_some()),
+            newest: revisions.last().map(|it| (it.place, it.details.is_in_doubt())),
+            is_trimmed: !since.filter_map(|it| it.details.shown.as_ref()).is_sorted_by_key(|it| it.objects),
+        })
+    }
+
+    pub(crate) fn has_keys(&self, copy: &CopyId) -> Result<bool> {
+        Ok(self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_some())
+    }
+
+    pub(crate) fn keys_of(&self, copy: &CopyId) -> Result<Vec<IdentifierKey>> {
+        let stored: Option<Vec<CopyKey>> = self.store.get(Prefix::CopyKeys, &copy.bytes())?;
+        let stored = stored.ok_or(DisclosureError::CopyKeysMissing)?;
+        stored.into_iter().map(|key| stored_key(key.year, key.secret)).collect()
+    }
+
+    pub(crate) fn store_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {
+        let stored = |key: &IdentifierKey| CopyKey { year: key.year(), secret: key.secret_bytes().to_vec() };
+        self.store.write(Prefix::CopyKeys, &copy.bytes(), &keys.iter().map(stored).collect::<Vec<_>>())?;
+        lock(&self.copy_facts).remove(copy);
+        Ok(())
+    }
+}

@@ -1,0 +1,157 @@
+//! Hospital B's working copy: who may look, and how corrections reach it.
+
+use tessera_policy::{Level, Purpose, Role, Rules, Title};
+use tessera_storage::engine::Batch;
+
+use super::{PERSON, REPORT, ROW, Scene};
+use crate::DAY_MS;
+use crate::catalogue::copies::Closed;
+use crate::features::accounts::AccountChange;
+use crate::features::film::{IdentityCheck, IssueCredential};
+use crate::features::policy::PolicyDocument;
+use crate::features::recalls::Cause;
+use crate::store::{Prefix, VAULT};
+use crate::tests::films;
+use crate::tests::harness::{A, B, EXAMINED, error_code, identifier, ok, treatment_at_b};
+
+fn fetched() -> Scene {
+    let scene = Scene::linked();
+    scene.fetch(&scene[B].physician(), PERSON).unwrap();
+    scene
+}
+
+fn closed(scene: &Scene) -> Option<Closed> {
+    scene.why_closed(B, &scene[B].physician(), Purpose::Treatment)
+}
+
+fn no_trainees(condition: &str) -> String {
+    format!(
+        r#"@id("rest") permit (principal, action, resource);
+        @id("no-trainees") forbid (principal, action in Action::"disclose", resource)
+        when {{ principal has title && principal.title == Title::"trainee" && {condition} }};"#
+    )
+}
+
+/// Leaves a node's records as release 0.2 wrote them.
+fn drop_grounds(scene: &mut Scene, at: usize) {
+    let (store, mut batch) = (&scene[at].base.store, Batch::new());
+    for (key, _) in store.engine().scan_prefix(VAULT, &[Prefix::Grounds as u8], 100).unwrap() {
+        batch.delete(VAULT, key);
+    }
+    store.submit(batch).unwrap();
+    scene.0.restart(at);
+}
+
+#[test]
+fn the_ledger_alone_or_a_recall_alone_closes_a_copy_for_good() {
+    type Step = fn(&Scene);
+    let table: [(Step, [Closed; 2]); 4] = [
+        (|it| drop(it[A].remove_rows(&[ROW])), [Closed::Unlinked; 2]),
+        (Scene::misfile, [Closed::InDoubt; 2]),
+        (|it| it.move_away(EXAMINED), [Closed::Withdrawn, Closed::Moved]),
+        (
+            |it| drop(ok(it[A].reports.withdraw(&it[A].caller(), EXAMINED, REPORT, "wrong"))),
+            [Closed::Revised, Closed::ReportWithdrawn],
+        ),
+    ];
+    for (correct, expected) in table {
+        for (tell, expected) in [Scene::replicate, Scene::recall].into_iter().zip(expected) {
+            let mut scene = fetched();
+            correct(&scene);
+            assert_eq!(closed(&scene), None);
+            scene.0.restart(A);
+            tell(&scene);
+            assert_eq!(closed(&scene), Some(expected));
+            scene.0.restart(B);
+            assert_eq!(closed(&scene), Some(expected), "after a restart");
+        }
+    }
+}
+
+#[test]
+fn removing_the_requesters_own_row_closes_its_copy_at_once() {
+    let (scene, row) = (Scene::linked(), "HOSPITAL-B,B1,resident,000000198001010021");
+    scene[B].load_rows(&[row]);
+    scene.fetch(&scene[B].physician(), "B1").unwrap();
+    scene[B].remove_rows(&[row]);
+    assert_eq!(closed(&scene), Some(Closed::Unlinked));
+}
+
+#[test]
+fn the_rules_apply_to_whoever_looks_at_a_colleagues_copy() {
+    let scene = fetched();
+    let trainee = scene.account(B, "trainee", Role::Physician, Some(Title::Trainee));
+    let all = || [closed(&scene), scene.why_closed(B, &trainee, Purpose::Treatment), scene.why_closed_to_device()];
+    assert_eq!(all(), [None; 3]);
+    scene.enact(PolicyDocument::ProvincialRules, &no_trainees("true"));
+    scene.recall();
+    assert_eq!(all(), [None, Some(Closed::Rules), Some(Closed::Rules)]);
+    assert_eq!(error_code(scene.fetch(&trainee, PERSON)), Some("disclosure.refused"));
+    let promotion = AccountChange { title: Some(Some(Title::Resident)), ..AccountChange::default() };
+    ok(scene[B].users.accounts.change(&scene[B].caller(), "trainee", promotion));
+    assert_eq!(all()[..2], [None; 2]);
+}
+
+#[test]
+fn a_rule_about_what_only_the_holder_knows_has_the_holder_decide() {
+    let scene = fetched();
+    let trainee = scene.account(B, "trainee", Role::Physician, Some(Title::Trainee));
+    scene.enact(PolicyDocument::ProvincialRules, &no_trainees("!resource.marks.isEmpty()"));
+    assert_eq!(scene.why_closed(B, &trainee, Purpose::Treatment), Some(Closed::Rules));
+    scene.fetch(&trainee, PERSON).unwrap();
+    assert_eq!([closed(&scene), scene.why_closed(B, &trainee, Purpose::Treatment)], [None; 2]);
+}
+
+#[test]
+fn a_mark_sends_nothing_to_a_hospital_that_has_the_patients_own_consent() {
+    let (scene, patient) = (fetched(), identifier(PERSON));
+    scene.grant_for(B, &patient, DAY_MS, Some(&scene[A].issue_code(&patient, treatment_at_b()).unwrap().reveal()));
+    scene.mark(EXAMINED);
+    scene.replicate();
+    scene.recall();
+    assert_eq!((closed(&scene), scene[B].disclosure.origins.recalls(&scene.copy(B).id).unwrap().len()), (None, 0));
+}
+
+#[test]
+fn a_withdrawn_report_is_told_once_and_is_not_served_again() {
+    let scene = fetched();
+    let (doctor, notices) = (scene[B].physician(), &scene[B].exchange.recall_notices);
+    scene.fetch(&scene[B].signed_in("colleague", Role::Physician), PERSON).unwrap();
+    ok(scene[A].reports.withdraw(&scene[A].caller(), EXAMINED, REPORT, "wrong"));
+    assert_eq!(error_code(scene.fetch(&doctor, PERSON)), Some("disclosure.refused"), "the ledger has the old revision");
+    scene.recall();
+    let notice = ok(notices.list(&doctor)).remove(0);
+    assert_eq!((scene.notices(&doctor), notice.users.len()), (vec![Cause::ReportWithdrawn], 2));
+    ok(notices.acknowledge(&doctor, &notice.id));
+    scene.replicate();
+    scene.fetch(&doctor, PERSON).unwrap();
+    scene.recall();
+    assert_eq!((closed(&scene), scene.copy(B).study.objects, scene.notices(&doctor)), (None, 1, vec![]));
+}
+
+#[test]
+fn older_copies_and_credentials_stay_open_until_the_facts_show_them_wrong() {
+    let mut scene = fetched();
+    let request =
+        IssueCredential { patient: "X".into(), identity_check: IdentityCheck::IdCard, note: None, days: None };
+    let credential = ok(films::services(&scene).0.issue_credential(&scene[A].caller(), request));
+    [A, B].into_iter().for_each(|at| drop_grounds(&mut scene, at));
+    let portal = films::services(&scene).1;
+    assert_eq!((closed(&scene), films::open(&portal, &credential).is_ok()), (None, true));
+    scene[A].remove_rows(&[ROW]);
+    scene.replicate();
+    assert_eq!((closed(&scene), films::open(&portal, &credential).is_ok()), (Some(Closed::Unlinked), false));
+}
+
+#[test]
+fn the_holders_own_rule_file_applies_to_a_colleagues_copy() {
+    let mut scene = fetched();
+    let trainee = scene.account(B, "trainee", Role::Physician, Some(Title::Trainee));
+    let rules =
+        Rules::parse(&[(Level::Federation, tessera_policy::FEDERATION_DEFAULT), (Level::Site, &no_trainees("true"))])
+            .unwrap();
+    scene.0.restart_with(A, |host| host.local_rules = Some(rules.into()));
+    scene.recall();
+    let all = [closed(&scene), scene.why_closed(B, &trainee, Purpose::Treatment), scene.why_closed_to_device()];
+    assert_eq!(all, [None, Some(Closed::Rules), Some(Closed::Rules)]);
+}

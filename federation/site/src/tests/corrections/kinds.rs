@@ -1,0 +1,44 @@
+//! Assigns every kind of stored record to rows of the table, so that a new kind does not compile until it is decided.
+
+use std::collections::BTreeSet;
+
+use strum::IntoEnumIterator;
+
+use crate::features::validity::Derived::{self, *};
+use crate::store::Prefix::{self, *};
+
+#[rustfmt::skip]
+fn rows_of(prefix: Prefix) -> &'static [Derived] {
+    match prefix {
+        CopyKeys | CopyOrigins | CopyViewers | UnregisteredCopies | CopyRecalls | WatchedDisclosures | RecallNotices
+        | Transfers => &[WorkingCopy],
+        PortalLinks | PortalSubjects => &[Film, Credential],
+        Orders => &[Order],
+        Prompts | PatientPrompts | AcceptedRecords | OpenAlerts => &[Offer],
+        Consultations | ActiveConsultations | ConsultationLists | StudyConsultations | Attachments | ReportDrafts
+        | Notices | HeldReadings => &[Case],
+        Assignments => &[Review],
+        Filings | ReportFeed => &[FiledReport],
+        // Evidence, which no correction changes.
+        Disclosures | DisclosureGrounds | DisclosedPatients | PendingReceipts | SignedReceipts | Lookups | LookupHead
+        | StudyAccesses | UnreviewedCases | ReviewedCases => &[],
+        // The facts that grounds are compared with.
+        Grounds | Doubts | Registrations | Manifests | Crosswalk | Links | Consents | Codes | LocalRevocations
+        | PendingConsents | Erasures | ConfirmedIdentifiers | FormerIdentifiers | SamePerson | IdentityReview
+        | Withdrawals | Accounts | Tokens | ExternalAccounts | SensitivityRules | SensitivityOverrides | Encounters
+        | Assessments | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
+        // Keys, settings, counts, queues and progress, which open nothing to anybody.
+        PatientKeys | Clock | Budgets | Voter | PendingRegistrations | MissingRegistrations | OwnEntryScan
+        | Federation | RevocationTimes | Statistics | RejectedRegistrations | LinkRetries | PendingUnlinks
+        | IdentityScan | SensitivityScan | PublishedVisibility | Concealments | PublishedAssessments | AssessmentScan
+        | RecentChecks | LocalMappings | UnmappedStudies | UnmappedOrders | QualityCounts | PromptCounts
+        | QueuedMessages | MessageBodies | ReceivedMessages | ConsultationCounts | KeysEvaluated | KeysSpent
+        | AuditExport | Commitments | CommitmentObjects | Devices | Hl7Receipts | Hl7ReceiptRing | Hl7Kept
+        | Hl7KeptMessages => &[],
+    }
+}
+
+#[test]
+fn every_row_stands_for_a_stored_record() {
+    assert_eq!(BTreeSet::from_iter(Prefix::iter().flat_map(rows_of).copied()), Derived::iter().collect());
+}

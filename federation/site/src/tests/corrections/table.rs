@@ -1,0 +1,233 @@
+//! Crosses every derived thing with every event. The expected cells are read from the manual.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strum::IntoEnumIterator;
+use tessera_policy::{Confirmation, ConsentId, Purpose, Role, VisibilityClass};
+
+use super::{PERSON, REPORT, ROW, Scene, record};
+use crate::catalogue::{self, declared::Presence};
+use crate::features::accounts::AccountChange;
+use crate::features::break_glass::OpenCase;
+use crate::features::film::{IdentityCheck, IssueCredential, IssueFilm, Issued};
+use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
+use crate::features::policy::PolicyDocument;
+use crate::features::recognition::Choice;
+use crate::features::registration::EraseStudy;
+use crate::features::validity::Derived;
+use crate::tests::films;
+use crate::tests::harness::{A, B, C, CLINIC, EXAMINED, ok, ready};
+
+const MANUAL: &str = include_str!("../../../../../docs/corrections.md");
+const NO_DISCLOSURE: &str = r#"@id("rest") permit (principal, action, resource);
+    @id("nobody") forbid (principal, action in Action::"disclose", resource);"#;
+
+/// Says what has become of a thing.
+type Probe = Box<dyn Fn(&Scene) -> &'static str>;
+/// Makes a thing.
+type Maker = fn(&Scene) -> Probe;
+
+/// The table's rows for each kind of record.
+fn rows(kind: Derived) -> Vec<(&'static str, Maker)> {
+    match kind {
+        Derived::WorkingCopy => {
+            vec![("Working copy", copy), ("Copy for devices", device), ("Break-glass copy", emergency)]
+        }
+        Derived::Film => vec![("Cloud film", film)],
+        Derived::Credential => vec![("Consent credential", credential)],
+        Derived::Order => vec![("Order", order)],
+        Derived::Offer => vec![("Recognition offer", offer), ("Acceptance and evidence", acceptance)],
+        Derived::Case => vec![("Expert's access", case)],
+        Derived::Review => vec![("Peer review", review)],
+        Derived::FiledReport => vec![("Filed report", report)],
+    }
+}
+
+fn word(is_usable: bool) -> &'static str {
+    if is_usable { "stays" } else { "ends" }
+}
+
+fn copy(scene: &Scene) -> Probe {
+    let user = scene.account(B, "li.wei", Role::Physician, None);
+    scene.fetch(&user, PERSON).unwrap();
+    Box::new(move |scene| match (scene.why_closed(B, &user, Purpose::Treatment), scene.notices(&user).is_empty()) {
+        (closed, true) => word(closed.is_none()),
+        (Some(_), false) => "ends !",
+        (None, false) => "stays !",
+    })
+}
+
+fn device(_: &Scene) -> Probe {
+    Box::new(|scene| word(scene.why_closed_to_device().is_none()))
+}
+
+fn emergency(scene: &Scene) -> Probe {
+    let (node, user) = (&scene[C], scene.account(C, "li.wei", Role::Physician, None));
+    let request = OpenCase { patient: PERSON.into(), holder: scene[A].site_id(), reason: "unconscious".into() };
+    let case = ok(node.access.break_glass.open(&user, request, async { Ok(Confirmation::SecondFactor) }));
+    let lock = ready(node.base.catalogue.lock_study(EXAMINED));
+    ok(node.access.break_glass.fetch(&user, &case.id().to_string(), Arc::new(drop), &lock));
+    Box::new(move |scene| word(scene.why_closed(C, &user, Purpose::Emergency).is_none()))
+}
+
+fn session(scene: &Scene, issued: &Issued) -> Probe {
+    let portal = films::services(scene).1;
+    let (visit, _) = films::open(&portal, issued).unwrap();
+    Box::new(move |_| word(portal.recheck(&visit).is_ok()))
+}
+
+fn film(scene: &Scene) -> Probe {
+    let request = IssueFilm { study: EXAMINED.into(), days: None, sensitive_reason: None };
+    session(scene, &ok(films::services(scene).0.issue_film(&scene[A].caller(), request)))
+}
+
+fn credential(scene: &Scene) -> Probe {
+    let request =
+        IssueCredential { patient: "X".into(), identity_check: IdentityCheck::IdCard, note: None, days: None };
+    session(scene, &ok(films::services(scene).0.issue_credential(&scene[A].caller(), request)))
+}
+
+/// It must be placed before a merge to have a patient to return to.
+fn place_order(scene: &Scene) {
+    let clinician = scene.account(A, "doctor", Role::Physician, None).user;
+    let (patient, placer_number, procedure_text) = (record("X"), "P1".into(), "头颅CT平扫".into());
+    let details = OrderDetails { patient, placer_number, procedure_text, clinician, ..OrderDetails::default() };
+    let (study_uid, sent) = Default::default();
+    let request = OrderRequest { change: OrderChange::New, details, study_uid, sent, prefetch_max: 0 };
+    ok(scene[A].orders.apply(&scene[A].signed_in("HIS", Role::Service), &[request]));
+}
+
+fn order(scene: &Scene) -> Probe {
+    let patient = |scene: &Scene| scene[A].orders.scheduled(&scene[A].site_id())[0].details.patient.patient_id.clone();
+    let before = patient(scene);
+    Box::new(move |scene| {
+        let acts_for =
+            |id| ok(scene[A].orders.act_for_patient(&scene[A].signed_in("CT", Role::Service), "", id)).is_some();
+        match patient(scene) {
+            now if now != before && now == "X" && !acts_for(&before) => "returns",
+            _ if acts_for(&before) => "stays",
+            _ => "idle",
+        }
+    })
+}
+
+fn offer(scene: &Scene) -> Probe {
+    let prompt = scene.check_order(CLINIC).prompt.unwrap();
+    Box::new(move |scene| word(!scene[CLINIC].recognition.changes.unchanged(&prompt).unwrap().is_empty()))
+}
+
+fn acceptance(scene: &Scene) -> Probe {
+    let (id, user) = (scene.check_order(B).prompt.unwrap().id.to_string(), scene[B].caller());
+    ok(scene[B].recognition.decisions.decide(&user, &id, Choice { is_acceptance: true, ..Choice::default() }));
+    Box::new(move |scene| {
+        assert_eq!(ok(scene[B].recognition.decisions.evidence(&user, &id)).len(), 2);
+        if ok(scene[B].recognition.alerts.open(&user)).is_empty() { "kept" } else { "kept !" }
+    })
+}
+
+fn case(scene: &Scene) -> Probe {
+    let (id, expert) = scene.assigned_case(EXAMINED, &[]);
+    Box::new(move |scene| match scene.why_closed(B, &expert, Purpose::Consultation) {
+        None => "stays",
+        Some(_) => {
+            let fetched = ready(scene[B].exchange.consultations.fetch(&expert, &id, EXAMINED, Arc::new(drop)));
+            if fetched.is_ok() && scene.why_closed(B, &expert, Purpose::Consultation).is_none() {
+                "renewed"
+            } else {
+                "ends"
+            }
+        }
+    })
+}
+
+fn review(scene: &Scene) -> Probe {
+    let (id, user) = scene.assigned_review(EXAMINED);
+    Box::new(move |scene| word(scene[B].exchange.peer_review.to_review(&user, &id.to_string()).is_ok()))
+}
+
+fn report(_: &Scene) -> Probe {
+    Box::new(|scene| {
+        let objects = catalogue::objects_of(scene[A].base.catalogue.view(), EXAMINED, None).unwrap();
+        word(objects.iter().any(|it| it.description.sop_instance == REPORT))
+    })
+}
+
+fn disable_accounts(scene: &Scene) {
+    for node in [A, B, C].map(|at| &scene[at]) {
+        for account in node.users.accounts.list(&node.caller()).unwrap() {
+            let change = AccountChange { is_disabled: Some(true), ..AccountChange::default() };
+            ok(node.users.accounts.change(&node.caller(), &account.principal.name, change));
+        }
+    }
+}
+
+fn happen(scene: &Scene, event: &str, consent: ConsentId) {
+    let (node, operator) = (&scene[A], &scene[A].caller());
+    match event {
+        "Move" => scene.move_away(EXAMINED),
+        "Undone merge" => drop(scene.while_committing(node.feeds.merges.undo(operator, "X", "two persons")).unwrap()),
+        "Removed row" => drop(node.remove_rows(&[ROW])),
+        "Identity conflict" => scene.misfile(),
+        "Erasure" => drop(ok(node
+            .registration
+            .erasure
+            .erase(operator, EraseStudy { study: EXAMINED.into(), reason: "asked".into() }))),
+        "Hiding" => scene.conceal(EXAMINED, VisibilityClass::Hidden),
+        "Marking" => scene.mark(EXAMINED),
+        "Revocation" => drop(scene.revoke(A, consent, None).unwrap()),
+        "Opt-out" => drop(scene.while_committing(node.consent.consents.opt_out(operator, PERSON, None)).unwrap()),
+        "Rule change" => scene.enact(PolicyDocument::ProvincialRules, NO_DISCLOSURE),
+        "Disabled account" => disable_accounts(scene),
+        "Deletion in the PACS" => {
+            _ = node.base.catalogue.set_presence(EXAMINED, Presence::Deleted, scene.now().0).unwrap()
+        }
+        "Withdrawn report" => drop(ok(node.reports.withdraw(operator, EXAMINED, REPORT, "wrong conclusion"))),
+        _ => panic!("the manual has the unknown event {event}"),
+    }
+    scene.replicate();
+    scene.settle_cases();
+    scene.recall();
+}
+
+/// The manual's cells: event, thing and outcome.
+fn stated() -> BTreeSet<[&'static str; 3]> {
+    let cells = |line: &'static str| Vec::from_iter(line.trim_matches('|').split('|').map(str::trim));
+    let mut all = BTreeSet::new();
+    for table in MANUAL.split("\n\n").filter(|it| it.starts_with("| Derived thing |")) {
+        let lines = Vec::from_iter(table.lines().map(cells));
+        all.extend(
+            lines[2..]
+                .iter()
+                .flat_map(|row| lines[0].iter().zip(row).skip(1).map(|(event, cell)| [*event, row[0], *cell])),
+        );
+    }
+    all
+}
+
+#[test]
+fn every_event_does_to_every_derived_thing_what_the_manual_states() {
+    let (stated, mut found) = (stated(), BTreeSet::new());
+    let events = BTreeSet::from_iter(stated.iter().map(|[event, ..]| *event));
+    assert_eq!(events.len(), 13);
+    for event in events {
+        let scene = Scene::new();
+        place_order(&scene);
+        if event == "Undone merge" {
+            scene.merge()
+        } else {
+            drop(scene[A].load_rows(&[ROW]))
+        }
+        let consent = scene.agree();
+        // The case first, because an expert who can open a colleague's copy fetches none.
+        let kinds = [Derived::Case].into_iter().chain(Derived::iter().filter(|it| *it != Derived::Case));
+        let things = Vec::from_iter(kinds.flat_map(rows).map(|(thing, make)| (thing, make(&scene))));
+        for (thing, probe) in &things {
+            assert!(["stays", "kept"].contains(&probe(&scene)), "{thing} before {event}");
+        }
+        happen(&scene, event, consent);
+        found.extend(things.iter().map(|(thing, probe)| [event, thing, probe(&scene)]));
+    }
+    assert!(found == stated, "the manual does not state {:?}", Vec::from_iter(found.difference(&stated)));
+    assert!(Derived::iter().all(|kind| !rows(kind).is_empty()));
+}
