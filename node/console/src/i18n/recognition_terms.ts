@@ -25,14 +25,14 @@ export const RECOGNITION_TERMS = {
   recall: {
     moved: ['The holding hospital has moved it to another patient. Do not use it for this one.', '影像所在医院已将该检查改归其他患者，请勿用于本患者的诊疗。'],
     withdrawn: ['The holding hospital has withdrawn it. Do not use it.', '影像所在医院已撤回该检查，请勿继续使用。'],
-    'in-doubt': ["The holding hospital is reviewing whose study it is. It may be another person's.", '影像所在医院正在核实患者身份，该检查可能属于他人。'],
+    'in-doubt': ['The holding hospital raised a doubt about whose study it is. Look the patient up for its present state.', '影像所在医院曾提示该检查可能属于他人，请重新查询患者，查看最新状态。'],
     unlinked: ["A merge or link of the patient's records was undone. Check that the study is your patient's.", '患者档案的合并或关联已撤销，请核对该检查是否属于您的患者。'],
     revised: ["Images were removed, or the patient's details corrected. Open the study again.", '部分图像已删除或患者信息已更正，请重新调阅。'],
     'report-withdrawn': ['A report was withdrawn. Do not rely on its conclusion.', '该检查的报告已撤回，请勿再引用其结论。'],
     unconfirmed: ["The holding hospital's PACS could not confirm it. Check the patient's identity.", '对方医院的 PACS 未能确认该检查，请核对患者身份。'],
   },
   alert: {
-    'in-doubt': ["The holding hospital is reviewing whose study it is. It may be another person's.", '影像所在医院正在核实患者身份，该检查可能属于他人。'],
+    'in-doubt': ['The holding hospital raised a doubt about whose study it is. Look the patient up for its present state.', '影像所在医院曾提示该检查可能属于他人，请重新查询患者，查看最新状态。'],
     'report-withdrawn': ['Its report was withdrawn.', '该检查的报告已撤回。'],
     revised: ['Its images or reports have changed.', '图像或报告已变更。'],
     reassessed: ['It is now another item, or no longer has the required quality.', '检查项目已更正，或图像质量不再符合要求。'],

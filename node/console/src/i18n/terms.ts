@@ -198,7 +198,7 @@ export const TERMS = {
     mapping_changed: ['Mapping changed', '修改项目对照'],
     study_graded: ['Study graded', '图像质量评级'],
     report_attached: ['Report attached', '添加报告'],
-    report_read: ['Report read', '查看外院报告'],
+    report_read: ['Report read', '查阅报告'],
     peer_review: ['Peer review', '同行评审'],
     quality_list: ['Quality list read', '查看质控列表'],
     alert_list: ['Alerts read', '查看互认提醒'],
