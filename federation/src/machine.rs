@@ -31,6 +31,7 @@
 
 pub mod contracts;
 pub mod documents;
+pub mod journal;
 mod protocol2;
 pub mod recognition;
 mod registrations;
@@ -54,7 +55,7 @@ use tessera_storage::engine::EngineError;
 
 use crate::ids::DisclosureId;
 use crate::wire::v1::{self, Presence, ReceiptSide, Tag};
-use crate::wire::{DecodeError, Format};
+use crate::wire::{DecodeError, Format, v3};
 
 /// Kinds whose sealed bodies can be erased, and are when their term is over.
 const ERASABLE: [Kind; 2] = [v1::STUDY, v1::AMENDMENT];
@@ -229,6 +230,7 @@ pub fn applied_at(
         v1::CONTRACT_END => named(public, |p: v1::ContractEndPublic| {
             Ok(contracts::contract(state, &p.contract)?.and_then(|record| record.ended))
         }),
+        v3::JOURNAL_ENTRY => named(public, |p: v3::JournalEntryPublic| journal::appended_at(state, node, &p.id)),
         _ => protocol2::applied_at(state, node, kind, public),
     }
 }
@@ -310,6 +312,9 @@ macro_rules! check {
 impl Step<'_, '_, '_> {
     fn apply(&mut self) -> Done {
         let kind = self.entry.body.kind;
+        if kind == v3::JOURNAL_ENTRY {
+            return self.journal_entry();
+        }
         if v1::kind_name(kind).is_none() {
             return self.apply_protocol_2(kind);
         }

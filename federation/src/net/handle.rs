@@ -21,6 +21,7 @@ use super::streams::{self, PeerStream};
 use super::wire::{PeerReply, PeerRequest};
 use super::{COMMANDS_MAX, EVENTS_MAX, NetConfig, Peer, messages, worker};
 use crate::wire::v2::{SiteReply, SiteRequest};
+use crate::wire::v3::{StorageReply, StorageRequest};
 
 /// Why the network does not start.
 #[derive(Debug, thiserror::Error)]
@@ -281,6 +282,20 @@ impl NetHandle {
     where
         A: Fn(NodeId, SiteRequest) -> F + Clone + Send + 'static,
         F: Future<Output = SiteReply> + Send,
+    {
+        messages::serve(self.streams.clone(), Arc::clone(&self.directory), answer).await
+    }
+
+    /// Sends a request to the partner that stores this node's off-site copy.
+    pub async fn ask_storage(&self, node: NodeId, request: &StorageRequest) -> Result<StorageReply, NetError> {
+        messages::exchange(self.streams.clone(), self.reach(node).await?, request).await
+    }
+
+    /// Answers other nodes' storage requests until the network ends. Call it once.
+    pub async fn answer_storage<A, F>(&self, answer: A) -> Result<(), NetError>
+    where
+        A: Fn(NodeId, StorageRequest) -> F + Clone + Send + 'static,
+        F: Future<Output = StorageReply> + Send,
     {
         messages::serve(self.streams.clone(), Arc::clone(&self.directory), answer).await
     }

@@ -17,12 +17,33 @@ use super::streams;
 use crate::retrieve::wire::v1::RefusalCode;
 use crate::wire::Format;
 use crate::wire::v2::{SiteReply, SiteRequest};
+use crate::wire::v3::{StorageRefusal, StorageReply, StorageRequest};
 
-const PROTOCOL: StreamProtocol = StreamProtocol::new("/tessera/message/1");
-/// For a whole exchange, including the other site's decision.
-const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const EXCHANGES_MAX: usize = 64;
 const EXCHANGES_OF_MEMBER_MAX: usize = 8;
+
+/// A request with a stream protocol, and so with limits, of its own.
+pub(super) trait Request: Format + Send + Sync + 'static {
+    type Reply: Format + Send + Sync;
+    const PROTOCOL: StreamProtocol;
+    /// For a whole exchange, including the other site's decision.
+    const TIMEOUT: Duration;
+    const MALFORMED: Self::Reply;
+}
+
+impl Request for SiteRequest {
+    type Reply = SiteReply;
+    const PROTOCOL: StreamProtocol = StreamProtocol::new("/tessera/message/1");
+    const TIMEOUT: Duration = Duration::from_secs(30);
+    const MALFORMED: SiteReply = SiteReply::Refused { code: RefusalCode::MALFORMED, reasons: Vec::new() };
+}
+
+impl Request for StorageRequest {
+    type Reply = StorageReply;
+    const PROTOCOL: StreamProtocol = StreamProtocol::new("/tessera/storage/1");
+    const TIMEOUT: Duration = Duration::from_secs(90);
+    const MALFORMED: StorageReply = StorageReply::Refused(StorageRefusal::Malformed);
+}
 
 async fn write(stream: &mut Stream, message: &impl Format) -> io::Result<()> {
     let bytes = message.to_bytes();
@@ -44,25 +65,29 @@ async fn read<T: Format>(stream: &mut Stream) -> io::Result<T> {
     T::from_bytes(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
-pub(super) async fn exchange(control: Control, peer: PeerId, request: &SiteRequest) -> Result<SiteReply, NetError> {
+pub(super) async fn exchange<R: Request>(control: Control, peer: PeerId, request: &R) -> Result<R::Reply, NetError> {
     let exchange = async {
-        let mut stream = streams::open_for(control, peer, PROTOCOL).await?;
+        let mut stream = streams::open_for(control, peer, R::PROTOCOL).await?;
         write(&mut stream, request).await.map_err(|error| NetError::NoReply(error.to_string()))?;
         read(&mut stream).await.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => NetError::Garbage(error.to_string()),
             _ => NetError::NoReply(error.to_string()),
         })
     };
-    timeout(EXCHANGE_TIMEOUT, exchange).await.unwrap_or_else(|_| Err(NetError::NoReply("timed out".into())))
+    timeout(R::TIMEOUT, exchange).await.unwrap_or_else(|_| Err(NetError::NoReply("timed out".into())))
 }
 
 /// Answers requests until the network ends. A stream beyond the limits is closed, and its sender retries.
-pub(super) async fn serve<A, F>(mut control: Control, directory: Arc<Directory>, answer: A) -> Result<(), NetError>
+pub(super) async fn serve<R: Request, A, F>(
+    mut control: Control,
+    directory: Arc<Directory>,
+    answer: A,
+) -> Result<(), NetError>
 where
-    A: Fn(NodeId, SiteRequest) -> F + Clone + Send + 'static,
-    F: Future<Output = SiteReply> + Send,
+    A: Fn(NodeId, R) -> F + Clone + Send + 'static,
+    F: Future<Output = R::Reply> + Send,
 {
-    let mut incoming = control.accept(PROTOCOL).map_err(|error| NetError::Stream(error.to_string()))?;
+    let mut incoming = control.accept(R::PROTOCOL).map_err(|error| NetError::Stream(error.to_string()))?;
     let places = Places::new(EXCHANGES_MAX, EXCHANGES_OF_MEMBER_MAX);
     while let Some((peer, stream)) = incoming.next().await {
         let Some((node, place)) = directory.node(&peer).and_then(|node| Some((node, places.take_for(node).ok()?)))
@@ -75,16 +100,14 @@ where
             let reply = match read(&mut stream).await {
                 Ok(request) => answer(node, request).await,
                 // It may be a request of a later release.
-                Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                    SiteReply::Refused { code: RefusalCode::MALFORMED, reasons: Vec::new() }
-                }
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => R::MALFORMED,
                 Err(error) => return Err(error),
             };
             write(&mut stream, &reply).await?;
             stream.close().await
         };
         tokio::spawn(async move {
-            if let Err(error) = timeout(EXCHANGE_TIMEOUT, exchange).await.unwrap_or_else(|late| Err(late.into())) {
+            if let Err(error) = timeout(R::TIMEOUT, exchange).await.unwrap_or_else(|late| Err(late.into())) {
                 tracing::debug!(?node, %error, "a site's request was not answered");
             }
         });

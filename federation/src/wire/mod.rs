@@ -6,6 +6,7 @@
 
 pub mod v1;
 pub mod v2;
+pub mod v3;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -10,4 +10,5 @@ mod history;
 mod machine;
 mod outbox;
 mod protocol2;
+mod protocol3;
 mod world;

@@ -17,16 +17,16 @@ use crate::world::{B, B2, C, CORE, World, engine, site};
 
 const APPLIED: Result<(), Rejection> = Ok(());
 
-struct Ledger(World, Replica);
+pub struct Ledger(pub World, pub Replica);
 
 impl Ledger {
-    fn founded() -> Self {
+    pub fn founded() -> Self {
         let world = World::new();
         let replica = world.replica(&engine());
         Self(world, replica)
     }
 
-    fn activated() -> Self {
+    pub fn activated() -> Self {
         let ledger = Self::founded();
         for node in [CORE, B, B2, C] {
             assert_eq!(ledger.apply(node, KIND_KNOWS, Knows::new(2).to_bytes()), APPLIED);
@@ -36,7 +36,7 @@ impl Ledger {
         ledger
     }
 
-    fn apply(&self, node: usize, kind: Kind, public: Vec<u8>) -> Result<(), Rejection> {
+    pub fn apply(&self, node: usize, kind: Kind, public: Vec<u8>) -> Result<(), Rejection> {
         match self.0.apply(&self.1, node, kind, public, None).1 {
             Outcome::Applied => Ok(()),
             Outcome::Rejected(rejection) => Err(rejection),

@@ -10,7 +10,7 @@ use super::Dir;
 #[command(after_help = "\
     Upgrade the nodes first: every core node and nine in ten of the others must support the version.\n\n\
     Example:\n  \
-    tessera protocol 2")]
+    tessera protocol 3")]
 pub struct Protocol {
     #[command(flatten)]
     pub dir: Dir,

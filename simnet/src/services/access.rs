@@ -25,6 +25,7 @@ use crate::journal::Promise;
 use crate::network::Host;
 use crate::next::NEXT;
 use crate::runtime::NodeRuntime;
+use tessera_consensus::kernel::gates;
 
 /// Low enough for a run to exhaust it.
 const BREAK_GLASS_BUDGET: u32 = 1;
@@ -74,11 +75,13 @@ impl Services {
         if !base.ledger.is_core()? {
             return Ok(());
         }
-        if !base.ledger.has_protocol_2()? {
-            let change = Change::Protocol(NEXT);
+        if let Some(version) = (gates::protocol(base.ledger.state())? + 1..=NEXT).next() {
+            let change = Change::Protocol(version);
             if !self.world.plan.has_upgrade() && change.obstacle(base.ledger.state())?.is_none() {
-                self.submit_once(KIND_MEMBERSHIP, Proposed::new(*b"activate version", change).to_bytes())?;
+                self.submit_once(KIND_MEMBERSHIP, Proposed::new(u128::from(version).to_be_bytes(), change).to_bytes())?;
             }
+        }
+        if !base.ledger.has_protocol_2()? {
             return Ok(());
         }
         let proposals = base.documents.proposals()?;

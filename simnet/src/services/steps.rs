@@ -75,7 +75,7 @@ impl Services {
 
     /// Without a workload, no staff are there to do it.
     async fn activate_protocol(&self) {
-        while self.world.plan.commands == 0 && !self.site.base.ledger.has_protocol_2().unwrap_or(false) {
+        while self.world.plan.commands == 0 && !self.site.base.ledger.has_protocol_3().unwrap_or(false) {
             self.govern(false).await.unwrap_or_else(|error| self.judge(&error));
             NodeRuntime::sleep(RETRY_PAUSE).await;
         }

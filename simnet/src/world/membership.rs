@@ -82,14 +82,19 @@ impl World {
         self.agenda.put_in(LOOK_MS, Act::End(Repair::Resume { host, until_ms }));
     }
 
-    /// They propose it only when enough programs know it, as the command says.
+    /// They propose each of the two versions only when enough programs know it, as the command says.
     pub(super) fn begin_protocol(&mut self, until_ms: u64) {
-        let change = Change::Protocol(NEXT);
+        let version = if self.begins_protocol { NEXT } else { NEXT - 1 };
+        let change = Change::Protocol(version);
         let asked = self.nodes[&self.leader()].running().map(|running| change.obstacle(running.replica.view()));
         if let Some(Ok(None)) = asked {
             self.journal.event("protocol agreed on", &[]);
             self.begins_protocol = true;
-            self.journal.tell(&format!("the core's operators begin version {NEXT} of the protocol"));
+            self.journal.tell(&format!("the core's operators begin version {version} of the protocol"));
+            if version < NEXT {
+                self.agenda
+                    .put_in(PROGRAMS_LOOK_MS, Act::End(Repair::NewProtocol { until_ms: now_ms() + PATIENCE_MS }));
+            }
             // The core may be changing: by the ledger it takes one more, or one less.
             return self.approve_by(self.all_of_core(), change);
         }

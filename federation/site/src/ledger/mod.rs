@@ -5,7 +5,7 @@ mod directory;
 mod pruned;
 mod quota;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
 use event_listener::{Event, EventListener};
@@ -15,7 +15,7 @@ use tessera_consensus::wire::v1::{Leaf, Role};
 use tessera_consensus::{LedgerIndex, LedgerSize, NodeId, UnixMillis};
 use tessera_federation::retrieve::wire::v1::Seen;
 use tessera_federation::wire::v1::DomainGenesis;
-use tessera_federation::wire::v2;
+use tessera_federation::wire::{v2, v3};
 use tessera_storage::engine::View;
 
 pub use changes::{AccessChanges, Changes};
@@ -39,7 +39,7 @@ pub struct Ledger {
     role: Role,
     domain: DomainGenesis,
     progress: Mutex<Progress>,
-    has_protocol_2: AtomicBool,
+    certified_protocol: AtomicU32,
     advanced: Event,
     grew: Event,
 }
@@ -53,7 +53,7 @@ impl Ledger {
             role,
             domain,
             progress,
-            has_protocol_2: AtomicBool::new(false),
+            certified_protocol: AtomicU32::new(0),
             advanced: Event::new(),
             grew: Event::new(),
         }
@@ -133,13 +133,24 @@ impl Ledger {
         self.replica.certified_size().contains(index)
     }
 
-    /// Whether protocol 2's commands may be written: its activation is certified, so no recovery can undo it.
     pub fn has_protocol_2(&self) -> Result<bool> {
-        // The state does not say which membership change activated it, so the newest one must be certified once.
-        let is_active = self.has_protocol_2.load(Ordering::Relaxed)
-            || (gates::protocol(self.state())? >= v2::PROTOCOL
-                && membership::changed_at(self.state())?.is_some_and(|index| self.is_certified(index)));
-        Ok(self.has_protocol_2.fetch_or(is_active, Ordering::Relaxed) || is_active)
+        self.has_protocol(v2::PROTOCOL)
+    }
+
+    pub fn has_protocol_3(&self) -> Result<bool> {
+        self.has_protocol(v3::PROTOCOL)
+    }
+
+    /// Whether a protocol's commands may be written: its activation is certified, so no recovery can undo it.
+    pub fn has_protocol(&self, version: u32) -> Result<bool> {
+        if self.certified_protocol.load(Ordering::Relaxed) < version {
+            // The state does not say which membership change activated it, so the newest one must be certified once.
+            let active = gates::protocol(self.state())?;
+            if membership::changed_at(self.state())?.is_none_or(|index| self.is_certified(index)) {
+                self.certified_protocol.fetch_max(active, Ordering::Relaxed);
+            }
+        }
+        Ok(self.certified_protocol.load(Ordering::Relaxed) >= version)
     }
 
     /// The time of the newest certificate.

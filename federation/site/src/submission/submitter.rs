@@ -13,7 +13,7 @@ use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{Lane, LedgerSize};
 use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Answer, Settled};
-use tessera_federation::wire::v2::kind_name;
+use tessera_federation::wire::v3::kind_name;
 
 use super::pacing::{Pacing, Refused, Starved, limit_bytes};
 use super::{CommandContext, Commands, OutcomeHandler};

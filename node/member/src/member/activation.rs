@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use tessera_base::home::{Home, remove_if_there, replace};
 use tessera_consensus::kernel::KIND_MEMBERSHIP;
-use tessera_consensus::kernel::gates::{self, PROTOCOL_VERSION_AT_FOUNDING};
 use tessera_consensus::kernel::membership::{Change, Proposed, approved_at};
 use tessera_consensus::wire::v1::{Genesis, Role, SignedJoin};
-use tessera_federation::wire::v2;
+use tessera_federation::wire::{v2, v3};
 
 use crate::member::Member;
+
+/// Each version with its proposal's ID, which all founders must share.
+const STEPS: [(u32, [u8; 16]); 2] = [(v2::PROTOCOL, *b"founding, step 1"), (v3::PROTOCOL, *b"founding, step 2")];
 
 fn marker(home: &Home) -> PathBuf {
     home.genesis().with_file_name("activate-protocol")
@@ -34,22 +36,28 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
         return Ok(());
     }
     member.ledger().caught_up().await;
-    // Every founder must write the same proposal.
-    let (proposed, mut is_queued) = (Proposed::new(*b"founding, step 1", Change::Protocol(v2::PROTOCOL)), false);
+    for (version, id) in STEPS {
+        activate(&member, version, id).await?;
+    }
+    // A marker that stays does no harm, and the next start removes it.
+    if let Err(error) = remove_if_there(&marker) {
+        tracing::warn!(%error, "failed to remove the activation marker");
+    }
+    Ok(())
+}
+
+async fn activate(member: &Member, version: u32, id: [u8; 16]) -> anyhow::Result<()> {
+    let (proposed, mut is_queued) = (Proposed::new(id, Change::Protocol(version)), false);
     loop {
         let (grew, state) = (member.ledger().on_growth(), member.replica.view());
-        if member.ledger().has_protocol_2()? {
-            // A marker that stays does no harm, and the next start removes it.
-            if let Err(error) = remove_if_there(&marker) {
-                tracing::warn!(%error, "failed to remove the activation marker");
-            }
+        if member.ledger().has_protocol(version)? {
             return Ok(());
         }
-        let is_due =
-            gates::protocol(state)? == PROTOCOL_VERSION_AT_FOUNDING && proposed.change.obstacle(state)?.is_none();
-        if is_due && !is_queued && approved_at(state, &member.node, &proposed)?.is_none() {
+        let is_due = !is_queued && proposed.change.obstacle(state)?.is_none();
+        if is_due && approved_at(state, &member.node, &proposed)?.is_none() {
             let queued = member.enqueue(KIND_MEMBERSHIP, proposed.to_bytes());
-            is_queued = queued.inspect_err(|error| tracing::warn!(%error, "failed to approve protocol 2")).is_ok();
+            is_queued =
+                queued.inspect_err(|error| tracing::warn!(%error, version, "failed to approve a protocol")).is_ok();
         }
         grew.await;
     }

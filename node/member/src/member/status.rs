@@ -6,7 +6,7 @@ use tessera_base::time::monotonic;
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::machine;
-use tessera_federation::wire::v2;
+use tessera_federation::wire::v3;
 
 use super::core::CoreHandle;
 use crate::member::Member;
@@ -90,7 +90,7 @@ impl Member {
         let counts = machine::counts(self.replica.view())?;
         Ok(counts
             .into_iter()
-            .map(|(kind, count)| (v2::kind_name(kind).unwrap_or("kernel").to_owned(), count))
+            .map(|(kind, count)| (v3::kind_name(kind).unwrap_or("kernel").to_owned(), count))
             .collect())
     }
 }

@@ -26,6 +26,15 @@ impl World {
         world
     }
 
+    /// Protocol 2 must be active.
+    pub fn activate_protocol_3(&self) {
+        [A, B, C, CLINIC].iter().for_each(|node| self[*node].enqueue(KIND_KNOWS, Knows::new(3).to_bytes(), None));
+        self.commit();
+        let activation = Proposed::new([3; 16], Change::Protocol(3)).to_bytes();
+        [A, B].iter().for_each(|node| self[*node].enqueue(KIND_MEMBERSHIP, activation.clone(), None));
+        self.commit();
+    }
+
     pub fn propose(&self, at: usize, document: PolicyDocument, text: &str) -> Result<policy::Change> {
         let draft = Draft { document, site: None, text: text.into(), note: "why".into(), replaces: None };
         self.while_committing(self[at].access.policies.propose(&self[at].caller(), &draft))

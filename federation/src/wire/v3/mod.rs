@@ -1,0 +1,26 @@
+//! The formats that protocol 3 adds. Under earlier protocols the machine rejects its kinds as unknown.
+
+mod journal;
+mod storage;
+
+use tessera_consensus::wire::v1::Kind;
+
+pub use journal::{JOURNAL_SEALED_BYTES_MAX, JournalEntryPublic};
+pub use storage::{
+    LISTED_MAX, OBJECT_BYTES_MAX, PIECE_BYTES_MAX, Piece, StorageRefusal, StorageReply, StorageRequest, is_object_name,
+};
+
+/// The protocol version from which these kinds take effect.
+pub const PROTOCOL: u32 = 3;
+/// The first field of every ledger format in this module.
+pub const VERSION: u8 = 3;
+
+/// An entry of its author's restriction journal.
+pub const JOURNAL_ENTRY: Kind = Kind(281);
+
+pub const KINDS: &[(Kind, &str)] = &[(JOURNAL_ENTRY, "journal entry")];
+
+/// The name of a kind of any protocol up to this one.
+pub fn kind_name(kind: Kind) -> Option<&'static str> {
+    super::v2::kind_name(kind).or_else(|| KINDS.iter().find(|(known, _)| *known == kind).map(|(_, name)| *name))
+}
