@@ -37,6 +37,7 @@ pub mod recognition;
 mod registrations;
 pub mod rejections;
 
+pub use protocol2::case_steps;
 pub use registrations::Registrations;
 
 use serde::{Deserialize, Serialize};

@@ -34,6 +34,23 @@ fn case_step_key(it: &CaseStepPublic) -> Vec<u8> {
     key(b'C', &[&it.case.as_bytes()[..], &it.entry.to_be_bytes(), it.requester.as_str().as_bytes()].concat())
 }
 
+/// The steps that a site has recorded for one of its consultations, by the IDs of their log entries.
+pub fn case_steps(
+    state: &(impl StateRead + ?Sized),
+    case: &crate::ConsultationId,
+    requester: &SiteId,
+) -> Result<Vec<(u64, LedgerIndex)>, EngineError> {
+    let (prefix, mut steps) = (key(b'C', case.as_bytes()), Vec::new());
+    for (key, _) in state.read_prefix(&prefix, usize::MAX)? {
+        if let Some((entry, site)) = key[prefix.len()..].split_first_chunk()
+            && site == requester.as_str().as_bytes()
+        {
+            steps.extend(state.value(&key)?.map(|index| (u64::from_be_bytes(*entry), index)));
+        }
+    }
+    Ok(steps)
+}
+
 /// [`super::applied_at`] for these kinds.
 pub(super) fn applied_at(
     state: &(impl StateRead + ?Sized),

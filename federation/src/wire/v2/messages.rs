@@ -42,6 +42,10 @@ impl Topic {
     pub const ATTACHMENT: Self = Self(3);
     /// A holder's recall of a disclosure. Release 0.2 refuses it as malformed.
     pub const RECALL: Self = Self(4);
+    /// A restored site's request for what it has lost. Release 0.2 refuses it as malformed.
+    pub const RESTORED: Self = Self(5);
+    /// The answers to that request.
+    pub const RETURNED: Self = Self(6);
 }
 
 /// A message that its sender repeats until the recipient has stored it.
