@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -110,7 +110,8 @@ impl Appender {
     /// Starts the thread. `file` is the growing pack and ends where [`Core::growing`] says.
     pub(crate) fn start(core: Arc<Core>, file: File) -> Result<Self, StoreError> {
         let shared = Arc::new(Shared { core, queue: Mutex::default(), wake: Condvar::new(), room: Condvar::new() });
-        let writer = Writer { shared: Arc::clone(&shared), file };
+        let inode = shared.growing_inode();
+        let writer = Writer { shared: Arc::clone(&shared), file, inode };
         let thread = std::thread::Builder::new().name("pixel-appender".to_owned()).spawn(move || writer.run());
         let failed = |error| StoreError::io("starting the writer thread", &shared.core.directory, &error);
         let thread = Some(thread.map_err(failed)?);
@@ -180,11 +181,22 @@ impl Drop for Appender {
 }
 
 impl Shared {
+    /// `None` if the growing pack's file is missing or truncated.
+    fn growing_inode(&self) -> Option<u64> {
+        let Place { pack, offset } = self.core.growing();
+        self.core.packs.path(pack).metadata().ok().filter(|file| file.len() >= offset).map(|file| file.ino())
+    }
+
     /// The writer removes a hash from `coming` only after the index has it, so one of them knows.
     fn is_known(&self, queue: &Queue, hash: &ObjectHash, to_write: RecordKind) -> Result<bool, StoreError> {
         match queue.coming.get(hash) {
             Some(coming) => Ok(coming.is_stored),
-            None if to_write == RecordKind::Object && self.core.is_doubted(hash)? => Ok(false),
+            None if to_write == RecordKind::Object
+                && (self.core.is_doubted(hash)? || self.core.is_evicted(hash)?) =>
+            {
+                Ok(false)
+            }
+            None if to_write == RecordKind::Tombstone => self.core.is_indexed(hash),
             None => Ok(self.core.live(hash)?.is_some()),
         }
     }
@@ -245,6 +257,8 @@ impl Queue {
 struct Writer {
     shared: Arc<Shared>,
     file: File,
+    /// A pack that was deleted, replaced or truncated is not appended to.
+    inode: Option<u64>,
 }
 
 /// A job whose record is durable.
@@ -276,7 +290,7 @@ impl Writer {
     /// Writes a group in runs that fit into the growing pack; on failure gives back what is not durable.
     fn write_group(&mut self, mut group: VecDeque<Job>) -> Result<(), (VecDeque<Job>, StoreError)> {
         while let Some(first) = group.front() {
-            if self.is_full_for(first.bytes())
+            if (self.is_full_for(first.bytes()) || self.shared.growing_inode() != self.inode)
                 && let Err(error) = self.roll()
             {
                 return Err((group, error));
@@ -310,6 +324,7 @@ impl Writer {
         self.file = self.core().packs.create(pack, &self.core().keys)?;
         self.core().set_growing(Place { pack, offset: PACK_HEADER_BYTES as u64 });
         self.core().pack_is_made(pack);
+        self.inode = self.shared.growing_inode();
         Ok(())
     }
 
@@ -435,6 +450,7 @@ impl Writer {
         for Placed { job, place } in placed {
             let place = if let Work::Adopted(own) = &job.work { own } else { place };
             changes.add(core.engine.as_ref(), &job.header, *place)?;
+            index::put_end(&mut batch, place.pack, place.offset + job.header.record_bytes());
         }
         changes.put(&mut batch);
         index::put_highest_receipt(&mut batch, core.highest_receipt());

@@ -17,6 +17,7 @@ use crate::pixels::record::{Place, ReceiptId, RecordKind};
 use crate::pixels::seal::Keyring;
 use crate::pixels::settlement::Settlement;
 use crate::pixels::store::StoreOptions;
+use crate::pixels::survey::Space;
 
 pub(crate) struct Core {
     pub(crate) directory: PathBuf,
@@ -34,6 +35,7 @@ pub(crate) struct Core {
     /// Held from reading an entry of the index to writing it anew.
     index_turn: Mutex<()>,
     pub(crate) counters: Counters,
+    pub(crate) space: Mutex<Space>,
     next_pack: AtomicU64,
     next_receipt: AtomicU64,
     /// Of objects with smaller receipt numbers there may be tombstones that the start could not read.
@@ -75,6 +77,7 @@ impl Core {
             in_the_making: Mutex::default(),
             index_turn: Mutex::default(),
             counters: Counters::default(),
+            space: Mutex::default(),
             next_pack: AtomicU64::new(1),
             next_receipt: AtomicU64::new(1),
             doubted_until: AtomicU64::new(0),
@@ -97,6 +100,10 @@ impl Core {
 
     pub(crate) fn is_in_the_making(&self, pack: u64) -> bool {
         self.in_the_making.lock().unwrap_or_else(PoisonError::into_inner).contains(&pack)
+    }
+
+    pub(crate) fn highest_pack(&self) -> u64 {
+        self.next_pack.load(Ordering::SeqCst) - 1
     }
 
     pub(crate) fn take_receipt(&self) -> ReceiptId {
@@ -125,6 +132,24 @@ impl Core {
         let until = self.doubted_until.load(Ordering::SeqCst);
         Ok(until > 0
             && matches!(index::entry(self.view(), hash)?, Some(Entry::Live { receipt, .. }) if receipt.0 < until))
+    }
+
+    /// Whether the object is in the cold tier. If it is sent again, it is stored locally.
+    pub(crate) fn is_evicted(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
+        Ok(self.packs.has_evicted() && self.live(hash)?.is_some_and(|(place, _)| self.packs.is_evicted(place.pack)))
+    }
+
+    /// Whether the object was stored and not deleted, even if it is damaged.
+    pub(crate) fn is_indexed(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
+        Ok(matches!(index::entry(self.view(), hash)?, Some(Entry::Live { .. } | Entry::Damaged { .. })))
+    }
+
+    /// The hash in the record header at `place`, if that is readable.
+    pub(crate) fn hash_at(&self, place: Place) -> Option<ObjectHash> {
+        match OpenRecord::find(&self.packs.readable(place.pack).ok()??, place, u64::MAX, &self.keys) {
+            Ok(Found::Record(record)) => Some(record.header.hash),
+            _ => None,
+        }
     }
 
     /// While this is held, nobody else changes what the index says of an object.

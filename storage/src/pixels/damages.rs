@@ -8,7 +8,7 @@
 //! Table [`OBJECTS`]: `'d' pack 8, offset 8 -> version 1 | kind | hash algorithm, hash 32, or nothing`; pack and offset
 //! are big-endian. `'c'` -> the scrubber's cursor.
 
-use crate::engine::Batch;
+use crate::engine::{Batch, View};
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
@@ -19,8 +19,6 @@ use crate::pixels::store::PixelStore;
 
 const NOTE_VERSION: u8 = 1;
 const CURSOR_KEY: &[u8] = b"c";
-/// Places that are looked at when damages are listed; a disk with more is beyond listing.
-const NOTES_MAX: usize = 10_000;
 
 impl DamageKind {
     const ALL: [(u8, Self); 7] = [
@@ -66,9 +64,36 @@ fn read_note(key: &[u8], value: &[u8]) -> Option<Damage> {
     Some(Damage { place, hash, what })
 }
 
+/// The notes of one pack, ascending. No more than it has records.
+pub(crate) fn notes_of(view: &dyn View, pack: u64) -> Result<Vec<Damage>, StoreError> {
+    let notes = view.scan_prefix(OBJECTS, &[b"d".as_slice(), &pack.to_be_bytes()].concat(), usize::MAX)?;
+    Ok(notes.iter().filter_map(|(key, value)| read_note(key, value)).collect())
+}
+
+/// The packs that have notes, ascending.
+pub(crate) fn noted_packs(view: &dyn View) -> Result<Vec<u64>, StoreError> {
+    let (mut packs, mut from) = (Vec::new(), 0);
+    while let Some((key, _)) = view.scan(OBJECTS, &note_key(Place { pack: from, offset: 0 }), Some(b"e"), 1)?.pop()
+        && let Some(pack) = key[1..].first_chunk().copied().map(u64::from_be_bytes)
+    {
+        packs.push(pack);
+        from = pack + 1;
+    }
+    Ok(packs)
+}
+
 impl Core {
     /// Keeps in mind what was found damaged. Of an object that lives elsewhere too, nothing is lost.
     pub(crate) fn note_damage(&self, damage: &Damage) -> Result<(), StoreError> {
+        let Place { pack, offset } = damage.place;
+        if damage.hash.is_none() && index::is_written_off(self.engine.as_ref(), pack, &(offset..offset + 1))? {
+            return Ok(());
+        }
+        self.note_flaw(damage)
+    }
+
+    /// As [`Self::note_damage`], also where damage has grown beyond what was written off.
+    pub(crate) fn note_flaw(&self, damage: &Damage) -> Result<(), StoreError> {
         let _turn = self.changing_index();
         let mut batch = Batch::new();
         if let Some(hash) = damage.hash.filter(|_| damage.what.takes_the_body()) {
@@ -108,6 +133,10 @@ impl Core {
     /// What a reader is told; damage that it met is kept in mind, or told again by the next reader.
     pub(crate) fn noting<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         if let Err(StoreError::Damaged { damage }) = &result {
+            // The pack was verified when it was evicted, so the fault is in the cache.
+            if self.packs.is_evicted(damage.place.pack) {
+                return Err(StoreError::Unavailable { detail: damage.to_string() });
+            }
             self.note_damage(damage)?;
         }
         result
@@ -117,26 +146,27 @@ impl Core {
 impl PixelStore {
     /// What a start found. A pack that it did not miss this time is there again.
     pub(crate) fn note_found_at_start(&self, damages: &[Damage]) -> Result<(), StoreError> {
-        let mut batch = Batch::new();
-        for (key, value) in self.core.engine.scan_prefix(OBJECTS, b"d", NOTES_MAX)? {
-            if read_note(&key, &value).is_none_or(|note| note.what == DamageKind::PackShortened) {
-                batch.delete(OBJECTS, key);
+        let view = self.core.engine.as_ref();
+        for pack in noted_packs(view)? {
+            let was_short = notes_of(view, pack)?.iter().any(|note| note.what == DamageKind::PackShortened);
+            if was_short {
+                self.check_pack(pack, false)?;
             }
         }
-        self.core.engine.submit(batch)?;
         damages.iter().try_for_each(|damage| self.core.note_damage(damage))
     }
 
     /// What is damaged and not healed, at most `limit` places.
     pub fn damages(&self, limit: usize) -> Result<Vec<Damage>, StoreError> {
-        let notes = self.core.engine.scan_prefix(OBJECTS, b"d", NOTES_MAX)?;
-        let mut damages = Vec::new();
-        for damage in notes.iter().filter_map(|(key, value)| read_note(key, value)) {
-            if damages.len() == limit {
-                break;
-            }
-            if self.is_unhealed(&damage)? {
-                damages.push(damage);
+        let (view, mut damages) = (self.core.engine.as_ref(), Vec::new());
+        for pack in noted_packs(view)? {
+            for damage in notes_of(view, pack)? {
+                if damages.len() == limit {
+                    return Ok(damages);
+                }
+                if self.is_unhealed(&damage)? {
+                    damages.push(damage);
+                }
             }
         }
         Ok(damages)

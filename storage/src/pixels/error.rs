@@ -77,6 +77,8 @@ pub enum StoreError {
     SyncFailed { detail: String },
     #[error("the pixel store stopped after a failed write; restart the process to reopen it ({cause})")]
     Dead { cause: String },
+    #[error("the images are temporarily unavailable: they are in a remote store that cannot be read now; retry later")]
+    Unavailable { detail: String },
 }
 
 /// A place in a pack that does not hold what it should.
@@ -113,6 +115,17 @@ fn named(hash: &Option<ObjectHash>) -> String {
 }
 
 impl StoreError {
+    /// The [`Self::Unavailable`] among an error's causes, if any.
+    pub fn unavailable_in<'e>(error: &'e (dyn std::error::Error + 'static)) -> Option<&'e Self> {
+        if let Some(found @ Self::Unavailable { .. }) = error.downcast_ref() {
+            return Some(found);
+        }
+        match error.downcast_ref::<io::Error>() {
+            Some(wrapper) => Self::unavailable_in(wrapper.get_ref()?),
+            None => Self::unavailable_in(error.source()?),
+        }
+    }
+
     /// A failed sync, a full disk included: what the pages hold now is unknown, so the store ends (see `flusher`).
     pub(crate) fn sync(path: &Path, error: &io::Error) -> Self {
         Self::SyncFailed { detail: format!("{}: {error}", path.display()) }
@@ -120,6 +133,9 @@ impl StoreError {
 
     /// Names what was being done, and tells a full disk from other failures.
     pub(crate) fn io(action: &str, path: &Path, error: &io::Error) -> Self {
+        if let Some(known) = error.get_ref().and_then(|cause| cause.downcast_ref::<Self>()) {
+            return known.clone();
+        }
         let detail = format!("{}: {error}", path.display());
         let full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
         if full { Self::DiskFull { detail } } else { Self::Io { action: action.to_owned(), detail } }

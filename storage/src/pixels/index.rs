@@ -6,6 +6,9 @@
 //!                                version 1 | 2 forgotten | receipt 8
 //!                                version 1 | 3 damaged | pack 8 | offset 8 | receipt 8 | body bytes 8 | kind 8
 //! 'w' pack 8                  -> offset 8: records before it are indexed, and settled by the catalogue, but for gaps
+//! 'e' pack 8                  -> offset 8: the end of the last indexed record
+//! 'h' pack 8, offset 8        -> end 8: unreadable bytes that are written off, because they hold no object any more
+//! 'v' pack 8                  -> the stub of an evicted pack
 //! 'g' pack 8, offset 8        -> end 8: a gap, bytes before the watermark that no start could read yet
 //! 's'                         -> highest receipt number in use 8
 //! 'd', 'c'                    -> see `damages`
@@ -19,7 +22,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::engine::{Batch, Engine, EngineError, Table, View};
+use crate::engine::{Batch, EngineError, Table, View};
+use crate::pixels::cold::Stub;
 use crate::pixels::error::DamageKind;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::record::{Header, Place, ReceiptId, RecordKind};
@@ -31,6 +35,8 @@ const ENTRY_VERSION: u8 = 1;
 const LIVE: u8 = 1;
 const FORGOTTEN: u8 = 2;
 const DAMAGED: u8 = 3;
+/// Rows that are read at a time.
+const PAGE: usize = 4096;
 
 /// What the index says of a hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,11 +183,17 @@ pub(crate) fn put_watermark(batch: &mut Batch, pack: u64, offset: u64) {
 
 pub(crate) fn delete_watermark(batch: &mut Batch, pack: u64) {
     batch.delete(OBJECTS, watermark_key(pack));
+    batch.delete(OBJECTS, end_key(pack));
+    batch.delete(OBJECTS, stub_key(pack));
 }
 
 /// What the watermark of `pack` has passed unread, ascending. No more than it has records.
 pub(crate) fn gaps(view: &dyn View, pack: u64) -> Result<Vec<Range<u64>>, EngineError> {
-    let pairs = view.scan_prefix(OBJECTS, &gaps_prefix(pack), usize::MAX)?;
+    ranges(view, &gaps_prefix(pack))
+}
+
+fn ranges(view: &dyn View, prefix: &[u8]) -> Result<Vec<Range<u64>>, EngineError> {
+    let pairs = view.scan_prefix(OBJECTS, prefix, usize::MAX)?;
     let gap = |key: &[u8], end: &[u8]| Some(u64::from_be_bytes(*key.last_chunk()?)..number(end)?);
     Ok(pairs.iter().filter_map(|(key, end)| gap(key, end)).collect())
 }
@@ -207,11 +219,82 @@ pub(crate) fn put_highest_receipt(batch: &mut Batch, receipt: ReceiptId) {
     batch.put(OBJECTS, RECEIPT_KEY, receipt.0.to_le_bytes());
 }
 
-/// Pack numbers that have a watermark, to notice packs that are gone.
-pub(crate) fn known_packs(engine: &dyn Engine) -> Result<Vec<u64>, EngineError> {
-    let pairs = engine.scan_prefix(OBJECTS, b"w", usize::MAX)?;
-    let pack = |key: &[u8]| Some(u64::from_be_bytes(key.get(1..)?.try_into().ok()?));
-    Ok(pairs.iter().filter_map(|(key, _)| pack(key)).collect())
+fn end_key(pack: u64) -> Vec<u8> {
+    [b"e".as_slice(), &pack.to_be_bytes()].concat()
+}
+
+pub(crate) fn put_end(batch: &mut Batch, pack: u64, end: u64) {
+    batch.put(OBJECTS, end_key(pack), end.to_le_bytes());
+}
+
+fn stub_key(pack: u64) -> Vec<u8> {
+    [b"v".as_slice(), &pack.to_be_bytes()].concat()
+}
+
+pub(crate) fn stub(view: &dyn View, pack: u64) -> Result<Option<Stub>, EngineError> {
+    Ok(view.get(OBJECTS, &stub_key(pack))?.and_then(|stored| Stub::decode(&stored)))
+}
+
+pub(crate) fn put_stub(batch: &mut Batch, stub: &Stub) {
+    batch.put(OBJECTS, stub_key(stub.pack), stub.encode());
+    put_end(batch, stub.pack, stub.bytes);
+}
+
+/// The least that a pack must hold. Packs of earlier releases have only a watermark.
+pub(crate) fn expected_bytes(view: &dyn View, pack: u64) -> Result<u64, EngineError> {
+    let end = view.get(OBJECTS, &end_key(pack))?.and_then(|bytes| number(&bytes));
+    Ok(watermark(view, pack)?.max(end.unwrap_or(0)))
+}
+
+/// [`expected_bytes`] of every pack that the index knows.
+pub(crate) fn expected_packs(view: &dyn View) -> Result<BTreeMap<u64, u64>, EngineError> {
+    let mut packs = BTreeMap::new();
+    for kind in [b'w', b'e'] {
+        for_each_row(view, kind, |key, value| {
+            if let (Ok(pack), Some(bytes)) = (key.try_into(), number(value)) {
+                let known = packs.entry(u64::from_be_bytes(pack)).or_insert(0);
+                *known = bytes.max(*known);
+            }
+        })?;
+    }
+    Ok(packs)
+}
+
+/// Visits every object that has not been deleted.
+pub(crate) fn for_each_place(view: &dyn View, mut visit: impl FnMut(ObjectHash, Place)) -> Result<(), EngineError> {
+    for_each_row(view, b'o', |key, value| {
+        if let (Ok(hash), Some(Entry::Live { place, .. } | Entry::Damaged { place, .. })) =
+            (ObjectHash::from_bytes(key), Entry::decode(value))
+        {
+            visit(hash, place);
+        }
+    })
+}
+
+/// The keys are passed without their kind.
+fn for_each_row(view: &dyn View, kind: u8, mut visit: impl FnMut(&[u8], &[u8])) -> Result<(), EngineError> {
+    let mut from = vec![kind];
+    loop {
+        let page = view.scan(OBJECTS, &from, Some(&[kind + 1]), PAGE)?;
+        page.iter().for_each(|(key, value)| visit(&key[1..], value));
+        match page.last() {
+            Some((last, _)) if page.len() == PAGE => from = [last.as_slice(), &[0]].concat(),
+            _ => return Ok(()),
+        }
+    }
+}
+
+fn written_off_prefix(pack: u64) -> Vec<u8> {
+    [b"h".as_slice(), &pack.to_be_bytes()].concat()
+}
+
+pub(crate) fn put_written_off(batch: &mut Batch, pack: u64, range: &Range<u64>) {
+    let key = [written_off_prefix(pack).as_slice(), &range.start.to_be_bytes()].concat();
+    batch.put(OBJECTS, key, range.end.to_le_bytes());
+}
+
+pub(crate) fn is_written_off(view: &dyn View, pack: u64, range: &Range<u64>) -> Result<bool, EngineError> {
+    Ok(ranges(view, &written_off_prefix(pack))?.iter().any(|it| it.start <= range.start && range.end <= it.end))
 }
 
 #[cfg(test)]

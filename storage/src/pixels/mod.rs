@@ -5,6 +5,8 @@
 //! <store>/KEY                     whether the site key is the right one (holds no key)
 //! <store>/LOCK                    held by the running process
 //! <store>/packs/0000000001.pack   records, appended; a large object has a pack of its own
+//! <store>/cold/0000000001.stub    where an evicted pack is
+//! <store>/suspect/                packs in which a backup found damage, until the store has checked them
 //! <store>/incoming/               large objects being written; emptied at start
 //! <store>/partial/<hash>/         objects being received in groups: plan, body, progress; survive a kill
 //! ```
@@ -20,11 +22,13 @@
 //! Hashes and lengths of objects do stand in clear: who steals a disk can confirm that it holds an object that he has.
 
 mod appender;
+mod cold;
 mod core;
 mod damages;
 mod error;
 mod hash;
 mod index;
+mod inventory;
 mod keyfile;
 mod large;
 mod pack;
@@ -33,19 +37,23 @@ mod read;
 mod reclaim;
 mod record;
 mod recovery;
+mod repair;
 mod scrub;
 mod seal;
 mod settlement;
 mod store;
+mod survey;
 mod walk;
 
 pub use appender::{Completion, Receipt};
+pub use cold::{ColdTier, PackCopy, Stub};
 pub use error::{Damage, DamageKind, StoreError};
 pub use hash::{
     GROUP_BYTES, HashAlgorithm, OBJECT_BYTES_MAX, ObjectHash, ParseHashError, group_bytes, group_count, group_hash,
     verify_groups,
 };
 pub use index::OBJECTS;
+pub use inventory::{Flaw, Inventory, Selection};
 pub use large::LargeWriter;
 pub use partial::{Partial, PartialInfo};
 pub use read::{ObjectReader, READ_BYTES_MAX};
@@ -55,6 +63,7 @@ pub use recovery::{OnRecovered, Recovered, RecoveryReport};
 pub use scrub::{ScrubCursor, ScrubReport};
 pub use seal::SiteKey;
 pub use store::{ENVELOPE_BYTES_MAX, PixelStore, SMALL_OBJECT_BYTES_MAX, StoreOptions, StoreStats};
+pub use survey::{DamagedPack, SURVEYED_PACKS_MAX, Space};
 
 #[cfg(test)]
 mod tests;

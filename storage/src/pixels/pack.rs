@@ -8,10 +8,12 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rustix::io::Errno;
 
+use crate::pixels::cold::{ColdTier, EvictedPack, PackCopy, Stub};
 use crate::pixels::error::StoreError;
 use crate::pixels::record::{PackKind, encode_pack_header};
 use crate::pixels::seal::Keyring;
@@ -21,42 +23,97 @@ const HANDLES_MAX: usize = 128;
 
 /// The directory of packs, below the store's own.
 pub(crate) const PACKS: &str = "packs";
+const COLD: &str = "cold";
+const SUSPECT: &str = "suspect";
+
+/// A pack that is open for reading.
+pub(crate) enum PackFile {
+    Local(File),
+    Copy(Box<dyn PackCopy>),
+}
 
 /// The directory of packs.
 pub(crate) struct Packs {
     directory: PathBuf,
     handles: Mutex<Handles>,
+    pub(crate) tier: Option<Arc<dyn ColdTier>>,
+    has_evicted: AtomicBool,
 }
 
 #[derive(Default)]
 struct Handles {
-    files: BTreeMap<u64, (u64, Arc<File>)>,
+    files: BTreeMap<u64, (u64, Arc<PackFile>)>,
     /// Counts uses, to close the one unused for longest.
     clock: u64,
 }
 
 impl Packs {
     pub(crate) fn open(store: &Path) -> Result<Self, StoreError> {
-        let directory = store.join(PACKS);
-        create_directory(&directory)?;
-        Ok(Self { directory, handles: Mutex::default() })
+        create_directory(&store.join(PACKS))?;
+        Ok(Self::at(store))
+    }
+
+    pub(crate) fn at(store: &Path) -> Self {
+        let has_evicted = store.join(COLD).exists().into();
+        Self { directory: store.join(PACKS), handles: Mutex::default(), tier: None, has_evicted }
     }
 
     pub(crate) fn path(&self, pack: u64) -> PathBuf {
         self.directory.join(format!("{pack:010}.pack"))
     }
 
-    /// Numbers of the packs that exist, ascending. Files with other names are not ours to judge.
+    pub(crate) fn stub_path(&self, pack: u64) -> PathBuf {
+        self.directory.with_file_name(COLD).join(format!("{pack:010}.stub"))
+    }
+
+    /// Numbers of the packs on this disk, ascending.
     pub(crate) fn list(&self) -> Result<Vec<u64>, StoreError> {
-        let failed = |error: io::Error| StoreError::io("listing packs", &self.directory, &error);
-        let mut packs = Vec::new();
-        for entry in std::fs::read_dir(&self.directory).map_err(failed)? {
-            let name = entry.map_err(failed)?.file_name();
-            let digits = name.to_str().and_then(|name| name.strip_suffix(".pack"));
-            packs.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
-        }
-        packs.sort_unstable();
+        numbers_in(&self.directory, ".pack")
+    }
+
+    /// Numbers of the packs that have only a stub, ascending.
+    pub(crate) fn list_evicted(&self) -> Result<Vec<u64>, StoreError> {
+        let local = self.list()?;
+        let mut stubs = numbers_in(&self.directory.with_file_name(COLD), ".stub")?;
+        stubs.retain(|pack| local.binary_search(pack).is_err());
+        Ok(stubs)
+    }
+
+    /// Whether the pack has a file or a stub, readable or not.
+    pub(crate) fn exists(&self, pack: u64) -> bool {
+        let is_missing = |path: PathBuf| path.symlink_metadata().is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+        !(is_missing(self.path(pack)) && is_missing(self.stub_path(pack)))
+    }
+
+    /// False in a store that has never evicted a pack, which then pays nothing for tiers.
+    pub(crate) fn has_evicted(&self) -> bool {
+        self.has_evicted.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn note_eviction(&self) {
+        self.has_evicted.store(true, Ordering::SeqCst);
+    }
+
+    pub(crate) fn is_evicted(&self, pack: u64) -> bool {
+        self.has_evicted() && matches!(self.open_once(pack).ok().flatten().as_deref(), Some(PackFile::Copy(_)))
+    }
+
+    /// Asks the store's process to verify a pack. If this fails, the scrubber finds the damage later.
+    pub(crate) fn suspect(&self, pack: u64) {
+        let directory = self.directory.with_file_name(SUSPECT);
+        drop(std::fs::create_dir_all(&directory).and_then(|()| File::create(directory.join(pack.to_string()))));
+    }
+
+    pub(crate) fn take_suspects(&self) -> Result<Vec<u64>, StoreError> {
+        let directory = self.directory.with_file_name(SUSPECT);
+        let mut packs = numbers_in(&directory, "")?;
+        packs.retain(|pack| std::fs::remove_file(directory.join(pack.to_string())).is_ok());
         Ok(packs)
+    }
+
+    /// The next reader opens the pack again.
+    pub(crate) fn close(&self, pack: u64) {
+        self.handles.lock().unwrap_or_else(PoisonError::into_inner).files.remove(&pack);
     }
 
     /// Creates an appended pack with its header; its name and header are durable when this returns.
@@ -87,13 +144,13 @@ impl Packs {
     }
 
     /// A handle for reading; `None` when there is no such pack.
-    pub(crate) fn handle(&self, pack: u64) -> Result<Option<Arc<File>>, StoreError> {
+    pub(crate) fn handle(&self, pack: u64) -> Result<Option<Arc<PackFile>>, StoreError> {
         self.open_once(pack).map_err(|error| StoreError::io("opening a pack", &self.path(pack), &error))
     }
 
     /// As `handle`; `None` also when the file system has lost its way to the pack. For those who look for what is left,
     /// never for those who remove what nobody needs.
-    pub(crate) fn readable(&self, pack: u64) -> Result<Option<Arc<File>>, StoreError> {
+    pub(crate) fn readable(&self, pack: u64) -> Result<Option<Arc<PackFile>>, StoreError> {
         match self.open_once(pack) {
             Err(error) if is_unreadable(&error) => Ok(None),
             Err(error) => Err(StoreError::io("opening a pack", &self.path(pack), &error)),
@@ -101,7 +158,7 @@ impl Packs {
         }
     }
 
-    fn open_once(&self, pack: u64) -> io::Result<Option<Arc<File>>> {
+    fn open_once(&self, pack: u64) -> io::Result<Option<Arc<PackFile>>> {
         let mut handles = self.handles.lock().unwrap_or_else(PoisonError::into_inner);
         handles.clock += 1;
         let now = handles.clock;
@@ -110,8 +167,13 @@ impl Packs {
             return Ok(Some(Arc::clone(file)));
         }
         let file = match open_for_reading(&self.path(pack)) {
-            Ok(file) => Arc::new(file),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Ok(file) => Arc::new(PackFile::Local(file)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let Some(stub) = Stub::read(&self.stub_path(pack))?.filter(|stub| stub.pack == pack) else {
+                    return Ok(None);
+                };
+                Arc::new(PackFile::Copy(Box::new(EvictedPack { stub, tier: self.tier.clone() })))
+            }
             Err(error) => return Err(error),
         };
         if handles.files.len() >= HANDLES_MAX {
@@ -137,9 +199,36 @@ impl Packs {
         let path = self.path(pack);
         std::fs::remove_file(&path).map_err(|error| StoreError::io("removing a pack", &path, &error))?;
         // Only then: a reader in between would open it once more, and hold its space.
-        self.handles.lock().unwrap_or_else(PoisonError::into_inner).files.remove(&pack);
+        self.close(pack);
         sync_directory(&self.directory)
     }
+
+    /// Removes the stub that an interrupted eviction has left beside a pack.
+    pub(crate) fn remove_stub(&self, pack: u64) -> Result<(), StoreError> {
+        let path = self.stub_path(pack);
+        match std::fs::remove_file(&path) {
+            Ok(()) => path.parent().map_or(Ok(()), sync_directory),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(StoreError::io("removing a stub", &path, &error)),
+        }
+    }
+}
+
+/// The numbers that name files with this suffix, ascending. Other files are ignored.
+fn numbers_in(directory: &Path, suffix: &str) -> Result<Vec<u64>, StoreError> {
+    let failed = |error: io::Error| StoreError::io("listing packs", directory, &error);
+    let entries = match std::fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(failed)?,
+    };
+    let mut packs = Vec::new();
+    for entry in entries {
+        let name = entry.map_err(failed)?.file_name();
+        let digits = name.to_str().and_then(|name| name.strip_suffix(suffix));
+        packs.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
+    }
+    packs.sort_unstable();
+    Ok(packs)
 }
 
 /// Whether the disk or its file system has lost what lies there: the same in effect as a flipped bit. Other failures say
@@ -150,7 +239,19 @@ pub(crate) fn is_unreadable(error: &io::Error) -> bool {
 }
 
 /// Fills `out` from a pack. Packs are read in this way only.
-pub(crate) fn read_exact_at(file: &File, out: &mut [u8], offset: u64) -> io::Result<()> {
+pub(crate) fn read_exact_at(file: &PackFile, out: &mut [u8], offset: u64) -> io::Result<()> {
+    match file {
+        PackFile::Local(file) => read_file_at(file, out, offset),
+        PackFile::Copy(copy) if offset.saturating_add(out.len() as u64) > copy.bytes() => {
+            Err(io::ErrorKind::UnexpectedEof.into())
+        }
+        PackFile::Copy(copy) => {
+            copy.read_at(out, offset).map_err(|detail| io::Error::other(StoreError::Unavailable { detail }))
+        }
+    }
+}
+
+pub(crate) fn read_file_at(file: &File, out: &mut [u8], offset: u64) -> io::Result<()> {
     #[cfg(test)]
     failing::read(file, offset..offset + out.len() as u64)?;
     file.read_exact_at(out, offset)

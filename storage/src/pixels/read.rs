@@ -3,7 +3,6 @@
 //! What comes out was authenticated segment by segment; comparing the whole with its hash is the scrubber's work.
 //! Bytes that do not open are named as [`Damage`], with pack and offset.
 
-use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use std::sync::Arc;
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::{GroupHasher, group_count, verify_groups};
-use crate::pixels::pack::{is_unreadable, read_exact_at};
+use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at};
 use crate::pixels::record::{HEADER_BYTES, Header, HeaderFault, Place, RecordKind};
 use crate::pixels::seal::{
     Keyring, RecordKey, SEGMENT_BYTES, Stream, TAG_BYTES, sealed_bytes, segment_count, segment_offset,
@@ -29,7 +28,7 @@ pub(crate) struct OpenRecord {
     pub(crate) place: Place,
     /// Boxed: an expanded AES key is half a kilobyte.
     key: Box<RecordKey>,
-    file: Arc<File>,
+    file: Arc<PackFile>,
 }
 
 /// What is at an offset of a pack.
@@ -42,7 +41,7 @@ pub(crate) enum Found {
 
 impl OpenRecord {
     /// Reads the header at `place`; the file ends at `file_bytes`.
-    pub(crate) fn find(file: &Arc<File>, place: Place, file_bytes: u64, keys: &Keyring) -> io::Result<Found> {
+    pub(crate) fn find(file: &Arc<PackFile>, place: Place, file_bytes: u64, keys: &Keyring) -> io::Result<Found> {
         if file_bytes.saturating_sub(place.offset) < HEADER_BYTES as u64 {
             return Ok(Found::Short);
         }

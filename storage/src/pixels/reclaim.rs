@@ -15,11 +15,11 @@ use std::sync::mpsc;
 
 use crate::engine::{Batch, wait_durable};
 use crate::pixels::appender::{Completion, Job, Receipt, Work};
-use crate::pixels::error::{Damage, StoreError};
+use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry};
 use crate::pixels::read::OpenRecord;
-use crate::pixels::record::{PACK_HEADER_BYTES, RecordKind};
+use crate::pixels::record::{PACK_HEADER_BYTES, Place, RecordKind};
 use crate::pixels::store::{PixelStore, SMALL_OBJECT_BYTES_MAX};
 use crate::pixels::walk::{Step, Walk};
 
@@ -105,11 +105,7 @@ impl PixelStore {
     /// `pace` hears the bytes of each record before it is read, and again before it is copied. It holds up the work as long
     /// as it likes, and breaks it off by an error; what was copied until then lies in two places, and does no harm.
     pub fn compact(&self, pack: u64, pace: Pace<'_>) -> Result<u64, StoreError> {
-        let has_gaps = !index::gaps(self.core.engine.as_ref(), pack)?.is_empty();
-        if has_gaps || self.is_incomplete(pack) || !self.core.settlement().is_settled(pack) {
-            return Err(StoreError::PackInUse { pack });
-        }
-        let bytes = self.core.packs.file_bytes(pack)?;
+        let bytes = self.check_removable(pack)?;
         if !self.can_move(pack, pace)? {
             return Ok(0);
         }
@@ -130,6 +126,7 @@ impl PixelStore {
             Ok(())
         })?;
         moves.wait()?;
+        self.core.packs.remove_stub(pack)?;
         let mut batch = Batch::new();
         index::delete_watermark(&mut batch, pack);
         self.core.settlement().drop_pack(pack);
@@ -138,6 +135,21 @@ impl PixelStore {
         wait_durable(self.core.engine.as_ref(), ticket)?;
         self.or_end(self.core.packs.remove(pack))?;
         Ok(bytes)
+    }
+
+    /// Returns the length of a pack that is local, complete, catalogued and not truncated.
+    pub(crate) fn check_removable(&self, pack: u64) -> Result<u64, StoreError> {
+        let view = self.core.engine.as_ref();
+        let is_open = self.is_incomplete(pack) || !self.core.settlement().is_settled(pack);
+        if is_open || !index::gaps(view, pack)?.is_empty() || self.core.packs.is_evicted(pack) {
+            return Err(StoreError::PackInUse { pack });
+        }
+        let missing = self.core.packs.file_bytes(pack)?..index::expected_bytes(view, pack)?;
+        if !missing.is_empty() && !index::is_written_off(view, pack, &missing)? {
+            let place = Place { pack, offset: missing.start };
+            return Err(StoreError::Damaged { damage: Damage { place, hash: None, what: DamageKind::PackShortened } });
+        }
+        Ok(missing.start)
     }
 
     /// Reads all that lives in a pack before any of it is copied: a copy takes the place of what it was made from, which

@@ -17,11 +17,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::engine::{Batch, wait_durable};
+use crate::pixels::cold::Stub;
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry, IndexChanges};
-use crate::pixels::pack::{is_unreadable, read_exact_at};
+use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at, read_file_at};
 use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, RecordKind, decode_pack_header};
 use crate::pixels::walk::{Step, Walk};
@@ -75,6 +76,8 @@ struct Candidate {
     kind: Option<PackKind>,
     file_bytes: u64,
     watermark: u64,
+    /// The least that it must hold.
+    expected: u64,
 }
 
 impl<'a> Scan<'a> {
@@ -90,9 +93,12 @@ impl<'a> Scan<'a> {
         let newest = newest.map(|candidate| candidate.pack);
         let mut growing = None;
         for candidate in &candidates {
-            let is_newest = Some(candidate.pack) == newest;
+            let is_newest = Some(candidate.pack) == newest && candidate.expected <= candidate.file_bytes;
             let end = self.scan_pack(candidate, is_newest)?;
-            if is_newest && candidate.kind.is_some() && candidate.watermark <= candidate.file_bytes {
+            if is_newest
+                && candidate.kind.is_some()
+                && index::stub(self.core.engine.as_ref(), candidate.pack)?.is_none()
+            {
                 growing = Some(Place { pack: candidate.pack, offset: end });
             }
             self.put_watermarks()?;
@@ -119,9 +125,13 @@ impl<'a> Scan<'a> {
 
     fn candidates(&mut self) -> Result<Vec<Candidate>, StoreError> {
         let present = self.core.packs.list()?;
-        for pack in index::known_packs(self.core.engine.as_ref())? {
+        let (evicted, known) = (self.core.packs.list_evicted()?, index::expected_packs(self.core.engine.as_ref())?);
+        for pack in known.keys().copied() {
             self.core.skip_pack(pack);
-            if present.binary_search(&pack).is_err() {
+            if present.binary_search(&pack).is_err()
+                && evicted.binary_search(&pack).is_err()
+                && !self.core.restore_stub(pack)?
+            {
                 self.damaged(pack, PACK_HEADER_BYTES as u64, DamageKind::PackShortened);
             }
         }
@@ -134,9 +144,33 @@ impl<'a> Scan<'a> {
             }
             let file_bytes = self.core.packs.file_bytes(pack)?;
             let watermark = index::watermark(self.core.engine.as_ref(), pack)?;
-            candidates.push(Candidate { pack, kind: self.pack_kind(pack)?, file_bytes, watermark });
+            let expected = known.get(&pack).copied().unwrap_or(0);
+            candidates.push(Candidate { pack, kind: self.pack_kind(pack)?, file_bytes, watermark, expected });
         }
+        for pack in evicted {
+            self.core.skip_pack(pack);
+            candidates.extend(self.evicted_candidate(pack, known.get(&pack).copied())?);
+        }
+        candidates.sort_by_key(|candidate| candidate.pack);
         Ok(candidates)
+    }
+
+    /// An evicted pack is read only to rebuild the index, and never appended to.
+    fn evicted_candidate(&mut self, pack: u64, expected: Option<u64>) -> Result<Option<Candidate>, StoreError> {
+        let watermark = index::watermark(self.core.engine.as_ref(), pack)?;
+        if expected == Some(watermark) {
+            return Ok(None);
+        }
+        let path = self.core.packs.stub_path(pack);
+        let Some(stub) = Stub::read(&path).map_err(|error| StoreError::io("reading a stub", &path, &error))? else {
+            self.damaged(pack, PACK_HEADER_BYTES as u64, DamageKind::PackShortened);
+            return Ok(None);
+        };
+        // Written before any watermark, so that an interrupted scan is not taken for a complete one.
+        let (mut batch, file_bytes) = (Batch::new(), stub.bytes);
+        index::put_stub(&mut batch, &stub);
+        self.core.engine.submit(batch)?;
+        Ok(Some(Candidate { pack, kind: Some(PackKind::Single), file_bytes, watermark, expected: file_bytes }))
     }
 
     fn pack_kind(&self, pack: u64) -> Result<Option<PackKind>, StoreError> {
@@ -151,15 +185,17 @@ impl<'a> Scan<'a> {
 
     /// Takes in what lies in gaps and behind the watermark. Returns the offset behind the last record.
     fn scan_pack(&mut self, candidate: &Candidate, is_newest: bool) -> Result<u64, StoreError> {
-        let Candidate { pack, file_bytes, watermark, .. } = *candidate;
-        if file_bytes < PACK_HEADER_BYTES as u64 && watermark == 0 {
+        let Candidate { pack, file_bytes, watermark, expected, .. } = *candidate;
+        if file_bytes < PACK_HEADER_BYTES as u64 && expected == 0 {
             // The store died while it made this file: no record can be in it.
             self.report.cut_bytes += file_bytes;
             self.core.packs.remove(pack)?;
             return Ok(0);
         }
-        if watermark > file_bytes {
+        if expected > file_bytes {
             self.damaged(pack, file_bytes, DamageKind::PackShortened);
+        }
+        if watermark > file_bytes {
             return Ok(file_bytes);
         }
         if candidate.kind.is_none() && file_bytes > PACK_HEADER_BYTES as u64 {
@@ -202,7 +238,7 @@ impl<'a> Scan<'a> {
     }
 
     /// What still can't be read of it stays a gap.
-    fn scan_gap(&mut self, file: &Arc<File>, pack: u64, gap: Range<u64>) -> Result<(), StoreError> {
+    fn scan_gap(&mut self, file: &Arc<PackFile>, pack: u64, gap: Range<u64>) -> Result<(), StoreError> {
         index::delete_gap(&mut self.gaps, pack, &gap);
         let mut walk = Walk { file: file.clone(), pack, offset: gap.start, end: gap.end, keys: &self.core.keys };
         while walk.offset < gap.end {
@@ -357,7 +393,7 @@ fn copy_onto_itself(file: &File, bytes: Range<u64>, piece: &mut [u8]) -> std::io
     while at < bytes.end {
         let end = bytes.end.min((at / whole + 1) * whole);
         let now = &mut piece[..(end - at) as usize];
-        match read_exact_at(file, now, at) {
+        match read_file_at(file, now, at) {
             Ok(()) => file.write_all_at(now, at)?,
             Err(error) if !is_unreadable(&error) => return Err(error),
             Err(_) if whole > PAGE_BYTES as u64 => copy_onto_itself(file, at..end, &mut piece[..PAGE_BYTES])?,

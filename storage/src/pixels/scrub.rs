@@ -3,12 +3,11 @@
 //! The caller paces the steps (each report says how many bytes were read), keeps the cursor and tells people. Damage is
 //! kept in mind ([`crate::pixels::damages`]), and forgotten where the place is found sound again. Not here: repair.
 
-use std::fs::File;
 use std::sync::Arc;
 
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::index;
-use crate::pixels::pack::read_exact_at;
+use crate::pixels::pack::{PackFile, read_exact_at};
 use crate::pixels::record::{PACK_HEADER_BYTES, Place, RecordKind, decode_pack_header};
 use crate::pixels::store::PixelStore;
 use crate::pixels::walk::{Step, Walk};
@@ -16,7 +15,7 @@ use crate::pixels::walk::{Step, Walk};
 /// Where the next step goes on. The default is the beginning of the oldest pack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ScrubCursor {
-    pack: u64,
+    pub(crate) pack: u64,
     offset: u64,
 }
 
@@ -60,8 +59,7 @@ impl PixelStore {
     /// one pack that can't be worked with is told in the report, and passed over.
     pub fn scrub_next(&self, cursor: ScrubCursor) -> Result<ScrubReport, StoreError> {
         let growing = self.core.growing();
-        let packs = self.core.packs.list()?;
-        let Some(pack) = packs.into_iter().find(|pack| *pack >= cursor.pack) else {
+        let Some(pack) = (cursor.pack..=self.core.highest_pack()).find(|pack| self.core.packs.exists(*pack)) else {
             return Ok(ScrubReport { sound: 0, bytes_read: 0, damage: None, failure: None, next: None });
         };
         let offset = if pack == cursor.pack { cursor.offset } else { 0 };
@@ -75,7 +73,15 @@ impl PixelStore {
 
     fn scrub_at(&self, place: Place, growing: Place) -> Result<ScrubReport, StoreError> {
         let Place { pack, offset } = place;
+        if offset == 0 {
+            self.core.restore_stub(pack)?;
+            self.core.packs.close(pack);
+        }
         let Some(file) = self.core.packs.readable(pack)? else { return self.scrub_without_file(pack) };
+        // Opening it has verified its stub.
+        if matches!(*file, PackFile::Copy(_)) {
+            return Ok(behind(pack, None));
+        }
         if offset < PACK_HEADER_BYTES as u64 {
             return self.scrub_pack_header(pack, &file);
         }
@@ -86,13 +92,13 @@ impl PixelStore {
     /// A pack that was compacted away meanwhile has nothing to read; one that is still there can't be opened.
     fn scrub_without_file(&self, pack: u64) -> Result<ScrubReport, StoreError> {
         let place = Place { pack, offset: PACK_HEADER_BYTES as u64 };
-        let is_there = self.core.packs.list()?.contains(&pack);
+        let is_there = self.core.packs.exists(pack);
         let damage = is_there.then_some(Damage { place, hash: None, what: DamageKind::PackShortened });
         damage.iter().try_for_each(|damage| self.core.note_damage(damage))?;
         Ok(behind(pack, damage))
     }
 
-    fn scrub_pack_header(&self, pack: u64, file: &File) -> Result<ScrubReport, StoreError> {
+    fn scrub_pack_header(&self, pack: u64, file: &PackFile) -> Result<ScrubReport, StoreError> {
         let mut bytes = [0; PACK_HEADER_BYTES];
         let read = read_exact_at(file, &mut bytes, 0).is_ok();
         let sound = read && decode_pack_header(&bytes, &self.core.keys).is_some();
@@ -111,7 +117,7 @@ impl PixelStore {
         })
     }
 
-    fn scrub_record(&self, place: Place, end: u64, file: Arc<File>) -> Result<ScrubReport, StoreError> {
+    fn scrub_record(&self, place: Place, end: u64, file: Arc<PackFile>) -> Result<ScrubReport, StoreError> {
         let Place { pack, offset } = place;
         let mut walk = Walk { file, pack, offset, end, keys: &self.core.keys };
         let step = walk.next().map_err(|error| StoreError::io("scrubbing", &self.core.packs.path(pack), &error))?;

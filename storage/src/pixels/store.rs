@@ -10,6 +10,7 @@ use std::sync::mpsc;
 
 use crate::engine::Engine;
 use crate::pixels::appender::{Appender, Completion, Job, Receipt, Work};
+use crate::pixels::cold::ColdTier;
 use crate::pixels::core::Core;
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::{GroupHasher, ObjectHash};
@@ -79,10 +80,23 @@ impl PixelStore {
         options: StoreOptions,
         on_recovered: OnRecovered<'_>,
     ) -> Result<(Self, RecoveryReport), StoreError> {
+        Self::open_with_tier(directory, site_key, engine, options, None, on_recovered)
+    }
+
+    /// As [`Self::open`], with the place that evicted packs are read from.
+    pub fn open_with_tier(
+        directory: &Path,
+        site_key: SiteKey,
+        engine: Arc<dyn Engine>,
+        options: StoreOptions,
+        tier: Option<Arc<dyn ColdTier>>,
+        on_recovered: OnRecovered<'_>,
+    ) -> Result<(Self, RecoveryReport), StoreError> {
         create_directory(directory)?;
         let lock = keyfile::lock(directory)?;
         let keys = Keyring::new(site_key);
-        let packs = Packs::open(directory)?;
+        let mut packs = Packs::open(directory)?;
+        packs.tier = tier;
         keyfile::check(directory, &keys, packs.list()?.is_empty())?;
         recovery::clear_incoming(&recovery::prepare(directory, INCOMING)?)?;
         partial::clear_broken(&recovery::prepare(directory, PARTIAL)?)?;

@@ -11,11 +11,13 @@ use super::*;
 use crate::engine::{Engine, Table};
 use crate::memory::MemoryEngine;
 
+mod cold;
 mod damage;
 mod durability;
 mod large;
 mod partials;
 mod reclaim;
+mod repair;
 
 const TABLES: &[Table] = &[OBJECTS, "catalogue"];
 const MIB: usize = 1024 * 1024;

@@ -4,12 +4,11 @@
 //! store. Where no header stands, or the disk can't read it, it searches for the next one and reports what lies
 //! between: a damaged record never hides those behind it.
 
-use std::fs::File;
 use std::io;
 use std::sync::Arc;
 
 use crate::pixels::error::{Damage, DamageKind};
-use crate::pixels::pack::{is_unreadable, read_exact_at};
+use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at};
 use crate::pixels::read::{Found, OpenRecord};
 use crate::pixels::record::{HEADER_BYTES, HeaderFault, Place, RECORD_MAGIC};
 use crate::pixels::seal::Keyring;
@@ -23,7 +22,7 @@ const BLOCK_BYTES: usize = 4096;
 const UNREADABLE_BLOCKS_MAX: usize = 128;
 
 pub(crate) struct Walk<'a> {
-    pub(crate) file: Arc<File>,
+    pub(crate) file: Arc<PackFile>,
     pub(crate) pack: u64,
     pub(crate) offset: u64,
     /// Where the walk ends: the file's length, or what of it is committed.

@@ -1,0 +1,101 @@
+//! Eviction: crashes at each step, outages of the cold tier, and rebuilding the index through it.
+
+use super::*;
+
+/// The locator is the path of a copy of the pack.
+struct Files;
+
+impl ColdTier for Files {
+    fn read_at(&self, locator: &[u8], out: &mut [u8], offset: u64) -> Result<(), String> {
+        let pack = fs::read(std::str::from_utf8(locator).unwrap()).map_err(|error| error.to_string())?;
+        PackCopy::read_at(&pack, out, offset)
+    }
+}
+
+fn open(directory: &Path, engine: &MemoryEngine) -> Result<PixelStore, StoreError> {
+    let (engine, options) = (Arc::new(engine.clone()), StoreOptions { pack_bytes_max: 2500, ..options() });
+    let (store, report) =
+        PixelStore::open_with_tier(directory, site_key(), engine, options, Some(Arc::new(Files)), &mut |_| Ok(()))?;
+    assert_eq!(report.damages, []);
+    Ok(store)
+}
+
+/// Stores two objects in pack 1 and one in pack 2, and copies pack 1 to `remote`.
+fn filled(directory: &Path, engine: &MemoryEngine, remote: &Path) -> (PixelStore, Stub) {
+    let store = open(directory, engine).unwrap();
+    (0..3).for_each(|seed| store.settled(store.store_and_wait(&sample(seed, 1000), b"").unwrap().id));
+    let bytes = fs::copy(pack_path(directory, 1), remote).unwrap();
+    (store, Stub { pack: 1, bytes, locator: remote.to_str().unwrap().into() })
+}
+
+fn assert_no_damage(store: &PixelStore) {
+    let mut next = Some(ScrubCursor::default());
+    while let Some(at) = next {
+        next = store.scrub_next(at).unwrap().next;
+    }
+    store.census().unwrap();
+    assert_eq!(store.damages(1).unwrap(), []);
+}
+
+#[test]
+fn a_kill_at_any_step_of_an_eviction_loses_nothing() {
+    let (directory, remote, engine) = (TempDir::new().unwrap(), TempDir::new().unwrap(), new_engine());
+    let (store, stub) = filled(directory.path(), &engine, &remote.path().join("1"));
+    let draft = directory.path().join("cold/0000000001.new");
+    let steps: [&dyn Fn(); 4] = [
+        &|| store.prepare_eviction(&stub).unwrap(),
+        &|| fs::create_dir(draft.parent().unwrap()).and_then(|()| fs::write(&draft, b"TSR")).unwrap(),
+        &|| store.core.write_stub(&stub).unwrap(),
+        &|| store.evict(&stub).unwrap(),
+    ];
+    for step in steps {
+        step();
+        // With the index, and without it.
+        for engine in [engine.clone(), new_engine()] {
+            let killed = copy_of(directory.path());
+            let store = open(killed.path(), &engine).unwrap();
+            for _ in 0..2 {
+                for content in (0..3).map(|seed| sample(seed, 1000)) {
+                    assert!(store.read(&ObjectHash::of(&content)).unwrap() == content);
+                }
+                store.complete_packs().unwrap().iter().for_each(|_| store.evict(&stub).unwrap());
+            }
+            assert_no_damage(&store);
+            assert_eq!((store.space().evicted_bytes, pack_path(killed.path(), 1).exists()), (stub.bytes, false));
+        }
+    }
+}
+
+#[test]
+fn an_outage_is_neither_damage_nor_absence() {
+    let (directory, remote, engine) = (TempDir::new().unwrap(), TempDir::new().unwrap(), new_engine());
+    let (store, stub) = filled(directory.path(), &engine, &remote.path().join("1"));
+    for wrong in [Stub { pack: 2, ..stub.clone() }, Stub { bytes: 100, ..stub.clone() }] {
+        assert_eq!(store.evict(&wrong), Err(StoreError::PackInUse { pack: wrong.pack }));
+    }
+    store.evict(&stub).unwrap();
+    drop((store, remote));
+    assert!(matches!(open(directory.path(), &new_engine()), Err(StoreError::Unavailable { .. })), "a rebuild waits");
+
+    let (store, content) = (open(directory.path(), &engine).unwrap(), sample(0, 1000));
+    let hash = ObjectHash::of(&content);
+    assert!(matches!(store.read(&hash), Err(StoreError::Unavailable { .. })));
+    assert!(store.contains(&hash).unwrap() && store.is_cold(&hash).unwrap());
+    assert_no_damage(&store);
+    assert!(store.store_and_wait(&content, b"").unwrap().is_new, "what is sent again is stored locally");
+    assert!(store.read(&hash).unwrap() == content);
+
+    fs::write(directory.path().join("cold/0000000001.stub"), b"rotten").unwrap();
+    assert_no_damage(&store);
+    drop(store);
+    // As after a restore.
+    fs::remove_dir_all(directory.path().join("cold")).unwrap();
+    assert_eq!(open(directory.path(), &engine).unwrap().evicted_packs().unwrap(), [1]);
+}
+
+#[test]
+fn the_stub_format_is_frozen() {
+    let stored = Stub { pack: 2, bytes: 3, locator: vec![4] }.encode();
+    let body = b"TSRcold1\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04";
+    assert_eq!(stored, [&body[..], blake3::hash(body).as_bytes()].concat());
+}
