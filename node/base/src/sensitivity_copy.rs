@@ -1,5 +1,5 @@
-//! A copy of the sensitivity rules and overrides outside the archive database. Without it, a rebuilt database would
-//! register hidden studies as open before anybody could enter the rules again.
+//! Release 0.2's copy of the sensitivity rules and overrides outside the archive database. A rebuild reads it if the
+//! restriction journal has not replaced it yet.
 //!
 //! The file holds the records as the database does: under hashed names, and encrypted.
 

@@ -29,8 +29,8 @@ use crate::member::{epochs, open_ledger};
 const LOST_IN_REBUILD: &str = "the crosswalk, the lookup log, issued consent codes, disclosure evidence, working \
                                copies, encounters, break-glass cases, recognition prompts with their evidence copies, \
                                mappings, peer review assignments, grades that were not published, operators' \
-                               decisions (quarantine, corrections, erasures), \
-                               and revocations and other commands that had not reached the ledger";
+                               decisions (quarantine, corrections), \
+                               and grants and other commands that had not reached the ledger";
 
 /// Opens the archive database. It is created only on the node's first start.
 pub fn open_archive(home: &Home, site_key: &[u8; 32]) -> anyhow::Result<Encrypted> {
@@ -57,7 +57,7 @@ fn open_or_create_archive(home: &Home, site_key: &[u8; 32]) -> anyhow::Result<En
 }
 
 fn open_archive_files(home: &Home) -> anyhow::Result<RocksEngine> {
-    let engine = RocksEngine::open(&home.database(), &TABLES, EngineOptions::default());
+    let engine = RocksEngine::open_large(&home.database(), &TABLES, EngineOptions::default());
     let engine = engine.map_err(|error| archive_error(home, error))?;
     // A power failure must not keep the evidence of a first start and lose the database.
     sync_entry_of(&home.database())?;
@@ -138,16 +138,15 @@ pub fn rebuild_archive(options: &arguments::Dir) -> anyhow::Result<()> {
     replace(&home.rebuilding(), b"", 0o600)?;
     let engine = open_or_create_archive(&home, &secrets.site)?;
     forfeit_seats(&engine, &vault, &seats)?;
-    let has_sensitivity = sensitivity_copy::restore(&engine, &home.sensitivity_copy())?;
+    sensitivity_copy::restore(&engine, &home.sensitivity_copy())?;
+    crate::restrictions::mark_rebuilt(&home)?;
     remove_if_there(&home.rebuilding())?;
     say!("Created an empty archive database. The next start catalogues the stored images again.");
-    if has_sensitivity {
-        say!("Recovered the sensitivity rules and overrides.");
-    }
+    say!("Recovered the sensitivity rules and other restrictions in the journal: see `tessera restrictions status`.");
     say!("Not recovered: {LOST_IN_REBUILD}.");
-    say!("Load the crosswalk again, and repeat those decisions and revocations.");
+    say!("Load the crosswalk again, and repeat those decisions.");
     if accounts_marker::exists(&home) {
-        say!("Accounts and tokens are lost too. HTTP refuses all requests for data until you run `tessera user add`.");
+        say!("Accounts return with the restrictions. Tokens are lost: create new ones.");
     }
     if !seats.is_empty() {
         say!("This node is no longer a voter in the core; request a new seat with `tessera promote`.");

@@ -112,6 +112,7 @@ fn a_destroyed_core_returns_from_its_backups_with_every_entry_that_a_member_hold
         let statement = ["recovery", "statement", "--restored", "--reason", "hasty", "--out", &beside(node, "hasty")];
         node.run(&statement).exits_with(1).says("tessera recovery survey");
         node.start();
+        node.run(&["restrictions", "confirm", "--reason", "nothing is missing"]).success();
     }
     recover(&mut federation, &CORE, &["--ticket", &ticket]);
 
@@ -216,6 +217,7 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     fs::rename(beside(&node, "safe"), &key).expect("renamed");
     restore(&["--dir", &text(&node.directory)]).success();
     node.start();
+    node.run(&["restrictions", "confirm", "--reason", "nothing is missing"]).success();
     import(&node, &studies[1]);
     for study in &studies[..2] {
         assert!(node.history(&study.patient("SITEA")).iter().any(|found| found["study_uid"] == study.study.as_str()));

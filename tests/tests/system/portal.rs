@@ -3,6 +3,8 @@
 mod consent;
 mod contents;
 mod endings;
+mod off_site;
+mod restores;
 
 use serde_json::{Value, json};
 use tessera_tests::{A, ALLIANCE, Client, Node, Reply, Scratch, curl, files_with, free_port};

@@ -95,6 +95,7 @@ impl Catalogue {
         reopen(&mut study, &mut batch);
         summary::mark_corrected(&mut batch, &first.study);
         holds::add_correction(&mut batch, &first.study);
+        self.settle_patient(&mut batch, &study.description);
         if study.patient != before.patient {
             holds::dismiss_claims(self.view(), &first.study, &mut batch)?;
         }
@@ -114,11 +115,13 @@ impl Catalogue {
     ) -> Result<Option<(u64, Ticket)>, CatalogueError> {
         let resends = holds::resends(self.view(), study)?;
         let mut batch = Batch::new();
-        if !holds::dismiss_claims(self.view(), study, &mut batch)? && resends.is_empty() {
+        let was_corrected = self.dismiss_lost_correction(&mut batch, study)?;
+        if !holds::dismiss_claims(self.view(), study, &mut batch)? && !was_corrected && resends.is_empty() {
             return Ok(None);
         }
         resends.iter().for_each(|item| holds::remove_resend(&mut batch, item));
         let what = match resends.len() {
+            0 if was_corrected => "kept with its patient despite a correction that a restore has lost".to_owned(),
             0 => "kept with its patient although the PACS names another".to_owned(),
             count => format!("kept with its patient despite {count} resent objects"),
         };

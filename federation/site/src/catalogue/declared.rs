@@ -378,6 +378,7 @@ impl Catalogue {
         summary::store_statements(&mut batch, &study, &Vec::new());
         series_of(view, &uid)?.iter().for_each(|series| put_series(&mut batch, &study, series));
         holds::add_correction(&mut batch, &uid);
+        self.settle_patient(&mut batch, &study.description);
         reopen(&mut study, &mut batch);
         corrections::log(&mut batch, now_ms, justification, &uid, format!("moved from {old} to {new}"));
         Ok(self.submit(batch)?)

@@ -21,6 +21,8 @@ pub struct Catalogue {
     study_locks: StudyLocks,
     pins: Pins,
     confirmations: Pins,
+    /// Where corrections are journalled, once the site is open.
+    pub(crate) journal: std::sync::OnceLock<Arc<crate::store::Store>>,
 }
 
 impl Catalogue {
@@ -35,6 +37,7 @@ impl Catalogue {
             study_locks: StudyLocks::default(),
             pins: Pins::default(),
             confirmations: Pins::default(),
+            journal: Default::default(),
         })
     }
 

@@ -35,7 +35,7 @@ pub(super) fn retired_key(study: &str, sop: &str) -> Vec<u8> {
     key(b'X', &[study.as_bytes(), sop.as_bytes()])
 }
 
-fn barred_key(study: &str, sop: &str) -> Vec<u8> {
+pub(super) fn barred_key(study: &str, sop: &str) -> Vec<u8> {
     [b"X", study.as_bytes(), b"\x01", sop.as_bytes()].concat()
 }
 
@@ -158,6 +158,9 @@ impl Catalogue {
     ) -> Result<Ticket, CatalogueError> {
         let (_writing, mut batch) = (self.lock(), Batch::new());
         retire(self.view(), study, sops, (why, now_ms), &mut batch)?;
+        for sop in sops.iter().filter(|_| why == Retirement::Withdrawn) {
+            self.journal_withdrawal(&mut batch, study, sop);
+        }
         Ok(self.submit(batch)?)
     }
 }

@@ -102,17 +102,20 @@ impl IntoResponse for PortalError {
             Self::Film(FilmError::NoSession) => (StatusCode::UNAUTHORIZED, "no_session"),
             Self::Film(FilmError::WrongCode { .. }) => (StatusCode::FORBIDDEN, "wrong_code"),
             Self::Film(FilmError::Forbidden) => (StatusCode::FORBIDDEN, "forbidden"),
-            Self::Film(FilmError::NotFound) => (StatusCode::NOT_FOUND, "not_found"),
+            Self::Film(FilmError::NotFound | FilmError::Suspended) => (StatusCode::NOT_FOUND, "not_found"),
             Self::Film(FilmError::TooMany) => (StatusCode::CONFLICT, "too_many"),
             Self::Unrenderable => (StatusCode::UNPROCESSABLE_ENTITY, "unrenderable"),
             Self::Film(FilmError::Locked) => (StatusCode::LOCKED, "locked"),
             Self::Busy | Self::Film(FilmError::Busy) => (StatusCode::TOO_MANY_REQUESTS, "busy"),
+            Self::Film(FilmError::Unconfirmed) => (StatusCode::SERVICE_UNAVAILABLE, "unconfirmed"),
             Self::Preparing => (StatusCode::SERVICE_UNAVAILABLE, "preparing"),
             _ => (StatusCode::SERVICE_UNAVAILABLE, "unavailable"),
         };
         let mut body = json!({"code": code, "message": self.to_string()});
         if let Self::Film(FilmError::WrongCode { attempts_left }) = self {
             body["attempts_left"] = attempts_left.into();
+        } else if let Self::Film(FilmError::Suspended) = self {
+            body["reason"] = "suspended".into();
         } else if code == "unavailable" {
             tracing::warn!(cause = %self, "a portal request failed");
             body["message"] = "the hospital's system cannot answer now; retry later, or ask its desk".into();

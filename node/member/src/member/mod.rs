@@ -16,6 +16,7 @@ pub mod convictions;
 pub mod core;
 pub mod epochs;
 pub mod following;
+pub mod hosting;
 #[cfg(test)]
 mod liars_tests;
 pub mod membership;
@@ -81,6 +82,8 @@ pub struct Member {
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
     pub voters: voters::Voters,
+    pub restrictions: Arc<crate::restrictions::Mirror>,
+    hosting: hosting::Hosting,
     network: Arc<Network>,
     transfers: Arc<NetTransfers>,
 
@@ -158,6 +161,8 @@ impl Member {
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
         Ok(Arc::new(Self {
             voters: voters::Voters::default(),
+            restrictions: crate::restrictions::open(&home, &site)?,
+            hosting: hosting::Hosting::default(),
             ledger_waits: Recurring::default(),
             certificates_fail: AtomicBool::new(false),
             arriving: Mutex::default(),

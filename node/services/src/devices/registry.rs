@@ -74,7 +74,8 @@ impl Registry {
             None if count >= DEVICES_MAX => return Err(DeviceError::Full(count)),
             _ => {}
         }
-        self.put(device.clone()).await?;
+        self.store.durable(self.store.write(Prefix::Devices, device.title.as_str().as_bytes(), &device)?).await?;
+        self.devices.set(device.title.as_str(), Some(device.clone()));
         self.record(caller, if known.is_some() { "replaced" } else { "added" }, &device).await;
         Ok(device)
     }
@@ -104,9 +105,11 @@ impl Registry {
         Ok(Device { title, host, port, addresses, allow, site, character_set: new.character_set, tls: new.tls })
     }
 
-    async fn put(&self, device: Device) -> tessera_site::Result<()> {
-        let title = device.title.to_string();
-        self.store.durable(self.store.write(Prefix::Devices, title.as_bytes(), &device)?).await?;
+    /// Bypasses the restriction journal: a change in the DNS must not overrule a removal that is yet to be replayed.
+    async fn put_addresses(&self, device: Device) -> tessera_site::Result<()> {
+        let (title, mut batch) = (device.title.to_string(), Default::default());
+        self.store.vault().put(&mut batch, Prefix::Devices, title.as_bytes(), &device);
+        self.store.durable(self.store.submit(batch)?).await?;
         self.devices.set(&title, Some(device));
         Ok(())
     }
@@ -139,6 +142,22 @@ impl Registry {
         Ok(EchoDone { elapsed_ms: started.elapsed().as_millis() as u64 })
     }
 
+    /// Puts into effect the changes that are replayed after a restore.
+    pub async fn follow_replays(self: Arc<Self>) -> tessera_site::Result<()> {
+        loop {
+            let replayed = self.store.on_replay();
+            let changing = self.changing.lock().await;
+            let stored: Vec<Device> = self.store.all(Prefix::Devices, DEVICES_MAX)?;
+            let titles = Vec::from_iter(self.devices.registered().keys().cloned());
+            for title in titles.iter().filter(|title| stored.iter().all(|it| it.title.as_str() != title.as_str())) {
+                self.devices.set(title, None);
+            }
+            stored.iter().for_each(|device| self.devices.set(device.title.as_str(), Some(device.clone())));
+            drop(changing);
+            replayed.await;
+        }
+    }
+
     /// Follows changes in the DNS. A name that cannot be resolved keeps its last addresses.
     pub async fn refresh_addresses(self: Arc<Self>) -> anyhow::Result<()> {
         loop {
@@ -156,7 +175,7 @@ impl Registry {
     async fn readdress(&self, device: &Arc<Device>, addresses: BTreeSet<IpAddr>) {
         let _changing = self.changing.lock().await;
         let is_unchanged = self.devices.named(device.title.as_str()).is_some_and(|now| Arc::ptr_eq(&now, device));
-        if is_unchanged && let Err(error) = self.put(Device { addresses, ..Device::clone(device) }).await {
+        if is_unchanged && let Err(error) = self.put_addresses(Device { addresses, ..Device::clone(device) }).await {
             tracing::warn!(title = %device.title, %error, "failed to store a device's new address");
         }
     }

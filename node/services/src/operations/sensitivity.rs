@@ -1,12 +1,10 @@
 //! `tessera sensitive`.
 
-use anyhow::Context;
 use tessera_api::patient_request::PatientRequest;
 use tessera_api::sensitivity::{
     Classification, ClassifiedStudy, SensitivityApi, SensitivityOverride, SensitivityRule, SensitivityRules,
 };
 use tessera_api::{Error, Result};
-use tessera_base::sensitivity_copy;
 use tessera_site::features::sensitivity::{self, Class, Rule};
 
 use super::policy::site_named;
@@ -71,7 +69,7 @@ impl SensitivityApi for Operations {
             sender: entries(&it.sender),
         };
         self.answer(self.site.access.sensitivity.put_rule(&self.caller(), site_named(site.as_deref())?, rule).await)?;
-        self.save_sensitivity_copy().await?;
+        self.require_filed()?;
         self.list_rules(site)
     }
 
@@ -79,7 +77,7 @@ impl SensitivityApi for Operations {
         self.answer(
             self.site.access.sensitivity.remove_rule(&self.caller(), site_named(site.as_deref())?, &name).await,
         )?;
-        self.save_sensitivity_copy().await?;
+        self.require_filed()?;
         self.list_rules(site)
     }
 
@@ -99,16 +97,15 @@ impl SensitivityApi for Operations {
         let class = change.visibility.map(|visibility| class(&visibility, &change.marks)).transpose()?;
         let (service, caller) = (&self.site.access.sensitivity, self.caller());
         let study = self.answer(service.set_override(&caller, &change.study, class, &change.reason).await)?;
-        self.save_sensitivity_copy().await?;
+        self.require_filed()?;
         Ok(study_shown(study))
     }
 }
 
 impl Operations {
-    async fn save_sensitivity_copy(&self) -> Result<()> {
-        let (engine, path) = (self.archive.engine().clone(), self.home.sensitivity_copy());
-        let saved = tokio::task::spawn_blocking(move || sensitivity_copy::save(&*engine, &path)).await?;
-        let message = "the change is in force, but its copy for `tessera rebuild-archive` was not saved. Repeat it";
-        saved.context(message).map_err(|error| Error::internal(error).for_clients(message))
+    fn require_filed(&self) -> Result<()> {
+        let Some(why) = self.site.base.store.filing_failure() else { return Ok(()) };
+        let message = "the change is in force, but its copy outside the database was not saved. The node retries";
+        Err(Error::internal(anyhow::anyhow!(why).context(message)).for_clients(message))
     }
 }

@@ -11,6 +11,7 @@ use tessera_storage::engine::{Batch, View};
 use super::{entry, pinned_key};
 use crate::DAY_MS;
 use crate::catalogue::{CATALOGUE, Catalogue, CatalogueError, Description, holds, read, reopen, store, study};
+use crate::store::journal::wire::Kind;
 
 /// What fits into one record.
 const SERIES_MAX: usize = 4_000;
@@ -126,6 +127,9 @@ impl Catalogue {
         match new {
             Presence::Present => _ = batch.delete(CATALOGUE, key(3, &[uid])),
             _ => store(&mut batch, key(3, &[uid]), &new),
+        }
+        if [old, new].contains(&Presence::Deleted) {
+            self.restrict(&mut batch, Kind::Deleted, uid, &(new == Presence::Deleted));
         }
         if let Some(device) = entry(view, uid)?.map(|it| it.device) {
             let mut absences = absences(view, &device)?;

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 use tessera_policy::{Role, Title, UserId};
+use tessera_storage::engine::Batch;
 
 use super::lockout::Lockout;
 use super::password::Hasher;
@@ -188,7 +189,7 @@ impl Accounts {
                 return Err(AccountError::NameTaken(stored.name.into()).into());
             }
             self.check_room()?;
-            self.store.write(Prefix::Accounts, key.as_bytes(), &stored)?
+            self.submit(Batch::new(), &key, &stored)?
         };
         self.note_existence();
         let detail = format!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
@@ -261,7 +262,7 @@ impl Accounts {
         let (changed, ticket) = {
             let _writing = lock(&self.writing);
             let changed = change(self.get(key)?.ok_or_else(|| AccountError::NotFound(key.to_owned()))?)?;
-            let ticket = self.store.write(Prefix::Accounts, key.as_bytes(), &changed)?;
+            let ticket = self.submit(Batch::new(), key, &changed)?;
             (changed, ticket)
         };
         self.store.durable(ticket).await.map(|()| changed)

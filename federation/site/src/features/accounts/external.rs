@@ -91,9 +91,9 @@ impl Accounts {
                 return Ok((before, after));
             }
             let mut batch = Batch::new();
-            self.store.put(&mut batch, Prefix::Accounts, key.as_bytes(), &after);
             self.store.put(&mut batch, Prefix::ExternalAccounts, &user.record_name(), &key);
-            (before, after, self.store.submit(batch)?)
+            let ticket = self.submit(batch, &key, &after)?;
+            (before, after, ticket)
         };
         self.note_existence();
         self.store.durable(ticket).await.map(|()| (before, after))
@@ -147,7 +147,7 @@ impl SignIn {
                 let (key, without_roles) =
                     (key_of(stored.name.as_str()), Stored { roles: BTreeSet::new(), ..stored.clone() });
                 lock(&accounts.sessions).end_all_of(&key, None);
-                ticket = Some(accounts.store.write(Prefix::Accounts, key.as_bytes(), &without_roles)?);
+                ticket = Some(accounts.submit(Batch::new(), &key, &without_roles)?);
             }
             stored
         };

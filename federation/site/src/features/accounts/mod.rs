@@ -9,6 +9,7 @@ mod lockout;
 mod password;
 mod present;
 mod renewal;
+mod replay;
 mod sessions;
 mod sign_in;
 mod tokens;

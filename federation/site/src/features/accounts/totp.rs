@@ -24,6 +24,10 @@ impl SecondFactor {
         Self { secret, last_step: 0 }
     }
 
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.secret == other.secret
+    }
+
     fn generator(&self) -> Totp {
         // The defaults also accept the previous and the next code. They and 160 bits of secret comply with the RFC.
         Builder::new().with_secret(self.secret.to_vec()).build_noncompliant()

@@ -77,6 +77,10 @@ pub enum Action {
     /// list went on with patients who were not recorded.
     Listed,
     PacsCorrection,
+    LegalHold,
+    DeletionPlan,
+    Deleted,
+    RestoreConfirmed,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -16,6 +16,7 @@ mod grant;
 mod list;
 mod recorder;
 mod records;
+mod replay;
 mod revoke;
 mod terms;
 mod unmerge;

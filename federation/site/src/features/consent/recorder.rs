@@ -108,6 +108,7 @@ impl Recorder {
         let mut batch = Batch::new();
         self.store.put(&mut batch, Prefix::Consents, consent.as_bytes(), &pending.identifier);
         self.records.put_pending(&mut batch, pending);
+        self.journal(&mut batch, pending);
         let context = CommandContext::Consent { consent, is_revocation: false };
         allocator.enqueue(context.draft(lane_of(pending), v1::CONSENT, public, Some(sealed)), batch)
     }

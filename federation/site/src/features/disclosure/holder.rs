@@ -107,6 +107,9 @@ impl Holder {
                 if request.break_glass.is_some() { ReasonCode::BreakGlassUnconfirmed } else { ReasonCode::NoBasis };
             return Ok(denial(&[Reason::of(code)]));
         };
+        if self.store.may_lack_restrictions() && !matches!(claim, Claim::BreakGlass(_) | Claim::Consultation(_)) {
+            return Ok(refusal(RefusalCode::BEHIND, crate::features::restrictions::HOLDER_RESTORED));
+        }
         let Some(held) = self.held(wanted)? else { return no_basis() };
         // Before the decision, so that none on a PACS's attributes alone discloses a study that is pinned meanwhile.
         let was_declared = declared::is_declared(self.catalogue.view(), &held.uid)?;
@@ -128,7 +131,7 @@ impl Holder {
             };
         };
         // While the decision waited, a correction may have replaced the record and ended the study's hold.
-        if self.held(wanted)?.is_none() {
+        if self.held(wanted)?.is_none() || self.claim(request)?.is_none() {
             return no_basis();
         }
         let (view, uid) = (self.catalogue.view(), wanted.study_uid.as_str());
@@ -252,6 +255,11 @@ impl Holder {
         {
             return Ok(None);
         }
+        // Since it was offered, the study may have been moved, or its patient's merge undone.
+        let patients = self.authoriser.identities.studies_under(&case.patient)?;
+        if patients.iter().all(|it| it.description.study != request.study.study_uid.as_str()) {
+            return Ok(None);
+        }
         let budget = self.authoriser.policy.in_force(&case.holder)?.settings.break_glass_budget;
         Ok(Some((break_glass_of(&case, budget), Some(case.expires()))))
     }
@@ -289,12 +297,12 @@ impl Holder {
     /// Records a disclosure durably, with the signed request as evidence of who asked and why, and with the rules and
     /// document versions that allowed it.
     pub async fn record_disclosure(&self, disclosure: &NewDisclosure) -> Result<DisclosureId> {
-        let public = disclosure.public(&self.ledger.node(), self.runtime.random());
+        let public = disclosure.public(&self.ledger.node(), self.disclosure_nonce(&disclosure.signed.request)?);
         public.validate()?;
         let challenge = disclosure.signed.request.challenge;
         let grounds = self.watch(public.disclosure, &disclosure.signed.request)?;
         let mut batch = Batch::new();
-        self.store.put(&mut batch, Prefix::Disclosures, public.disclosure.as_bytes(), &disclosure.signed);
+        self.audit.put_disclosure(&mut batch, public.disclosure, &disclosure.signed)?;
         self.store.put(&mut batch, Prefix::DisclosureGrounds, challenge.as_bytes(), &grounds);
         let draft = |kind, public| CommandContext::None.draft(Lane::Bulk, kind, public, None);
         let mut drafts = vec![draft(v1::DISCLOSURE, public.to_bytes())];

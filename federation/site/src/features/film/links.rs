@@ -7,7 +7,8 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::FilmError;
 use super::record::{Link, Subject};
-use crate::catalogue::{self, Catalogue, StudyRecord};
+use super::revocations;
+use crate::catalogue::{self, Catalogue, StudyRecord, declared};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::registration::Registrations;
@@ -85,7 +86,7 @@ impl Links {
     }
 
     pub(super) fn get(&self, id: &str) -> Result<Link> {
-        Ok(self.store.get(Prefix::PortalLinks, id.as_bytes())?.ok_or(FilmError::NotFound)?)
+        Ok(revocations::get(&self.store, id)?.ok_or(FilmError::NotFound)?)
     }
 
     fn ids(&self, subject: &[u8]) -> Result<Vec<String>> {
@@ -94,7 +95,7 @@ impl Links {
 
     /// The links with this [`Subject::name`], oldest first.
     pub(super) fn of(&self, subject: &[u8]) -> Result<Vec<Link>> {
-        let stored = |id: &String| self.store.get::<Link>(Prefix::PortalLinks, id.as_bytes()).transpose();
+        let stored = |id: &String| revocations::get(&self.store, id).transpose();
         self.ids(subject)?.iter().filter_map(stored).collect()
     }
 
@@ -114,7 +115,7 @@ impl Links {
             None => return Err(FilmError::TooMany.into()),
         };
         for id in replaced.iter().filter(|id| evicted.as_ref() != Some(*id)) {
-            self.store.put(&mut batch, Prefix::PortalLinks, id.as_bytes(), &Link { is_revoked: true, ..self.get(id)? });
+            revocations::put(&self.store, &mut batch, &Link { is_revoked: true, ..self.get(id)? });
         }
         if let Some(id) = evicted {
             self.delete(&mut batch, &id);
@@ -132,8 +133,9 @@ impl Links {
             let _changing = lock(&self.changing);
             let mut link = self.get(id)?;
             change(&mut link)?;
-            let ticket = self.store.write(Prefix::PortalLinks, id.as_bytes(), &link)?;
-            (link, ticket)
+            let mut batch = Batch::new();
+            revocations::put(&self.store, &mut batch, &link);
+            (link, self.store.submit(batch)?)
         };
         self.store.durable(ticket).await?;
         Ok(link)
@@ -154,9 +156,29 @@ impl Links {
         Ok(if self.validity.check(Viewer::Node, &grounds_of(film))?.is_none() { study } else { None })
     }
 
-    fn is_closed(&self, link: &Link) -> Result<bool> {
+    fn grounds(&self, link: &Link) -> Result<Vec<Ground>> {
         let rows = self.validity.stored(kind_of(&link.subject), link.id.as_bytes())?.unwrap_or_default();
-        Ok(self.validity.check(Viewer::Node, &[grounds_of(&link.subject), rows].concat())?.is_some())
+        Ok([grounds_of(&link.subject), rows].concat())
+    }
+
+    fn is_closed(&self, link: &Link) -> Result<bool> {
+        Ok(self.validity.check(Viewer::Node, &self.grounds(link)?)?.is_some())
+    }
+
+    /// Whether a study is withdrawn for good. One that its PACS has deleted may return.
+    fn is_gone(&self, study: &str) -> Result<bool> {
+        let is_deleted = || declared::is_deleted(self.catalogue.view(), study);
+        // Asked twice, because the study may be deleted or return in between.
+        Ok(self.registrations.has_erasure_decision(study)?
+            || (!is_deleted()? && self.registrations.is_retracted(study)? && !is_deleted()?))
+    }
+
+    /// Whether a closed link waits only for an identity review, or for its study to return to the PACS.
+    fn may_reopen(&self, link: &Link) -> Result<bool> {
+        let Some(study) = link.subject.study() else { return Ok(false) };
+        let mut lasting = self.grounds(link)?;
+        lasting.retain(|it| !matches!(it, Ground::Undoubted(_) | Ground::Released(_)));
+        Ok(!self.is_gone(study)? && self.validity.check(Viewer::Node, &lasting)?.is_none())
     }
 
     /// Stores the crosswalk rows that join the patient's identifiers. If one was wrong, either person may hold the link.
@@ -214,7 +236,11 @@ impl Links {
     pub(super) fn in_force(&self, id: &str) -> Result<Link> {
         let link = self.get(id)?;
         match self.state(&link)? {
+            LinkState::Active | LinkState::Locked if self.store.awaits_confirmation() => {
+                Err(FilmError::Suspended.into())
+            }
             LinkState::Active | LinkState::Locked => Ok(link),
+            LinkState::Closed if self.may_reopen(&link)? => Err(FilmError::Suspended.into()),
             LinkState::Revoked | LinkState::Expired | LinkState::Closed => Err(FilmError::NotFound.into()),
         }
     }
@@ -244,9 +270,9 @@ impl Links {
         }
     }
 
-    fn delete_outdated(&self) -> Result<()> {
+    pub(crate) fn delete_outdated(&self) -> Result<()> {
         let (now_ms, mut outdated) = (self.clock.lower_bound().0, Vec::new());
-        let is_erased = |study: &str| self.registrations.is_retracted(study).unwrap_or(false);
+        let is_erased = |study: &str| self.is_gone(study).unwrap_or(false);
         self.store.vault().for_each(&**self.store.engine(), Prefix::PortalLinks, |_, link: Link| {
             if outdated.len() < SWEPT_MAX
                 && (link.expires_ms + EXPIRED_KEPT_MS < now_ms || link.subject.study().is_some_and(is_erased))

@@ -12,6 +12,7 @@ mod desk;
 mod experts;
 mod links;
 mod record;
+mod revocations;
 mod sessions;
 mod study;
 
@@ -20,13 +21,14 @@ use std::sync::Arc;
 use strum::{IntoStaticStr, VariantNames};
 
 pub use accesses::{AccessEntry, AccessKind, Accessor};
-pub use admission::Visit;
+pub use admission::{FilmState, Visit};
 pub use consents::{GRANT_DAYS_MAX, GrantState, NewGrant, Recorded};
 pub use desk::{Desk, IdentityCheck, IssueCredential, IssueFilm, Issued, LinkStatus, issuer};
 pub use experts::{ExpertState, ExpertStatus};
 pub use links::LinkState;
 pub(crate) use links::Links;
 pub use record::{Link, LinkKind, Subject, Token, WRONG_CODES_MAX};
+pub(crate) use revocations::seed_journal;
 pub use study::without_drafts;
 
 use crate::features::consent::{Codes, Consents};
@@ -99,6 +101,11 @@ pub enum FilmError {
     NoSession,
     #[error("too many requests; retry in a moment")]
     Busy,
+    /// The same link works again if the cause ends.
+    #[error("the hospital is checking this examination; keep the link, and try again later")]
+    Suspended,
+    #[error("the hospital's PACS cannot confirm this examination now; keep the link, and try again later")]
+    Unconfirmed,
 }
 
 impl FilmError {
@@ -106,8 +113,8 @@ impl FilmError {
         Self::Invalid { field, message: message.to_string() }
     }
 
-    /// Gives a missing link this error instead of [`Self::NotFound`].
+    /// Gives a missing or suspended link this error instead.
     fn if_not_found(self) -> impl FnOnce(SiteError) -> SiteError {
-        |error| if matches!(error, SiteError::Film(Self::NotFound)) { self.into() } else { error }
+        |error| if matches!(error, SiteError::Film(Self::NotFound | Self::Suspended)) { self.into() } else { error }
     }
 }

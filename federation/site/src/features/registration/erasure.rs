@@ -80,13 +80,28 @@ impl Erasure {
         };
         self.store.durable(ticket).await?;
         self.changes.local_change();
-        let mut records = self.registrations.withdrawals(&study)?.earlier;
+        self.erase_records(&study, known).await
+    }
+
+    /// Erases what the ledger still has of a study whose erasure was replayed after a restore.
+    pub(crate) async fn resubmit(&self, study: &str) -> Result<()> {
+        let Some(known) = self.registrations.get(study)? else { return Ok(()) };
+        match self.erase_records(study, known).await {
+            Err(crate::SiteError::Registration(
+                RegistrationError::AlreadyErased | RegistrationError::ForeignRecord(_),
+            )) => Ok(()),
+            erased => erased.map(drop),
+        }
+    }
+
+    async fn erase_records(&self, study: &str, known: super::Registration) -> Result<Erased> {
+        let mut records = self.registrations.withdrawals(study)?.earlier;
         records.push((known.identifier, known.record));
         let mut keys = Vec::new();
         for identifier in records.iter().map(|(identifier, _)| identifier).collect::<BTreeSet<_>>() {
             keys.extend(self.keys.for_reading(identifier, Caching::Store).await?);
         }
-        let (erased, ticket) = self.enqueue(&study, &records, &keys)?;
+        let (erased, ticket) = self.enqueue(study, &records, &keys)?;
         self.store.durable(ticket).await?;
         Ok(erased)
     }

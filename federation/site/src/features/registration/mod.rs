@@ -5,6 +5,7 @@
 //! - [`RestoreCheck`] finds registrations that a restore from backup has lost
 //! - [`Erasure`] erases a study's records
 
+mod after_restore;
 mod backfill;
 mod concealment;
 mod erasure;
@@ -54,6 +55,8 @@ pub enum RegistrationError {
     AlreadyErased,
     #[error("this node no longer discloses the study to anyone, but cannot erase it: {0}")]
     ForeignRecord(ForeignRecord),
+    #[error("study {0} is stored, and will be registered once an operator confirms the restored node's restrictions")]
+    RestoreUnconfirmed(String),
 }
 
 /// Whether a command was rejected because another record took its slot or ended its predecessor first. Such a command

@@ -83,6 +83,9 @@ impl Registrar {
             if !self.registrations.is_awaited(study)? {
                 return Ok(());
             }
+            if self.awaits_confirmation(study)? {
+                return Err(RegistrationError::RestoreUnconfirmed(study.to_owned()).into());
+            }
             changed.await;
         }
     }
@@ -100,7 +103,7 @@ impl Registrar {
             self.runtime.sleep(ROUND_PAUSE).await;
             let mut pause = next_quiet.map(|time| Duration::from_millis(time.since(self.clock.wall())));
             if is_waiting || failure.is_some() {
-                events.push(outcomes);
+                events.extend([outcomes, self.store.on_replay()]);
                 pause = pause.into_iter().chain([backoff.next_pause()]).min();
             } else {
                 backoff.reset();
@@ -154,7 +157,7 @@ impl Registrar {
 
     async fn attempt(&self, study: StudyRecord, attempts: &mut Attempts) -> Result<()> {
         let uid = study.description.study.clone();
-        let mut may_be_deferred = self.keys.priority_of(&study) == Priority::Backfill;
+        let mut may_be_deferred = self.is_held_back(&study) || self.keys.priority_of(&study) == Priority::Backfill;
         match self.register(study).await {
             Ok(()) => {}
             Err(SiteError::Keys(KeyError::BackfillPaused { allowed, resets_at })) => {

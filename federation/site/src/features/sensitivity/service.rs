@@ -13,6 +13,7 @@ use crate::features::registration::Registrations;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, run_rounds};
+use crate::store::journal::wire::Kind;
 use crate::store::{Prefix, Store};
 use crate::{Caller, Result, SiteConfig, lock};
 
@@ -87,8 +88,10 @@ impl Sensitivity {
         change: impl FnOnce(&mut Vec<Rule>) -> Result<(), SensitivityError>,
     ) -> Result<Ticket> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        let mut rules = Vec::clone(&*self.classifier.rules(site.as_str())?);
+        let before = self.classifier.rules(site.as_str())?;
+        let mut rules = Vec::clone(&before);
         change(&mut rules)?;
+        self.journal_rules(&mut batch, site, &before, &rules);
         self.store.put(&mut batch, Prefix::SensitivityRules, site.as_str().as_bytes(), &rules);
         self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &String::new());
         let mut cached = lock(&self.classifier.cached_rules);
@@ -96,6 +99,36 @@ impl Sensitivity {
         cached.insert(site.to_string(), Arc::new(rules));
         self.rules_changed.fire();
         Ok(ticket)
+    }
+
+    /// Each rule is a subject of its own, so that a new one on a restored node does not replace those that were lost.
+    fn journal_rules(&self, batch: &mut Batch, site: &SiteId, before: &[Rule], after: &[Rule]) {
+        for Rule { name, .. } in before.iter().chain(after).filter(|it| before.contains(it) != after.contains(it)) {
+            let rule = after.iter().find(|it| it.name == *name);
+            self.store.restrict(batch, Kind::Rule, format!("{site}/{name}").as_bytes(), &(site, name, rule));
+        }
+    }
+
+    pub(crate) fn seed_journal(&self) -> Result<()> {
+        self.store.write_each(self.config.site_ids(), |batch, site| {
+            self.classifier.rules(site.as_str()).map(|rules| self.journal_rules(batch, &site, &[], &rules))
+        })
+    }
+
+    pub(crate) fn replay_rule(&self, (site, name, rule): (SiteId, String, Option<Rule>)) -> Result<()> {
+        let replace = |rules: &mut Vec<Rule>| {
+            rules.retain(|other| other.name != name);
+            rules.extend(rule);
+            Ok(())
+        };
+        self.change_rules(&site, replace).map(drop)
+    }
+
+    /// Submits a batch, and has every study's visibility checked again.
+    pub(crate) fn rescan(&self, mut batch: Batch) -> Result<()> {
+        let _writing = self.catalogue.lock();
+        self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &String::new());
+        self.store.submit(batch).map(|_| self.rules_changed.fire())
     }
 
     /// Sets a study's class by hand. Without a class, the rules apply again.

@@ -17,7 +17,7 @@ use crate::features::recognition::Choice;
 use crate::features::registration::EraseStudy;
 use crate::features::validity::Derived;
 use crate::tests::films;
-use crate::tests::harness::{A, B, C, CLINIC, EXAMINED, ok, ready};
+use crate::tests::harness::{A, B, C, CLINIC, EXAMINED, error_code, ok, ready};
 
 const MANUAL: &str = include_str!("../../../../../docs/corrections.md");
 const NO_DISCLOSURE: &str = r#"@id("rest") permit (principal, action, resource);
@@ -71,21 +71,27 @@ fn emergency(scene: &Scene) -> Probe {
     Box::new(move |scene| word(scene.why_closed(C, &user, Purpose::Emergency).is_none()))
 }
 
-fn session(scene: &Scene, issued: &Issued) -> Probe {
+fn session(scene: &Scene, issued: Issued) -> Probe {
     let portal = films::services(scene).1;
-    let (visit, _) = films::open(&portal, issued).unwrap();
-    Box::new(move |_| word(portal.recheck(&visit).is_ok()))
+    let (visit, _) = films::open(&portal, &issued).unwrap();
+    Box::new(move |scene| {
+        let Some(restore) = scene[A].base.store.restored() else { return word(portal.recheck(&visit).is_ok()) };
+        match error_code(films::open(&films::services(scene).1, &issued)) {
+            Some("portal.suspended") if restore.is_waiting => "waits",
+            error => word(error.is_none()),
+        }
+    })
 }
 
 fn film(scene: &Scene) -> Probe {
     let request = IssueFilm { study: EXAMINED.into(), days: None, sensitive_reason: None };
-    session(scene, &ok(films::services(scene).0.issue_film(&scene[A].caller(), request)))
+    session(scene, ok(films::services(scene).0.issue_film(&scene[A].caller(), request)))
 }
 
 fn credential(scene: &Scene) -> Probe {
     let request =
         IssueCredential { patient: "X".into(), identity_check: IdentityCheck::IdCard, note: None, days: None };
-    session(scene, &ok(films::services(scene).0.issue_credential(&scene[A].caller(), request)))
+    session(scene, ok(films::services(scene).0.issue_credential(&scene[A].caller(), request)))
 }
 
 /// It must be placed before a merge to have a patient to return to.
@@ -183,8 +189,12 @@ fn happen(scene: &Scene, event: &str, consent: ConsentId) {
             _ = node.base.catalogue.set_presence(EXAMINED, Presence::Deleted, scene.now().0).unwrap()
         }
         "Withdrawn report" => drop(ok(node.reports.withdraw(operator, EXAMINED, REPORT, "wrong conclusion"))),
+        "Restore" => {}
         _ => panic!("the manual has the unknown event {event}"),
     }
+}
+
+fn spread(scene: &Scene) {
     scene.replicate();
     scene.settle_cases();
     scene.recall();
@@ -205,29 +215,64 @@ fn stated() -> BTreeSet<[&'static str; 3]> {
     all
 }
 
+/// A scene with every derived thing, just before an event.
+fn before(event: &str) -> (Scene, ConsentId, Vec<(&'static str, Probe)>) {
+    let scene = Scene::new();
+    place_order(&scene);
+    if event == "Undone merge" {
+        scene.merge()
+    } else {
+        drop(scene[A].load_rows(&[ROW]))
+    }
+    let consent = scene.agree();
+    // The case first, because an expert who can open a colleague's copy fetches none.
+    let kinds = [Derived::Case].into_iter().chain(Derived::iter().filter(|it| *it != Derived::Case));
+    let things = Vec::from_iter(kinds.flat_map(rows).map(|(thing, make)| (thing, make(&scene))));
+    for (thing, probe) in &things {
+        assert!(["stays", "kept"].contains(&probe(&scene)), "{thing} before {event}");
+    }
+    (scene, consent, things)
+}
+
 #[test]
 fn every_event_does_to_every_derived_thing_what_the_manual_states() {
     let (stated, mut found) = (stated(), BTreeSet::new());
     let events = BTreeSet::from_iter(stated.iter().map(|[event, ..]| *event));
-    assert_eq!(events.len(), 13);
+    assert_eq!(events.len(), 14);
     for event in events {
-        let scene = Scene::new();
-        place_order(&scene);
-        if event == "Undone merge" {
-            scene.merge()
-        } else {
-            drop(scene[A].load_rows(&[ROW]))
-        }
-        let consent = scene.agree();
-        // The case first, because an expert who can open a colleague's copy fetches none.
-        let kinds = [Derived::Case].into_iter().chain(Derived::iter().filter(|it| *it != Derived::Case));
-        let things = Vec::from_iter(kinds.flat_map(rows).map(|(thing, make)| (thing, make(&scene))));
-        for (thing, probe) in &things {
-            assert!(["stays", "kept"].contains(&probe(&scene)), "{thing} before {event}");
+        let (mut scene, consent, things) = before(event);
+        if event == "Restore" {
+            let backup = scene.backup_of(A);
+            scene.0.restore_from(A, &backup);
+            scene.journal(A);
         }
         happen(&scene, event, consent);
+        spread(&scene);
         found.extend(things.iter().map(|(thing, probe)| [event, thing, probe(&scene)]));
     }
     assert!(found == stated, "the manual does not state {:?}", Vec::from_iter(found.difference(&stated)));
     assert!(Derived::iter().all(|kind| !rows(kind).is_empty()));
+}
+
+/// The disk is lost before anybody has been told of the event.
+#[test]
+fn a_restore_from_before_an_event_leaves_its_cells_as_they_are() {
+    let (mut stated, mut found) = (stated(), BTreeSet::new());
+    // A conflict is lost with the study that caused it.
+    stated.retain(|[event, ..]| !["Restore", "Identity conflict"].contains(event));
+    for event in BTreeSet::from_iter(stated.iter().map(|[event, ..]| *event)) {
+        let (mut scene, consent, things) = before(event);
+        let backup = scene.backup_of(A);
+        happen(&scene, event, consent);
+        ok(scene[A].base.store.sync());
+        scene.0.restore_from(A, &backup);
+        scene.journal(A);
+        scene[A].confirm_restrictions();
+        if event == "Move" {
+            scene.move_away(EXAMINED);
+        }
+        spread(&scene);
+        found.extend(things.iter().map(|(thing, probe)| [event, thing, probe(&scene)]));
+    }
+    assert!(found == stated, "after a restore: {:?}", Vec::from_iter(found.difference(&stated)));
 }

@@ -6,6 +6,7 @@
 
 mod journal;
 mod record;
+mod replay;
 mod rows;
 mod undo;
 

@@ -50,7 +50,7 @@ impl Merges {
         Ok(ids.iter().map(|id| self.identities.rows.of(id)).collect::<Result<Vec<_>>>()?.concat())
     }
 
-    fn parsed(&self, rows: &[Vec<String>]) -> Result<Vec<Row>> {
+    pub(super) fn parsed(&self, rows: &[Vec<String>]) -> Result<Vec<Row>> {
         rows.iter().map(|fields| self.identities.rows.parse(fields.clone())).collect()
     }
 

@@ -1,0 +1,126 @@
+//! Replays entries in two steps, each of which can be repeated. The first puts them into force at this site. The second
+//! waits for the ledger, and submits the commands that were lost with the outbox.
+
+use tessera_policy::ConsentId;
+use tessera_storage::engine::Batch;
+
+use super::Restrictions;
+use crate::Result;
+use crate::catalogue::{self, declared::Presence};
+use crate::retry::{Round, retry_on_error};
+use crate::store::Prefix;
+use crate::store::journal::wire::{Entry, Kind, Record};
+
+fn is_record(entry: &Entry, prefix: Prefix) -> bool {
+    entry.kind == Kind::Record && entry.subject.first() == Some(&(prefix as u8))
+}
+
+fn has_command(entry: &Entry) -> bool {
+    matches!(entry.kind, Kind::Denial | Kind::Rows)
+        || is_record(entry, Prefix::Erasures)
+        || is_record(entry, Prefix::LocalRevocations)
+}
+
+impl Restrictions {
+    /// The newest entries of the subjects in a queue. Rows need their former identifiers, and an undo needs its rows.
+    fn queued(&self, queue: Prefix) -> Result<Vec<Entry>> {
+        let mut entries = Vec::new();
+        for name in self.store.all::<Vec<u8>>(queue, usize::MAX)? {
+            entries.extend(self.store.newest_entry(&name)?);
+        }
+        entries.sort_by_key(|it| (is_record(it, Prefix::UndoneMerges), it.kind, it.at));
+        Ok(entries)
+    }
+
+    pub(super) fn apply_queued(&self) -> Result<()> {
+        let entries = self.queued(Prefix::UnappliedRestrictions)?;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let applied = self.store.write_each(&entries, |batch, entry| {
+            // Somebody may have decided again while the earlier entries were applied.
+            self.store.newest_entry(&entry.name())?.iter().try_for_each(|newest| self.apply(newest))?;
+            self.store.delete(batch, Prefix::UnappliedRestrictions, &entry.name());
+            if has_command(entry) {
+                self.store.put(batch, Prefix::UnsubmittedRestrictions, &entry.name(), &entry.name());
+            }
+            Ok(())
+        });
+        self.changes.local_change();
+        self.store.journal.replayed.notify(usize::MAX);
+        applied.inspect_err(|error| tracing::error!(%error, "failed to replay a restriction; will retry"))
+    }
+
+    fn apply(&self, entry: &Entry) -> Result<()> {
+        match entry.kind {
+            Kind::Record => self.apply_record(entry, &entry.read()?),
+            Kind::Rule => self.sensitivity.replay_rule(entry.read()?),
+            Kind::Account => self.accounts.replay(entry),
+            // The journal is consulted whenever a link is read.
+            Kind::RevokedLink => Ok(()),
+            Kind::Denial => self.recorder.replay_denial(entry.read()?),
+            Kind::Rows => self.merges.replay_rows(&entry.subject, entry.read()?),
+            Kind::Patient => Ok(self.catalogue.replay_patient(&entry.read()?)?),
+            Kind::WithdrawnReport => Ok(self.catalogue.replay_withdrawal(entry.read()?, entry.at)?),
+            Kind::Deleted => {
+                let presence = if entry.read::<bool>()? { Presence::Deleted } else { Presence::Present };
+                Ok(self
+                    .catalogue
+                    .set_presence(&String::from_utf8_lossy(&entry.subject), presence, entry.at)
+                    .map(drop)?)
+            }
+            Kind::ReplacedRecord => self.reopen(&entry.read::<String>()?, Batch::new()),
+        }
+    }
+
+    fn apply_record(&self, entry: &Entry, record: &Record) -> Result<()> {
+        let mut batch = Batch::new();
+        self.store.replay_record(&mut batch, &entry.subject, record);
+        let is_override = is_record(entry, Prefix::SensitivityOverrides);
+        if is_override && record.name.is_empty() {
+            self.sensitivity.rescan(batch)
+        } else if is_override || is_record(entry, Prefix::Erasures) {
+            self.reopen(&String::from_utf8_lossy(&record.name), batch)
+        } else if is_record(entry, Prefix::UndoneMerges) {
+            self.store.submit(batch).and_then(|_| self.merges.replay_undo(&record.name))
+        } else {
+            self.store.submit(batch).map(drop)
+        }
+    }
+
+    /// Has the registrar look at a study, if it is here.
+    fn reopen(&self, uid: &str, mut batch: Batch) -> Result<()> {
+        let _writing = self.catalogue.lock();
+        if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
+            catalogue::reopen(&mut study, &mut batch);
+        }
+        self.store.submit(batch).map(drop)
+    }
+
+    pub(super) async fn resubmit_queued(&self) -> Result<Round> {
+        let mut round = Round::Done;
+        for entry in self.queued(Prefix::UnsubmittedRestrictions)? {
+            match self.resubmit(&entry).await.or_else(|error| retry_on_error(Err(error), "a restriction"))? {
+                Round::Done => _ = self.store.remove(Prefix::UnsubmittedRestrictions, &entry.name())?,
+                Round::Retry => round = Round::Retry,
+            }
+        }
+        Ok(round)
+    }
+
+    async fn resubmit(&self, entry: &Entry) -> Result<Round> {
+        match entry.kind {
+            Kind::Rows => return self.merges.resubmit_unlink(entry.read()?).await,
+            Kind::Denial => self.recorder.resubmit_denial(entry.read()?)?,
+            _ => {
+                let Record { name, .. } = entry.read()?;
+                if is_record(entry, Prefix::Erasures) {
+                    self.erasure.resubmit(&String::from_utf8_lossy(&name)).await?;
+                } else if let Ok(id) = name.try_into() {
+                    self.recorder.resubmit_revocation(ConsentId::from_bytes(id))?;
+                }
+            }
+        }
+        Ok(Round::Done)
+    }
+}

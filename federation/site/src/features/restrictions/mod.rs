@@ -1,0 +1,139 @@
+//! Keeps restrictions in force across a restore from backup or a rebuild of the database.
+//!
+//! The store journals them. This copies the journal to the ledger, replays what a copy has and the database lacks, and
+//! takes the operator's confirmation that nothing else is missing.
+
+mod apply;
+mod ledger_copy;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures::future;
+
+use crate::catalogue::quarantine::Justification;
+use crate::features::accounts::Accounts;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::consent::Recorder;
+use crate::features::film;
+use crate::features::identity::Merges;
+use crate::features::registration::Erasure;
+use crate::features::sensitivity::Sensitivity;
+use crate::ledger::{AccessChanges, Ledger};
+use crate::ports::Runtime;
+use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, retry_on_error};
+use crate::store::{JournalFiles, Restore, Store};
+use crate::submission::Commands;
+use crate::{Caller, Result};
+
+/// The reason in a holder's refusal. It is part of the protocol.
+pub(crate) const HOLDER_RESTORED: &str = "holder-restored: the holder was restored from a backup, and discloses nothing \
+                                          until its operator confirms its restrictions; retry later, or use \
+                                          break-glass in an emergency";
+
+/// [`Site::restrictions`](crate::Site::restrictions) constructs it. Its state is the store's.
+pub struct Restrictions {
+    pub(crate) accounts: Arc<Accounts>,
+    pub(crate) sensitivity: Arc<Sensitivity>,
+    pub(crate) erasure: Arc<Erasure>,
+    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) merges: Arc<Merges>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) commands: Arc<Commands>,
+    pub(crate) catalogue: Arc<crate::catalogue::Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
+impl Restrictions {
+    /// Replays what the files have and the database lacks. Call it once, before the site starts. It may block.
+    pub fn open(&self, files: Option<Arc<dyn JournalFiles>>, was_restored: bool) -> Result<()> {
+        match files {
+            Some(files) => self.store.open_files(files, was_restored)?,
+            None if was_restored => self.store.note_restore(false)?,
+            None => {}
+        }
+        self.apply_queued()?;
+        let seeded = self.store.seed_journal(|| {
+            self.accounts.seed_journal()?;
+            self.sensitivity.seed_journal()?;
+            self.recorder.seed_journal()?;
+            self.catalogue.seed_journal(&self.store)?;
+            film::seed_journal(&self.store)
+        });
+        // A node with a full disk still starts, and seeds at its next start.
+        seeded.or_else(|error| if error.is_disk_full() { Ok(()) } else { Err(error) })
+    }
+
+    /// Replays the files that an operator has added.
+    pub async fn reload(self: &Arc<Self>) -> Result<()> {
+        let (replaying, this) = (self.store.journal.replaying.lock().await, self.clone());
+        self.runtime.offload(move || this.store.merge_files(false, false).and_then(|()| this.replay())).await?;
+        drop(replaying);
+        self.store.sync().await?;
+        self.store.update_files().await
+    }
+
+    /// The files that could not be opened when they were last read.
+    pub fn damaged_files(&self) -> usize {
+        self.store.journal.damaged_files.load(Ordering::SeqCst)
+    }
+
+    /// The caller states that no restriction is missing. It does nothing unless the node is waiting for that.
+    pub async fn confirm(self: &Arc<Self>, caller: &Caller, reason: &str) -> Result<()> {
+        let why = Justification::new(&caller.user, reason)?;
+        let (_replaying, this) = (self.store.journal.replaying.lock().await, self.clone());
+        self.runtime.offload(move || this.replay()).await?;
+        let Some(restore) = self.store.restored().filter(|it| it.is_waiting) else { return Ok(()) };
+        let detail = format!("{} restrictions replayed: {}", restore.replayed, why.reason);
+        self.audit.record_change(caller, Action::RestoreConfirmed, Concerning::Nobody, detail).await;
+        self.store.set_restore(Restore { is_waiting: false, ..restore })?;
+        self.changes.local_change();
+        self.store.sync().await?;
+        self.store.update_files().await
+    }
+
+    /// Puts into force what has been merged, and what the ledger has.
+    fn replay(&self) -> Result<()> {
+        let has_caught_up = self.ledger.progress().caught_up;
+        if has_caught_up {
+            self.read_ledger()?;
+        }
+        self.apply_queued()?;
+        match self.store.restored().filter(|_| has_caught_up) {
+            Some(restore) => self.store.set_restore(Restore { awaits_ledger: false, ..restore }),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) async fn round(self: &Arc<Self>) -> Result<Round> {
+        match self.store.filing_failure() {
+            Some(_) => self.store.update_files().await?,
+            None => self.store.file_new_entries().await?,
+        }
+        let (replaying, this) = (self.store.journal.replaying.lock().await, self.clone());
+        self.runtime.offload(move || this.replay()).await?;
+        drop(replaying);
+        if !self.ledger.progress().caught_up {
+            return Ok(Round::Done);
+        }
+        Ok(self.resubmit_queued().await?.and(self.publish()?))
+    }
+
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        retry_on_error(self.store.update_files().await, "the restriction journal")?;
+        loop {
+            let grew = self.ledger.on_growth();
+            let round = self.round().await.or_else(|error| retry_on_error(Err(error), "the restriction journal"))?;
+            if round == Round::Retry || self.store.filing_failure().is_some() {
+                self.runtime.sleep(RETRY_PAUSE_MAX).await;
+                continue;
+            }
+            future::select(grew, Box::pin(self.store.journal.recorded.fired())).await;
+            // An entry is announced before its batch is submitted.
+            self.runtime.sleep(ROUND_PAUSE).await;
+        }
+    }
+}

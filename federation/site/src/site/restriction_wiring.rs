@@ -1,0 +1,25 @@
+//! Gives its handles to the service that replays restrictions.
+
+use std::sync::Arc;
+
+use super::Site;
+use crate::features::restrictions::Restrictions;
+
+impl Site {
+    pub fn restrictions(&self) -> Arc<Restrictions> {
+        Arc::new(Restrictions {
+            accounts: self.users.accounts.clone(),
+            sensitivity: self.access.sensitivity.clone(),
+            erasure: self.registration.erasure.clone(),
+            recorder: self.consent.recorder.clone(),
+            merges: self.feeds.merges.clone(),
+            audit: self.users.audit.clone(),
+            commands: self.base.commands.clone(),
+            catalogue: self.base.catalogue.clone(),
+            store: self.base.store.clone(),
+            ledger: self.base.ledger.clone(),
+            changes: self.base.changes.clone(),
+            runtime: self.base.ports.runtime.clone(),
+        })
+    }
+}

@@ -1,0 +1,112 @@
+//! Merges a copy of the journal into the database, and keeps the state of the latest restore.
+
+use std::collections::BTreeSet;
+
+use event_listener::EventListener;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::UnixMillis;
+use tessera_storage::engine::Batch;
+
+use super::Newest;
+use super::wire::Entry;
+use crate::store::{Prefix, Store};
+use crate::{Result, lock};
+
+pub(super) const RESTORE: &[u8] = b"restore";
+
+/// The latest restore or rebuild. The order of fields is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Restore {
+    /// When the node first started after it.
+    pub at: UnixMillis,
+    /// The time of the newest restriction that was found.
+    pub known_until: Option<UnixMillis>,
+    /// The entries that the database lacked.
+    pub replayed: u64,
+    /// Later restrictions may be missing, and no operator has confirmed that they are not.
+    pub is_waiting: bool,
+    /// The ledger's copy has not been read yet.
+    pub awaits_ledger: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    Files,
+    Ledger,
+}
+
+fn time_of(entry: &Entry) -> Option<UnixMillis> {
+    (entry.at > 0).then_some(UnixMillis(entry.at))
+}
+
+impl Store {
+    pub fn restored(&self) -> Option<Restore> {
+        *lock(&self.journal.restore)
+    }
+
+    pub fn awaits_confirmation(&self) -> bool {
+        self.restored().is_some_and(|it| it.is_waiting)
+    }
+
+    /// Whether the node awaits confirmation, or was confirmed before it could read the ledger's copy.
+    pub fn may_lack_restrictions(&self) -> bool {
+        self.restored().is_some_and(|it| it.is_waiting || it.awaits_ledger)
+    }
+
+    /// Completes when [`Self::restored`] next changes, or entries have been replayed.
+    pub fn on_replay(&self) -> EventListener {
+        self.journal.replayed.listen()
+    }
+
+    pub(crate) fn note_restore(&self, has_whole_journal: bool) -> Result<()> {
+        let at = UnixMillis(self.time_and_run().0.max(self.restored().map_or(0, |it| it.at.0 + 1)));
+        let (known_until, is_waiting) = (self.journal_entries()?.iter().filter_map(time_of).max(), !has_whole_journal);
+        self.set_restore(Restore { at, known_until, replayed: 0, is_waiting, awaits_ledger: is_waiting })
+    }
+
+    pub(crate) fn set_restore(&self, restore: Restore) -> Result<()> {
+        if self.restored() != Some(restore) {
+            self.write(Prefix::RestrictionState, RESTORE, &restore)?;
+            *lock(&self.journal.restore) = Some(restore);
+            self.journal.replayed.notify(usize::MAX);
+        }
+        Ok(())
+    }
+
+    /// Stores the entries that are newer than their subject's, and queues them for replay.
+    pub(crate) fn merge(&self, entries: &BTreeSet<Entry>, source: Source) -> Result<()> {
+        self.write_each(entries.iter().rev(), |batch, entry| {
+            if source == Source::Ledger {
+                self.delete(batch, Prefix::UnpublishedRestrictions, &entry.id());
+            }
+            match self.newest(&entry.name())? {
+                Some(known) if known.entry.at >= entry.at => {}
+                // What this process has decided is later than anything that it finds, whatever the clocks said.
+                Some(known) if known.run == self.time_and_run().1 => {
+                    self.append(batch, Entry { at: entry.at + 1, ..known.entry }, known.run);
+                }
+                _ => self.adopt(batch, entry, source)?,
+            }
+            Ok(())
+        })
+    }
+
+    fn adopt(&self, batch: &mut Batch, entry: &Entry, source: Source) -> Result<()> {
+        // The database was rolled back by other means, such as a snapshot of the machine.
+        if self.restored().is_none_or(|it| !it.is_waiting && it.at.0 < entry.at) {
+            self.note_restore(false)?;
+        }
+        if let Some(it) = self.restored() {
+            let known_until = it.known_until.max(time_of(entry));
+            self.set_restore(Restore { known_until, replayed: it.replayed + 1, ..it })?;
+        }
+        match source {
+            Source::Files => self.put(batch, Prefix::UnpublishedRestrictions, &entry.id(), entry),
+            Source::Ledger => self.queue_for_file(batch, entry),
+        }
+        self.put(batch, Prefix::Restrictions, &entry.name(), &Newest { entry: entry.clone(), run: 0 });
+        self.put(batch, Prefix::UnappliedRestrictions, &entry.name(), &entry.name());
+        Ok(())
+    }
+}

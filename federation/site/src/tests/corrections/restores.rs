@@ -1,0 +1,266 @@
+//! Restrictions and corrections that were made after the backup from which a node is restored.
+
+use std::sync::Arc;
+
+use futures::FutureExt;
+use tessera_federation::machine;
+use tessera_policy::VisibilityClass::{Hidden, Open};
+use tessera_policy::{Confirmation, Purpose, Role};
+use tessera_storage::engine::{Batch, Engine};
+
+use super::{PERSON, REPORT, ROW, Scene, scan};
+use crate::SiteError;
+use crate::catalogue::{self, Description};
+use crate::features::accounts::AccountChange;
+use crate::features::break_glass::OpenCase;
+use crate::features::consent::RevokeConsent;
+use crate::features::disclosure::DisclosureError;
+use crate::features::identity::{IdentityAction, IdentityDecision};
+use crate::features::registration::EraseStudy;
+use crate::features::sensitivity::{Class, Rule};
+use crate::store::{JournalFiles, Prefix, VAULT};
+use crate::tests::harness::{A, B, C, EXAMINED, HOUR_MS, error_code, identifier, object, ok, ready};
+
+const LATER: &str = "1.2.9";
+
+impl Scene {
+    fn resume(&self) {
+        self.journal(A);
+        self[A].confirm_restrictions();
+        self.replicate();
+    }
+
+    /// The studies that hospital B finds for `PERSON`.
+    fn listed(&self) -> Vec<String> {
+        let studies = self[B].history_of(&identifier(PERSON), "li.wei").studies.into_iter();
+        studies.filter_map(|it| Some(it.study?.study_uid.to_string())).collect()
+    }
+
+    fn opens(&self) -> bool {
+        self.fetch(&self[B].caller(), PERSON).is_ok()
+    }
+
+    fn add_rule(&self, name: &str) {
+        let class = Class { visibility: Hidden, ..Class::default() };
+        let rule = Rule { name: name.into(), description: vec![name.into()], class, ..Rule::default() };
+        ok(self[A].access.sensitivity.put_rule(&self[A].caller(), None, rule));
+    }
+
+    fn change_account(&self, change: AccountChange) {
+        ok(self[A].users.accounts.change(&self[A].caller(), "wang", change));
+    }
+}
+
+#[test]
+fn until_the_confirmation_only_emergencies_cases_and_new_examinations_go_on() {
+    let mut scene = Scene::linked();
+    let backup = scene.backup_of(A);
+    scene.0.restore_from(A, &backup);
+    scene.0.restart(A);
+    scene.journal(A);
+    let Err(SiteError::Disclosure(DisclosureError::Refused { code, reasons, .. })) =
+        scene.fetch(&scene[B].caller(), PERSON)
+    else {
+        panic!("the holder refuses");
+    };
+    assert!(code.passes_in_s().is_some() && reasons[0].starts_with("holder-restored:"));
+
+    let (node, user) = (&scene[C], scene[C].physician());
+    let request = OpenCase { patient: PERSON.into(), holder: scene[A].site_id(), reason: "unconscious".into() };
+    let case = ok(node.access.break_glass.open(&user, request, async { Ok(Confirmation::SecondFactor) }));
+    let lock = ready(node.base.catalogue.lock_study(EXAMINED));
+    ok(node.access.break_glass.fetch(&user, &case.id().to_string(), Arc::new(drop), &lock));
+    let (_, expert) = scene.assigned_case(EXAMINED, &[]);
+    assert_eq!(scene.why_closed(B, &expert, Purpose::Consultation), None);
+
+    let today = time::OffsetDateTime::from_unix_timestamp(scene.now().plus_ms(8 * HOUR_MS).seconds() as i64).unwrap();
+    let (study_date, study_time) = (today.date().to_string().replace('-', ""), "235959".into());
+    for study in [Description { study_date, study_time, ..scan("1.2.10", "X") }, scan(LATER, "X")] {
+        scene[A].store_at("hospital-a", study, scene.now().0);
+    }
+    scene.executor.advance(60_000);
+    scene.publish(A);
+    assert_eq!(["1.2.10", LATER].map(|it| scene[A].registration_of(it).is_some()), [true, false]);
+    let awaited = ready(scene[A].registration.registrar.await_registered(&scene[A].caller()));
+    assert_eq!(error_code(awaited), Some("registration.restore_unconfirmed"));
+
+    assert!(ready(scene[A].restrictions().confirm(&scene[A].caller(), " ")).is_err());
+    scene.resume();
+    assert!(scene.opens() && scene.listed().len() == 3);
+}
+
+#[test]
+fn the_ledger_alone_brings_restrictions_back_and_newer_decisions_stand() {
+    let mut scene = Scene::linked();
+    scene.activate_protocol_3();
+    scene.account(A, "wang", Role::Physician, None);
+    let mut backup = scene.backup_of(A);
+    scene.add_rule("lost");
+    scene.conceal(EXAMINED, Open);
+    scene.change_account(AccountChange { is_disabled: Some(true), ..AccountChange::default() });
+    assert!(!scene[A].restrictions().is_in_ledger().unwrap());
+    scene.journal(A);
+    assert!(scene[A].restrictions().is_in_ledger().unwrap());
+
+    for is_first in [true, false] {
+        backup.files = Arc::default();
+        scene.0.restore_from(A, &backup);
+        if is_first {
+            scene.add_rule("new");
+            scene.mark(EXAMINED);
+            scene.change_account(AccountChange { roles: Some([Role::Nurse].into()), ..AccountChange::default() });
+        }
+        scene.resume();
+        let account = scene[A].users.accounts.list(&scene[A].caller()).unwrap().remove(0);
+        assert_eq!((account.is_disabled, account.principal.roles), (true, [Role::Nurse].into()));
+        assert_eq!(scene[A].access.sensitivity.rules(&scene[A].caller(), None).unwrap().len(), 2);
+        assert!(!scene.opens());
+    }
+
+    // A rollback that nobody announces.
+    scene.0.restart_with(A, |host| host.disk = tessera_storage::MemoryEngine::restore(&backup.disk).auto_flush(true));
+    scene.journal(A);
+    assert!(scene[A].base.store.awaits_confirmation());
+}
+
+#[test]
+fn a_lifted_restriction_stays_lifted() {
+    let table: [[fn(&Scene); 2]; 2] = [
+        [|it| it.conceal(EXAMINED, Hidden), |it| it.conceal(EXAMINED, Open)],
+        [|it| drop(it[A].remove_rows(&[ROW])), |it| drop(it[A].load_rows(&[ROW]))],
+    ];
+    for (number, [restrict, lift]) in table.into_iter().enumerate() {
+        for is_lifted_before in [true, false] {
+            let mut scene = Scene::linked();
+            let backup = scene.backup_of(A);
+            for step in [restrict].into_iter().chain(is_lifted_before.then_some(lift)) {
+                step(&scene);
+                scene.replicate();
+            }
+            scene.journal(A);
+            scene.0.restore_from(A, &backup);
+            scene.resume();
+            if !is_lifted_before {
+                assert!(!scene.opens() && scene.listed().is_empty(), "{number}");
+                lift(&scene);
+                scene.replicate();
+            }
+            assert!(scene.opens() && scene.listed() == [EXAMINED], "{number} {is_lifted_before}");
+        }
+    }
+}
+
+#[test]
+fn a_study_that_is_sent_again_is_not_registered_as_it_first_was() {
+    let erase = |it: &Scene| {
+        ok(it[A]
+            .registration
+            .erasure
+            .erase(&it[A].caller(), EraseStudy { study: LATER.into(), reason: "asked".into() }));
+    };
+    let table: [fn(&Scene); 3] = [|it| it.conceal(LATER, Hidden), |it| it.move_away(LATER), erase];
+    for (number, restrict) in table.into_iter().enumerate() {
+        let mut scene = Scene::linked();
+        let backup = scene.backup_of(A);
+        let (sop_class, sop_instance) = ("1.2.840.10008.5.1.4.1.1.88.11".into(), format!("{REPORT}.9"));
+        let report = Description { sop_class, sop_instance, series: "1.2.9.2".into(), ..scan(LATER, "X") };
+        scene[A].store_quiet(scan(LATER, "X"));
+        scene[A].store_quiet(report.clone());
+        ok(scene[A].reports.withdraw(&scene[A].caller(), LATER, &report.sop_instance, "wrong"));
+        scene.publish(A);
+        restrict(&scene);
+        scene.replicate();
+        scene.0.restore_from(A, &backup);
+        scene.resume();
+
+        scene[A].store_quiet(scan(LATER, "X"));
+        scene[A].base.catalogue.record_object(&object("hospital-a", report, 1), 1).unwrap();
+        scene.replicate();
+        assert_eq!(scene.listed(), [EXAMINED], "{number}");
+        assert_eq!(catalogue::objects_of(scene[A].base.catalogue.view(), LATER, None).unwrap().len(), 1);
+    }
+}
+
+#[test]
+fn a_lost_move_is_under_review_until_it_is_repeated_or_overruled() {
+    for is_repeated in [true, false] {
+        let mut scene = Scene::linked();
+        let backup = scene.backup_of(A);
+        scene.move_away(EXAMINED);
+        scene.0.restore_from(A, &backup);
+        scene.resume();
+        let (review, operator) = (&scene[A].identity.review, scene[A].caller());
+        assert_eq!((scene.opens(), ok(review.issues(&operator, 9)).items.len()), (false, 1));
+        if is_repeated {
+            scene.move_away(EXAMINED);
+        } else {
+            let keep =
+                IdentityDecision { action: IdentityAction::Keep { study: EXAMINED.into() }, reason: "hers".into() };
+            ok(review.decide(&operator, keep, Arc::new(drop)));
+        }
+        scene.replicate();
+        assert_eq!((scene.opens(), ok(review.issues(&operator, 9)).items.len()), (!is_repeated, 0));
+    }
+}
+
+#[test]
+fn a_revocation_and_an_opt_out_that_were_lost_with_the_outbox_reach_the_ledger() {
+    let mut scene = Scene::linked();
+    let (consent, backup) = (scene.agree(), scene.backup_of(A));
+    let (consents, operator) = (&scene[A].consent.consents, scene[A].caller());
+    assert!(consents.revoke(&operator, RevokeConsent { consent, patient: None }).now_or_never().is_none());
+    assert!(consents.opt_out(&operator, PERSON, None).now_or_never().is_none());
+    let denial = scene[A].consent.records.pending_denials(|_| true).unwrap()[0].consent;
+    scene.0.restore_from(A, &backup);
+    assert!(!scene[A].consent.records.pending_denials(|_| true).unwrap().is_empty());
+    scene.resume();
+    let is_revoked = |id| machine::consent(scene[B].base.ledger.state(), &id).unwrap().map(|it| it.revoked.is_some());
+    assert_eq!([consent, denial].map(is_revoked), [Some(true), Some(false)]);
+}
+
+#[test]
+fn a_link_that_the_backup_does_not_know_is_removed_with_its_row() {
+    let mut scene = Scene::new();
+    let backup = scene.backup_of(A);
+    scene[A].load_rows(&[ROW]);
+    scene.agree();
+    scene[A].remove_rows(&[ROW]);
+    scene.0.restore_from(A, &backup);
+    assert_eq!(scene.listed(), [EXAMINED]);
+    scene.resume();
+    assert!(scene.listed().is_empty());
+}
+
+#[test]
+fn a_restored_requester_keeps_its_recalls() {
+    let mut scene = Scene::linked();
+    assert!(scene.opens());
+    let backup = scene.backup_of(B);
+    scene.move_away(EXAMINED);
+    scene.recall();
+    scene.0.restore_from(B, &backup);
+    scene.journal(B);
+    let user = scene[B].caller();
+    assert!(scene.why_closed(B, &user, Purpose::Treatment).is_some() && scene.notices(&user).len() == 1);
+}
+
+#[test]
+fn an_upgrade_journals_what_is_in_force_and_a_damaged_file_hides_no_other() {
+    let mut scene = Scene::linked();
+    let disk = scene[A].host.disk.image();
+    scene.mark(EXAMINED);
+    scene.add_rule("early");
+    scene.account(A, "wang", Role::Physician, None);
+    let mut without_journal = Batch::new();
+    without_journal.delete_range(VAULT, [Prefix::Restrictions as u8], [Prefix::RestrictionLedger as u8 + 1]);
+    scene[A].host.disk.submit(without_journal).unwrap();
+    scene.0.restart(A);
+
+    let mut backup = scene.backup_of(A);
+    backup.disk = disk;
+    backup.files.add(&[0; 1064]).unwrap();
+    scene.0.restore_from(A, &backup);
+    assert!(scene[A].users.accounts.exist() && scene[A].restrictions().damaged_files() == 1);
+    scene.resume();
+    assert!(!scene.opens() && scene[A].access.sensitivity.rules(&scene[A].caller(), None).unwrap().len() == 1);
+}

@@ -1,0 +1,49 @@
+//! The restrictions that survive a restore, and the operator's confirmation that none is missing.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::operation::operations;
+
+operations! {
+    /// The restriction journal of the whole node.
+    pub trait RestrictionApi {
+        /// Show what was replayed after a restore, and whether the node waits for a confirmation.
+        #[socket("/restrictions/status")]
+        #[http(Get "/restrictions", Administration)]
+        async fn restriction_status() -> RestrictionStatus;
+
+        /// Replay the files that were added to the node's directory.
+        #[socket("/restrictions/replay")]
+        async fn replay_restrictions() -> RestrictionStatus;
+
+        /// Confirm that a restored node lacks no restriction. Disclosures, films and registration resume.
+        #[socket("/restrictions/confirm")]
+        #[http(Post "/restrictions/confirm", Administration)]
+        async fn confirm_restrictions(body: RestoreConfirmation) -> RestrictionStatus;
+    }
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RestoreConfirmation {
+    /// What was checked. It is recorded in the audit trail.
+    pub reason: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RestrictionStatus {
+    /// Disclosures, films and the registration of earlier studies wait.
+    pub awaits_confirmation: bool,
+    /// The first start after the latest restore or rebuild.
+    pub restored_at: Option<String>,
+    /// The time of the newest restriction that was found after it. Later ones must be repeated by hand.
+    pub known_until: Option<String>,
+    /// The journal entries that the restored database lacked.
+    pub replayed: u64,
+    /// The node has not caught up with the ledger, which may hold further restrictions.
+    pub awaits_ledger: bool,
+    /// Journal files that are damaged or another node's.
+    pub damaged_files: u64,
+    /// Every restriction is in the ledger, the backup directory or an off-site copy.
+    pub has_copy: bool,
+}

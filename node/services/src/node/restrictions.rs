@@ -1,0 +1,69 @@
+//! The state of the restriction journal, and the confirmation after a restore.
+
+use tessera_api::Result;
+use tessera_api::restrictions::{RestoreConfirmation, RestrictionApi, RestrictionStatus};
+use tessera_base::time::rfc3339;
+
+use super::{Context, Node};
+
+impl Node {
+    /// It may block.
+    fn are_restrictions_copied(&self) -> tessera_site::Result<bool> {
+        Ok(self.site.restrictions().is_in_ledger()?
+            || (self.site.base.store.filing_failure().is_none()
+                && (tessera_member::off_site::journal::is_copied(&self.member) || self.member.restrictions.update())))
+    }
+
+    pub(super) fn unconfirmed_restore_warning(&self) -> Option<String> {
+        let restore = self.site.base.store.restored().filter(|it| it.is_waiting)?;
+        let since = restore.known_until.map_or("its backup".into(), |at| rfc3339(at.0));
+        Some(format!(
+            "this node was restored or rebuilt, and may lack restrictions made after {since}. Disclosures, films and \
+             the registration of earlier studies wait until you repeat those and run `tessera restrictions confirm`"
+        ))
+    }
+
+    /// Without a backup, nothing could be restored without them.
+    pub(super) fn uncopied_restrictions_warning(&self) -> tessera_site::Result<Option<String>> {
+        if let Some(why) = self.site.base.store.filing_failure() {
+            return Ok(Some(format!("restrictions are in force, but cannot be saved outside the database: {why}")));
+        }
+        let Some(directory) = self.member.restrictions.directory() else { return Ok(None) };
+        Ok((!self.are_restrictions_copied()?).then(|| {
+            format!(
+                "the newest restrictions are neither in the ledger nor in {}, so a restore from there would lack \
+                 them. Check that its disk is mounted, and that the node may write to it",
+                directory.display()
+            )
+        }))
+    }
+}
+
+impl RestrictionApi for Context {
+    async fn restriction_status(&self) -> Result<RestrictionStatus> {
+        let node = self.node.clone();
+        let has_copy = tokio::task::spawn_blocking(move || node.are_restrictions_copied()).await??;
+        let restore = self.site().base.store.restored();
+        Ok(RestrictionStatus {
+            awaits_confirmation: restore.is_some_and(|it| it.is_waiting),
+            restored_at: restore.map(|it| rfc3339(it.at.0)),
+            known_until: restore.and_then(|it| it.known_until).map(|at| rfc3339(at.0)),
+            replayed: restore.map_or(0, |it| it.replayed),
+            awaits_ledger: restore.is_some_and(|it| it.awaits_ledger),
+            damaged_files: self.site().restrictions().damaged_files() as u64,
+            has_copy,
+        })
+    }
+
+    async fn replay_restrictions(&self) -> Result<RestrictionStatus> {
+        self.site().restrictions().reload().await?;
+        self.restriction_status().await
+    }
+
+    async fn confirm_restrictions(&self, body: RestoreConfirmation) -> Result<RestrictionStatus> {
+        self.require_single_site()?;
+        self.site().restrictions().reload().await?;
+        self.site().restrictions().confirm(&self.caller, &body.reason).await?;
+        self.restriction_status().await
+    }
+}

@@ -1,0 +1,30 @@
+//! Arguments of `tessera restrictions`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+use super::Listing;
+
+#[derive(Subcommand)]
+pub enum Restrictions {
+    /// Show what was replayed after a restore, and what waits
+    Status(Listing),
+    /// Replay the restrictions in the node's old directory, or in another backup directory
+    Import {
+        #[command(flatten)]
+        listing: Listing,
+        /// The directory that contains the folder `restrictions`
+        #[arg(long, value_name = "DIR")]
+        from: PathBuf,
+    },
+    /// Confirm that no restriction is missing, so that disclosures, films and registration resume
+    #[command(after_help = "Example:\n  tessera restrictions confirm --reason 'checked with the registration desk'")]
+    Confirm {
+        #[command(flatten)]
+        listing: Listing,
+        /// What was checked, for the audit trail
+        #[arg(long)]
+        reason: String,
+    },
+}

@@ -1,0 +1,61 @@
+//! `tessera restrictions`: calls the running node and prints its answers.
+
+use anyhow::ensure;
+use tessera_api::restrictions::{self as api, RestoreConfirmation, RestrictionStatus};
+use tessera_base::home::Home;
+use tessera_base::say::say;
+use tessera_member::restrictions::{FOLDER, import};
+
+use super::{call, json};
+use crate::cli::Restrictions;
+
+pub async fn run(command: Restrictions) -> anyhow::Result<()> {
+    let (listing, request) = match command {
+        Restrictions::Status(listing) => (listing, api::restriction_status()),
+        Restrictions::Import { listing, from } => {
+            ensure!(
+                from.join(FOLDER).is_dir(),
+                "{} has no folder `{FOLDER}`: name the node's old directory, or a backup directory",
+                from.display()
+            );
+            let home = Home::new(&listing.dir.dir);
+            call(&listing.dir, api::restriction_status()).await?;
+            home.check_owner()?;
+            import(&home, &from)?;
+            (listing, api::replay_restrictions())
+        }
+        Restrictions::Confirm { listing, reason } => {
+            (listing, api::confirm_restrictions(RestoreConfirmation { reason }))
+        }
+    };
+    match call(&listing.dir, request).await? {
+        status if listing.json => json(&status)?,
+        status => print(&status),
+    }
+    Ok(())
+}
+
+fn print(status: &RestrictionStatus) {
+    if let Some(at) = &status.restored_at {
+        say!("Restored or rebuilt at {at}. Journal entries replayed: {}.", status.replayed);
+    }
+    if status.damaged_files > 0 {
+        say!(
+            "Files that are damaged or another node's: {}. Restrictions of any age may be missing.",
+            status.damaged_files
+        );
+    }
+    if status.awaits_ledger {
+        say!("The node has not caught up with the ledger, which may hold further restrictions.");
+    }
+    if !status.has_copy {
+        say!("Some restrictions have no copy in the ledger, a backup directory or off site.");
+    }
+    if status.awaits_confirmation {
+        say!("Restrictions made after {} may be missing.", status.known_until.as_deref().unwrap_or("the backup"));
+        say!("Repeat them, or read them from the old directory with `tessera restrictions import`.");
+        say!("Disclosures, films and the registration of earlier studies wait for `tessera restrictions confirm`.");
+    } else {
+        say!("Nothing waits for a confirmation.");
+    }
+}
