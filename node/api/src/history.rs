@@ -50,6 +50,9 @@ pub struct HistoryDone {
     pub studies: Vec<HistoryStudy>,
     /// What could not be told, and why: never silently left out.
     pub missing: Vec<String>,
+    /// The federation could not be searched in full. This hospital's own studies are listed; others may be missing.
+    #[serde(default)]
+    pub partial: bool,
     /// The images that are here name persons who can hardly be the same.
     #[serde(default)]
     pub names_disagree: bool,
@@ -66,6 +69,10 @@ pub struct HistoryDone {
     #[serde(default)]
     pub decisions: Vec<crate::recognition::RecognitionDecision>,
 }
+
+/// What people are told of a partial history.
+pub const PARTIAL: &str = "partial history: the federation cannot be searched in full at the moment. This hospital's \
+                           own studies are listed; those at other hospitals may be missing";
 
 /// What people are told when names disagree.
 pub const NAMES_DISAGREE: &str = "the patient names on the local images disagree: some of these studies may belong to \

@@ -138,3 +138,23 @@ fn a_holder_that_hears_of_no_certificate_refuses_and_says_that_it_is_cut_off() {
     federation.nodes[D].await_status("a certificate older than the limit", stale);
     fetch(&federation, second).success();
 }
+
+#[test]
+fn without_any_core_node_a_new_patients_study_is_in_a_partial_history_and_opens() {
+    let mut federation = Federation::found(&[ALLIANCE[A], ALLIANCE[D]], &[]);
+    let study = &federation.phantom(&["--patients", "2", "--slices", "2"]).examinations("SITED")[0];
+    let patient = study.patient("SITED");
+    federation.nodes[A].kill();
+    let member = &federation.nodes[1];
+    member.send(&study.files);
+    let history = ["history", "--id", &patient];
+    member.run(&history).success().says("PARTIAL HISTORY").says(&study.study);
+    assert_eq!(member.ask(&history)["partial"], true);
+    assert_eq!(by_dicomweb(member, study)[0], "200");
+    member.run(&["history", "--id", "hospital:SITED/STRANGER7"]).exits_with(1).says("no core node answered");
+
+    federation.nodes[A].start();
+    federation.settle();
+    let whole = federation.nodes[1].ask(&history);
+    assert!(whole["partial"] == false && whole["studies"][0]["certified"] == true && whole["studies"][1].is_null());
+}

@@ -167,3 +167,38 @@ fn a_holder_describes_a_concealed_study_only_to_whom_the_patient_allows() {
     world.while_committing(world[A].consent.consents.record_form(&caller, &id, named, "F-1")).expect("recorded");
     assert_eq!(offered(&world), 1);
 }
+
+#[test]
+fn without_the_core_a_history_lists_own_new_studies_with_their_class() {
+    let world = World::with_study();
+    let (node, resident) = (&world[A], "resident:110101199003070003");
+    world.network.set_down(true);
+    world.executor.advance(60_000);
+    node.store_quiet(image("1.2.7", 1));
+    let known = node.history_of(&patient(1), "li");
+    assert_eq!((known.studies.len(), known.is_partial(), known.lacks_keys()), (2, true, false));
+
+    // A member cannot evaluate a new patient's keys.
+    let node = &world[super::harness::CLINIC];
+    node.load_rows(&["TRIAL,2,resident,110101199003070003"]);
+    for (study, id) in [("1.2.8", "2"), ("1.2.9", "2"), ("1.2.10", "3"), ("1.2.11", "UNKNOWN")] {
+        node.store_quiet(Description { patient_id: id.into(), ..image(study, 1) });
+    }
+    let hidden = Some(Class { visibility: Hidden, ..Class::default() });
+    ok(node.access.sensitivity.set_override(&node.caller(), "1.2.9", hidden, "the patient asked"));
+    for id in ["hospital:TRIAL/2", resident] {
+        let history = ok(node.history.of(&node.physician(), id));
+        let listed =
+            history.studies.iter().map(|it| (it.study.as_ref().unwrap().study_uid.as_str(), it.class.visibility));
+        assert_eq!(Vec::from_iter(listed), [("1.2.9", Hidden), ("1.2.8", Open)], "{id}");
+        assert!(history.is_partial() && history.lacks_keys());
+    }
+    let of_other_site = crate::Caller { site: world[B].site_id(), ..node.physician() };
+    for (caller, id) in [
+        (node.physician(), "hospital:TRIAL/4"),
+        (node.physician(), "hospital:TRIAL/UNKNOWN"),
+        (of_other_site, resident),
+    ] {
+        assert!(ready(node.history.of(&caller, id)).is_err(), "{id}");
+    }
+}

@@ -130,6 +130,10 @@ impl Access {
         let look_up = || async {
             let mut found = self.history_with_timeout(patient.to_owned(), user.to_owned()).await?;
             found.studies.retain(|row| study.is_none_or(|study| row.study_uid == study));
+            // A partial history proves nothing about a study that it omits.
+            if found.partial && !found.studies.iter().any(|row| study.is_some() || row.certified) {
+                return Err(found.missing.join("; "));
+            }
             Ok(Arc::new(found.studies))
         };
         lookup.result.get_or_init(look_up).await.clone()

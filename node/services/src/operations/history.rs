@@ -83,6 +83,8 @@ impl HistoryApi for Operations {
         // Finding a site's name reads every member's record, so it is done once for each site.
         let mut names = BTreeMap::new();
         let mut name_of = |site: &SiteId| names.entry(site.clone()).or_insert_with(|| self.site_name(site)).clone();
+        let partial = history.is_partial();
+        let notice = partial.then(|| tessera_api::history::PARTIAL.to_owned());
         let (items, decisions) = (self.item_names(), history.decisions.into_iter());
         Ok(HistoryDone {
             decisions: decisions.map(|decision| self.decision_shown(decision, &items)).collect(),
@@ -91,7 +93,8 @@ impl HistoryApi for Operations {
             as_of: time_text(history.as_of),
             freshness_ms: history.freshness_ms,
             studies: history.studies.into_iter().map(|entry| Self::study_shown(entry, &items, &mut name_of)).collect(),
-            missing: history.gaps.iter().map(|gap| self.gap_text(gap)).collect(),
+            missing: notice.into_iter().chain(history.gaps.iter().map(|gap| self.gap_text(gap))).collect(),
+            partial,
             names_disagree: history.names_disagree,
             hints: history.hints.iter().map(hint_text).collect(),
             encounter_access: history.has_encounter_access,

@@ -1,16 +1,27 @@
-//! Adds to a history what the ledger does not describe, and this site may show: its own concealed studies, and working
-//! copies that their holders offered directly.
+//! Adds to a history what the ledger does not describe, and this site may show: its own concealed or unregistered
+//! studies, and working copies that their holders offered directly.
 
 use tessera_federation::RecordId;
 use tessera_federation::wire::v1::ObjectStatus;
-use tessera_policy::VisibilityClass;
+use tessera_policy::{ReleaseState, VisibilityClass};
 
-use super::{History, HistoryEntry, Person};
-use crate::catalogue::StudyRecord;
+use super::{Gap, History, HistoryEntry, Person};
 use crate::catalogue::copies::{self, CopyId};
+use crate::catalogue::{Phase, StudyRecord};
 use crate::features::registration::shown;
 use crate::features::sensitivity::Class;
 use crate::{Caller, Result};
+
+/// A working core certifies several times within this.
+const CUT_OFF_MS: u64 = 15_000;
+
+pub(super) fn is_cut_off(freshness_ms: Option<u64>) -> bool {
+    freshness_ms.is_none_or(|age_ms| age_ms > CUT_OFF_MS)
+}
+
+pub(super) fn lacks_keys(gaps: &[Gap]) -> bool {
+    gaps.iter().any(|gap| matches!(gap, Gap::Identifier { .. }))
+}
 
 /// Describes the entry of `record` if there is one, and otherwise adds one.
 fn describe(entries: &mut Vec<HistoryEntry>, study: &StudyRecord, record: RecordId, is_own: bool) -> Result<()> {
@@ -43,6 +54,38 @@ impl History {
         Ok(lists.collect::<Result<Vec<_>>>()?.concat())
     }
 
+    fn own_record(&self, uid: &str) -> Result<RecordId> {
+        let known = self.registrations.get(uid)?.map(|known| known.record);
+        Ok(known.unwrap_or_else(|| self.registrations.local_record_id(uid.as_bytes()).0))
+    }
+
+    /// Adds own studies whose registration waits for the core, or whose records cannot be found without it.
+    pub(super) fn add_unindexed(
+        &self,
+        caller: &Caller,
+        person: &Person,
+        entries: &mut Vec<HistoryEntry>,
+    ) -> Result<()> {
+        // Strangers share a placeholder, so the ledger lists nothing under one either.
+        let identifiers = Vec::from_iter(person.identifiers.iter().filter(|it| it.defect().is_none()).cloned());
+        let (is_cut_off, lacks_keys) = (is_cut_off(self.clock.freshness_ms()), lacks_keys(&person.gaps));
+        for study in self.identities.studies_under(&identifiers)?.iter().filter(|it| caller.may_see(&it.site)) {
+            let (uid, listed) = (&study.description.study, entries.len());
+            let is_due = is_cut_off || !matches!(study.phase, Phase::Receiving { .. });
+            if (lacks_keys || (is_due && self.registrations.is_awaited(uid)?))
+                && !self.registrations.is_withdrawn(uid)?
+            {
+                describe(entries, study, self.own_record(uid)?, true)?;
+            }
+            if let Some(added) = entries.get_mut(listed).and_then(|entry| entry.study.as_mut())
+                && self.identities.is_under_review(study)?
+            {
+                added.state = ReleaseState::Complete;
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn add_concealed(
         &self,
         caller: &Caller,
@@ -53,9 +96,7 @@ impl History {
         for study in self.identities.studies_under(&person.identifiers)?.iter().filter(|it| caller.may_see(&it.site)) {
             let uid = &study.description.study;
             if self.classifier.visibility(study)?.max(self.classifier.published(uid)?) != VisibilityClass::Open {
-                let known = self.registrations.get(uid)?.map(|known| known.record);
-                let record = known.unwrap_or_else(|| self.registrations.local_record_id(uid.as_bytes()).0);
-                describe(entries, study, record, true)?;
+                describe(entries, study, self.own_record(uid)?, true)?;
             }
         }
         let restricted = entries.iter().filter(|entry| entry.study.is_none());

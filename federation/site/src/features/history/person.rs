@@ -172,6 +172,21 @@ impl Persons {
 
     /// Looks up an identifier as it was typed. The lookup is durably logged before this returns.
     pub(crate) async fn look_up(&self, caller: &Caller, typed: &Identifier, occasion: Occasion) -> Result<Person> {
+        self.search(caller, typed, occasion, false).await
+    }
+
+    /// The same for a history, which can list this archive's studies without keys. An identifier whose keys are
+    /// unavailable is then both a [`Gap`] and one of the person's.
+    pub(super) async fn look_up_for_history(&self, caller: &Caller, typed: &Identifier) -> Result<Person> {
+        self.search(caller, typed, Occasion::History, true).await
+    }
+
+    fn has_studies_here(&self, caller: &Caller, identifier: &Identifier) -> Result<bool> {
+        let known = [vec![identifier.clone()], self.links.linked_here(identifier)?].concat();
+        Ok(self.identities.studies_under(&known)?.iter().any(|study| caller.may_see(&study.site)))
+    }
+
+    async fn search(&self, caller: &Caller, typed: &Identifier, occasion: Occasion, lists_own: bool) -> Result<Person> {
         // No rule may keep a patient from withdrawing consent at the desk.
         if occasion != Occasion::Revocation && (occasion, caller.role) != (Occasion::Consents, Role::Registrar) {
             self.gate.admit(caller, typed).await?;
@@ -183,6 +198,12 @@ impl Persons {
         while let Some(identifier) = search.queue.pop_front() {
             let keys = match self.keys.for_reading_as(&identifier, Caching::Forget, priority).await {
                 Ok(keys) => keys,
+                Err(error)
+                    if lists_own && !self.ledger.is_observer() && self.has_studies_here(caller, &identifier)? =>
+                {
+                    person.gaps.push(Gap::Identifier { identifier: identifier.clone(), error });
+                    Vec::new()
+                }
                 // Without a further identifier the rest is still an answer; without the first it is not.
                 Err(error) if person.identifiers.is_empty() => return Err(error),
                 Err(error) => {

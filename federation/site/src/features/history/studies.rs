@@ -11,7 +11,8 @@ use tessera_federation::history::{Cause, FoundStudy};
 use tessera_federation::wire::v1::StudyShown;
 use tessera_policy::{Identifier, PersonName, VisibilityClass};
 
-use super::{Gap, Occasion, Person, Persons};
+use super::concealed::{is_cut_off, lacks_keys};
+use super::{Gap, Person, Persons};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord};
 use crate::clock::Clock;
@@ -49,6 +50,19 @@ pub struct PatientHistory {
     pub encounter: Option<Encounter>,
     /// Recognition decisions at all sites, newest first.
     pub decisions: Vec<RecordedDecision>,
+}
+
+impl PatientHistory {
+    /// Whether the ledger could not be searched under one of the patient's identifiers.
+    pub fn lacks_keys(&self) -> bool {
+        lacks_keys(&self.gaps)
+    }
+
+    /// Whether the federation is out of reach, so that this archive stood in for the ledger.
+    pub fn is_partial(&self) -> bool {
+        let has_unregistered = self.gaps.iter().any(|gap| matches!(gap, Gap::Unregistered { .. }));
+        self.lacks_keys() || (has_unregistered && is_cut_off(self.freshness_ms))
+    }
 }
 
 /// One site's record of a study, in its newest revision.
@@ -106,7 +120,7 @@ impl History {
     /// The history of a patient, given by an identifier as it was typed.
     pub async fn of(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<PatientHistory> {
         let patient = self.input.parse(patient)?;
-        let person = self.persons.look_up(caller, &patient, Occasion::History).await?;
+        let person = self.persons.look_up_for_history(caller, &patient).await?;
         self.prompts.published.restore(&person.found.studies).await?;
         let (this, caller) = (self.clone(), caller.clone());
         self.runtime.offload(move || this.assemble(&caller, patient, &person)).await
@@ -122,6 +136,14 @@ impl History {
             }
         }
         self.add_concealed(caller, person, &unregistered, &mut studies)?;
+        let awaited = self.unregistered(caller, person, &studies)?;
+        self.add_unindexed(caller, person, &mut studies)?;
+        // With nothing searched and nothing to list, an answer would read as "no history".
+        if let Some(Gap::Identifier { error, .. }) =
+            person.gaps.first().filter(|_| person.keys.is_empty() && studies.is_empty())
+        {
+            return Err(error.clone());
+        }
         for entry in &mut studies {
             self.add_local_images(caller, entry, person, &unregistered)?;
         }
@@ -132,13 +154,7 @@ impl History {
             ledger_size: self.ledger.replica().size().0,
             as_of: self.ledger.certified_at(),
             freshness_ms: self.clock.freshness_ms(),
-            gaps: person
-                .gaps
-                .iter()
-                .filter(is_told)
-                .cloned()
-                .chain(self.unregistered(caller, person, &studies)?)
-                .collect(),
+            gaps: person.gaps.iter().filter(is_told).cloned().chain(awaited).collect(),
             names_disagree: names_disagree(names),
             // Hints name the patient IDs of any of the node's sites.
             hints: if studies.is_empty() {

@@ -38,6 +38,7 @@ pub struct OrderFollowUp {
     pub(crate) changes: Arc<StudyChanges>,
     pub(crate) history: Arc<History>,
     pub(crate) retrieval: Arc<Retrieval>,
+    pub(crate) images: Arc<dyn crate::ports::Images>,
 }
 
 /// Whether the same request will be refused again.
@@ -57,9 +58,10 @@ fn is_final(error: &SiteError) -> bool {
 
 /// The UID and holder of the studies that are worth having: those that the check found, and then the newest of the
 /// ordered modality. Studies that their holder restricts are left to the clinician.
-fn priors(order: &Order, studies: &[HistoryEntry]) -> Vec<(String, String)> {
+fn priors(order: &Order, studies: &[HistoryEntry], own: bool) -> Vec<(String, String)> {
     let mut ranked = Vec::new();
-    for entry in studies.iter().filter(|it| !it.is_own && !it.collides && it.class.visibility == VisibilityClass::Open)
+    for entry in
+        studies.iter().filter(|it| it.is_own == own && !it.collides && it.class.visibility == VisibilityClass::Open)
     {
         let Some(shown) = &entry.study else { continue };
         let rank = order.candidates.iter().position(|uid| uid == shown.study_uid.as_str());
@@ -122,8 +124,11 @@ impl OrderFollowUp {
 
     /// Returns whether every prior is here, refused or queued. Each fetch is decided by its holder, as the clinician's own.
     async fn prefetch(&self, order: &Order, clinician: &Caller, queue: &dyn PrefetchQueue) -> Result<bool> {
-        let (patient, mut is_complete) = (order.patient.reveal_command_form(), true);
-        for (study, holder) in priors(order, &self.history.of(clinician, &patient).await?.studies) {
+        let patient = order.patient.reveal_command_form();
+        let history = self.history.of(clinician, &patient).await?;
+        let mut is_complete = !history.lacks_keys();
+        priors(order, &history.studies, true).iter().for_each(|(study, _)| self.images.prefetch(study));
+        for (study, holder) in priors(order, &history.studies, false) {
             if !self.is_open(order.id) {
                 break;
             }

@@ -61,7 +61,8 @@ export function History({ search, onBreakGlass, children }: Props) {
           {(history.freshness_ms ?? Infinity) > OUTDATED_MS && (
             <Notice type="warning" title={t('outdated')} lines={[t('outdatedHelp', { time: formatTime(history.as_of) })]} />
           )}
-          {!!history.missing.length && <Notice type="warning" title={t('missing')} lines={history.missing} />}
+          {history.partial && <Notice type="warning" title={t('partialHistory')} lines={[t('partialHistoryHelp')]} />}
+          {!history.partial && !!history.missing.length && <Notice type="warning" title={t('missing')} lines={history.missing} />}
           {history.encounter && <OpenEncounter encounter={history.encounter} onClosed={() => client.resetQueries({ queryKey })} />}
           {orderCheck}
           <Timeline history={history} />
