@@ -196,6 +196,9 @@ pub struct RecoveryStatement {
     /// Name of a core node to leave out of the next core; all statements must name the same nodes
     #[arg(long, value_name = "NODE")]
     pub without: Vec<String>,
+    /// Nodes named in --without will write statements too, so there will be enough for a decision
+    #[arg(long, requires = "without")]
+    pub excluded_will_sign: bool,
     /// This node was restored or copied, and no other copy of it will ever run again. Needs `tessera recovery survey`
     #[arg(long)]
     pub restored: bool,

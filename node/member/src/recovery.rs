@@ -8,6 +8,7 @@
 //! Each epoch has a directory of its own in the core's, with Raft log, watermark and signing guard. The one before stays, for
 //! whoever wants to know what went wrong; of those before that the logs go, for they hold what may be erased since.
 
+mod checks;
 pub mod survey;
 
 use std::path::Path;
@@ -105,26 +106,22 @@ fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
         survey::check_done(&home, &certified)?;
         unknown.push((epoch, directory));
     }
-    let next: Vec<_> =
-        core.members().iter().filter(|member| !is_named(&options.without, member.name.as_str())).collect();
-    ensure!(
-        next.len() + options.without.len() == core.members().len(),
-        "--without names a node that is not in the core; the core is: {}",
-        names(&core)
-    );
-    let next = next.into_iter().map(|member| member.node).collect();
+    let next = checks::next_core(&core, &options)?;
     let (path, kept) = (signed_in(&of_present, &of_ended)?.join(GUARD), of_ended.join(ENDED));
     // A node that was restored from before this epoch has no guard for it.
     let guard = if unknown.is_empty() || path.try_exists()? { read_guard(&path)? } else { SigningGuard::new() };
-    // Kept apart before its record goes: a statement may have to be made again.
-    if guard.last().is_none_or(|(signed, _)| signed.epoch == ends) {
-        replace(&kept, &guard.to_bytes(), 0o600)?;
-    }
-    let before = if kept.try_exists()? { Some(read_guard(&kept)?) } else { None };
+    let is_first = guard.last().is_none_or(|(signed, _)| signed.epoch == ends);
+    let before = if !is_first && kept.try_exists()? { Some(read_guard(&kept)?) } else { None };
     let name = member.name.clone();
     let identity = Identity { node, federation, name, checkpoint_key: secrets.checkpoint.clone() };
     let knowledge = Knowledge { certified: &certified, present: begun, guard: &guard, before: before.as_ref() };
     let (statement, ended) = end_epoch(&identity, knowledge, next, UnixMillis(now_ms()), options.reason)?;
+    checks::statement(&statement, &core, federation)?;
+    checks::writable(&options.out, statement.to_bytes().len())?;
+    // Kept apart before its record goes: a statement may have to be made again.
+    if is_first {
+        replace(&kept, &guard.to_bytes(), 0o600)?;
+    }
     // Nothing more is signed in this epoch before anybody hears that nothing is.
     replace(&path, &ended.to_bytes(), 0o600)?;
     for (epoch, directory) in unknown {
@@ -138,10 +135,6 @@ fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
     );
     say!("Statement in {}: send it to the operator who runs `tessera recovery decide`.", options.out.display());
     Ok(())
-}
-
-fn is_named(names: &[String], name: &str) -> bool {
-    names.iter().any(|named| named == name)
 }
 
 fn size(certificate: &Certificate) -> u64 {
@@ -164,6 +157,13 @@ fn decide(options: arguments::RecoveryDecide) -> anyhow::Result<()> {
     let decided = recovery.verify(&core, replica.federation())?;
     let (before, entries) = entries_before(&replica, &recovery, &decided)?;
     let decision = Decision::new(recovery, before, entries);
+    checks::decision(&replica, &decision).map_err(|error| match error {
+        BeginError::Void { .. } => anyhow::anyhow!(
+            "this node has newer certified entries than these statements, and the decision would lose them: \
+             write its statement too, and include it"
+        ),
+        other => other.into(),
+    })?;
     hand_out(&options.out, &decision.to_bytes(), false)?;
     tell(&replica, &decision, &core, &decided)?;
     say!("Send {} to the operator of every core node, who runs `tessera recovery begin`.", options.out.display());
@@ -249,6 +249,18 @@ fn begin(options: arguments::RecoveryBegin) -> anyhow::Result<()> {
     let core = ended_core(&replica, &decision.recovery)?;
     let decided = decision.recovery.verify(&core, replica.federation());
     let decided = decided.with_context(|| format!("{} is not a valid decision for this ledger", path.display()))?;
+    checks::decision(&replica, &decision)?;
+    let [of_present, of_ended] =
+        [replica.core()?.epoch(), core.epoch()].map(|it| directory(&home, replica.federation(), it));
+    let signed = signed_in(&of_present, &of_ended)?;
+    ensure!(
+        signed.try_exists()?,
+        "this node had no seat in that epoch: start it, and it follows the new one by itself"
+    );
+    if signed.join(GUARD).try_exists()? {
+        read_guard(&signed.join(GUARD))?;
+    }
+
     tell(&replica, &decision, &core, &decided)?;
     keep(&home, replica.federation(), &decision)?;
     match carry_out(&home, &secrets, &own, &replica, &*archive)? {

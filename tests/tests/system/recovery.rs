@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, largest, study_entries, tessera};
+use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, files_below, largest, study_entries, tessera};
 
 fn path(federation: &Federation, name: &str) -> String {
     federation.scratch.path().join(name).display().to_string()
@@ -19,6 +19,31 @@ fn statement(node: &Node, out: &str, without: &str) {
     let reason = "fire in the machine room";
     let said = node.run(&["recovery", "statement", "--without", without, "--reason", reason, "--out", out]);
     said.success().says("has stopped signing in epoch 0");
+}
+
+#[track_caller]
+fn assert_refused_unchanged(node: &Node, arguments: &[&str], why: &str) {
+    let read = |file| (std::fs::read(&file).expect("a file"), file);
+    let files = || Vec::from_iter(files_below(&node.directory.join("core")).into_iter().map(read));
+    let before = files();
+    node.run(&[&["recovery"], arguments].concat()).exits_with(1).says(why);
+    assert!(files() == before, "{arguments:?} changed the core's files");
+}
+
+fn hopeless_statements_are_refused(federation: &Federation) {
+    let [a, b, c] = ["--without=hospital-a", "--without=hospital-b", "--without=hospital-c"];
+    let table: [(&[&str], &str, &str, &str); 6] = [
+        (&[b, c], "fire", "refused", "needs statements from 2 core nodes"),
+        (&[a, b, c, "--excluded-will-sign"], "fire", "refused", "leaves no node"),
+        (&["--without=hospital-d"], "fire", "refused", "not in the core"),
+        (&[c], &"机房失火".repeat(22), "refused", "85 Chinese characters"),
+        (&[c], "fire", "no/such/folder", "cannot write"),
+        (&[c], "fire", "exported", "is a directory"),
+    ];
+    for (options, reason, out, why) in table {
+        let statement = ["statement", "--reason", reason, "--out", &path(federation, out)];
+        assert_refused_unchanged(&federation.nodes[A], &[&statement, options].concat(), why);
+    }
 }
 
 /// What a regulator has, and checks without asking anybody.
@@ -83,6 +108,7 @@ fn a_core_without_its_quorum_begins_anew_and_everybody_follows() {
     federation.nodes[A].run(&early).exits_with(1).says("stop the node first");
 
     federation.nodes[A].kill();
+    hopeless_statements_are_refused(&federation);
     statement(&federation.nodes[A], &one, gone);
     let alone = ["recovery", "decide", "--out", &decision, &one];
     federation.nodes[A].run(&alone).exits_with(1).says("1 core nodes made statements, 2 are needed");
@@ -91,11 +117,18 @@ fn a_core_without_its_quorum_begins_anew_and_everybody_follows() {
     statement(&federation.nodes[B], &other, gone);
     let decided = federation.nodes[A].run(&["recovery", "decide", "--out", &decision, &one, &other]).success();
     decided.says("fire in the machine room");
+    // A repeated statement has another time, and so leads to another decision.
+    let (rival, late) = (path(&federation, "rival"), path(&federation, "late"));
+    statement(&federation.nodes[B], &other, gone);
+    federation.nodes[B].run(&["recovery", "decide", "--out", &rival, &one, &other]).success();
     for node in [A, B] {
         federation.nodes[node]
             .run(&["recovery", "begin", &decision])
             .success()
             .says("Epoch 1 has started on this node");
+        for step in [&["begin", &rival][..], &["decide", "--out", &late, &one, &other]] {
+            assert_refused_unchanged(&federation.nodes[node], step, "with a different decision");
+        }
         federation.nodes[node].start();
     }
     let states = federation.settle();
