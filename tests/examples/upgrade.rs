@@ -1,7 +1,7 @@
-//! Upgrades a running federation of release 8905e2b node by node, and activates protocol 2. `make test-upgrade` runs
-//! it with that release in `TESSERA_BIN` and the current program as the argument.
+//! Upgrades a running federation of release 8905e2b or 35aa1ad node by node, and activates the newer protocols.
+//! `make test-upgrade` runs it with each release in `TESSERA_BIN` and the current program as the argument.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::json;
@@ -92,8 +92,15 @@ fn assert_assignment_opens_one_study(federation: &Federation, reviewer: &Client,
 
 fn main() {
     let current = PathBuf::from(std::env::args_os().nth(1).expect("the path of the current program"));
-    let mut federation = Federation::found(&ALLIANCE, &[]);
-    assert_eq!(federation.nodes[A].ask(&["members"])["known_protocol"], 1, "TESSERA_BIN must be release 8905e2b");
+    let federation = Federation::found(&ALLIANCE, &[]);
+    match federation.nodes[A].ask(&["members"])["known_protocol"].as_u64() {
+        Some(1) => from_8905e2b(federation, &current),
+        Some(2) => from_35aa1ad(federation, &current),
+        _ => panic!("TESSERA_BIN must be release 8905e2b or 35aa1ad"),
+    }
+}
+
+fn from_8905e2b(mut federation: Federation, current: &Path) {
     let (study, patient) = exchange(&federation, 1, A, B);
     let date = today();
     store_cts_and_agree_on_review(&federation, &date);
@@ -102,7 +109,7 @@ fn main() {
             federation.nodes[A].run(&["protocol", "2"]).exits_with(1).says("yet: hospital-c");
         }
         federation.nodes[node].replace_section("transfers", "compression = 'always'");
-        federation.nodes[node].replace_program(&current);
+        federation.nodes[node].replace_program(current);
         let other = if node == C { A } else { C };
         exchange(&federation, 10 + number, node, other);
         exchange(&federation, 20 + number, other, node);
@@ -124,7 +131,7 @@ fn main() {
     let proposed = federation.nodes[B].run(&["policy", "set", "--encounter-access", "true"]).success().stdout;
     federation.nodes[REGULATOR]
         .await_status("the old regulator to stop", |status| warns(status, "replace it with a newer one"));
-    federation.nodes[REGULATOR].replace_program(&current);
+    federation.nodes[REGULATOR].replace_program(current);
     federation.settle();
     federation.nodes[C].run(&["policy", "approve", proposed.split_whitespace().last().expect("an ID")]).success();
     federation.settle();
@@ -137,4 +144,65 @@ fn main() {
     assert_contract_opens_nothing(&reviewer, &CHEST_CTS);
     assert_assignment_opens_one_study(&federation, &reviewer, &date);
     println!("the release's studies are recognisable, and its quality-review contract opens only an assigned one");
+    activate_protocol_3(&federation, &study);
+    assert_same_state(&federation);
+}
+
+/// A restriction from before the activation reaches the ledger after it.
+fn activate_protocol_3(federation: &Federation, study_at_a: &str) {
+    let (a, b) = (&federation.nodes[A], &federation.nodes[B]);
+    a.run(&["sensitive", "set", study_at_a, "--mark", "hiv", "--reason", "test"]).success();
+    assert_eq!(a.ask(&["members"])["protocol"], 2, "nothing activates by itself");
+    a.run(&["protocol", "3"]).success().says("1 more of the core");
+    assert_eq!(entries_of(&federation.settle()[B], "journal entry"), 0);
+    b.run(&["protocol", "3"]).success().says("done");
+    b.await_status("the journal", |status| entries_of(status, "journal entry") > 0);
+    println!("protocol 3 is active, and the ledger holds the restriction journal");
+}
+
+fn from_35aa1ad(mut federation: Federation, current: &Path) {
+    let (study, patient) = exchange(&federation, 1, A, B);
+    let date = today();
+    store_cts_and_agree_on_review(&federation, &date);
+    for (number, node) in (0..).zip([A, D, B, C]) {
+        if node == C {
+            federation.nodes[A].run(&["protocol", "3"]).exits_with(1).says("yet: hospital-c");
+        }
+        federation.nodes[node].replace_program(current);
+        let other = if node == C { A } else { C };
+        exchange(&federation, 10 + number, node, other);
+        exchange(&federation, 20 + number, other, node);
+        match node {
+            A => correct_what_an_old_node_fetched(&federation, &study, &patient, &date),
+            B => await_recall(&federation, &study),
+            _ => {}
+        }
+        assert_same_state(&federation);
+        println!("{} is upgraded, and exchanges images with {}", ALLIANCE[node].name, ALLIANCE[other].name);
+    }
+    activate_protocol_3(&federation, CHEST_CTS[0]);
+    federation.nodes[REGULATOR].await_status("the old regulator to stop", |status| warns(status, "upgrade it"));
+    federation.nodes[REGULATOR].replace_program(current);
+    exchange(&federation, 30, A, D);
+    assert_same_state(&federation);
+}
+
+/// Hospital A is upgraded, and B, which refuses recalls, is not.
+fn correct_what_an_old_node_fetched(federation: &Federation, study: &str, patient: &str, date: &str) {
+    let (a, b) = (&federation.nodes[A], &federation.nodes[B]);
+    assert_eq!(b.history(patient)[0]["copy_here"], true);
+    a.run(&["identity", "move", study, "--patient-id", "777", "--reason", "wrong patient"]).success();
+    federation.settle();
+    assert!(b.history(patient).is_empty());
+    let reviewer = Client::new_user(b, "wang", &["--role", "quality-reviewer"]);
+    assert_assignment_opens_one_study(federation, &reviewer, date);
+    println!("the old node no longer lists a corrected study, and still receives other messages");
+}
+
+fn await_recall(federation: &Federation, study: &str) {
+    wait_until("the recall at the upgraded node", WORK_DEADLINE, || {
+        let recalls = federation.nodes[B].ask(&["recognition", "recalls"]);
+        recalls.as_array()?.iter().find(|recall| recall["study_uid"] == study).map(drop)
+    });
+    println!("the recall has arrived");
 }

@@ -80,13 +80,13 @@ fn golden_bytes() {
         &[b"\0\x03a/b", &[5; 32], b"\x03\x01\x02xy"],
     );
     check(StorageRequest::Get { name: name(), offset: 7 }, &[b"\x01\x03a/b\x07"]);
-    check(StorageRequest::List { prefix: "a".into(), after: name() }, &[b"\x02\x01a\x03a/b"]);
+    check(StorageRequest::List { folder: "a".into(), after: name() }, &[b"\x02\x01a\x03a/b"]);
     check(StorageRequest::Delete { name: name() }, &[b"\x03\x03a/b"]);
     check(StorageReply::Done, &[&[0]]);
     check(StorageReply::Continue, &[&[1]]);
     check(StorageReply::Piece(piece()), &[b"\x02\x03\x01\x02xy"]);
     check(StorageReply::Missing, &[&[3]]);
-    check(StorageReply::Listed(vec![(name(), 7)]), &[b"\x04\x01\x03a/b\x07"]);
+    check(StorageReply::Listed(vec!["b".into()]), &[b"\x04\x01\x01b"]);
     check(StorageReply::Refused(StorageRefusal::Fault), &[&[5, 5]]);
 }
 

@@ -53,9 +53,9 @@ pub enum StorageRequest {
         name: String,
         offset: u64,
     },
-    /// The names that start with `prefix` and sort after `after`.
+    /// The objects directly in `folder` whose last segment sorts after `after`.
     List {
-        prefix: String,
+        folder: String,
         after: String,
     },
     Delete {
@@ -71,8 +71,8 @@ pub enum StorageReply {
     Continue,
     Piece(Piece),
     Missing,
-    /// Names and sizes, in order. Fewer than [`LISTED_MAX`] end the list.
-    Listed(#[serde(deserialize_with = "at_most::<_, _, LISTED_MAX>")] Vec<(String, u64)>),
+    /// Last segments of names, in order. Fewer than [`LISTED_MAX`] end the list.
+    Listed(#[serde(deserialize_with = "at_most::<_, _, LISTED_MAX>")] Vec<String>),
     Refused(StorageRefusal),
 }
 
@@ -100,7 +100,9 @@ impl Format for StorageRequest {
         let is_valid = match self {
             Self::Put { name, piece, .. } => is_object_name(name) && piece.is_valid(),
             Self::Get { name, .. } | Self::Delete { name } => is_object_name(name),
-            Self::List { prefix, after } => prefix.len().max(after.len()) <= NAME_BYTES_MAX,
+            Self::List { folder, after } => {
+                (folder.is_empty() || is_object_name(folder)) && after.len() <= NAME_BYTES_MAX
+            }
         };
         if is_valid { Ok(()) } else { Self::invalid("an object's name or size is not allowed") }
     }
@@ -113,7 +115,7 @@ impl Format for StorageReply {
     fn validate(&self) -> Result<(), DecodeError> {
         let is_valid = match self {
             Self::Piece(piece) => piece.is_valid(),
-            Self::Listed(objects) => objects.iter().all(|(name, _)| is_object_name(name)),
+            Self::Listed(objects) => objects.iter().all(|name| is_object_name(name)),
             _ => true,
         };
         if is_valid { Ok(()) } else { Self::invalid("an object's name or size is not allowed") }

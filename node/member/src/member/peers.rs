@@ -31,6 +31,8 @@ use crate::member::adapters::Host;
 /// Handle to the network.
 pub struct Peers {
     net: NetHandle,
+    /// For threads outside the runtime.
+    pub(crate) runtime: tokio::runtime::Handle,
 }
 
 impl Peers {
@@ -175,7 +177,7 @@ pub async fn start(
         relay: member.config.peer.carried(),
     };
     let (net, events) = Net::start(config).await?;
-    member.network.set_peers(Peers { net: net.clone() })?;
+    member.network.set_peers(Peers { net: net.clone(), runtime: tokio::runtime::Handle::current() })?;
     membership::admit(member).await?;
     let (host, transfers) = (Arc::new(Host::new(member.clone())), &member.transfers);
     let limit = member.config.transfers.as_ref().and_then(|settings| settings.upload_limit());
@@ -187,10 +189,13 @@ pub async fn start(
         let answering = tokio::task::spawn_blocking(move || runtime.block_on(site.answer(from, request)));
         async { answering.await.unwrap_or(SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }) }
     };
+    let partner = member.clone();
+    let answer_storage = move |from, request| super::hosting::answer(partner.clone(), from, request);
     Ok(async move {
         tokio::select! {
             () = answer(member, events, inputs, server) => {}
             ended = net.answer_sites(answer_site) => tracing::error!(?ended, "stopped answering other sites"),
+            ended = net.answer_storage(answer_storage) => tracing::error!(?ended, "stopped storing for partners"),
         }
     })
 }

@@ -1,0 +1,49 @@
+//! `tessera partner`. Every change and approval is audited.
+
+use std::path::PathBuf;
+
+use tessera_api::partners::{GrantCall, PartnerApi, PartnerShown, UndeleteCall};
+use tessera_api::{Error, Result};
+use tessera_member::{Member, hosting};
+use tessera_site::features::audit::{Action, Concerning};
+
+use super::Context;
+
+impl Context {
+    async fn change_hosting<T: Send + 'static>(
+        &self,
+        detail: String,
+        change: impl FnOnce(&Member) -> anyhow::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let member = self.node.member.clone();
+        let done = tokio::task::spawn_blocking(move || change(&member)).await?;
+        let done = done.map_err(|error| Error::refused(format!("{error:#}")))?;
+        self.operations.record(Action::ContractChanged, Concerning::Nobody, detail).await;
+        Ok(done)
+    }
+}
+
+impl PartnerApi for Context {
+    fn list_partners(&self) -> Result<Vec<PartnerShown>> {
+        Ok(hosting::list(&self.node.member)?)
+    }
+
+    async fn grant_storage(&self, call: GrantCall) -> Result<()> {
+        let detail = format!("granted {} bytes of storage to {}", call.quota_bytes, call.node);
+        self.change_hosting(detail, move |member| hosting::grant(member, &call)).await
+    }
+
+    async fn end_storage(&self, node: String) -> Result<PathBuf> {
+        self.change_hosting(format!("ended the storage of {node}"), move |member| hosting::end(member, &node)).await
+    }
+
+    async fn approve_restore(&self, node: String) -> Result<String> {
+        let detail = format!("approved the restore of {node}");
+        self.change_hosting(detail, move |member| hosting::approve(member, &node)).await
+    }
+
+    async fn undelete(&self, UndeleteCall { node, days }: UndeleteCall) -> Result<u64> {
+        let detail = format!("undid {days} days of deletions by {node}");
+        self.change_hosting(detail, move |member| hosting::undelete(member, &node, days)).await
+    }
+}
