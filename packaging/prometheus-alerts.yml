@@ -129,6 +129,12 @@ groups:
         annotations:
           summary: The last backup failed
           description: "`tessera status` says why."
+      - alert: TesseraKeyFileFailing
+        expr: tessera_key_file_failing == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A key file is missing or has changed
+          description: Put it back before the node stops. `tessera status` names it.
       - alert: TesseraBackupStale
         expr: time() - tessera_backup_last_success_timestamp_seconds > 2 * 86400
         for: 1h
@@ -136,6 +142,13 @@ groups:
         annotations:
           summary: No backup has succeeded for two days
           description: Check the backup schedule and its destination.
+      - alert: TesseraOffSiteBehind
+        expr: tessera_off_site_unprotected_seconds > 900 or tessera_off_site_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The off-site copy {{ $labels.copy }} is behind or failing"
+          description: "`tessera off-site status` says why. Check the store, the link and the bandwidth limit."
       - alert: TesseraNeedsAttention
         expr: tessera_warnings{kind!~"audit_export|backup|clock|core|damage|disk|divergence|ledger|lookup_budget|worker"} > 0
         for: 30m

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|fhir|monitoring|orthanc`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -14,6 +14,7 @@ playwright_version=1.61.1
 oidc_provider_version=8.8.1
 jsqr_version=1.4.0
 fhir_version=4.12.0
+seaweedfs_version=4.18
 mkdir -p "$cache/state" "$cache/logs"
 
 say() { printf 'bootstrap: %s\n' "$*"; }
@@ -325,6 +326,19 @@ network() {
     return 1
 }
 
+# SeaweedFS, the tests' S3 server; false if it can't be had.
+s3() {
+    rm -f "$cache/state/s3-missing"
+    local folder="$cache/seaweedfs"
+    [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$seaweedfs_version" ] && [ -x "$folder/bin/weed" ] && return 0
+    have micromamba || { left_out s3 "SeaweedFS is installed with micromamba, which is missing"; return 1; }
+    say "installing SeaweedFS $seaweedfs_version from conda-forge into $folder"
+    rm -rf "$folder"
+    logged seaweedfs micromamba create -y -p "$folder" --override-channels -c conda-forge "seaweedfs=$seaweedfs_version" ||
+        { left_out s3 "micromamba could not install SeaweedFS; see $cache/logs/seaweedfs.log"; return 1; }
+    printf '%s\n' "$seaweedfs_version" >"$folder/.stamp"
+}
+
 lint_tools() { cargo_tools && linters; }
 
 peers() { dcmtk && small_tools && python_clients && orthanc_server; }
@@ -334,10 +348,10 @@ demo_tools() {
     { have storescu || install_packages dcmtk; } || say "the demo imports files instead of sending them: DCMTK is missing. Install with: $advice"
 }
 
-# All other tests run without a browser or namespaces.
+# All other tests run without a browser, namespaces or an S3 server.
 test_tools() {
     lint_tools && peers && fhir_validator && monitoring_tools || exit
-    for group in browser network; do
+    for group in browser network s3; do
         "$group" || say "without the $group tests: $why"
     done
 }
@@ -357,6 +371,7 @@ browser | network) build_tools_and group_tools ;;
 install) viewer || true ;;
 web) console && viewer ;;
 package) console && viewer && debian_tools ;;
+s3) s3 || fail "there is no S3 server: $why" ;;
 fhir) fhir_validator ;;
 monitoring) monitoring_tools ;;
 orthanc | bench-gateway) orthanc_server ;;
@@ -365,5 +380,5 @@ fuzz) toolchain && python_clients ;;
 bench) dcmtk ;;
 bench-ledger) etcd_server ;;
 bench-followers) socket_statistics ;;
-*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|fhir|monitoring|orthanc" ;;
+*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc" ;;
 esac

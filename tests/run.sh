@@ -48,6 +48,12 @@ for group in browser network; do
     skipped+=(--skip "$group::$group")
     left_out+="Without the $group tests: $why"$'\n'
 done
+why=$(why_not s3)
+if [ -n "$why" ]; then
+    selected+=" - (package(tessera-tests) & test(/::s3_/))"
+    skipped+=(--skip ::s3_)
+    left_out+="Without the S3 tests: $why"$'\n'
+fi
 # Last of all, where it is read.
 trap 'printf %s "$left_out" >&2' EXIT
 if cargo nextest --version >/dev/null 2>&1; then

@@ -17,7 +17,7 @@ use tracing_subscriber::registry::LookupSpan;
 use crate::cli::LogFormat;
 
 /// openraft warns several times a second about a node that is away; the core's network logs its loss and its return.
-const FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error";
+const FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error,object_store=warn";
 
 pub fn init(format: LogFormat) {
     let filter = EnvFilter::try_from_env("TESSERA_LOG").unwrap_or_else(|_| FILTER_DEFAULT.into());

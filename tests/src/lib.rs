@@ -19,6 +19,7 @@ mod orthanc;
 mod port;
 mod process;
 mod program;
+mod s3;
 mod samples;
 mod scratch;
 mod socket;
@@ -43,6 +44,7 @@ pub use orthanc::Orthanc;
 pub use port::free_port;
 pub use process::Process;
 pub use program::{Outcome, run, tessera, tessera_program, viewer_folder};
+pub use s3::S3;
 pub use samples::{
     DataSet, RealFile, Sample, assert_same_data_sets, ct_study, data_sets, large_object, objects, real_files,
     real_studies, small_objects,

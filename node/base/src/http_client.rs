@@ -3,18 +3,21 @@
 use std::error::Error;
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
+use anyhow::{Context, ensure};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
-use http_body_util::Full;
-use hyper::body::Incoming;
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Body, Incoming};
 use hyper::header::{HeaderValue, USER_AGENT};
 use hyper::{Request, Response};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use tokio::time::timeout;
 use tokio_rustls::rustls::RootCertStore;
 
 use crate::tls;
@@ -57,5 +60,27 @@ impl HttpClient {
             _ => error.into(),
         });
         explained.boxed()
+    }
+
+    /// Reads a whole response of at most `bytes_max`. Fails if the server is silent for as long as `silence_max`.
+    pub async fn exchange<B>(
+        &self,
+        request: Request<B>,
+        bytes_max: usize,
+        silence_max: Duration,
+    ) -> anyhow::Result<Response<Vec<u8>>>
+    where
+        B: Body<Data = Bytes>,
+        B::Error: Error + Send + Sync + 'static,
+    {
+        let (head, body) = request.into_parts();
+        let request = Request::from_parts(head, Vec::from(body.collect().await?.to_bytes()));
+        let response = timeout(silence_max, self.send(request)).await.context("the server does not answer")?;
+        let ((head, mut body), mut content) = (response?.into_parts(), Vec::new());
+        while let Some(frame) = timeout(silence_max, body.frame()).await.context("the response has stalled")? {
+            content.extend_from_slice(&frame.context("the response broke off")?.into_data().unwrap_or_default());
+            ensure!(content.len() <= bytes_max, "the response is longer than {bytes_max} bytes");
+        }
+        Ok(Response::from_parts(head, content))
     }
 }

@@ -105,8 +105,10 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         transfers: None,
         portal: None,
         backup: None,
+        tiers: Default::default(),
         monitoring: None,
         audit_export: None,
+        off_site: Vec::new(),
     })
 }
 

@@ -6,7 +6,12 @@ pub mod databases;
 pub mod founding;
 mod member;
 pub mod moving;
+pub mod off_site;
+pub mod partner;
 pub mod recovery;
+pub mod repair;
+pub mod restrictions;
 pub mod testing;
+pub mod tiers;
 
 pub use member::*;

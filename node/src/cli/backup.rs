@@ -35,13 +35,16 @@ pub struct Backup {
     --list, --verify and --drill do not touch --dir or any node.\n\n\
     Examples:\n  \
     tessera restore --from /mnt/backup/tessera --drill\n  \
-    tessera restore --from /mnt/backup/tessera --dir /srv/tessera")]
+    tessera restore --from /mnt/backup/tessera --dir /srv/tessera\n  \
+    tessera restore --sheet sheet.txt --dir /srv/tessera")]
 pub struct Restore {
     #[command(flatten)]
     pub dir: Dir,
-    /// Directory written by `tessera backup`
-    #[arg(long, value_name = "DIR")]
-    pub from: PathBuf,
+    /// Directory written by `tessera backup`; with --sheet, the directory that the off-site copy is in now
+    #[arg(long, value_name = "DIR", required_unless_present = "sheet")]
+    pub from: Option<PathBuf>,
+    #[command(flatten)]
+    pub off_site: super::off_site::FromSheet,
     /// File with the passphrase of an encrypted backup
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,

@@ -12,13 +12,13 @@ use tessera_member::backup::create::{self, Created, Target};
 use tessera_member::backup::repository::{Passphrase, Repository};
 use tessera_member::backup::restore::{Backup, Restored};
 use tessera_member::backup::source::{Checkpointing, lock_stopped};
-use tessera_member::backup::{drill, schedule};
+use tessera_member::backup::{drill, report, schedule};
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
 use crate::cli;
 
-fn progress() -> ProgressBar {
+pub(super) fn progress() -> ProgressBar {
     let style = ProgressStyle::with_template("{bar:32} {bytes}/{total_bytes}  {bytes_per_sec}  {eta}");
     let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
     ProgressBar::new(0).with_style(style).with_finish(ProgressFinish::AndClear)
@@ -55,13 +55,23 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let outcome = create::run(&home, &config, &secrets.site, &target, running, &progress());
     schedule::record(&home, &config, &target.directory, began_ms, &outcome);
     let created = outcome?;
+    let verdict = match created.problems.is_empty() {
+        true => Ok(()),
+        false => Err(anyhow::anyhow!(
+            "{}. On the running node, `tessera status` names the studies and `tessera repair` heals them",
+            created.problems.join("; ")
+        )),
+    };
     if options.json {
-        return super::json(&created);
+        return super::json(&created).and(verdict);
     }
-    let Created { name, files, bytes, written_bytes, pruned, encrypted, prune_failure } = created;
+    let Created { name, files, bytes, written_bytes, pruned, encrypted, prune_failure, evicted_bytes, .. } = created;
     let (bytes, written) = (HumanBytes(bytes), HumanBytes(written_bytes));
     say!("Backup {name} in {}: {files} files, {bytes}, of which {written} are new.", target.directory.display());
     prune_failure.iter().for_each(|why| say::error(why));
+    if evicted_bytes > 0 {
+        say!("It does not contain {} of evicted images, which are in the off-site copies.", HumanBytes(evicted_bytes));
+    }
     if pruned > 0 {
         say!("Deleted {pruned} older backups.");
     }
@@ -72,13 +82,17 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
         None if !encrypted => say!("It is not encrypted and contains the node's keys: restrict access to it."),
         None => {}
     }
-    Ok(())
+    verdict
 }
 
 pub async fn restore(options: cli::Restore) -> anyhow::Result<()> {
     spawn_blocking(move || {
+        if let Some(sheet) = &options.off_site.sheet {
+            return super::off_site::restore(sheet, &options);
+        }
         let passphrase = options.passphrase_file.as_deref().map(Passphrase::read).transpose()?;
-        let repository = Repository::open(&options.from, passphrase.as_ref())?;
+        let repository =
+            Repository::open(options.from.as_ref().context("add --from or --sheet")?, passphrase.as_ref())?;
         if options.list {
             return list(&repository);
         }
@@ -102,11 +116,19 @@ fn list(repository: &Repository) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn choose<'r>(repository: &'r Repository, wanted: Option<&str>) -> anyhow::Result<Backup<'r>> {
-    let is_wanted = |name: &String| wanted.is_none_or(|it| name == it || name.starts_with(&format!("{it:0>6}-")));
+/// The name of the wanted backup, or of the newest.
+pub(super) fn find(repository: &Repository, wanted: Option<&str>) -> anyhow::Result<String> {
+    let has_number =
+        |name: &str, it: &str| name.trim_start_matches('0').starts_with(&format!("{}-", it.trim_start_matches('0')));
+    let is_wanted = |name: &String| wanted.is_none_or(|it| name == it || has_number(name, it));
     let Some(name) = repository.snapshots()?.into_iter().rfind(is_wanted) else {
         bail!("{} has no such backup: --list shows the complete ones", repository.root().display());
     };
+    Ok(name)
+}
+
+fn choose<'r>(repository: &'r Repository, wanted: Option<&str>) -> anyhow::Result<Backup<'r>> {
+    let name = find(repository, wanted)?;
     let snapshot = repository.read_snapshot(&name).context("the backup is damaged; choose another with --backup")?;
     let (node, time) = (&snapshot.node_name, rfc3339(snapshot.created_ms));
     say!("Backup {name} of {node}, taken at {time}: {}", HumanBytes(snapshot.bytes()));
@@ -115,6 +137,7 @@ fn choose<'r>(repository: &'r Repository, wanted: Option<&str>) -> anyhow::Resul
 
 fn verify(backup: Backup) -> anyhow::Result<()> {
     let damaged = backup.verify()?;
+    let lacking = report::incompleteness(backup.repository, &backup.snapshot);
     drop(backup);
     damaged.iter().for_each(|damage| say::error(damage));
     ensure!(
@@ -122,11 +145,13 @@ fn verify(backup: Backup) -> anyhow::Result<()> {
         "{} files of the backup are damaged. If the node still works, delete them and back up again",
         damaged.len()
     );
+    let lacking = lacking?;
+    ensure!(lacking.is_empty(), "{}. --drill names the studies", lacking.join("; "));
     say!("Every file matches its checksum.");
     Ok(())
 }
 
-fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
+pub(super) fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
     let began = std::time::Instant::now();
     let drilled = drill::run(&backup, &options.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
     drop(backup);
@@ -142,12 +167,16 @@ fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
         drilled.objects,
         drilled.ledger_entries
     );
+    if drilled.evicted_objects > 0 {
+        say!("{} evicted objects are in the off-site copies, and were not read.", drilled.evicted_objects);
+    }
     Ok(())
 }
 
-fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
+pub(super) fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
     let (home, shown) = (Home::new(&options.dir.dir), options.dir.dir.display());
     let restored = backup.restore(&home, options.skip_damaged_images).context("nothing was restored");
+    report::incompleteness(backup.repository, &backup.snapshot).iter().flatten().for_each(|what| say::error(what));
     drop(backup);
     let Restored { has_lost_seat, skipped } = restored?;
     skipped.iter().for_each(|damage| say::error(&format!("skipped: {damage}")));
@@ -157,6 +186,7 @@ fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
     }
     say!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
     say!("  tessera node --dir {shown}");
+    say!("{}", tessera_member::restrictions::AFTER_RESTORE);
     if has_lost_seat {
         say!("This core node starts as a member. If the core still certifies, run `tessera promote` for it.");
         say!("Otherwise recover the core, beginning with `tessera recovery survey` on each restored core node.");

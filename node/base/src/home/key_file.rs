@@ -75,12 +75,21 @@ impl KeyFile {
         let Some(file) = file else { return Ok(None) };
         let overridden = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty());
         let found = Self::read(&overridden.map_or_else(|| file.key_file.clone(), PathBuf::from))?;
-        let (cipher, nonce) = one_time_key(&found.key, file.salt.as_bytes());
+        found.open(&file, content)?;
+        Ok(Some(Self { path: file.key_file, key: found.key }))
+    }
+
+    /// Decrypts the content of `secrets.json` in place, even if the key file has since been lost.
+    pub fn unprotect(&self, content: &mut Vec<u8>) -> Result<(), HomeError> {
+        serde_json::from_slice::<Protected>(content).map_or(Ok(()), |file| self.open(&file, content))
+    }
+
+    fn open(&self, file: &Protected, content: &mut Vec<u8>) -> Result<(), HomeError> {
+        let (cipher, nonce) = one_time_key(&self.key, file.salt.as_bytes());
         *content = hex::decode(&file.ciphertext).unwrap_or_default();
         let opened = cipher.open_in_place(nonce, Aad::empty(), content);
-        let bytes =
-            opened.map_err(|_| unusable(&found.path, "it is another node's, or secrets.json is damaged"))?.len();
+        let bytes = opened.map_err(|_| unusable(&self.path, "it is another node's, or secrets.json is damaged"))?.len();
         content.truncate(bytes);
-        Ok(Some(Self { path: file.key_file, key: found.key }))
+        Ok(())
     }
 }

@@ -5,11 +5,18 @@
 
 pub mod create;
 pub mod drill;
+pub mod growth;
+pub mod jobs;
+pub mod keys;
+pub mod manifest;
+pub(crate) mod packs;
+pub mod report;
 pub mod repository;
 pub mod restore;
 pub mod schedule;
 pub mod snapshot;
 pub mod source;
+pub mod store;
 #[cfg(test)]
 mod tests;
-mod workers;
+pub(crate) mod workers;

@@ -1,12 +1,14 @@
-//! The directory that holds one node's backups: a header, content-addressed chunks and snapshots.
+//! One node's backups in a directory, or its off-site copy in any [`Store`]: a header, chunks and snapshots.
 //!
 //! A file gets its name only when its content is durable, and a snapshot is written after its chunks. An interrupted
 //! backup therefore harms no earlier one, and the next backup reuses the chunks that it wrote.
 
+mod off_site;
+
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::io::{ErrorKind, Read};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -14,6 +16,7 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use ring::aead::{Aad, MAX_TAG_LEN};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tessera_base::encryption::one_time_key;
 use tessera_base::home::{replace, sync_entry_of};
@@ -22,11 +25,13 @@ use tessera_consensus::wire::{decode, encode};
 use zeroize::Zeroizing;
 
 use super::snapshot::{Chunk, ChunkId, Snapshot};
+use super::store::{Directory, Store};
 
 const HEADER: &str = "tessera-backup.json";
+const OFF_SITE_HEADER: &str = "tessera-off-site.json";
 const LOCK: &str = "lock";
 const CHUNKS: &str = "chunks";
-const SNAPSHOTS: &str = "snapshots";
+pub(crate) const SNAPSHOTS: &str = "snapshots";
 const VERSION: u8 = 1;
 const PASSPHRASE_CHARS_MIN: usize = 12;
 const PASSPHRASE_BYTES_MAX: u64 = 4096;
@@ -87,9 +92,12 @@ impl Keys {
         let parameters = Params::new(ARGON2.0, ARGON2.1, ARGON2.2, None).map_err(failed)?;
         let (argon2, mut master) = (Argon2::new(Algorithm::Argon2id, Version::V0x13, parameters), [0; 32]);
         argon2.hash_password_into(passphrase.0.as_bytes(), salt.as_bytes(), &mut master).map_err(failed)?;
-        let master = Zeroizing::new(master);
-        let derive = |context: &str| Zeroizing::new(blake3::derive_key(context, &*master));
-        Ok(Self { names: derive("tessera backup 1: names"), contents: derive("tessera backup 1: contents") })
+        Ok(Self::of(&Zeroizing::new(master)))
+    }
+
+    fn of(master: &[u8; 32]) -> Self {
+        let derive = |context: &str| Zeroizing::new(blake3::derive_key(context, master));
+        Self { names: derive("tessera backup 1: names"), contents: derive("tessera backup 1: contents") }
     }
 
     fn check(&self) -> String {
@@ -97,8 +105,20 @@ impl Keys {
     }
 }
 
+/// The store answered, and an object is missing or wrong. Any other error may pass.
+#[derive(Debug, thiserror::Error)]
+#[error("{0} {1}")]
+pub struct Damaged(PathBuf, &'static str);
+
+pub(crate) fn unless_damaged<T>(read: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+    read.map(Some).or_else(|error| if error.is::<Damaged>() { Ok(None) } else { Err(error) })
+}
+
 pub struct Repository {
+    /// For an off-site copy, only a name for messages.
     root: PathBuf,
+    store: Box<dyn Store>,
+    is_off_site: bool,
     keys: Option<Keys>,
     _lock: Option<fs::File>,
 }
@@ -108,7 +128,7 @@ fn at(path: &Path) -> impl Fn() -> String {
 }
 
 /// The names in a directory, in order. A missing directory has none.
-fn names_in(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
+pub(crate) fn names_in(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
     let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(BTreeSet::new()),
         entries => entries.with_context(at(directory))?,
@@ -118,7 +138,7 @@ fn names_in(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
 }
 
 /// Creates one private directory, if it is missing.
-pub(super) fn create_directory(path: &Path) -> anyhow::Result<()> {
+pub(crate) fn create_directory(path: &Path) -> anyhow::Result<()> {
     match fs::DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
         Err(error) => Err(error).with_context(|| format!("cannot create the directory {}", path.display())),
@@ -187,6 +207,7 @@ impl Repository {
         held: Option<fs::File>,
     ) -> anyhow::Result<(Self, Header)> {
         let path = root.join(HEADER);
+        ensure!(!root.join(OFF_SITE_HEADER).exists(), "{} is an off-site copy: add --sheet", root.display());
         let json = fs::read(&path).with_context(|| format!("no backup found: cannot read {}", path.display()))?;
         let header = serde_json::from_slice::<Header>(&json).ok().filter(|it| it.checksum == it.expected_checksum());
         let header = header.with_context(|| format!("the backup is damaged: {} is corrupt", path.display()))?;
@@ -198,11 +219,21 @@ impl Repository {
             Ok(keys)
         };
         let keys = header.encryption.as_ref().map(unlock).transpose()?;
-        Ok((Self { root: root.to_owned(), keys, _lock: held }, header))
+        let store = Box::new(Directory::new(root));
+        Ok((Self { root: root.to_owned(), store, is_off_site: false, keys, _lock: held }, header))
     }
 
     pub fn root(&self) -> &Path {
         &self.root
+    }
+
+    /// The directory of a backup. `None` for an off-site copy.
+    pub fn directory(&self) -> Option<&Path> {
+        (!self.is_off_site).then_some(&self.root)
+    }
+
+    pub(crate) fn store(&self) -> &dyn Store {
+        &*self.store
     }
 
     pub fn is_encrypted(&self) -> bool {
@@ -213,7 +244,7 @@ impl Repository {
         self.keys.as_ref().map_or_else(|| blake3::hash(content), |keys| blake3::keyed_hash(&keys.names, content)).into()
     }
 
-    /// The key is derived from the content's keyed hash, so it never encrypts two different contents.
+    /// The key is derived from the content's keyed hash or a random ID, so it never encrypts two different contents.
     fn encrypt(&self, id: &ChunkId, content: &mut Vec<u8>) {
         if let Some(keys) = &self.keys {
             let (cipher, nonce) = one_time_key(&keys.contents, id);
@@ -229,12 +260,16 @@ impl Repository {
             let Ok(bytes) = cipher.open_in_place(nonce, Aad::empty(), stored).map(|it| it.len()) else { return false };
             stored.truncate(bytes);
         }
-        self.id_of(stored) == *id
+        self.is_off_site || self.id_of(stored) == *id
     }
 
-    fn chunk_path(&self, id: &ChunkId) -> PathBuf {
-        let name = hex::encode(id);
-        self.root.join(CHUNKS).join(&name[..2]).join(&name)
+    /// The IDs of an off-site copy begin with a serial number, so its folders fill one after the other.
+    fn chunk_folder(&self, id: &[u8]) -> String {
+        format!("{CHUNKS}/{}", hex::encode(&id[..if self.is_off_site { 3 } else { 1 }]))
+    }
+
+    fn chunk_name(&self, id: &ChunkId) -> String {
+        format!("{}/{}", self.chunk_folder(id), hex::encode(id))
     }
 
     fn stored_bytes(&self, chunk: &Chunk) -> u64 {
@@ -242,49 +277,59 @@ impl Repository {
     }
 
     pub fn has(&self, chunk: &Chunk) -> bool {
-        self.chunk_path(&chunk.id).metadata().is_ok_and(|found| found.len() == self.stored_bytes(chunk))
+        self.root.join(self.chunk_name(&chunk.id)).metadata().is_ok_and(|found| found.len() == self.stored_bytes(chunk))
     }
 
     /// Stores the chunk's `content`, which is overwritten in the process.
     pub fn write_chunk(&self, chunk: &Chunk, content: &mut Vec<u8>) -> anyhow::Result<()> {
         self.encrypt(&chunk.id, content);
-        let path = self.chunk_path(&chunk.id);
-        path.parent().map_or(Ok(()), create_directory)?;
-        // Two threads may store the same content at once.
-        let draft = path.with_extension(format!("{:08x}", rand::random::<u32>()));
-        let written = fs::File::options().write(true).create_new(true).mode(0o600).open(&draft).and_then(|mut file| {
-            file.write_all(content)?;
-            file.sync_data()?;
-            fs::rename(&draft, &path)
-        });
-        let written = written.inspect_err(|_| drop(fs::remove_file(&draft)));
-        written.with_context(|| format!("cannot write {}", path.display()))
+        self.store.put(&self.chunk_name(&chunk.id), content)
+    }
+
+    fn get(&self, name: &str) -> anyhow::Result<Vec<u8>> {
+        Ok(self.store.get(name)?.ok_or_else(|| Damaged(self.root.join(name), "is missing"))?)
     }
 
     /// Reads and verifies a chunk. The error names its file.
     pub fn read_chunk(&self, chunk: &Chunk, content: &mut Vec<u8>) -> anyhow::Result<()> {
-        let (path, bytes) = (self.chunk_path(&chunk.id), self.stored_bytes(chunk));
-        content.clear();
-        content.reserve_exact(bytes as usize + 1);
-        let read = fs::File::open(&path).and_then(|file| file.take(bytes + 1).read_to_end(content));
-        read.with_context(|| format!("cannot read {}", path.display()))?;
-        ensure!(self.verify(&chunk.id, content), "{} does not match its checksum", path.display());
+        let name = self.chunk_name(&chunk.id);
+        *content = self.get(&name)?;
+        ensure!(self.verify(&chunk.id, content), Damaged(self.root.join(name), "does not match its checksum"));
         Ok(())
+    }
+
+    /// Stores a value under a name, preceded by its ID.
+    pub(crate) fn write_sealed(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
+        let mut content = encode(value);
+        let id = self.id_of(&content);
+        self.encrypt(&id, &mut content);
+        self.store.put(name, &[&id[..], &content].concat())
+    }
+
+    pub(crate) fn read_sealed<T: Serialize + DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
+        let mut stored = self.get(name)?;
+        let id = stored.first_chunk::<32>().copied().inspect(|id| drop(stored.drain(..id.len())));
+        let is_intact = id.is_some_and(|id| self.verify(&id, &mut stored));
+        let value = is_intact.then(|| decode("snapshot", &stored, stored.len()).ok()).flatten();
+        Ok(value.ok_or_else(|| Damaged(self.root.join(name), "is corrupt"))?)
     }
 
     /// The names of the snapshots, oldest first.
     pub fn snapshots(&self) -> anyhow::Result<Vec<String>> {
+        if self.is_off_site {
+            return Ok(self.manifests()?.into_iter().filter(|name| super::manifest::is_complete(name)).collect());
+        }
         let is_name = |name: &String| name.len() == 23 && name.as_bytes()[..6].iter().all(u8::is_ascii_digit);
         Ok(names_in(&self.root.join(SNAPSHOTS))?.into_iter().filter(is_name).collect())
     }
 
     pub fn read_snapshot(&self, name: &str) -> anyhow::Result<Snapshot> {
-        let path = self.root.join(SNAPSHOTS).join(name);
-        let mut stored = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        let id = stored.first_chunk::<32>().copied().inspect(|id| drop(stored.drain(..id.len())));
-        let is_intact = id.is_some_and(|id| self.verify(&id, &mut stored));
-        let snapshot = is_intact.then(|| decode::<Snapshot>("snapshot", &stored, stored.len()).ok()).flatten();
-        snapshot.filter(Snapshot::is_well_formed).with_context(|| format!("{} is corrupt", path.display()))
+        if self.is_off_site {
+            return self.expand(&self.read_manifest(name)?, false, Err);
+        }
+        let snapshot: Snapshot = self.read_sealed(&format!("{SNAPSHOTS}/{name}"))?;
+        ensure!(snapshot.is_well_formed(), Damaged(self.root.join(SNAPSHOTS).join(name), "is corrupt"));
+        Ok(snapshot)
     }
 
     /// Completes a backup, and returns its name: a serial number, which no wrong clock can reorder, and its UTC time.
@@ -295,10 +340,7 @@ impl Repository {
         }
         let last: u32 = self.snapshots()?.last().map_or(Ok(0), |name| name[..6].parse())?;
         let name = format!("{:06}-{}", last + 1, rfc3339(snapshot.created_ms).replace(['-', ':'], ""));
-        let mut content = encode(snapshot);
-        let id = self.id_of(&content);
-        self.encrypt(&id, &mut content);
-        replace(&self.root.join(SNAPSHOTS).join(&name), &[&id[..], &content].concat(), 0o600)?;
+        self.write_sealed(&format!("{SNAPSHOTS}/{name}"), snapshot)?;
         Ok(name)
     }
 

@@ -16,13 +16,17 @@ use tessera_base::{locked, rng};
 use tessera_consensus::kernel;
 use tessera_site::store::Vault;
 
-use super::repository::{Repository, create_directory, is_empty_but_for};
+use super::repository::{Damaged, Repository, create_directory, is_empty_but_for};
 use super::snapshot::{Chunk, File, Snapshot};
 use super::workers;
 use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::member::seat::forfeit_seat;
 use crate::member::{epochs, open_ledger};
+use crate::{off_site, restrictions};
+
+/// With pauses that double, a restore outlasts an outage of a quarter of an hour.
+const RETRIES: u32 = 10;
 
 pub struct Backup<'r> {
     pub repository: &'r Repository,
@@ -40,8 +44,22 @@ pub struct Restored {
 impl Backup<'_> {
     fn read_chunk(&self, file: &File, chunk: &Chunk, content: &mut Vec<u8>) -> anyhow::Result<()> {
         self.progress.inc(chunk.bytes.into());
-        let read = self.repository.read_chunk(chunk, content);
-        read.with_context(|| format!("the backup of {} is damaged", file.path))
+        let mut read = self.repository.read_chunk(chunk, content);
+        for attempt in 0..RETRIES {
+            let Some(error) = read.as_ref().err().filter(|error| !self.is_damage(error)) else { break };
+            self.progress.println(format!("{error:#}; will retry"));
+            std::thread::park_timeout(Duration::from_secs(1 << attempt));
+            read = self.repository.read_chunk(chunk, content);
+        }
+        read.map_err(|error| {
+            let state = if self.is_damage(&error) { "is damaged" } else { "is temporarily unavailable" };
+            error.context(format!("the backup of {} {state}", file.path))
+        })
+    }
+
+    /// An outage of a remote store is no reason to give up images.
+    fn is_damage(&self, error: &anyhow::Error) -> bool {
+        self.repository.directory().is_some() || error.is::<Damaged>() || error.chain().any(is_bad_sector)
     }
 
     /// Checks every chunk without writing anything. Returns what is wrong with the damaged ones.
@@ -50,8 +68,10 @@ impl Backup<'_> {
         let chunks = self.snapshot.files.iter().flat_map(|file| file.chunks.iter().map(move |chunk| (file, chunk)));
         let damaged = Mutex::new(Vec::new());
         workers::for_each(chunks, |(file, chunk), content| {
-            let error = self.read_chunk(file, chunk, content).err();
-            locked(&damaged).extend(error.map(|error| format!("{error:#}")));
+            match self.read_chunk(file, chunk, content) {
+                Err(error) if self.is_damage(&error) => locked(&damaged).push(format!("{error:#}")),
+                read => read?,
+            }
             Ok(())
         })?;
         Ok(std::mem::take(&mut locked(&damaged)))
@@ -60,7 +80,12 @@ impl Backup<'_> {
     /// Restores into a directory that is missing or empty, or holds an interrupted restore. It is empty after an error.
     pub fn restore(&self, home: &Home, skip_damaged_images: bool) -> anyhow::Result<Restored> {
         let _claim = claim(home)?;
-        let restored = self.unpack(home, skip_damaged_images).and_then(|skipped| {
+        let restored = self.unpack(home, skip_damaged_images).and_then(|mut skipped| {
+            match self.repository.directory() {
+                Some(directory) => drop(restrictions::import(home, directory)?),
+                None => skipped.extend(off_site::journal::download(self.repository, Some(home))?),
+            }
+            restrictions::mark_restored(home)?;
             let has_lost_seat = forfeit_seats(home).context("the restored databases cannot be opened")?;
             Ok(Restored { has_lost_seat, skipped })
         });
@@ -104,7 +129,7 @@ impl Backup<'_> {
             fs::File::options().write(true).create_new(true).mode(file.mode).open(path).with_context(failed)?;
         for chunk in &file.chunks {
             if let Err(error) = self.read_chunk(file, chunk, content) {
-                let Some(skipped) = skipped else { return Err(error) };
+                let Some(skipped) = skipped.filter(|_| self.is_damage(&error)) else { return Err(error) };
                 locked(skipped).push(format!("{error:#}"));
                 *content = vec![0; chunk.bytes as usize];
             }
@@ -114,6 +139,10 @@ impl Backup<'_> {
         out.set_modified(UNIX_EPOCH + Duration::from_nanos(file.modified_ns)).with_context(failed)?;
         out.sync_all().with_context(failed)
     }
+}
+
+fn is_bad_sector(error: &(dyn std::error::Error + 'static)) -> bool {
+    error.downcast_ref::<std::io::Error>().and_then(Errno::from_io_error) == Some(Errno::IO)
 }
 
 /// Makes the directory private and empty, locks it, and marks it so that no node starts in it.

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 const THREADS: usize = 3;
 
 /// Calls `work` for every item, with a buffer that its thread reuses. Stops at the first error.
-pub(super) fn for_each<T>(
+pub(crate) fn for_each<T>(
     items: impl Iterator<Item = T> + Send,
     work: impl Fn(T, &mut Vec<u8>) -> anyhow::Result<()> + Sync,
 ) -> anyhow::Result<()> {

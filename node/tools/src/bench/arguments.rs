@@ -26,11 +26,22 @@ pub enum Bench {
         #[arg(long, default_value_t = 200_000)]
         studies: u32,
     },
+    /// Measure start, memory, searches and the audit trail with fifteen years of records
+    Scale(super::ScaleOptions),
     /// Measure the time and memory of loading a crosswalk
     Crosswalk {
         /// Rows in the file
         #[arg(long, default_value_t = 1_000_000)]
         rows: u32,
+    },
+    /// Measure the off-site copy's lag at 100 MB/s of ingest, and the first image of an evicted study
+    OffSite {
+        /// How much to ingest; it needs twice as much disk space
+        #[arg(long, default_value_t = 8000)]
+        megabytes: u64,
+        /// File with an `off_site` section that names an unused place [default: a temporary directory]
+        #[arg(long, value_name = "FILE")]
+        target: Option<std::path::PathBuf>,
     },
     /// Measure full and incremental backups of a running node, compared with cp
     Backup {

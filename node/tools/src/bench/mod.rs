@@ -22,14 +22,17 @@ mod ingest;
 mod join;
 mod ledger;
 mod machine;
+mod off_site;
 mod parts;
 mod query;
 mod recognition;
+mod scale;
 mod spread;
 mod study;
 
 pub use gateway::Options as GatewayOptions;
 pub use ledger::Pass;
+pub use scale::Options as ScaleOptions;
 
 use tessera_base::ending::Ending;
 
@@ -51,13 +54,17 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
     if let Bench::Fill { dir, studies } = &bench {
         return fill::run(dir, *studies).await;
     }
-    machine::describe()?;
+    if !matches!(&bench, Bench::Scale(options) if options.fill.is_some()) {
+        machine::describe()?;
+    }
     match bench {
         Bench::Ingest { objects, rounds } => ingest::run(objects, rounds).await,
         Bench::Gateway(options) => gateway::run(options).await,
         Bench::Fetch { megabytes, rounds } => fetch::run(megabytes, rounds).await,
         Bench::Crosswalk { rows } => crosswalk::run(rows).await,
         Bench::Backup { megabytes } => backup::run(megabytes).await,
+        Bench::Scale(options) => scale::run(options).await,
+        Bench::OffSite { megabytes, target } => off_site::run(megabytes, target).await,
         Bench::Corrections => corrections::run().await,
         Bench::Decision => decision::run(),
         Bench::Query { records } => query::run(records).await,

@@ -1,0 +1,27 @@
+//! Continuous, encrypted copies of the node in a directory, an S3 store or a partner hospital.
+//!
+//! A worker runs rounds. Each captures the databases, uploads what was appended to the packs, and writes a
+//! [manifest](crate::backup::manifest). It takes no lock, so compaction and backups go on meanwhile.
+
+mod capture;
+mod check;
+pub mod journal;
+mod location;
+mod packs;
+mod round;
+mod s3;
+pub mod sheet;
+mod state;
+mod status;
+#[cfg(test)]
+mod tests;
+mod thinning;
+mod upload;
+mod worker;
+mod writer;
+
+pub use location::{open, open_at};
+pub use s3::read_secret_key;
+pub use state::{is_resending, record_restore, release, request_check, resend};
+pub use status::{status, warnings, write_metrics};
+pub use worker::run;

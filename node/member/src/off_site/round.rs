@@ -1,0 +1,275 @@
+//! One round of copying.
+//!
+//! Packs are dropped from the snapshot before the databases are captured, and measured afterwards, so the databases
+//! refer to nothing that the snapshot lacks. Bytes that the copy has are never read again: local damage cannot spread.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
+
+use super::capture::{Absence, Source, overlaps};
+use super::packs::Packs;
+use super::state::Resend;
+use super::upload::{BATCH_CHUNKS, Job, fingerprint, read};
+use super::writer::Writer;
+use crate::backup::manifest::{Entry, SHELF_PACKS};
+use crate::backup::repository::unless_damaged;
+use crate::backup::source::SourceFile;
+
+/// How often a long round saves its progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
+/// A log that has grown this often is uploaded again in one piece.
+const APPENDS_MAX: u64 = 256;
+
+/// After an error it must be dropped, and a new one continues from the last commit.
+pub(super) struct Copier<'t> {
+    pub writer: Writer<'t>,
+    source: &'t dyn Source,
+    packs: Packs,
+    /// Packs that changed in the last round, and may have changed again.
+    recent: BTreeSet<u64>,
+    /// Each round also compares one shelf in turn, for changes that leave no trace in the directory.
+    next_shelf: u64,
+
+    /// Damage to the copy that this round has yet to mend.
+    resends: Vec<Resend>,
+    jobs: Vec<Job>,
+    began_ms: u64,
+    is_complete: bool,
+}
+
+fn packs_of(shelf: u64) -> std::ops::Range<u64> {
+    shelf * SHELF_PACKS..(shelf + 1) * SHELF_PACKS
+}
+
+fn extends(file: &SourceFile, entry: &Entry) -> bool {
+    entry.bytes <= file.bytes && fingerprint(file, entry.bytes).is_ok_and(|it| it == entry.fingerprint)
+}
+
+impl<'t> Copier<'t> {
+    pub fn new(writer: Writer<'t>, source: &'t dyn Source, root: &Path) -> Self {
+        let ((recent, resends, jobs), packs) = (Default::default(), Packs::new(root));
+        Self { writer, source, packs, recent, next_shelf: 0, resends, jobs, began_ms: 0, is_complete: false }
+    }
+
+    /// Returns whether the copy now has everything from before the call. It has not if a file vanished meanwhile.
+    pub fn round(&mut self, now_ms: u64) -> anyhow::Result<bool> {
+        let target = self.writer.uploader.target;
+        self.writer.check_head()?;
+        let (resends, released) = (target.folder.resends(), target.folder.released());
+        (self.began_ms, self.is_complete, self.resends) = (now_ms, true, resends.clone());
+        self.writer.manifest.preserved.retain(|name| !released.contains(name));
+        let (mut due, pending_bytes) = self.survey()?;
+        target.update(|state| state.pending_bytes = pending_bytes)?;
+        self.writer.committed_at = Instant::now();
+
+        let mut captured = self.source.capture(&target.config.name)?;
+        self.recent.extend(self.packs.changes().map_or_else(|| self.packs.list(), Ok)?);
+        self.recent.insert(self.source.durable_end().pack);
+        due.extend(&self.recent);
+        self.send_files(std::mem::take(&mut captured.files))?;
+        drop(captured);
+        due.into_iter().try_for_each(|pack| self.send_pack(pack))?;
+        self.upload_until(0)?;
+        self.writer.commit(now_ms, self.is_complete)?;
+
+        resends.iter().filter(|it| !self.resends.contains(it)).try_for_each(|it| target.folder.remove(&it.file()))?;
+        let missing = self.writer.manifest.missing.len() + self.writer.manifest.flaws.len();
+        target.update(|state| (state.pending_bytes, state.missing_packs) = (0, missing as u64))?;
+        Ok(self.is_complete)
+    }
+
+    /// Notes the packs that are gone. Returns those with something to upload, and its size.
+    fn survey(&mut self) -> anyhow::Result<(BTreeSet<u64>, u64)> {
+        let growing = self.source.durable_end().pack;
+        let mut changed = std::mem::take(&mut self.recent);
+        let last_shelf = self.writer.manifest.shelves.keys().max().map_or(0, |it| *it).max(growing / SHELF_PACKS);
+        self.next_shelf = (self.next_shelf + 1) % (last_shelf + 1);
+        let shelves: BTreeSet<u64> = match self.packs.changes() {
+            Some(changes) => {
+                changed.extend(changes);
+                let damaged = self.resends.iter().filter_map(|it| Some(it.pack? / SHELF_PACKS));
+                damaged.chain([self.next_shelf]).collect()
+            }
+            None => self.packs.list()?.iter().map(|pack| pack / SHELF_PACKS).chain(0..=last_shelf).collect(),
+        };
+        changed.retain(|pack| !shelves.contains(&(pack / SHELF_PACKS)));
+        let (mut due, mut bytes) = (BTreeSet::new(), 0);
+        for pack in shelves.into_iter().flat_map(packs_of).chain(changed) {
+            if let Some(pending) = self.compare(pack)? {
+                bytes += pending;
+                due.insert(pack);
+            }
+        }
+        // A pack is created before it becomes the growing one, so a newer one may still grow.
+        self.recent.extend(due.range(growing..).chain([&growing]));
+        Ok((due, bytes))
+    }
+
+    fn is_damaged(&self, pack: Option<u64>) -> bool {
+        self.resends.iter().any(|it| it.pack == pack)
+    }
+
+    /// Whether the pack was uploaded with damage that has since been repaired.
+    fn is_healed(&self, pack: u64) -> bool {
+        let flaws = self.writer.manifest.flaws.get(&pack);
+        flaws.is_some_and(|ranges| self.source.flaws(pack, ranges).is_ok_and(|left| left.is_empty()))
+    }
+
+    /// How much of the pack is to be uploaded, if anything.
+    fn compare(&mut self, pack: u64) -> anyhow::Result<Option<u64>> {
+        let before = self.writer.pack(pack)?;
+        self.writer.manifest.missing.remove(&pack);
+        let file = self.packs.file(pack)?;
+        let absence = file.is_none().then(|| self.source.absence(pack)).transpose()?;
+        let mut entry = before.clone().map(|entry| Entry { is_evicted: absence == Some(Absence::Evicted), ..entry });
+        match (&file, absence) {
+            (Some(file), _) => entry = entry.filter(|entry| !self.writer.has_diverged || extends(file, entry)),
+            (_, Some(Absence::Unneeded)) => {
+                // The copy may be the only one, and a rebuilt database knows nothing of it.
+                if before.as_ref().is_some_and(|entry| entry.is_evicted) {
+                    self.writer.preserve();
+                }
+                entry = None;
+            }
+            _ => self.writer.manifest.missing.extend(entry.is_none().then_some(pack)),
+        }
+        if entry.is_none() {
+            self.writer.manifest.flaws.remove(&pack);
+        }
+        let sent = entry.as_ref().map(|entry| entry.bytes);
+        let page = self.writer.manifest.shelves.get(&(pack / SHELF_PACKS)).map(|(page, _)| page.id);
+        let is_page_damaged = self.resends.iter().any(|it| Some(it.id) == page);
+        self.resends.retain(|it| Some(it.id) != page && (it.pack != Some(pack) || sent.is_some()));
+        if entry != before || is_page_damaged {
+            self.writer.set_pack(pack, entry)?;
+        }
+        let due = file.filter(|file| sent < Some(file.bytes) || self.is_damaged(Some(pack)) || self.is_healed(pack));
+        Ok(due.map(|file| file.bytes.saturating_sub(sent.unwrap_or(0))))
+    }
+
+    fn send_files(&mut self, files: Vec<SourceFile>) -> anyhow::Result<()> {
+        let paths: BTreeSet<&Path> = files.iter().map(|file| file.path.as_path()).collect();
+        self.writer.manifest.files.retain(|path, _| paths.contains(Path::new(path)));
+        for file in files {
+            let path = file.path.to_str();
+            let path =
+                path.with_context(|| format!("the name of {} is not UTF-8: rename it", file.location.display()))?;
+            let is_untouched = |entry: &Entry| {
+                file.content.is_none() && (entry.bytes, entry.modified_ns) == (file.bytes, file.modified_ns)
+            };
+            let entry =
+                self.writer.manifest.files.get(path).filter(|entry| is_untouched(entry) || extends(&file, entry));
+            self.queue(None, file, entry.cloned())?;
+        }
+        self.resends.retain(|it| it.pack.is_some());
+        self.upload_until(0)
+    }
+
+    fn send_pack(&mut self, pack: u64) -> anyhow::Result<()> {
+        let Some(mut file) = self.packs.file(pack)? else { return self.skip(pack, &ErrorKind::NotFound.into()) };
+        let (end, mut entry) = (self.source.durable_end(), self.writer.pack(pack)?);
+        // The copy has more of a pack that was truncated, unless the node has gone on writing at its new end.
+        let is_shortened = end.pack != pack || file.bytes < end.offset;
+        if end.pack == pack {
+            file.bytes = file.bytes.min(end.offset);
+            self.recent.insert(pack);
+        }
+        match &entry {
+            Some(entry) if file.bytes < entry.bytes && is_shortened => return Ok(()),
+            Some(sent) if file.bytes != sent.bytes && !extends(&file, sent) => {
+                if let Err(error) = fingerprint(&file, sent.bytes.min(file.bytes)) {
+                    return self.skip(pack, &error);
+                }
+                self.writer.preserve();
+                entry = None;
+            }
+            _ => {}
+        }
+        self.queue(Some(pack), file, entry)
+    }
+
+    /// One unreadable pack must not keep all newer images from being copied.
+    fn skip(&mut self, pack: u64, error: &io::Error) -> anyhow::Result<()> {
+        let absence = (error.kind() == ErrorKind::NotFound).then(|| self.source.absence(pack)).transpose()?;
+        match absence {
+            // The captured database may still expect it on the disk.
+            Some(Absence::Unneeded) => self.is_complete = false,
+            Some(Absence::Evicted) if self.writer.pack(pack)?.is_some() => {}
+            _ => self.writer.manifest.missing.extend([pack]),
+        }
+        Ok(())
+    }
+
+    /// Queues what follows `entry`, which describes the beginning of the file.
+    fn queue(&mut self, pack: Option<u64>, source: SourceFile, entry: Option<Entry>) -> anyhow::Result<()> {
+        let healed = pack.filter(|pack| self.is_healed(*pack));
+        let healed = healed.and_then(|pack| self.writer.manifest.flaws.remove(&pack)).unwrap_or_default();
+        if entry.as_ref().is_some_and(|it| it.bytes == source.bytes) && !self.is_damaged(pack) && healed.is_empty() {
+            return Ok(());
+        }
+        let uploader = &self.writer.uploader;
+        let chunks = entry.map(|entry| unless_damaged(uploader.repository.read_chunks(&entry.chunks))).transpose()?;
+        let mut chunks = chunks.flatten().unwrap_or_default();
+        if pack.is_none() && chunks.len() as u64 > APPENDS_MAX + (source.bytes >> 20) {
+            chunks.clear();
+        }
+        let (mut offset, mut content, mut fresh) = (0, Vec::new(), Vec::new());
+        for chunk in &mut chunks {
+            let range = offset..offset + u64::from(chunk.bytes);
+            offset = range.end;
+            if self.resends.contains(&Resend { pack, id: chunk.id }) || overlaps(&healed, &range) {
+                if read(&source, range.start, chunk.bytes.into(), &mut content).is_ok() {
+                    *chunk = uploader.put(&mut content)?;
+                }
+                fresh.push(range);
+            }
+        }
+        if let Some(pack) = pack {
+            self.resends.retain(|it| it.pack != Some(pack) || chunks.iter().any(|chunk| chunk.id == it.id));
+            fresh.push(offset..source.bytes);
+            // What cannot be verified counts as damaged until it can.
+            for flaw in self.source.flaws(pack, &fresh).unwrap_or(fresh) {
+                let known = self.writer.manifest.flaws.entry(pack).or_default();
+                known.retain(|it| *it != flaw);
+                known.push(flaw);
+            }
+        }
+        self.jobs.push(Job { pack, source, chunks, unreadable: None });
+        self.upload_until(BATCH_CHUNKS)
+    }
+
+    /// Uploads until at most `left` files are queued.
+    fn upload_until(&mut self, left: usize) -> anyhow::Result<()> {
+        while self.jobs.len() > left {
+            let bytes = self.writer.uploader.advance(&mut self.jobs)?;
+            if self.jobs[0].pack.is_some() {
+                self.writer.uploader.target.update(|it| it.pending_bytes = it.pending_bytes.saturating_sub(bytes))?;
+            }
+            for mut job in std::mem::take(&mut self.jobs) {
+                match (job.entry(), job.pack) {
+                    (Ok(_), _) if job.chunks.is_empty() && job.source.bytes > 0 => {}
+                    (Ok(entry), Some(pack)) => self.writer.set_pack(pack, Some(entry))?,
+                    (Ok(entry), None) => {
+                        drop(self.writer.manifest.files.insert(job.source.path.display().to_string(), entry))
+                    }
+                    (Err(error), _) => job.unreadable = Some(error),
+                }
+                match (job.unreadable.take(), job.pack) {
+                    (Some(error), Some(pack)) => self.skip(pack, &error)?,
+                    (Some(error), None) => {
+                        return Err(error).context(format!("cannot read {}", job.source.location.display()));
+                    }
+                    (None, _) => self.jobs.extend((job.sent() < job.source.bytes).then_some(job)),
+                }
+            }
+            if self.writer.committed_at.elapsed() >= PROGRESS_INTERVAL {
+                self.writer.commit(self.began_ms, false)?;
+            }
+        }
+        Ok(())
+    }
+}

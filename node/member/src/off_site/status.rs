@@ -1,0 +1,94 @@
+//! The copies in the node's status, warnings and metrics. Nothing here waits for a store.
+
+use tessera_api::off_site::OffSiteStatus;
+use tessera_base::config::OffSiteConfig;
+use tessera_base::exposition::Exposition;
+use tessera_base::time::now_ms;
+
+use super::capture::extent;
+use super::sheet::Sheet;
+use super::state::Folder;
+use crate::member::Member;
+
+const LAG_MAX_MS: u64 = 60_000;
+
+pub fn status(member: &Member) -> Vec<OffSiteStatus> {
+    member.config.off_site.iter().map(|config| status_of(member, config)).collect()
+}
+
+fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
+    let (home, folder, location) = (&member.home, Folder::of(&member.home, &config.name), config.location());
+    let state = Some(folder.load()).filter(|state| state.location == location).unwrap_or_default();
+    let age_ms = |at: u64| if at == 0 { 1 } else { now_ms().saturating_sub(at).max(1) };
+    let unprotected_ms = if state.extent == Some(extent(member)) { 0 } else { age_ms(state.protected_ms) };
+    let kind = match (&config.directory, &config.partner) {
+        (Some(_), _) => "directory",
+        (_, Some(_)) => "partner",
+        _ => "s3",
+    };
+    OffSiteStatus {
+        name: config.name.clone(),
+        kind: kind.into(),
+        location,
+        copied_at: state.copied_ms.map(|at| at / 1000),
+        unprotected_seconds: unprotected_ms.div_ceil(1000),
+        is_behind: state.copied_ms.is_none_or(|at| age_ms(at) > LAG_MAX_MS.max(3 * config.interval_ms)),
+        pending_bytes: state.pending_bytes,
+        stored_bytes: state.stored_bytes,
+        checked_at: state.checked_ms.map(|at| at / 1000),
+        damaged_chunks: folder.resends().len() as u64,
+        missing_packs: state.missing_packs,
+        failure: state.failures.into_iter().flatten().next(),
+        preserved: state.preserved,
+        has_sheet: Sheet::of(home, &member.secrets.site, config).is_ok_and(|sheet| sheet.is_printed(home)),
+    }
+}
+
+pub fn warnings(member: &Member) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for copy in status(member) {
+        let OffSiteStatus { name, unprotected_seconds, damaged_chunks, missing_packs, .. } = &copy;
+        let mut warn = |text: String| warnings.push(format!("the off-site copy {name} {text}"));
+        copy.failure.iter().for_each(|why| warn(format!("failed: {why}")));
+        match (copy.copied_at, unprotected_seconds) {
+            _ if !copy.is_behind => {}
+            (None, _) => warn("is not yet complete".into()),
+            (_, 0) => warn("is behind: it has all images, but not the newest state of the databases".into()),
+            _ => warn(format!("is behind: the oldest unprotected image is {unprotected_seconds} s old")),
+        }
+        if *damaged_chunks > 0 {
+            warn(format!("has {damaged_chunks} damaged chunks. The node replaces those that it has on its own disk"));
+        }
+        if *missing_packs > 0 {
+            warn(format!(
+                "lacks parts of {missing_packs} image packs, which are damaged or absent on this node's disk"
+            ));
+        }
+        for snapshot in &copy.preserved {
+            warn(format!(
+                "preserves the snapshot {snapshot}, which may hold data that this node lacks. Restore it, or give it \
+                 up with `tessera off-site release --name {name} {snapshot}`"
+            ));
+        }
+        if !copy.has_sheet {
+            warn(format!("has no current recovery sheet: print one with `tessera off-site sheet --name {name}`"));
+        }
+    }
+    warnings
+}
+
+pub fn write_metrics(copies: &[OffSiteStatus], out: &mut Exposition) {
+    if copies.is_empty() {
+        return;
+    }
+    let mut gauge = |name: &str, help: &str, value: fn(&OffSiteStatus) -> u64| {
+        out.by("copy", name, help, copies.iter().map(|copy| (&copy.name, value(copy))));
+    };
+    gauge("off_site_unprotected_seconds", "Age of the oldest image that the copy lacks.", |it| it.unprotected_seconds);
+    let help = "The time up to which the copy is complete, in Unix time; 0 if it never was.";
+    gauge("off_site_copied_timestamp_seconds", help, |it| it.copied_at.unwrap_or(0));
+    gauge("off_site_pending_bytes", "Images that the running round has yet to upload.", |it| it.pending_bytes);
+    gauge("off_site_stored_bytes", "Size of the newest snapshot.", |it| it.stored_bytes);
+    gauge("off_site_damaged_chunks", "Damaged chunks that are not yet replaced.", |it| it.damaged_chunks);
+    gauge("off_site_failing", "Whether the last attempt failed.", |it| it.failure.is_some().into());
+}

@@ -1,0 +1,113 @@
+//! Deletes old snapshots, and the chunks that only they need. It reads only the pages in which they differ from the rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::capture::{Absence, Source};
+use crate::backup::manifest::{self, Chunks, Entry, Manifest, Shelf};
+use crate::backup::repository::{Repository, SNAPSHOTS, unless_damaged};
+use crate::backup::snapshot::{Chunk, ChunkId};
+use crate::backup::workers;
+
+/// Where the day and the hour are in a snapshot's name.
+const DAY: std::ops::Range<usize> = 11..19;
+const HOUR: std::ops::Range<usize> = 11..22;
+const SNAPSHOTS_PER_PASS_MAX: usize = 1024;
+
+/// All snapshots of the last two hours, and the first of 24 hours and of `days` days. Only periods with a snapshot
+/// count, so neither a wrong clock nor a long outage expires them all.
+fn retained(names: &[String], days: usize) -> BTreeSet<&String> {
+    let complete: Vec<&String> = names.iter().filter(|name| manifest::is_complete(name)).collect();
+    let hours = complete.chunk_by(|one, other| one[HOUR] == other[HOUR]).rev().take(24).collect::<Vec<_>>();
+    let days = complete.chunk_by(|one, other| one[DAY] == other[DAY]).rev().take(days);
+    let firsts = hours.iter().copied().chain(days).map(|period| period[0]);
+    firsts.chain(hours.iter().take(2).flat_map(|hour| hour.iter().copied())).chain(names.last()).collect()
+}
+
+/// Deletes nothing if a page that stays cannot be read. Returns false if the newest snapshot is not the node's `own`.
+pub(super) fn thin(
+    repository: &Repository,
+    source: &dyn Source,
+    own: impl Fn(&String) -> bool,
+    days: usize,
+) -> anyhow::Result<bool> {
+    let names = repository.manifests()?;
+    let Some(head) = names.last().filter(|head| own(head)) else { return Ok(false) };
+    let (preserved, retained) = (repository.read_manifest(head)?.preserved, retained(&names, days));
+    let doomed = names.iter().filter(|name| !retained.contains(name) && !preserved.contains(name));
+    let doomed: BTreeSet<&String> = doomed.take(SNAPSHOTS_PER_PASS_MAX).collect();
+    if doomed.is_empty() {
+        return Ok(true);
+    }
+    let (mut dead, mut live) = (Reached::default(), Reached::default());
+    for name in &names {
+        match repository.read_manifest(name) {
+            read if doomed.contains(name) => dead.add_manifest(unless_damaged(read)?.unwrap_or_default()),
+            read => live.add_manifest(read?),
+        }
+    }
+    for (number, pages) in std::mem::take(&mut dead.shelves) {
+        let kept = live.shelves.remove(&number).unwrap_or_default();
+        if pages.iter().any(|page| !kept.contains(page)) {
+            for page in pages.iter().filter(|page| !kept.contains(page)) {
+                let mut shelf: Shelf = unless_damaged(repository.read_page(page))?.unwrap_or_default();
+                // The node reads an evicted pack by its chunks' IDs, even if damage has cost the snapshots its entry.
+                shelf.retain(|pack, _| source.absence(*pack).is_ok_and(|it| it != Absence::Evicted));
+                dead.add_shelf(shelf);
+                dead.ids.insert(page.id);
+            }
+            kept.iter().try_for_each(|page| repository.read_page(page).map(|shelf| live.add_shelf(shelf)))?;
+        }
+    }
+    for (path, versions) in std::mem::take(&mut dead.files) {
+        let kept = live.files.remove(&path).unwrap_or_default();
+        if versions.iter().any(|version| !kept.contains(version)) {
+            for version in versions.iter().filter(|version| !kept.contains(version)) {
+                unless_damaged(dead.add_chunks(repository, version))?;
+            }
+            kept.iter().try_for_each(|version| live.add_chunks(repository, version))?;
+        }
+    }
+    // In this order, every listed snapshot is whole.
+    doomed.iter().try_for_each(|name| repository.store().delete(&format!("{SNAPSHOTS}/{name}")))?;
+    workers::for_each(dead.ids.difference(&live.ids), |id, _| repository.delete_chunk(id))?;
+    Ok(true)
+}
+
+/// The distinct versions of each shelf and file in some snapshots, and the chunks found in them so far.
+#[derive(Default)]
+struct Reached {
+    shelves: BTreeMap<u64, Vec<Chunk>>,
+    files: BTreeMap<String, Vec<Chunks>>,
+    ids: BTreeSet<ChunkId>,
+}
+
+fn add_distinct<T: PartialEq>(versions: &mut Vec<T>, version: T) {
+    if !versions.contains(&version) {
+        versions.push(version);
+    }
+}
+
+impl Reached {
+    fn add_manifest(&mut self, manifest: Manifest) {
+        manifest.files.into_iter().for_each(|(path, entry)| self.add_file(path, entry));
+        for (number, (page, _)) in manifest.shelves {
+            add_distinct(self.shelves.entry(number).or_default(), page);
+        }
+    }
+
+    fn add_shelf(&mut self, shelf: Shelf) {
+        shelf.into_iter().for_each(|(pack, entry)| self.add_file(manifest::pack_path(pack), entry));
+    }
+
+    fn add_file(&mut self, path: String, entry: Entry) {
+        add_distinct(self.files.entry(path).or_default(), entry.chunks);
+    }
+
+    fn add_chunks(&mut self, repository: &Repository, chunks: &Chunks) -> anyhow::Result<()> {
+        if let Chunks::Page(page) = chunks {
+            self.ids.insert(page.id);
+        }
+        self.ids.extend(repository.read_chunks(chunks)?.iter().map(|chunk| chunk.id));
+        Ok(())
+    }
+}

@@ -1,0 +1,211 @@
+//! The threads of each copy. Rounds, the journal, the check and the thinning each have one, so that none delays another.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use tessera_base::time::now_ms;
+use tessera_base::{locked, say};
+use tokio::task::JoinSet;
+
+use super::capture::extent;
+use super::check::{Sample, check};
+use super::round::Copier;
+use super::state::CHECK_REQUEST;
+use super::upload::Target;
+use super::writer::Writer;
+use super::{journal, location, thinning};
+use crate::backup::repository::{Repository, create_directory};
+use crate::backup::source::resolve;
+use crate::member::Member;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(20);
+const THINNING_INTERVAL: Duration = Duration::from_secs(3600);
+const CHECK_INTERVAL_MS: u64 = 24 * 3_600_000;
+
+struct Task {
+    member: Arc<Member>,
+    target: Arc<Target>,
+    /// Its place among the state's failures.
+    index: usize,
+}
+
+/// Stops the threads when the node does.
+struct Running(Vec<Arc<Target>>);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|target| target.stop());
+    }
+}
+
+pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
+    let running = Running(member.config.off_site.iter().map(|it| Arc::new(Target::new(&member.home, it))).collect());
+    let mut threads = JoinSet::new();
+    for target in &running.0 {
+        for (index, work) in [Task::copy, Task::copy_journal, Task::check, Task::thin].into_iter().enumerate() {
+            let task = Task { member: member.clone(), target: target.clone(), index };
+            threads.spawn_blocking(move || work(&task));
+        }
+    }
+    // A thread ends only by a panic. The supervisor may start new ones once all have stopped.
+    let ended = threads.join_next().await;
+    drop(running);
+    while threads.join_next().await.is_some() {}
+    match ended {
+        Some(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        _ => Ok(()),
+    }
+}
+
+impl Task {
+    fn interval(&self) -> Duration {
+        Duration::from_millis(self.target.config.interval_ms)
+    }
+
+    fn open(&self) -> anyhow::Result<Repository> {
+        location::open(&self.member, &self.target.config)
+    }
+
+    /// Repeats `step`, which returns the time from its start to the next, and records its failures. The pause after
+    /// those doubles up to `pause_max`.
+    fn repeat(&self, pause_max: Duration, mut step: impl FnMut() -> anyhow::Result<Duration>) {
+        let (name, pause_min) = (&self.target.config.name, self.interval().min(POLL_INTERVAL));
+        let (mut next, mut pause) = (Instant::now(), pause_min);
+        while self.target.wait_until(next).is_ok() {
+            let (began, outcome) = (Instant::now(), step());
+            if self.target.wait_until(began).is_err() {
+                return;
+            }
+            (next, pause) = match &outcome {
+                Ok(interval) => (began + *interval, pause_min),
+                Err(_) => (Instant::now() + pause, pause_max.min(pause * 2)),
+            };
+            let failure = outcome.err().map(|error| say::whole(&error));
+            if failure.is_some() && self.target.state().failures[self.index].is_none() {
+                tracing::warn!(name, error = failure, "the off-site copy failed; will retry");
+            }
+            if let Err(error) = self.target.update(|state| state.failures[self.index] = failure) {
+                tracing::warn!(name, %error, "failed to record the state of the off-site copy");
+            }
+        }
+    }
+
+    fn copy(&self) {
+        let (mut idle, mut may_take_over): (Option<Copier>, _) = (None, true);
+        self.repeat(RETRY_PAUSE.min(self.interval() * 5), || {
+            let (began_ms, extent) = (now_ms(), Some(extent(&self.member)));
+            if self.target.state().extent == extent {
+                self.target.update(|state| state.protected_ms = began_ms)?;
+            }
+            let mut copier = idle.take().map_or_else(|| self.begin(may_take_over), Ok)?;
+            let is_complete = copier.round(began_ms)?;
+            (idle, may_take_over) = (Some(copier), false);
+            self.send_journal()?;
+            if !is_complete {
+                return Ok(self.interval() / 4);
+            }
+            self.target.update(|it| (it.copied_ms, it.protected_ms, it.extent) = (Some(began_ms), began_ms, extent))?;
+            Ok(self.interval())
+        });
+    }
+
+    fn begin(&self, may_take_over: bool) -> anyhow::Result<Copier<'_>> {
+        let (member, target, was_used) = (&self.member, &*self.target, self.target.state().was_used);
+        if let Some(directory) = target.config.directory.as_ref().filter(|_| !was_used) {
+            let is_inside = resolve(directory)?.starts_with(resolve(member.home.root())?);
+            ensure!(!is_inside, "{} is inside the node's directory: choose another place", directory.display());
+            let is_shared = Repository::exists(directory) || member.config.backup.iter().any(|it| it.to == *directory);
+            ensure!(!is_shared, "{} is for backups: give the copy its own directory", directory.display());
+            create_directory(directory)?;
+        }
+        let repository = location::repository(member, &target.config)?;
+        if !repository.is_initialised()? {
+            // Starting again in an empty mount point would fill the system's disk.
+            ensure!(
+                !was_used,
+                "it is gone. Check that its disk is mounted. To start a new copy, stop the node and delete {}",
+                target.folder.path("").display()
+            );
+            repository.initialise()?;
+        }
+        target.update(|state| state.was_used = true)?;
+        // No snapshot is written before the journal is there, and a restored node gets the restrictions that it lacks.
+        journal::mend(&repository, &member.home, false)?;
+        let is_lacking = !journal::remote(&repository)?.is_subset(&journal::local(&member.home)?);
+        let downloaded = journal::download(&repository, Some(&member.home));
+        if is_lacking {
+            tokio::runtime::Handle::current().block_on(member.site.restrictions().reload())?;
+        }
+        for damage in downloaded? {
+            tracing::warn!(damage, "cannot read a restriction from the off-site copy");
+        }
+        let mut writer = Writer::open(target, repository, may_take_over)?;
+        writer.manifest.node_name.clone_from(&member.config.name);
+        writer.manifest.had_key_file = member.secrets.key_file.is_some();
+        Ok(Copier::new(writer, &**member, member.home.root()))
+    }
+
+    fn copy_journal(&self) {
+        self.repeat(RETRY_PAUSE.min(self.interval()), || {
+            if self.target.state().was_used {
+                self.send_journal()?;
+            }
+            Ok(POLL_INTERVAL.min(self.interval()))
+        });
+    }
+
+    fn send_journal(&self) -> anyhow::Result<()> {
+        let (home, mut sent) = (&self.member.home, locked(&self.target.journal));
+        let local = journal::local(home)?;
+        if !local.is_subset(&sent) {
+            let repository = self.open()?;
+            if sent.is_empty() {
+                *sent = journal::remote(&repository)?;
+            }
+            for name in &local - &*sent {
+                journal::upload(&repository, home, &name)?;
+                sent.insert(name);
+            }
+        }
+        self.target.update(|state| state.journal_files = local.len())
+    }
+
+    fn check(&self) {
+        let folder = &self.target.folder;
+        self.repeat(THINNING_INTERVAL, || {
+            let (state, is_requested) = (self.target.state(), folder.path(CHECK_REQUEST).exists());
+            let is_due = state.checked_ms.is_none_or(|at| at.abs_diff(now_ms()) >= CHECK_INTERVAL_MS);
+            if state.copied_ms.is_some() && (is_due || is_requested) {
+                let repository = self.open()?;
+                journal::mend(&repository, &self.member.home, is_requested)?;
+                let damaged = check(&repository, folder, if is_requested { Sample::ALL } else { Sample::DAILY })?;
+                tracing::info!(
+                    name = self.target.config.name,
+                    damaged,
+                    is_whole = is_requested,
+                    "off-site copy read back"
+                );
+                match (is_requested, damaged) {
+                    (true, _) => folder.remove(CHECK_REQUEST)?,
+                    // Damage in a small sample means that there is more.
+                    (false, 1..) => folder.write(CHECK_REQUEST, b"")?,
+                    (false, 0) => {}
+                }
+                self.target.update(|state| state.checked_ms = Some(now_ms()))?;
+            }
+            Ok(POLL_INTERVAL)
+        });
+    }
+
+    fn thin(&self) {
+        self.repeat(THINNING_INTERVAL, || {
+            let is_own = |name: &String| self.target.state().heads.contains(name);
+            let has_begun = self.target.state().stored_bytes > 0;
+            let is_done =
+                has_begun && thinning::thin(&self.open()?, &*self.member, is_own, self.target.config.keep_days)?;
+            Ok(if is_done { THINNING_INTERVAL } else { RETRY_PAUSE })
+        });
+    }
+}
