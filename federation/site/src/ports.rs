@@ -122,6 +122,8 @@ pub struct ReportFacts {
     pub is_final: bool,
     /// The SOP Instance UIDs of the reports that it replaces.
     pub predecessors: Vec<String>,
+    /// The content date and time, as DICOM writes them.
+    pub issued: String,
 }
 
 /// The stored objects. Every method may block.
@@ -140,8 +142,11 @@ pub trait Images: Send + Sync + 'static {
 
     /// Reads an object of a report's SOP class. `None` if it is damaged. A store without bytes has only final reports.
     fn report_facts(&self, _object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
-        Ok(Some(ReportFacts { is_doctors: true, is_final: true, predecessors: Vec::new() }))
+        Ok(Some(ReportFacts { is_doctors: true, is_final: true, predecessors: Vec::new(), issued: String::new() }))
     }
+
+    /// Starts to bring one of this site's studies back from the cold tier, if it is there. Does not block.
+    fn prefetch(&self, _study_uid: &str) {}
 
     /// Deletes the working copies that have expired, except those being fetched, and returns their IDs.
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError>;

@@ -188,14 +188,17 @@ impl Archive {
 
     /// `None` if the object is lost or malformed. Blocks for the disk.
     pub fn report_facts(&self, object: &ObjectRecord) -> anyhow::Result<Option<ReportFacts>> {
+        self.check_available(std::slice::from_ref(object))?;
         let syntax = TransferSyntax::of(&Uid::parse(&object.receipt.transfer_syntax)?);
         let reader = match self.pixels.reader(&ObjectHash::blake3(object.hash)) {
             Err(StoreError::NotFound { .. } | StoreError::Damaged { .. }) => return Ok(None),
             reader => reader?,
         };
-        let read = report::standing(tessera_dicom::source::in_file(reader, object.size, &syntax), &syntax).ok();
+        let read = report::appraise(tessera_dicom::source::in_file(reader, object.size, &syntax), &syntax).ok();
+        let is_algorithms = tessera_site::features::reports::is_from_algorithm(self.catalogue.view(), object)?;
         Ok(read.map(|it| ReportFacts {
-            is_doctors: it.is_doctors,
+            is_doctors: it.is_doctors && !is_algorithms,
+            issued: it.issued,
             is_final: it.is_final,
             predecessors: it.predecessors,
         }))

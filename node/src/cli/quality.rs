@@ -49,6 +49,17 @@ pub enum Quality {
 
 #[derive(Subcommand)]
 pub enum Report {
+    /// List or change the senders whose documents are an algorithm's, and never a doctor's report
+    Algorithms {
+        #[command(flatten)]
+        acting: Acting,
+        /// A calling AE title, a manufacturer or a model name
+        #[arg(long, value_name = "NAME")]
+        add: Vec<String>,
+        /// A name that is no algorithm's after all
+        #[arg(long, value_name = "NAME")]
+        remove: Vec<String>,
+    },
     /// Attach a report to one of this hospital's studies
     Attach {
         #[command(flatten)]

@@ -39,7 +39,7 @@ fn print_undone(undone: &MergeUndone) {
     for (what, items) in [
         ("returned study", &undone.returned_studies),
         ("returned order", &undone.returned_orders),
-        ("check whose study this is, and move it with `tessera identity move`", &undone.studies_to_check),
+        ("not shared until `tessera identity keep` or `move` says whose it is", &undone.studies_to_check),
         ("check whose order this is, and have it sent again or cancelled", &undone.orders_to_check),
     ] {
         items.iter().for_each(|it| say!("  {what}: {} {} {} {}", it.date, it.accession, it.description, it.study_uid));

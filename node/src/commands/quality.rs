@@ -79,6 +79,14 @@ pub async fn report(options: cli::Report) -> anyhow::Result<()> {
             })
             .await
         }
+        cli::Report::Algorithms { acting, add, remove } => {
+            let request = api::quality::name_algorithms(api::quality::AlgorithmChange { add, remove });
+            show_as(&acting, request, |it: &api::quality::Algorithms| match it.names.is_empty() {
+                true => say!("no sender is named as an algorithm"),
+                false => say!("{}", it.names.join("\n")),
+            })
+            .await
+        }
         cli::Report::Withdraw { acting, study, report, reason } => {
             let request = api::quality::withdraw_report(ReportWithdrawal { study, report, reason });
             show_as(&acting, request, |it: &WithdrawnReports| match it.withdrawn.is_empty() {

@@ -154,6 +154,7 @@ fn a_hidden_study_leaves_other_sites_and_opens_only_by_a_consent_that_names_it()
         .success();
     federation.settle();
     assert_eq!((fetch(&li), can_view(&li, STUDY), rows(&li).len()), (204, true, 1));
+    an_upload_into_the_copy_is_committed_and_never_registered(&federation, &li);
     holder.run(&["consent", "opt-out", "--id", PATIENT, "--site", "hospital-b"]).success();
     federation.settle();
     assert_eq!((can_view(&li, STUDY), rows(&li)), (false, vec![]));
@@ -226,4 +227,23 @@ fn break_glass_works_without_the_core_and_reaches_the_regulator_afterwards() {
         (&figures["disclosures"][0]["basis"], &figures["disclosures"][0]["count"]),
         (&json!("break-glass"), &json!(1))
     );
+}
+
+fn an_upload_into_the_copy_is_committed_and_never_registered(federation: &Federation, reader: &Client) {
+    let (node, scratch, sop, class) =
+        (&federation.nodes[B], &federation.scratch, "2.25.1.7.1", "1.2.840.10008.5.1.4.1.1.7");
+    let saved = json!({"StudyInstanceUID": STUDY, "SeriesInstanceUID": "2.25.1.7", "SOPInstanceUID": sop,
+        "SOPClassUID": class, "PatientID": "P1", "IssuerOfPatientID": "SITEA", "PatientName": "测试^一"});
+    let saved = std::fs::read(&objects(&scratch.folder("saved"), &[saved])[0].file).expect("a file");
+    let body = [&b"--PART\r\nContent-Type: application/dicom\r\n\r\n"[..], &saved, b"\r\n--PART--\r\n"].concat();
+    let uploader = Client::new_user(node, "zhao", &["--role", "radiologist"]);
+    let uploader = uploader.with_header("Content-Type: multipart/related; type=\"application/dicom\"; boundary=PART");
+    let reply = uploader.upload("/dicom-web/studies", &scratch.file("upload", body));
+    assert_eq!(reply.status, 200, "{}", reply.text);
+    assert!(reader.get(&format!("/dicom-web/studies/{STUDY}/instances")).text.contains(sop));
+    assert_eq!(federation.settle()[B]["studies"], 0);
+    assert!(federation.nodes[A].history(PATIENT).iter().all(|it| !it.to_string().contains("hospital-b")));
+    let commit = json!({"do": "commit", "transaction": "2.25.91", "objects": [[class, sop]], "stay": true});
+    let [report] = crate::dimse::Workstation::register(node).perform([commit]);
+    assert_eq!(report["ReferencedSOPSequence"][0]["ReferencedSOPInstanceUID"], sop, "{report}");
 }

@@ -35,13 +35,13 @@ fn client(tool: &str, port: u16, options: &str) -> Outcome {
 }
 
 /// The device WS of `dimse_client.py`, registered with every permission.
-struct Workstation {
+pub struct Workstation {
     node_port: u16,
     own_port: u16,
 }
 
 impl Workstation {
-    fn register(node: &Node) -> Self {
+    pub fn register(node: &Node) -> Self {
         let (own_port, allow) = (free_port(), "store,find,move,get,worklist,commit");
         node.run(&["ae", "add", "WS", "--address", &format!("127.0.0.1:{own_port}"), "--allow", allow]).success();
         Self { node_port: node.dicom, own_port }
@@ -54,7 +54,7 @@ impl Workstation {
         answers
     }
 
-    fn perform<const N: usize>(&self, steps: [Value; N]) -> [Value; N] {
+    pub fn perform<const N: usize>(&self, steps: [Value; N]) -> [Value; N] {
         self.perform_all(&steps).try_into().expect("an answer for each step")
     }
 }

@@ -133,6 +133,7 @@ fn another_site_reads_reports_without_the_images_and_only_with_consent() {
     b.run(&["consent", "revoke", text(&b.ask(&["consent", "list", "--id", PATIENT])[0]["consent"])]).success();
     federation.settle();
     assert_refused();
+    a_named_algorithms_pdf_is_no_report(&federation, &images.last().expect("an image").display().to_string());
     reports_are_withdrawn_and_stay_behind_in_a_move(&federation);
 }
 
@@ -165,4 +166,21 @@ fn reports_are_withdrawn_and_stay_behind_in_a_move(federation: &Federation) {
     assert_eq!(count(), 1);
     move_to("P1", &[]).success();
     assert_eq!(count(), REPORTS - 1);
+}
+
+fn a_named_algorithms_pdf_is_no_report(federation: &Federation, image: &str) {
+    let (a, plain, result) =
+        (&federation.nodes[A], file(federation, "ai.pdf", pdf("ai")), file(federation, "ai.dcm", ""));
+    let keys = ["--key", "0010,0021=SITEA", "--key", "0008,1090=LungView 2"];
+    dcmtk("pdf2dcm", &[&["--study-from", image], &keys[..], &[&plain, &result]].concat()).success();
+    a.send(&[result]);
+    for (change, is_report) in
+        [(&[][..], true), (&["--add", " lungview 2"], false), (&["--remove", "LungView 2"], true)]
+    {
+        a.run(&[&["report", "algorithms"], change].concat()).success();
+        await_study(&federation.nodes[B], OTHER.uid, |it| it["assessment"]["has_report"] == is_report);
+        let counts = [STUDY, OTHER].map(|it| list(&a.ask(&["report", "show", "--study", it.uid])).len() as u32);
+        assert_eq!(counts, [REPORTS, u32::from(is_report)]);
+    }
+    a.run(&["report", "algorithms", "--add", " "]).exits_with(1).says("1 to 64");
 }

@@ -2,10 +2,12 @@
 //! are never registered or disclosed.
 //!
 //! Catalogue keys: `M<study>\0<holder><record>` the traits of a study that was fetched, `N<study>\0<sop>` an annotation.
+//! `Z\x02<study>` an own study that release 0.2 may have made of annotations.
 
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
+use super::StudyRecord;
 use super::copies::{self, CopyId};
 use super::keys::{PAGE, key, read, read_all, store, superseded_key};
 use super::{CatalogueError, Description, Disposition, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, outside};
@@ -181,4 +183,69 @@ pub fn of_copy(view: &dyn View, study: &str, copy: &CopyId) -> Result<Vec<Object
         }
     }
     Ok(shown)
+}
+
+/// The annotation with this SOP Instance UID.
+pub fn object(view: &dyn View, sop: &str) -> Result<Option<ObjectRecord>, CatalogueError> {
+    for kept in read_all::<ObjectRecord>(view, &key(b'z', &[sop.as_bytes(), b""]), PAGE)? {
+        if let Some(Annotation { object, .. }) = read(view, &annotation_key(&kept.description.study, sop))? {
+            return Ok(Some(object));
+        }
+    }
+    Ok(None)
+}
+
+pub(super) fn suspect_key(study: &str) -> Vec<u8> {
+    [b"Z\x02", study.as_bytes()].concat()
+}
+
+/// Whether a working copy or an evidence copy of this patient's study was here before the own study began.
+fn follows_copy(view: &dyn View, own: &StudyRecord) -> Result<bool, CatalogueError> {
+    let mut objects = super::evidence::of_study(view, &own.description.study)?;
+    for copy in copies::of_study(view, &own.description.study)? {
+        objects.extend(copies::any_object(view, &copy.id)?);
+    }
+    objects.retain(|it| it.receipt.received_ms < own.first_received_ms);
+    Ok(objects.iter().any(|it| Traits::of(&it.description).is_same_person(&Traits::of(&own.description))))
+}
+
+impl super::Catalogue {
+    /// Turns the own studies that release 0.2 made of annotations into annotations, and has their records withdrawn.
+    /// `follows_view` says whether a copy with a study's UID was opened just before it began.
+    pub(crate) fn repair_annotations(
+        &self,
+        follows_view: impl Fn(&StudyRecord) -> crate::Result<bool>,
+    ) -> crate::Result<()> {
+        let (view, prefix) = (self.view(), suspect_key(""));
+        while let page = view.scan_prefix(super::CATALOGUE, &prefix, PAGE)?
+            && !page.is_empty()
+        {
+            for (name, _) in page {
+                let (_writing, mut batch) = (self.lock(), Batch::new());
+                if let Some(own) = super::study(view, &String::from_utf8_lossy(&name[prefix.len()..]))?
+                    && (follows_copy(view, &own)? || follows_view(&own)?)
+                {
+                    demote(view, own, &mut batch)?;
+                }
+                batch.delete(super::CATALOGUE, name);
+                self.submit(batch)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A study with an acquired image, or of another person than the fetched one, stays this site's.
+fn demote(view: &dyn View, own: StudyRecord, batch: &mut Batch) -> Result<(), CatalogueError> {
+    let (stated, known) = (Traits::of(&own.description), fetched(view, &own.description.study)?);
+    let holders = known.iter().find(|it| it.is_same_person(&stated)).or(known.is_empty().then_some(&stated));
+    let are_derived =
+        super::objects_of(view, &own.description.study, None)?.iter().all(|it| is_derived(&it.description));
+    if let Some(holders) = holders.filter(|_| are_derived) {
+        tracing::warn!(objects = own.objects, "a study that was saved into another hospital's is now its annotation");
+        for object in super::removal::empty(view, own, super::totals(view)?, batch)? {
+            put(batch, holders.patient_id, &object);
+        }
+    }
+    Ok(())
 }

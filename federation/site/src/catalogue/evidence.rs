@@ -34,6 +34,19 @@ pub fn objects(view: &dyn View, study: &str, copy: &CopyId) -> Result<Vec<Object
 
 /// The hashes of the objects in all of a study's evidence copies.
 pub fn hashes(view: &dyn View, study: &str) -> Result<BTreeSet<[u8; 32]>, CatalogueError> {
+    Ok(of_study(view, study)?.iter().map(|it| it.hash).collect())
+}
+
+pub(super) fn of_study(view: &dyn View, study: &str) -> Result<Vec<ObjectRecord>, CatalogueError> {
     let pairs = view.scan_prefix(COPIES, &study_prefix(study), REVISIONS_MAX * STUDY_OBJECTS_MAX)?;
-    pairs.iter().map(|(_, value)| Ok(copies::load::<ObjectRecord>(value)?.hash)).collect()
+    pairs.iter().map(|(_, value)| copies::load(value)).collect()
+}
+
+/// Deletes an evidence copy, and frees its bytes.
+pub fn delete(view: &dyn View, study: &str, copy: &CopyId, batch: &mut Batch) -> Result<(), CatalogueError> {
+    for (name, value) in view.scan_prefix(COPIES, &[study_prefix(study), copy.bytes()].concat(), STUDY_OBJECTS_MAX)? {
+        batch.delete(COPIES, name);
+        super::removal::free(batch, &copies::load(&value)?);
+    }
+    Ok(())
 }

@@ -9,6 +9,7 @@ use tessera_storage::engine::{Batch, Engine, View};
 
 use super::keys::{self, CATALOGUE, PAGE, key};
 use super::quarantine::{self, Item, Reason};
+use super::replay::{lost_correction, uncorrected_studies};
 use super::{
     Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, patient_of,
     queries, reopen, summary,
@@ -16,6 +17,8 @@ use super::{
 
 /// Patients that are kept of one claim, and as ruled out.
 const CLAIMED_MAX: usize = 16;
+/// Takes a PACS's place in the claim of an undone merge. No AE title has a backslash.
+pub(crate) const UNDONE_MERGE: &str = "\\merge";
 
 fn resend_prefix(study: &str) -> Vec<u8> {
     key(b'c', &[study.as_bytes(), b""])
@@ -55,9 +58,9 @@ pub fn is_paused(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
     Ok(is_corrected(view, study)? || is_disputed(view, study)?)
 }
 
-/// Whether a resend or a PACS names another patient for the study, and nobody has decided yet.
+/// Whether a resend, a PACS, an undone merge or a lost correction names another patient, and nobody has decided yet.
 pub fn is_disputed(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
-    Ok(!view.scan_prefix(CATALOGUE, &resend_prefix(study), 1)?.is_empty())
+    Ok(!view.scan_prefix(CATALOGUE, &resend_prefix(study), 1)?.is_empty() || lost_correction(view, study)?.is_some())
 }
 
 fn claim_key(study: &str, device: &str) -> Vec<u8> {
@@ -73,10 +76,21 @@ pub fn claims(view: &dyn View, study: &str) -> Result<Vec<(String, Vec<Descripti
     keys::read_all(view, &claim_key(study, ""), PAGE)
 }
 
+/// The other patients whose study it may be, because their merge with its patient was undone.
+pub(crate) fn unmerged(view: &dyn View, study: &str) -> Result<Vec<Description>, CatalogueError> {
+    let claim: Option<(String, Vec<Description>)> = keys::read(view, &claim_key(study, UNDONE_MERGE))?;
+    Ok(claim.map(|(_, patients)| patients).unwrap_or_default())
+}
+
 /// The study as claims and resends describe it, the newest resend last.
 pub fn disputing(view: &dyn View, study: &str) -> Result<Vec<Description>, CatalogueError> {
     let resent = resends(view, study)?.into_iter().map(|item| item.record.description);
-    Ok(claims(view, study)?.into_iter().flat_map(|(_, listed)| listed).chain(resent).collect())
+    Ok(claims(view, study)?
+        .into_iter()
+        .flat_map(|(_, listed)| listed)
+        .chain(lost_correction(view, study)?)
+        .chain(resent)
+        .collect())
 }
 
 pub(crate) fn dismissed(view: &dyn View, study: &str, device: &str) -> Result<Vec<LocalPatient>, CatalogueError> {
@@ -155,6 +169,10 @@ pub fn studies_with_resends(view: &dyn View, limit: usize) -> Result<Vec<String>
         from = [b"c", study, b"\x01"].concat();
         studies.push(String::from_utf8_lossy(study).into_owned());
     }
+    studies.extend(uncorrected_studies(view)?);
+    studies.sort();
+    studies.dedup();
+    studies.truncate(limit);
     Ok(studies)
 }
 

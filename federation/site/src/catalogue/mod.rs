@@ -30,6 +30,8 @@ pub mod pins;
 pub mod quarantine;
 mod queries;
 mod records;
+pub mod removal;
+pub(crate) mod replay;
 pub mod retired;
 mod study_locks;
 pub mod summary;

@@ -140,6 +140,9 @@ impl Catalogue {
                 }
             }
         }
+        if annotations::is_derived(&study.description) {
+            batch.put(CATALOGUE, annotations::suspect_key(uid), []);
+        }
         if !left.is_empty() {
             tracing::warn!(reports = left.len(), "retired reports that had moved with their study to another person");
             // Their bytes name the present patient, so they could return to neither.

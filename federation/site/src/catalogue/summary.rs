@@ -212,7 +212,7 @@ pub(super) fn store_statements(batch: &mut Batch, study: &StudyRecord, stated: &
 }
 
 /// The study's entries in the indexes by patient and by date.
-fn index_keys(study: &StudyRecord) -> [Vec<u8>; 2] {
+pub(super) fn index_keys(study: &StudyRecord) -> [Vec<u8>; 2] {
     let (LocalPatient { issuer, patient_id }, uid) = (&study.patient, study.description.study.as_bytes());
     [
         key(b'p', &[issuer.as_bytes(), patient_id.as_bytes(), uid]),

@@ -161,3 +161,20 @@ fn a_film_of_release_0_2_opens_and_is_swept_a_month_after_its_end() {
     }
     assert_eq!(store.get::<Vec<String>>(Prefix::PortalSubjects, STUDY.as_bytes()).unwrap(), None);
 }
+
+#[test]
+fn a_sites_credential_opens_no_study_of_its_sibling() {
+    use super::harness::{image, site_id};
+    let world = World::with_sites_at_a(&["hospital-a", "annex"]);
+    let (node, (desk, portal)) = (&world[A], services(&world));
+    node.store_at("hospital-a", image("1.2.1", 1), 1);
+    node.store_at("annex", image("1.2.2", 1), 1);
+    world.register(A);
+    let annex = Caller { site: site_id("annex"), ..node.signed_in("desk", Role::Registrar) };
+    let (patient, identity_check) = (patient(1).reveal_command_form(), IdentityCheck::IdCard);
+    let credential =
+        ok(desk.issue_credential(&annex, IssueCredential { patient, identity_check, note: None, days: None }));
+    let grant = NewGrant { hospital: "hospital-b".into(), purpose: "treatment".into(), days: 30 };
+    world.while_committing(portal.grant(&open(&portal, &credential).unwrap().0, grant)).unwrap();
+    assert_eq!(["1.2.1", "1.2.2"].map(|uid| node.decide(node.registration_of(uid).unwrap()).unwrap()), [false, true]);
+}

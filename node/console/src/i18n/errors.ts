@@ -5,8 +5,10 @@ import { CONSULTATION_ERRORS } from './consultation_errors';
 import { CROSSWALK_ERRORS } from './crosswalk';
 import { DEVICE_ERRORS } from './devices';
 import { FILM_ERRORS } from './films';
+import { STORAGE_ERRORS } from './storage';
 import { HL7_ERRORS } from './hl7';
 import { MERGE_ERRORS } from './merges';
+import { RETENTION_ERRORS } from './retention';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 import { TRANSFER_ERRORS } from './transfers';
 
@@ -178,6 +180,8 @@ export const ERRORS = {
   ...CONSULTATION_ERRORS,
   ...HL7_ERRORS,
   ...MERGE_ERRORS,
+  ...RETENTION_ERRORS,
   ...DEVICE_ERRORS,
+  ...STORAGE_ERRORS,
   ...FILM_ERRORS,
 } satisfies Record<string, Entry>;

@@ -41,7 +41,7 @@ export const MERGE_TEXT = {
   ],
   mergeReturnedStudies: ['Returned studies', '已归还原患者的检查'],
   mergeReturnedOrders: ['Returned orders', '已归还原患者的申请'],
-  mergeCheckStudies: ['Check whose these studies are, and move them if necessary', '请核对以下检查属于哪位患者，必要时转至其他患者'],
+  mergeCheckStudies: ['Check whose these studies are, and keep or move them. They are not shared until then', '请核对以下检查属于哪位患者，保留原归属或转至其他患者；处理前暂停对外提供'],
   mergeCheckOrders: ['Check whose these orders are, and resend or cancel them in the HIS', '请核对以下申请属于哪位患者，并在 HIS 中重新发送或取消'],
 } satisfies Record<string, Entry>;
 

@@ -2,6 +2,7 @@
 import type { Entry } from '.';
 
 export const RECOGNITION_ERRORS = {
+  'report.invalid_algorithm': ['Name at most 100 algorithms, each with 1 to 64 characters.', '最多可登记 100 个算法，每个名称为 1 至 64 个字符。'],
   'report.not_found': ['The study no longer has this report. Open its reports again.', '该检查已没有这份报告，请重新打开报告列表。'],
   'report.nothing_to_move': ['The study has only reports. Keep one, or withdraw them.', '该检查只有报告、没有图像。请勾选要转移的报告，或撤回这些报告。'],
   'report.withdrawn': ['This report was withdrawn. Attach a corrected one, or give it a new title.', '该报告已撤回。请上传更正后的报告，或更换报告标题。'],

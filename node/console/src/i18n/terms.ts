@@ -1,18 +1,24 @@
 // Names for the server's codes, by group.
 import type { Entry } from '.';
+import { CLOSED_TERMS } from './closed';
 import { CONSULTATION_TERMS } from './consultation_terms';
 import { DEVICE_TERMS } from './devices';
 import { POLICY_TERMS } from './policy_terms';
 import { CROSSWALK_TERMS } from './crosswalk';
 import { FILM_TERMS } from './films';
 import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
+import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
+import { RETENTION_TERMS } from './retention';
 import { TRANSFER_TERMS } from './transfers';
 import { HL7_TERMS } from './hl7';
 import { CORRECTION_REASONS, RECOGNITION_TERMS } from './recognition_terms';
 
 export const TERMS = {
+  ...CLOSED_TERMS,
   ...CROSSWALK_TERMS,
   ...DEVICE_TERMS,
+  ...STORAGE_TERMS,
+  ...RETENTION_TERMS,
   ...FILM_TERMS,
   ...HARVEST_TERMS,
   ...TRANSFER_TERMS,
@@ -101,7 +107,7 @@ export const TERMS = {
     ],
   },
   issue: {
-    resend: ['Resent under another patient ID, or listed so in the PACS', '检查以其他患者号重发，或在 PACS 中属于其他患者'],
+    resend: ['Resent under another patient ID, listed so in the PACS, or left by an undone merge', '检查以其他患者号重发、在 PACS 中属于其他患者，或撤销合并后归属待定'],
     conflict: ['Patient details conflict', '患者信息冲突'],
     'crosswalk-mismatch': ['Contradicts the crosswalk', '与患者号对照表不符'],
     'invalid-identifier': ['Invalid identifier', '证件号无效'],
@@ -117,29 +123,8 @@ export const TERMS = {
     spare: ['Spare', '备用'],
     failed: ['Failed', '故障'],
   },
-  auditDetail: {
-    studies: ['studies', '检查列表'],
-    worklist: ['worklist', '设备工作列表'],
-    orders: ['orders', '检查申请列表'],
-    prompts: ['prompts', '互认提醒列表'],
-    alerts: ['alerts', '互认预警列表'],
-    encounters: ['encounters', '就诊列表'],
-    emergencies: ['emergencies', '紧急调阅列表'],
-    consultations: ['consultations', '会诊列表'],
-    transfers: ['transfers', '传输列表'],
-    quality: ['quality', '影像质控'],
-    quarantine: ['quarantine', '隔离区'],
-    recalls: ['recalls', '召回通知列表'],
-    merges: ['merges', '患者合并记录'],
-    'identity review': ['identity review', '身份核对列表'],
-    'identity decisions': ['identity decisions', '身份核对记录'],
-    'only the reports were sent': ['only the reports were sent', '仅调阅报告，未传输影像'],
-    'the link is not in force': ['the link is not in force', '链接已失效'],
-    'the working copy cannot be shown': ['the working copy cannot be shown', '调阅副本已不可查看'],
-    'the study is not available to this device': ['the study is not available to this device', '该设备无法获取此检查'],
-    'auth.forbidden': ['no permission', '没有权限'],
-  },
   action: {
+    restore_confirmed: ['Restore confirmed', '确认恢复结果'],
     history_lookup: ['History lookup', '查询检查记录'],
     consent_lookup: ['Consent lookup', '查询授权'],
     revocation_lookup: ['Lookup for a revocation', '撤销授权前查询'],
@@ -171,6 +156,9 @@ export const TERMS = {
     report_withdrawn: ['Report withdrawn', '撤回报告'],
     access_refused: ['Access refused', '访问被拒绝'],
     recalled: ['Study recalled', '召回检查'],
+    legal_hold: ['Legal hold', '封存或解除封存'],
+    deletion_plan: ['Deletion plan', '销毁清单'],
+    deleted: ['Deleted after the retention period', '到期销毁'],
     pacs_correction: ['Correction in the PACS', 'PACS 更正同步'],
     listed_unnamed: ['Long list; not all patients are recorded', '批量查询（结果过多，未逐一记录患者）'],
     listed: ['Shown in a list', '在查询结果中显示'],
@@ -207,6 +195,7 @@ export const TERMS = {
     consultation_list: ['Consultation list read', '查看会诊列表'],
   },
   reason: {
+    ...RESTORE_REASONS,
     ...HARVEST_REASONS,
     ...CORRECTION_REASONS,
     'no-basis': [

@@ -10,11 +10,14 @@ import { HARVEST_TEXT } from './harvest';
 import { TRANSFER_TEXT } from './transfers';
 import { HL7_TEXT } from './hl7';
 import { MERGE_TEXT } from './merges';
+import { RETENTION_TEXT } from './retention';
 import { QUALITY_TEXT } from './quality_text';
 import { RECOGNITION_TEXT } from './recognition_text';
+import { STORAGE_TEXT } from './storage';
 import { UPLOAD_TEXT } from './upload';
 
 export const TEXT = {
+  ...STORAGE_TEXT,
   ...UPLOAD_TEXT,
   ...CROSSWALK_TEXT,
   // All pages
@@ -42,6 +45,10 @@ export const TEXT = {
   days: ['Valid for (days)', '有效天数'],
   actions: ['Actions', '操作'],
   detail: ['Detail', '详情'],
+  auditNeedsId: [
+    'The audit trail cannot be searched by name. Enter a patient ID or an ID number; write an ID without digits as hospital:ISSUER/ID.',
+    '审计日志不能按姓名查询，请输入患者号或身份证号。不含数字的患者号请写作“hospital:签发机构/患者号”。',
+  ],
 
   // Sign-in and account
   signIn: ['Sign in', '登录'],
@@ -118,6 +125,11 @@ export const TEXT = {
   noStudies: [
     "No studies found. Check the ID, or try another of the patient's IDs.",
     '未找到检查记录。请核对号码，或改用患者的其他证件号查询。',
+  ],
+  partialHistory: ['Partial history: the federation cannot be searched in full', '仅显示部分检查记录：暂时无法完整查询联盟'],
+  partialHistoryHelp: [
+    'Studies at this hospital are listed. Those at other hospitals may be missing; search again later.',
+    '本院检查已列出，外院检查可能未显示，请稍后重新查询。',
   ],
   missing: ['This list may be incomplete', '检查记录可能不完整'],
   hints: ['Suggestions', '查询建议'],
@@ -306,6 +318,7 @@ export const TEXT = {
   ...CONSULTATION_TEXT,
   ...HL7_TEXT,
   ...MERGE_TEXT,
+  ...RETENTION_TEXT,
   ...DEVICE_TEXT,
   ...HARVEST_TEXT,
   ...TRANSFER_TEXT,

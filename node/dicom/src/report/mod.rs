@@ -10,7 +10,7 @@ mod writer;
 
 pub use reader::read;
 pub use signed::{Signed, write_signed};
-pub use standing::{Standing, standing};
+pub use standing::{Appraisal, Standing, appraise, standing};
 pub use writer::{write, write_replacing};
 
 use crate::walk::WalkError;

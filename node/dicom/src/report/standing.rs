@@ -18,19 +18,29 @@ const WORKSHEET_TITLES: [&str; 6] = ["125000", "125100", "125195", "125196", "12
 /// The observer type "Device", the device observer's UID and name, and "Algorithm Name".
 const DEVICE_CODES: [&str; 4] = ["121007", "121012", "121013", "111001"];
 const PERSON_OBSERVER_NAME: &str = "121008";
-/// The purpose "Processing Equipment" of contributing equipment.
-const PROCESSING_EQUIPMENT: &str = "109102";
+/// The purposes "Synthesizing Equipment" and "Processing Equipment" of contributing equipment.
+const PROCESSING_EQUIPMENT: [&str; 2] = ["109100", "109102"];
+const SYNTHETIC_DATA: Tag = Tag(0x0008, 0x001C);
 const MACHINE_WORDS: [&str; 2] = ["AI", "CAD"];
 const MACHINE_PHRASES: [&str; 5] = ["DOSE REPORT", "剂量报告", "人工智能", "智能分析", "辅助诊断"];
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Standing {
+    pub is_final: bool,
+    pub predecessors: Vec<String>,
+}
+
+/// What a document states about itself.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Appraisal {
     /// It is not an algorithm's result, a dose report or a saved measurement.
     pub is_doctors: bool,
     /// It is marked neither as preliminary nor as partial. Many systems never mark a report as verified.
     pub is_final: bool,
     /// SOP Instance UIDs.
     pub predecessors: Vec<String>,
+    /// The content date and time, as DICOM writes them.
+    pub issued: String,
 }
 
 fn code(item: &Item, tag: Tag) -> String {
@@ -58,10 +68,16 @@ fn contains(item: &Item, types: &[&str]) -> bool {
 
 /// A PDF object has no observer, so only its title or its equipment can tell.
 fn looks_generated(root: &Item) -> bool {
-    let title = [tags::DOCUMENT_TITLE, tags::SERIES_DESCRIPTION].map(|tag| code(root, tag)).join(" ").to_uppercase();
+    let mut texts = vec![root.bytes(tags::DOCUMENT_TITLE), root.bytes(tags::SERIES_DESCRIPTION)];
+    texts.extend(root.items(tags::CONCEPT_NAME_CODE_SEQUENCE).iter().map(|it| it.bytes(tags::CODE_MEANING)));
+    let title = String::from_utf8(texts.join(&b' '))
+        .unwrap_or_else(|it| encoding_rs::GB18030.decode(it.as_bytes()).0.into_owned());
+    // CAD-RADS is how doctors grade coronary artery disease.
+    let title = title.to_uppercase().replace("CAD-RADS", "");
     let is_processing =
-        |it: &Item| has(it, tags::PURPOSE_OF_REFERENCE_CODE_SEQUENCE, tags::CODE_VALUE, &[PROCESSING_EQUIPMENT]);
+        |it: &Item| has(it, tags::PURPOSE_OF_REFERENCE_CODE_SEQUENCE, tags::CODE_VALUE, &PROCESSING_EQUIPMENT);
     title.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| MACHINE_WORDS.contains(&word))
+        || code(root, SYNTHETIC_DATA) == "YES"
         || MACHINE_PHRASES.iter().any(|phrase| title.contains(phrase))
         || root.items(tags::CONTRIBUTING_EQUIPMENT_SEQUENCE).iter().any(is_processing)
 }
@@ -88,12 +104,17 @@ fn is_doctors(root: &Item) -> bool {
 }
 
 pub fn standing(data_set: Box<dyn Source>, syntax: &TransferSyntax) -> Result<Standing, ReportError> {
+    appraise(data_set, syntax).map(|Appraisal { is_final, predecessors, .. }| Standing { is_final, predecessors })
+}
+
+pub fn appraise(data_set: Box<dyn Source>, syntax: &TransferSyntax) -> Result<Appraisal, ReportError> {
     let root = Tree::parse(&mut Walker::new(data_set, syntax.encoding()))?.root;
     let studies = root.items(tags::PREDECESSOR_DOCUMENTS_SEQUENCE).iter();
     let series = studies.flat_map(|study| study.items(tags::REFERENCED_SERIES_SEQUENCE));
     let instances = series.flat_map(|series| series.items(tags::REFERENCED_SOP_SEQUENCE));
-    Ok(Standing {
+    Ok(Appraisal {
         is_doctors: is_doctors(&root),
+        issued: code(&root, tags::CONTENT_DATE) + &code(&root, tags::CONTENT_TIME),
         is_final: code(&root, tags::PRELIMINARY_FLAG) != "PRELIMINARY"
             && code(&root, tags::COMPLETION_FLAG) != "PARTIAL",
         predecessors: instances.map(|instance| code(instance, tags::REFERENCED_SOP_INSTANCE_UID)).collect(),

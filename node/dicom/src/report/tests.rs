@@ -147,7 +147,7 @@ fn only_a_doctors_document_is_a_report() {
             item.text(0x0040, 0xA040, "CS", if has("number") { b"NUM" } else { b"TEXT" });
             concept(item, if has("device") { "121013" } else { "121071" });
         });
-        standing(crate::source::in_memory(out.into_bytes().leak(), &syntax()), &syntax()).unwrap().is_doctors
+        appraise(crate::source::in_memory(out.into_bytes().leak(), &syntax()), &syntax()).unwrap().is_doctors
     };
     for (traits, expected) in [
         ("18748-4", true),
@@ -164,5 +164,24 @@ fn only_a_doctors_document_is_a_report() {
         ("125200 verified", true),
     ] {
         assert_eq!(is_doctors(traits), expected, "{traits}");
+    }
+}
+
+#[test]
+fn a_pdf_shows_an_algorithm_in_any_title_and_character_set() {
+    for (synthetic, meaning, expected) in [
+        ("NO", "影像检查报告", true),
+        ("NO", "CAD-RADS report", true),
+        ("NO", "肺结节智能分析", false),
+        ("NO", "肺结节AI报告", false),
+        ("YES", "影像检查报告", false),
+    ] {
+        for encoding in [encoding_rs::UTF_8, encoding_rs::GBK] {
+            let mut out = DataSetBuilder::new(Encoding::EXPLICIT_LITTLE);
+            out.text(0x0008, 0x001C, "CS", synthetic.as_bytes());
+            out.sequence(0x0040, 0xA043, |it| _ = it.text(0x0008, 0x0104, "LO", &encoding.encode(meaning).0));
+            let read = appraise(crate::source::in_memory(out.into_bytes().leak(), &syntax()), &syntax()).unwrap();
+            assert_eq!(read.is_doctors, expected, "{meaning} in {encoding:?}");
+        }
     }
 }

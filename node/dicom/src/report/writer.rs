@@ -50,6 +50,8 @@ pub fn write_replacing(
     };
     out.text(tags::SOP_CLASS_UID, document.content.sop_class())
         .text(tags::SERIES_DESCRIPTION, title)
+        // Release 0.2 wrote neither a model name nor a correction's predecessors.
+        .text(tags::MANUFACTURER_MODEL_NAME, "Tessera")
         .text(tags::CONTENT_DATE, date)
         .text(tags::CONTENT_TIME, time);
     match &document.content {

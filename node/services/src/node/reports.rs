@@ -2,7 +2,8 @@
 
 use tessera_api::Result;
 use tessera_api::quality::{
-    AttachedReport, NewReport, Report, ReportApi, ReportQuery, ReportWithdrawal, StudyToMove, WithdrawnReports,
+    AlgorithmChange, Algorithms, AttachedReport, NewReport, Report, ReportApi, ReportQuery, ReportWithdrawal,
+    StudyToMove, WithdrawnReports,
 };
 
 use super::Context;
@@ -14,6 +15,12 @@ impl ReportApi for Context {
 
     async fn withdraw_report(&self, withdrawal: ReportWithdrawal) -> Result<WithdrawnReports> {
         self.operations.withdraw_report(withdrawal).await
+    }
+
+    async fn name_algorithms(&self, change: AlgorithmChange) -> Result<Algorithms> {
+        self.require_single_site()?;
+        let names = self.site().reports.name_algorithms(&self.caller, &change.add, &change.remove).await?;
+        Ok(Algorithms { names: names.into_iter().collect() })
     }
 
     async fn reports_to_move(&self, asked: StudyToMove) -> Result<Vec<Report>> {

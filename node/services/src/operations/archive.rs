@@ -52,6 +52,7 @@ impl ArchiveApi for Operations {
     async fn decide_quarantined(&self, call: QuarantineDecideCall) -> Result<QuarantineDecideDone> {
         let (by, verb) = (self.caller_named(&call.by).user, if call.release { "release" } else { "discard" });
         let detail = format!("{verb}: {}; objects {}", call.reason, joined(&call.items, ", "));
+        let _unheld = if call.release { None } else { Some(self.site.retention.admit_discard(&call.items).await?) };
         let done =
             self.archive.decide_on(QuarantineDecideCall { by: by.clone(), ..call }, self.reporter.clone()).await?;
         self.record_for(&by, Action::QuarantineDecided, Concerning::Nobody, detail).await;

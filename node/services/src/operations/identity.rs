@@ -52,6 +52,10 @@ fn issue_shown(issue: site::IdentityIssue) -> IdentityIssue {
             let patients: BTreeSet<String> = objects.iter().map(patient_line).collect();
             (IssueKind::Resend, format!("{} objects were resent as {}", objects.len(), joined(patients, " and ")))
         }
+        IssueDetail::UndoneMerge(others) => {
+            let patients: BTreeSet<String> = others.iter().map(patient_line).collect();
+            (IssueKind::Resend, format!("a merge was undone, and it may belong to {}", joined(patients, " or ")))
+        }
         IssueDetail::Conflict { patient_ids, fields } => {
             let ids: BTreeSet<String> = patient_ids.iter().map(Identifier::reveal_command_form).collect();
             let (ids, fields) = (joined(ids, " and "), joined(fields, ", "));

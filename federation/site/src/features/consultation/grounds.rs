@@ -10,18 +10,22 @@ use super::dispatch::assertion;
 use super::wire::{Ending, Event, Source, Study, StudyChange};
 use super::writer::Change;
 use super::{Assignment, Case, CaseBook, CaseState, Consultations, Identity, Remark, report_uids};
-use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::retired::{self, Retirement};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
+use crate::features::history::Occasion;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::retry::{retry_on_error, run_checks};
 use crate::store::Prefix;
+use crate::{Caller, Result};
+
+/// How long one case's lookups may hold up the checks of the others.
+const LOOKUP_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// The grounds of the priors at third sites, which only the lookup that found them knows.
 pub(super) type OutsideGrounds = Vec<(Uid, Vec<Ground>)>;
 
-fn name_of(case: ConsultationId, study: &Uid) -> Vec<u8> {
+pub(super) fn name_of(case: ConsultationId, study: &Uid) -> Vec<u8> {
     [case.as_bytes(), study.as_str().as_bytes()].concat()
 }
 
@@ -39,6 +43,11 @@ fn own_grounds(validity: &Validity, main: &Uid, uid: &Uid, patient: LocalPatient
     }
     grounds.extend((uid != main).then(|| Ground::Undoubted(uid.to_string())));
     Ok(grounds)
+}
+
+fn withdrawal(state: &CaseState, study: &Study) -> Event {
+    let study = Box::new(Study { source: Source::Withdrawn, ..study.clone() });
+    Event::StudyChanged { change: StudyChange::Withdrawn, study, patient: state.patient.clone() }
 }
 
 fn readers_elsewhere(state: &CaseState) -> impl Iterator<Item = &Assignment> {
@@ -89,6 +98,9 @@ impl Consultations {
     }
 
     fn why_void(&self, case: &Case, study: &Study) -> Result<Option<Closed>> {
+        if self.awaits_images(study)? {
+            return Ok(None);
+        }
         let validity = &self.holder.validity;
         validity.check(Viewer::Node, &self.book.grounds(validity, case, study)?)
     }
@@ -155,17 +167,19 @@ impl Consultations {
     /// The entries that follow from grounds that are gone, and from a doubt that has begun or ended.
     fn consequences(&self, case: &Case) -> Result<Vec<Event>> {
         let (state, main) = (&case.state, case.state.study());
-        let withdrawal = |study: &Study| Event::StudyChanged {
-            change: StudyChange::Withdrawn,
-            study: Box::new(Study { source: Source::Withdrawn, ..study.clone() }),
-            patient: state.patient.clone(),
-        };
+
         if main.source == Source::Withdrawn {
+            return Ok(Vec::new());
+        }
+        if self.has_lost_cancellation(case)? {
+            return Ok(vec![Event::Cancelled { reason: String::new() }]);
+        }
+        if self.awaits_images(main)? {
             return Ok(Vec::new());
         }
         if self.why_void(case, main)?.is_some() {
             let cancellation = state.is_open.then(|| Event::Cancelled { reason: String::new() });
-            return Ok([withdrawal(main)].into_iter().chain(cancellation).collect());
+            return Ok([withdrawal(state, main)].into_iter().chain(cancellation).collect());
         }
         let (is_in_doubt, mut events) = (self.is_in_doubt(main.uid.as_str())?, Vec::new());
         if is_in_doubt == (state.identity == Identity::Undoubted) && state.phase() != super::Phase::Cancelled {
@@ -173,12 +187,12 @@ impl Consultations {
         }
         for prior in state.studies[1..].iter().filter(|it| it.source != Source::Withdrawn) {
             let is_gone = match self.why_void(case, prior)? {
-                // A third site's newer revision is still the patient's.
+                // A third site's newer revision is looked up by `follow_outside_priors`.
                 None | Some(Closed::Revised) => is_in_doubt && state.is_open,
                 Some(Closed::InDoubt) => state.is_open,
                 Some(_) => true,
             };
-            events.extend(is_gone.then(|| withdrawal(prior)));
+            events.extend(is_gone.then(|| withdrawal(state, prior)));
         }
         // Last, because an expert gets no entry after this one.
         if is_in_doubt && state.identity != Identity::Confirmed {
@@ -199,9 +213,50 @@ impl Consultations {
         let open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.state.is_open));
         for case in &open {
             retry_on_error(self.decline_without_account(&case.id()), "a consultation's account check")?;
+            let following = self.runtime.timeout(LOOKUP_WAIT, self.follow_outside_priors(case)).await;
+            retry_on_error(following.unwrap_or(Ok(())), "a consultation's priors")?;
             retry_on_error(self.check_access(&case.id()).await, "a consultation's access check")?;
         }
         Ok(self.release_held()? || !open.is_empty())
+    }
+
+    /// Looks up the priors that a third site has revised, because only the new record shows a doubt or a withdrawal.
+    async fn follow_outside_priors(&self, case: &Case) -> Result<()> {
+        let (validity, state) = (&self.holder.validity, &case.state);
+        for prior in state.studies.iter().filter(|_| case.is_own()) {
+            let Source::Elsewhere { patient } = &prior.source else { continue };
+            let name = name_of(case.id(), &prior.uid);
+            match self.why_void(case, prior)? {
+                Some(Closed::Revised) => {}
+                None if validity.stored(Derived::Case, &name)?.is_none() => {}
+                _ => continue,
+            }
+            let (caller, patient) = (Caller::anonymous(state.owner().clone()), Identifier::parse(patient)?);
+            let person = self.retrieval.persons.look_up(&caller, &patient, Occasion::History).await?;
+            let mut held = person.found.current().into_iter().filter(|it| it.details.site == prior.holder);
+            match held.find(|it| it.details.shown.as_ref().is_some_and(|it| it.study_uid == prior.uid)) {
+                Some(found) if !found.details.is_in_doubt() => {
+                    let identity =
+                        Ground::Identity { study: state.study().uid.to_string(), identifiers: vec![patient] };
+                    let (path, mut batch) = (person.path_to(&prior.holder, found.details.record), Default::default());
+                    validity.put(
+                        &mut batch,
+                        Derived::Case,
+                        &name,
+                        &[path, &[identity, Ground::Record(found.place.tag)]].concat(),
+                    );
+                    self.store.submit(batch)?;
+                }
+                None if person.is_partial() => {}
+                _ => {
+                    let Some(present) = self.book.get(&case.id())?.filter(|it| it.state.studies.contains(prior)) else {
+                        continue;
+                    };
+                    self.append_if_unchanged(&present, vec![withdrawal(&present.state, prior)])?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Hands back the assignments of this node's experts whose accounts have ended, so that others get them.

@@ -12,6 +12,7 @@
 
 mod actions;
 mod attachments;
+mod authenticity;
 mod backlog;
 mod book;
 mod candidates;
@@ -23,11 +24,14 @@ mod hosted;
 mod lists;
 mod party_view;
 mod prefetch;
+mod recovery;
 mod remarks;
 mod reports;
 mod request;
 mod state;
+mod stored;
 mod studies;
+mod undelivered;
 pub mod wire;
 mod writer;
 
@@ -50,6 +54,7 @@ pub use reports::{Draft, Submission, Warning, derived_uid, report_uids};
 pub use request::{NewCase, NewMaterial};
 pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
 pub use writer::CaseWriter;
+pub(crate) use writer::message_parts;
 
 use crate::catalogue::Catalogue;
 use crate::clock::Clock;

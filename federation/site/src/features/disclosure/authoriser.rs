@@ -125,6 +125,8 @@ pub(super) struct Evidence {
     pub facts: StudyFacts,
     consents: Arc<PatientConsents>,
     pub review: Option<Review>,
+    /// Set while the ledger record of a corrected study is being replaced: what is left of `review` afterwards.
+    once_replaced: Option<Option<Review>>,
 }
 
 pub struct Authoriser {
@@ -223,11 +225,18 @@ impl Authoriser {
         };
         let is_paused = holds::is_paused(self.catalogue.view(), &held.uid)?;
         let review = if is_paused { Some(Review::Paused) } else { is_in_doubt.then_some(Review::InDoubt) };
-        Ok(Evidence { site: held.site.clone(), facts, consents: cache[&key].clone(), review })
+        let only_awaits_ledger =
+            self.registrations.is_being_replaced(&held.uid)? && !holds::is_disputed(self.catalogue.view(), &held.uid)?;
+        let once_replaced = only_awaits_ledger.then_some(is_in_doubt.then_some(Review::InDoubt));
+        Ok(Evidence { site: held.site.clone(), facts, consents: cache[&key].clone(), review, once_replaced })
     }
 
     pub(super) fn evaluate(&self, request: &AccessRequest, evidence: &Evidence) -> Result<Verdict> {
         let AccessRequest { user, requester, purpose, action, claim } = request;
+        // An emergency does not wait for the ledger. Its case names the patient, who must be the study's present one.
+        let is_emergency = matches!(request.need(), Need::Emergency | Need::Consultation { is_emergency: true });
+        let replaced = evidence.once_replaced.filter(|_| is_emergency);
+        let state = if replaced.is_some() { ReleaseState::Released } else { evidence.facts.state };
         let policy = self.policy.in_force(&evidence.site)?;
         let (now, age_ms) = self.clock.trusted().unwrap_or_else(|_| (self.clock.wall(), None));
         let present = Present { now, age_ms, limit_ms: self.ledger.domain().freshness_limit_ms };
@@ -236,7 +245,7 @@ impl Authoriser {
             requester: requester.clone(),
             purpose: *purpose,
             agreed: self.agreed(&evidence.site, requester, *purpose, now),
-            study: evidence.facts.clone(),
+            study: StudyFacts { state, ..evidence.facts.clone() },
         };
         // A contract counts only together with an assignment, because alone it would open the whole archive.
         let has_contract = matches!(claim, Claim::Assignment | Claim::Consultation(_))
@@ -262,9 +271,11 @@ impl Authoriser {
             consents.push(signed_form(&evidence.facts, requester)?);
         }
         let verdict = decide(consents, ground, break_glass, None);
-        let Some(review) = evidence.review.filter(|_| verdict.decision.is_allowed()) else { return Ok(verdict) };
+        let Some(review) = replaced.unwrap_or(evidence.review).filter(|_| verdict.decision.is_allowed()) else {
+            return Ok(verdict);
+        };
         if matches!(claim, Claim::Consultation(CaseClaim { is_patient_confirmed: true, .. }))
-            && !holds::is_corrected(self.catalogue.view(), evidence.facts.study.as_str())?
+            && (is_emergency || !holds::is_corrected(self.catalogue.view(), evidence.facts.study.as_str())?)
         {
             return Ok(verdict);
         }

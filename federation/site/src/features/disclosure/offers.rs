@@ -118,7 +118,9 @@ impl Offers {
 
     async fn answer_ordinary(&self, lookup: &DirectLookup, request: &AccessRequest) -> Result<SiteReply> {
         let has_caught_up = || (self.ledger.replica().certified_size() >= lookup.seen).then_some(());
-        if self.runtime.timeout(CATCH_UP_WAIT, self.ledger.wait_for(has_caught_up)).await.is_none() {
+        if self.store.may_lack_restrictions()
+            || self.runtime.timeout(CATCH_UP_WAIT, self.ledger.wait_for(has_caught_up)).await.is_none()
+        {
             return Ok(refused(RefusalCode::BEHIND));
         }
         let agreed = self.authoriser.agreed(&lookup.holder, &request.requester, lookup.purpose, self.clock.now());
@@ -199,7 +201,7 @@ impl Offers {
         let (authoriser, mut identifiers) = (&self.authoriser, lookup.patient.clone());
         identifiers.retain(|identifier| identifier.defect() != Some(Defect::Placeholder));
         let mut studies = authoriser.identities.studies_under(&identifiers)?;
-        studies.retain(|study| study.site == lookup.holder.as_str());
+        studies.retain(|study| study.site == lookup.holder.as_str() && (study.objects > 0 || study.is_declared()));
         studies.sort_by(|one, other| other.description.study_date.cmp(&one.description.study_date));
         let (mut offered, mut withheld, mut cache) = (Vec::new(), 0, ConsentCache::new());
         for study in &studies {

@@ -42,6 +42,8 @@ pub enum PinStage {
     PacsUnavailable,
     PacsFailed,
     PacsUnconfirmed,
+    /// The images are evicted, and the holder cannot read its off-site copies now.
+    StoreUnavailable,
 }
 
 impl PinStage {
@@ -54,13 +56,16 @@ impl PinStage {
         Self::of(reasons)
     }
 
-    pub(super) fn refusal(self) -> Ruling {
+    pub fn refusal(self) -> Ruling {
         let why = match self {
             Self::PacsRetrieving => "the holder is retrieving the study from its PACS; retry shortly",
             Self::PacsRetrieved => "the holder has retrieved the study and is registering its hashes; retry shortly",
             Self::PacsUnavailable => "the holder's PACS is unreachable or did not send the whole study; retry later",
             Self::PacsUnconfirmed => {
                 "the holder's PACS has not confirmed this study recently; retry later, or contact the holder"
+            }
+            Self::StoreUnavailable => {
+                "the images are temporarily unavailable in the holder's remote store; retry later"
             }
             Self::PacsFailed => "the holder's PACS cannot supply this study; contact the holder's operator",
         };
@@ -135,6 +140,8 @@ impl Holder {
     /// Asks the PACS. Returns a refusal, or `None` if the request is to be decided again.
     pub(super) async fn confirm(&self, request: &RetrievalRequest) -> Result<Option<Ruling>> {
         let uid = request.study.study_uid.as_str();
+        // Only an emergency is allowed a study whose correction is not in the ledger yet.
+        let was_corrected = holds::is_corrected(self.catalogue.view(), uid)?;
         let confirmation = harvest::confirm(&self.catalogue, &self.runtime, uid).await?;
         match confirmation {
             _ if request.purpose == Purpose::Emergency => {}
@@ -142,7 +149,8 @@ impl Holder {
             Confirmation::Pending => return Ok(Some(PinStage::PacsRetrieving.refusal())),
             Confirmation::Failed => return Ok(Some(PinStage::PacsUnconfirmed.refusal())),
         }
-        let is_revised = holds::is_corrected(self.catalogue.view(), uid)? || !self.can_serve(&request.study)?;
+        let is_revised =
+            (!was_corrected && holds::is_corrected(self.catalogue.view(), uid)?) || !self.can_serve(&request.study)?;
         if is_revised && !self.registrations.is_retracted(uid)? {
             self.runtime.timeout(DECISION_WAIT, self.await_registration(uid)).await.transpose()?;
             return Ok(Some(PinStage::PacsRetrieved.refusal()));

@@ -17,7 +17,7 @@ pub fn without_drafts(
     mut objects: Vec<ObjectRecord>,
     predecessors: impl Fn(&ObjectRecord) -> Option<Vec<String>>,
 ) -> Vec<ObjectRecord> {
-    let facts = |predecessors| ReportFacts { is_doctors: true, is_final: true, predecessors };
+    let facts = |predecessors| ReportFacts { is_doctors: true, is_final: true, predecessors, issued: String::new() };
     let Ok(all) = standings(&objects, |it| Ok::<_, Infallible>(predecessors(it).map(facts)));
     let others = all.into_iter().filter(|(_, standing)| *standing != Standing::Current);
     let others = BTreeSet::from_iter(others.map(|(it, _)| it.description.sop_instance.clone()));

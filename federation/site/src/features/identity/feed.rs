@@ -164,7 +164,16 @@ impl IdentityFeed {
             return Err(IdentityError::MergeDisputed(disputed.kind()).into());
         }
         if let Some(prior) = &prior {
+            let is_repeated = self.retired(&local)?.contains(prior);
             self.merges.journal(caller, (prior, &local, survivor), [&stated, &valid(prior_documents), &dropped])?;
+            // Before the rows change, so that each record names only its own patient.
+            if !is_repeated {
+                let both =
+                    Concerning::Each([prior, &local].map(|id| Concerning::Patient(id.reveal_command_form())).into());
+                self.audit
+                    .record_change(caller, Action::IdentityDecided, both, "merge: from the patient feed".into())
+                    .await;
+            }
         }
         // The invalid ones too, so that the outcome names them.
         let mut numbers = documents.to_vec();

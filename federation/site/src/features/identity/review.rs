@@ -56,6 +56,8 @@ pub enum IssueDetail {
     CrosswalkMismatch(Vec<UnlinkedReason>),
     /// A stored row has an identifier that cannot identify a person.
     InvalidIdentifier(Identifier, Defect),
+    /// The study arrived during a merge that was undone, and may be one of these patients'.
+    UndoneMerge(Vec<Description>),
 }
 
 /// Which kinds of issues are open.
@@ -135,7 +137,9 @@ impl IdentityReview {
 
     fn resend_issue(&self, uid: &str) -> Result<Option<IdentityIssue>> {
         let Some(study) = catalogue::study(self.catalogue.view(), uid)? else { return Ok(None) };
-        let detail = IssueDetail::Resend(holds::disputing(self.catalogue.view(), uid)?);
+        let others = holds::disputing(self.catalogue.view(), uid)?;
+        let is_unmerged = !holds::unmerged(self.catalogue.view(), uid)?.is_empty();
+        let detail = if is_unmerged { IssueDetail::UndoneMerge(others) } else { IssueDetail::Resend(others) };
         let patient = self.identities.resolve(&study)?.local;
         Ok(Some(IdentityIssue { patient, detail, studies: vec![study.description] }))
     }

@@ -100,6 +100,9 @@ impl Registrar {
         if !self.finish_concealment(&study, &resolution)? || !self.withdraw_outdated(&study, &resolution).await? {
             return Ok(());
         }
+        if study.objects == 0 && self.remove_emptied(uid)? {
+            return Ok(());
+        }
         if study.objects == 0 && !study.is_declared() {
             // Its only report was withdrawn. An object that has arrived since keeps it open.
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
@@ -116,11 +119,18 @@ impl Registrar {
             return self.close_hidden(study, &resolution);
         }
         if self.registrations.is_withdrawn(uid)? {
+            self.erase_lost_records(&study, &resolution).await?;
             tracing::warn!("an erased or withdrawn study has changed; it is not registered again");
             let mut batch = Batch::new();
             self.classifier.put_published(&mut batch, uid, visibility);
             self.store.submit(batch)?;
             return self.close_unregistered(uid);
+        }
+        if self.would_misfile(uid)? {
+            return self.close_unregistered(uid);
+        }
+        if self.is_held_back(&study) {
+            return Ok(());
         }
         // Only here, so that withdrawing and concealing an old study never wait.
         let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
@@ -130,6 +140,9 @@ impl Registrar {
         }
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
         self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
+        if self.adopt_lost_record(&study, &resolution, priority).await? {
+            return Ok(());
+        }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
     }

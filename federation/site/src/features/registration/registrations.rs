@@ -167,7 +167,9 @@ impl Registrations {
     }
 
     fn is_removed_here(&self, study: &str) -> Result<bool> {
-        Ok(self.has_erasure_decision(study)? || declared::is_deleted(self.catalogue.view(), study)?)
+        Ok(self.has_erasure_decision(study)?
+            || declared::is_deleted(self.catalogue.view(), study)?
+            || catalogue::removal::is_emptied(self.catalogue.view(), study)?)
     }
 
     pub(crate) fn has_erasure_decision(&self, study: &str) -> Result<bool> {

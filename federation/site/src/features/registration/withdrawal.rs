@@ -15,12 +15,14 @@ use crate::Result;
 use crate::catalogue::{StudyRecord, declared, holds};
 use crate::patient_keys::Caching;
 use crate::store::Prefix;
+use crate::store::journal::wire::Kind;
 use crate::submission::CommandContext;
 
 impl Registrar {
     /// Returns `true` once no outdated record is in the way, and `false` while its withdrawal is pending.
     pub(super) async fn withdraw_outdated(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         let uid = &study.description.study;
+        self.forget_if_replaced(uid)?;
         let is_corrected = holds::is_corrected(self.catalogue.view(), uid)?;
         let mut withdrawals = self.registrations.withdrawals(uid)?;
         let known = match self.registrations.get(uid)? {
@@ -93,10 +95,25 @@ impl Registrar {
         mut batch: Batch,
     ) -> Result<()> {
         withdrawals.pending = None;
+        self.store.restrict(&mut batch, Kind::ReplacedRecord, known.record.as_bytes(), &known.study);
         withdrawals.earlier.push((known.identifier.clone(), known.record));
         self.store.put(&mut batch, Prefix::Withdrawals, known.study.as_bytes(), &withdrawals);
         self.store.delete(&mut batch, Prefix::Registrations, known.study.as_bytes());
         self.end_correction(&known.study, batch)
+    }
+
+    /// Deletes what is left of an emptied study, whose ledger record is withdrawn by now. Returns whether it was one.
+    pub(super) fn remove_emptied(&self, uid: &str) -> Result<bool> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        if !crate::catalogue::removal::finish(self.catalogue.view(), uid, &mut batch)? {
+            return Ok(false);
+        }
+        for list in [Prefix::UnmappedStudies, Prefix::IdentityReview, Prefix::Doubts, Prefix::RejectedRegistrations] {
+            self.store.delete(&mut batch, list, uid.as_bytes());
+        }
+        self.store.submit(batch)?;
+        self.catalogue.touch(uid);
+        Ok(true)
     }
 
     fn end_correction(&self, study: &str, mut batch: Batch) -> Result<()> {

@@ -74,6 +74,18 @@ fn is_written_here(object: &ObjectRecord) -> bool {
     object.description.manufacturer == "Tessera"
 }
 
+/// Of these final reports, each with its time, the SOP Instance UIDs of those that a correction of release 0.2 replaced.
+/// It named neither its order nor its predecessors, so it replaces all that the feed had issued until then.
+pub(super) fn corrected_without_reference(mut reports: Vec<(&ObjectRecord, String)>) -> Vec<String> {
+    let suffix = |it: &ObjectRecord| it.description.series_description.strip_prefix(DEFAULT_TITLE).map(str::to_owned);
+    let is_correction = |it: &ObjectRecord| suffix(it).is_some_and(|it| it.starts_with("（更正 "));
+    reports.retain(|(it, _)| is_written_here(it) && it.description.device_model.is_empty());
+    reports.retain(|(it, _)| is_correction(it) || it.description.series_description == DEFAULT_TITLE);
+    let last = reports.iter().filter(|(it, _)| is_correction(it)).map(|(it, issued)| (issued, suffix(it))).max();
+    let earlier = reports.iter().filter(|(it, issued)| Some((issued, suffix(it))) < last);
+    earlier.map(|(it, _)| it.description.sop_instance.clone()).collect()
+}
+
 /// The messages about one patient do not apply after a move to another.
 fn name(study: &StudyRecord) -> Vec<u8> {
     [&*study.description.study, &study.patient.issuer, &study.patient.patient_id].join("\0").into_bytes()

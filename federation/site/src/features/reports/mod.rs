@@ -1,5 +1,6 @@
 //! Decides which objects are a doctor's current report, and withdraws reports.
 
+mod algorithms;
 mod feed;
 
 use std::collections::BTreeSet;
@@ -8,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use tessera_clinical::facts::is_report;
 use tessera_policy::Uid;
 
+pub use algorithms::is_from_algorithm;
 pub use feed::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
 
 use crate::catalogue::quarantine::Justification;
@@ -27,6 +29,8 @@ pub enum ReportError {
     NotFound(String),
     #[error("the study consists only of reports, so nothing would move; keep a report, or withdraw them")]
     NothingToMove,
+    #[error("name at most 100 algorithms, each by an AE title, a manufacturer or a model of 1 to 64 characters")]
+    InvalidAlgorithm,
 }
 
 /// What an object of a report's SOP class is.
@@ -46,19 +50,21 @@ pub fn standings<E>(
     objects: &[ObjectRecord],
     read: impl Fn(&ObjectRecord) -> Result<Option<ReportFacts>, E>,
 ) -> Result<Vec<(&ObjectRecord, Standing)>, E> {
-    let (mut all, mut replaced) = (Vec::new(), BTreeSet::new());
+    let (mut all, mut replaced, mut finals) = (Vec::new(), BTreeSet::new(), Vec::new());
     for object in objects.iter().filter(|it| is_report(&it.description.sop_class)) {
         let standing = match read(object)? {
             None => Standing::Unreadable,
             Some(facts) if !facts.is_doctors => Standing::NotAReport,
             Some(facts) if !facts.is_final => Standing::Preliminary,
             Some(facts) => {
+                finals.push((object, facts.issued));
                 replaced.extend(facts.predecessors.into_iter().filter(|it| *it != object.description.sop_instance));
                 Standing::Current
             }
         };
         all.push((object, standing));
     }
+    replaced.extend(feed::corrected_without_reference(finals));
     for (object, standing) in &mut all {
         if replaced.contains(&object.description.sop_instance) {
             *standing = Standing::Replaced.max(*standing);

@@ -28,7 +28,7 @@ pub enum Derived {
 }
 
 impl Derived {
-    pub(super) fn name_of(self, id: &[u8]) -> Vec<u8> {
+    pub(crate) fn name_of(self, id: &[u8]) -> Vec<u8> {
         [&[self as u8], id].concat()
     }
 }

@@ -193,3 +193,46 @@ fn a_disabled_experts_case_goes_to_another() {
     alliance.settle();
     assert_eq!(alliance.assignments(&id), ["resident declined", "auditor offered"]);
 }
+
+#[test]
+fn a_third_sites_prior_outlasts_a_revision_but_not_a_doubt() {
+    let alliance = Alliance::new();
+    let arrive = |image| {
+        alliance[A].store_quiet(image);
+        alliance.register(A);
+        alliance.settle();
+    };
+    arrive(scan("1.2.9", 1, ""));
+    let id = alliance.request(with_priors(&["1.2.9"])).unwrap();
+    arrive(scan("1.2.9", 2, ""));
+    assert_eq!(alliance.withdrawn(&id), [false, false]);
+    arrive(Description { sex: "F".into(), ..scan(WOMANS, 1, "") });
+    assert_eq!(alliance.withdrawn(&id), [false, true]);
+}
+
+#[test]
+fn a_case_and_its_evidence_are_deleted_after_the_period_unless_they_are_held() {
+    use crate::features::retention::Target;
+    let alliance = Alliance::new();
+    let id = alliance.request(with_priors(&[])).unwrap();
+    alliance.read("chest", &id);
+    [CLINIC, C].iter().for_each(|at| alliance[*at].add_approvers());
+    assert_eq!([CLINIC, C].map(|at| alliance[at].preview(15).items), [0, 0]);
+    alliance.executor.advance(16 * 366 * crate::DAY_MS);
+    alliance.commit_times(2);
+
+    // The clinic has the case and two studies, and the expert's hospital the case and its evidence.
+    for (node, items) in [(&alliance[CLINIC], 3), (&alliance[C], 2)] {
+        let patient = Target::Patient("hospital:TRIAL/1".into());
+        for (target, held) in [(Target::Case(id.clone()), 2), (Target::Study(CHEST.into()), 2), (patient, items)] {
+            let (hold, plan) = (ok(node.retention.place_hold(&node.caller(), target, "纠纷")), node.preview(15));
+            assert_eq!((plan.items, plan.held), (items - held, held));
+            ok(node.retention.release_hold(&node.caller(), &hold.id, "结案"));
+        }
+        assert_eq!(node.carry_out(&node.preview(15)), (items, 0));
+        assert_eq!(error_code(node.exchange.consultations.find(&node.caller(), &id)), Some("consultation.not_found"));
+        let view = node.base.catalogue.view();
+        assert!(crate::catalogue::evidence::hashes(view, CHEST).unwrap().is_empty());
+        assert_eq!(crate::catalogue::quarantine::discarded(view, 9).unwrap().len() as u32, items - 1);
+    }
+}

@@ -1,8 +1,12 @@
 //! Corrections at hospital A, and what was built on the mistake there and elsewhere.
 
+mod aftermath;
 mod copies;
 mod doubt;
 mod kinds;
+mod reconciled;
+mod restores;
+mod screens;
 mod table;
 
 use std::sync::Arc;

@@ -274,3 +274,22 @@ fn images_that_keep_their_uids_follow_a_refiled_study() {
     scene.change(Change::Rescan);
     assert_eq!((scene.fetch_of(2, "2.25.9"), scene.shown()), (Ok(4), None));
 }
+
+#[test]
+fn an_emergency_gets_a_renamed_study_while_nothing_reaches_the_ledger() {
+    let scene = Scene::new(Fault::None, true);
+    let (node, doctor) = (&scene.world[B], scene.world[B].physician());
+    let (patient, holder) = (patient(1).reveal_command_form(), scene.world[A].site_id());
+    let request = OpenCase { patient, holder, reason: "车祸昏迷".into() };
+    let case = scene.wait(node.access.break_glass.open(&doctor, request, async { Ok(Confirmation::SecondFactor) }));
+    of_study(&mut lock(&scene.pacs).images, |it| it.patient_name = "Phantom^Two".into());
+    let (id, lock) = (case.expect("a case").id().to_string(), ready(node.base.catalogue.lock_study(STUDY)));
+    let mut fetch = pin!(node.access.break_glass.fetch(&doctor, &id, Arc::new(drop), &lock));
+    let step = |_| {
+        scene.world.executor.advance(1_000);
+        fetch.as_mut().now_or_never()
+    };
+    assert_eq!((0..100).find_map(step).expect("it ends").expect("it proceeds").objects, 4);
+    let copies = catalogue::copies::of_study(node.base.catalogue.view(), STUDY).expect("a working disk");
+    assert!(scene.is_paused() && copies.iter().any(|it| it.study.description.patient_name == "Phantom^Two"));
+}

@@ -172,10 +172,16 @@ impl Commitments {
     fn failure(&self, reference: &Reference, site: &SiteId) -> anyhow::Result<Option<u16>> {
         let archive = &self.node.archive;
         let view = archive.catalogue().view();
-        let Some(object) = catalogue::object(view, &reference.sop_instance)? else {
+        let stored = match catalogue::object(view, &reference.sop_instance)? {
+            Some(own) => catalogue::study(view, &own.description.study)?.map(|study| (study.site, own)),
+            None => {
+                catalogue::annotations::object(view, &reference.sop_instance)?.map(|it| (it.receipt.site.clone(), it))
+            }
+        };
+        let Some((owner, object)) = stored else {
             return Ok(Some(status::NO_SUCH_INSTANCE));
         };
-        Ok(if catalogue::study(view, &object.description.study)?.is_none_or(|study| study.site != site.as_str()) {
+        Ok(if owner != site.as_str() {
             Some(status::NO_SUCH_INSTANCE)
         } else if object.description.sop_class != reference.sop_class {
             Some(status::CLASS_INSTANCE_CONFLICT)

@@ -12,7 +12,7 @@ use tessera_storage::engine::Batch;
 use super::Merges;
 use super::record::{Listed, Merge, Party, Side, Undo, Undone};
 use crate::catalogue::quarantine::Justification;
-use crate::catalogue::{self, StudyRecord};
+use crate::catalogue::{self, Description, StudyRecord, holds};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consent::Period;
 use crate::features::identity::rows::Row;
@@ -200,9 +200,27 @@ impl Merges {
                 let owner = self.owner(retired, &study).filter(|_| !study.is_declared());
                 undo.moves.extend(owner.map(|patient| (study.description.study.clone(), patient)));
                 report.studies_to_check.push(listed_study(&study));
+                self.put_in_doubt(&study, retired)?;
             }
         }
         Ok(())
+    }
+
+    /// Pauses a study that may be the retired patient's, until it is kept or moved.
+    fn put_in_doubt(&self, study: &StudyRecord, retired: &Party) -> Result<()> {
+        let (catalogue, uid) = (&self.crosswalk.catalogue, &study.description.study);
+        let mut other = Description { patient_id: retired.id.reveal().to_owned(), ..study.description.clone() };
+        let PatientRecord { issuer, name, sex, birth_date, .. } = retired.shown.clone();
+        if !issuer.is_empty() {
+            other.issuer = issuer;
+        }
+        if !name.is_empty() {
+            (other.patient_name, other.sex, other.birth_date) = (name, sex, birth_date);
+        }
+        let mut others = holds::unmerged(catalogue.view(), uid)?;
+        others.retain(|it| catalogue::patient_of(it) != catalogue::patient_of(&other));
+        others.push(other);
+        Ok(catalogue.set_claim(uid, holds::UNDONE_MERGE, others).map(drop)?)
     }
 
     /// The retired patient, if the merge has moved the study or its order.
