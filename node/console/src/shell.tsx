@@ -16,6 +16,7 @@ import { Quarantine } from './pages/admin/quarantine';
 import { Tokens } from './pages/admin/tokens';
 import { Users } from './pages/admin/users';
 import { Audit } from './pages/audit';
+import { Retention } from './pages/retention';
 import { Reviews, UnreviewedCount } from './pages/break_glass/reviews';
 import { Mapping } from './pages/catalogue/mapping';
 import { Catalogue } from './pages/catalogue/page';
@@ -38,6 +39,7 @@ import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
 import { Sensitivity } from './pages/sensitivity/page';
 import { Statistics } from './pages/statistics/overview';
+import { Storage } from './pages/storage/page';
 import { Transfers } from './pages/transfers';
 import { Upload } from './pages/upload/page';
 import { useRoute } from './route';
@@ -75,8 +77,10 @@ const PAGES: Page[] = [
   { id: 'image-upload', permission: 'upload', View: Upload, showsPatients: true, needsHospital: true },
   { id: 'transfers', permission: 'images', View: Transfers, showsPatients: true, needsHospital: true },
   { id: 'health', permission: 'administration', View: Health },
+  { id: 'storage', permission: 'administration', View: Storage, needsSingleSite: true },
   { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
   { id: 'reviews', permission: 'audit', View: Reviews, Count: UnreviewedCount, showsPatients: true },
+  { id: 'retention', permission: 'audit', View: Retention, showsPatients: true },
   { id: 'members', permission: 'administration', View: Members },
   { id: 'devices', permission: 'administration', View: Devices, needsHospital: true },
   { id: 'users', permission: 'administration', View: Users },

@@ -22,10 +22,10 @@ fn first_line(input: impl Read) -> anyhow::Result<String> {
     Ok(line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned())
 }
 
-fn read_password() -> anyhow::Result<String> {
+pub(super) fn read_password() -> anyhow::Result<String> {
     ensure!(
         !std::io::stdin().is_terminal(),
-        "a password typed here would be visible; pipe it in, for example `read -rs p; echo \"$p\" | tessera user ...`"
+        "a password typed here would be visible; pipe it in, for example `read -rs p; echo \"$p\" | tessera ...`"
     );
     first_line(std::io::stdin())
 }

@@ -40,6 +40,8 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         StudyGraded | PeerReview | QuarantineDecided | ReportWithdrawn | Recalled => (ACCESSED, "U", None),
         // The ledger's records are erased; the images stay.
         StudyErased => (PATIENT_RECORD, "D", None),
+        Deleted => (ACCESSED, "D", None),
+        LegalHold | DeletionPlan => (SECURITY_ALERT, "E", Some(("110135", "Object Security Attributes Changed"))),
         Fetch | FetchFailed => (TRANSFERRED, "C", None),
         Disclosed => (TRANSFERRED, "R", None),
         Export => (EXPORT, "R", None),
@@ -49,7 +51,7 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         | EncounterOpened | EncounterClosed | ActedForClinician | RecognitionDecided | AlertAcknowledged
         | Consultation | MergeUndone | PacsCorrection => (PATIENT_RECORD, "U", None),
         BreakGlass | BreakGlassReceived => (SECURITY_ALERT, "E", Some(("110127", "Emergency Override Started"))),
-        BreakGlassReviewed => (SECURITY_ALERT, "E", None),
+        BreakGlassReviewed | RestoreConfirmed => (SECURITY_ALERT, "E", None),
         PolicyChanged | ContractChanged | MembershipChanged => {
             (SECURITY_ALERT, "E", Some(("110129", "Security Configuration")))
         }

@@ -124,6 +124,18 @@ impl EncounterBook {
         }
     }
 
+    /// Remembers a visit beyond its encounter, because retention periods run from the last one.
+    pub(super) fn note_visit(&self, patient: &Identifier, is_inpatient: bool) -> Result<()> {
+        let mut batch = Batch::new();
+        self.put_visit(&mut batch, patient, is_inpatient);
+        self.store.submit(batch).map(drop)
+    }
+
+    fn put_visit(&self, batch: &mut Batch, patient: &Identifier, is_inpatient: bool) {
+        let name = tessera_consensus::wire::encode(&(patient, is_inpatient));
+        self.store.put(batch, Prefix::LastVisits, &name, &self.now().0);
+    }
+
     /// Stores an encounter, and deletes the expired ones. If the clinician has one open for this visit, it is renewed.
     pub(super) fn put(&self, mut new: Encounter, aliases: &[Identifier]) -> Result<(Encounter, Ticket)> {
         let (now, certainly_past) = (self.now(), self.clock.lower_bound());
@@ -141,6 +153,7 @@ impl EncounterBook {
         }
         expired.iter().for_each(|id| self.store.delete(&mut batch, Prefix::Encounters, &id.0));
         self.store.put(&mut batch, Prefix::Encounters, &new.id.0, &new);
+        aliases.iter().for_each(|patient| self.put_visit(&mut batch, patient, false));
         let ticket = self.store.submit(batch)?;
         expired.iter().for_each(|id| index.remove(id));
         index.insert(new.clone());

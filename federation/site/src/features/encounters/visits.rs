@@ -32,6 +32,7 @@ impl Encounters {
     /// Opens or renews the encounter of the clinician in charge, and closes those that the program opened for others.
     /// It does the latter even if it fails because the new clinician has no account.
     pub async fn continue_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
+        self.book.note_visit(&visit.patient, visit.is_inpatient)?;
         let clinician = visit.clinician.as_ref().ok_or(EncounterError::ClinicianRequired)?;
         let mut is_notice_given = visit.is_notice_given;
         for open in self.of_visit(program, visit)?.iter().filter(|it| it.opened_by == program.user) {
@@ -60,6 +61,7 @@ impl Encounters {
     }
 
     pub async fn end_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
+        self.book.note_visit(&visit.patient, visit.is_inpatient)?;
         for open in self.of_visit(program, visit)? {
             self.close(program, &open.id.to_string()).await?;
         }

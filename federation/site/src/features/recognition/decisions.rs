@@ -218,6 +218,7 @@ impl Decisions {
             prompt.decision.as_ref().filter(|it| it.evidence.is_some()).ok_or(RecognitionError::EvidenceNotFound)?;
         let detail = format!("evidence copy of {} for prompt {}", decision.study.uid, prompt.id);
         self.audit.record_access(caller, Action::Export, about(&prompt), detail).await?;
-        Ok(evidence::objects(self.catalogue.view(), decision.study.uid.as_str(), &decision.study.copy())?)
+        let objects = evidence::objects(self.catalogue.view(), decision.study.uid.as_str(), &decision.study.copy())?;
+        if objects.is_empty() { Err(RecognitionError::EvidenceNotFound.into()) } else { Ok(objects) }
     }
 }

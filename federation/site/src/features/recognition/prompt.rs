@@ -103,7 +103,7 @@ pub struct Prompt {
     pub user: String,
     /// As it was given, and all that the lookup found.
     pub patient: Identifier,
-    pub(super) identifiers: Vec<Identifier>,
+    pub(crate) identifiers: Vec<Identifier>,
     pub item: OrderedItem,
     pub at: UnixMillis,
     pub(super) month: u32,

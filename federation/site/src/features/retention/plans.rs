@@ -1,0 +1,191 @@
+//! Deletion plans: the stored preview, and its two approvals.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::Role;
+use tessera_storage::engine::Batch;
+
+use super::survey::Verdict;
+use super::{Hold, INPATIENT_YEARS, Item, Listed, OUTPATIENT_YEARS, Retention, RetentionError, YEARS_MAX};
+use crate::catalogue::quarantine::Justification;
+use crate::catalogue::removal;
+use crate::features::audit::{Action, Concerning};
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result};
+
+const ITEMS_MAX: usize = 10_000;
+const APPROVALS: usize = 2;
+const APPROVED_WITHIN_MS: u64 = 7 * DAY_MS;
+
+/// The order of variants is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum PlanState {
+    Preview,
+    Deleting,
+    Done,
+    Cancelled,
+}
+
+/// The order of fields is part of the disk format.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Plan {
+    pub id: String,
+    pub site: SiteId,
+    pub years: u16,
+    pub justification: Justification,
+    pub at: UnixMillis,
+    pub state: PlanState,
+    pub approvers: Vec<String>,
+    pub items: u32,
+    pub bytes: u64,
+    /// Items whose period has ended, and that are left out.
+    pub held: u32,
+    pub in_use: u32,
+    /// The plan is full, so more may be due.
+    pub has_more: bool,
+    pub deleted: u32,
+    /// Listed items that had changed or were held when their turn came.
+    pub spared: u32,
+}
+
+impl Listed {
+    pub(super) fn about(&self) -> Concerning {
+        Concerning::Identifiers(self.patients.iter().cloned().collect())
+    }
+}
+
+impl Retention {
+    /// Stores a plan of what the caller's site could delete `years` after each patient's last visit. Deletes nothing.
+    pub async fn preview(self: &Arc<Self>, caller: &Caller, years: Option<u16>, reason: &str) -> Result<Plan> {
+        let (justification, years) = (Justification::new(&caller.user, reason)?, years.unwrap_or(INPATIENT_YEARS));
+        if !(OUTPATIENT_YEARS..=YEARS_MAX).contains(&years) {
+            return Err(RetentionError::InvalidPeriod.into());
+        }
+        self.require_all_holds()?;
+        let (id, site, at) = (self.new_id(), self.audit.config.site_of(caller)?.clone(), self.clock.now());
+        let (approvers, items, bytes, held, in_use, has_more, deleted, spared) = Default::default();
+        let state = PlanState::Preview;
+        let mut plan = Plan {
+            id,
+            site,
+            years,
+            justification,
+            at,
+            state,
+            approvers,
+            items,
+            bytes,
+            held,
+            in_use,
+            has_more,
+            deleted,
+            spared,
+        };
+        let (listed, plan) = self.offload(move |this| this.select(&mut plan).map(|listed| (listed, plan))).await?;
+        let (_changing, mut batch) = (self.changing.lock().await, Batch::new());
+        for old in self.stored::<Plan>(Prefix::DeletionPlans)?.iter().filter(|it| self.has_lapsed(it)) {
+            self.store.delete(&mut batch, Prefix::DeletionPlans, old.id.as_bytes());
+            self.store.delete(&mut batch, Prefix::PlannedItems, old.id.as_bytes());
+        }
+        self.store.put(&mut batch, Prefix::PlannedItems, plan.id.as_bytes(), &listed);
+        self.save(caller, "previewed", plan, batch).await
+    }
+
+    fn has_lapsed(&self, plan: &Plan) -> bool {
+        plan.approvers.len() < APPROVALS && self.clock.now().since(plan.at) > APPROVED_WITHIN_MS
+    }
+
+    fn select(&self, plan: &mut Plan) -> Result<Vec<Listed>> {
+        let (survey, holds, mut listed) = (self.survey()?, self.stored::<Hold>(Prefix::LegalHolds)?, Vec::new());
+        let (mut page, mut from, until) =
+            (Vec::from_iter(survey.items()), Vec::new(), self.cutoff(plan.years).to_string());
+        loop {
+            for item in page {
+                match self.judge(&survey, &holds, (&plan.site, plan.years), item)? {
+                    Verdict::Due(_) if listed.len() == ITEMS_MAX => plan.has_more = true,
+                    Verdict::Due(it) => listed.push(it),
+                    Verdict::Held => plan.held += 1,
+                    Verdict::InUse => plan.in_use += 1,
+                    Verdict::NotDue => {}
+                }
+            }
+            page = removal::next_dated_before(self.catalogue.view(), &until, &mut from)?
+                .into_iter()
+                .map(Item::Study)
+                .collect();
+            if page.is_empty() || plan.has_more {
+                (plan.items, plan.bytes) = (listed.len() as u32, listed.iter().map(|it| it.bytes).sum());
+                return Ok(listed);
+            }
+        }
+    }
+
+    async fn save(&self, caller: &Caller, verb: &str, plan: Plan, mut batch: Batch) -> Result<Plan> {
+        let detail = format!(
+            "{verb} {}: {} items after {} years: {}",
+            plan.id, plan.items, plan.years, plan.justification.reason
+        );
+        self.audit.record_access(caller, Action::DeletionPlan, Concerning::Nobody, detail).await?;
+        self.store.put(&mut batch, Prefix::DeletionPlans, plan.id.as_bytes(), &plan);
+        self.store.durable(self.store.submit(batch)?).await.map(|()| plan)
+    }
+
+    /// Newest first.
+    pub fn plans(&self, caller: &Caller) -> Result<Vec<Plan>> {
+        let mut all = self.stored::<Plan>(Prefix::DeletionPlans)?;
+        all.retain(|it| caller.may_see(it.site.as_str()) && !self.has_lapsed(it));
+        all.sort_by_key(|it| std::cmp::Reverse(it.at));
+        Ok(all)
+    }
+
+    pub(super) fn plan(&self, caller: &Caller, id: &str) -> Result<Plan> {
+        let plan = self.store.get::<Plan>(Prefix::DeletionPlans, id.trim().as_bytes())?;
+        Ok(plan.filter(|it| caller.may_see(it.site.as_str())).ok_or(RetentionError::NotFound("deletion plan"))?)
+    }
+
+    pub(super) fn listed(&self, plan: &Plan) -> Result<Vec<Listed>> {
+        Ok(self.store.get(Prefix::PlannedItems, plan.id.as_bytes())?.unwrap_or_default())
+    }
+
+    /// What a plan lists, each with whether the plan has deleted it.
+    pub async fn items(&self, caller: &Caller, id: &str) -> Result<Vec<(Listed, bool)>> {
+        let plan = self.plan(caller, id)?;
+        let listed = self.listed(&plan)?;
+        self.audit.record_listed(caller, "deletion plan", listed.iter().map(Listed::about).collect()).await?;
+        listed.into_iter().map(|it| self.is_deleted_by(&plan, &it.item).map(|is_deleted| (it, is_deleted))).collect()
+    }
+
+    /// The second approval starts the deletion. An operator's name is only a claim, so both people must have signed in.
+    pub async fn approve(&self, caller: &Caller, id: &str) -> Result<Plan> {
+        let _changing = self.changing.lock().await;
+        let mut plan = self.plan(caller, id)?;
+        let account = self.accounts.enabled(&caller.user)?.filter(|it| caller.is_confined && it.site == plan.site);
+        let account =
+            account.filter(|it| [Role::Administrator, Role::LegalOfficer].iter().any(|role| it.roles.contains(role)));
+        let name = account.ok_or(RetentionError::SignInRequired)?.name;
+        self.require_all_holds()?;
+        if plan.state != PlanState::Preview || self.has_lapsed(&plan) {
+            return Err(RetentionError::PlanClosed.into());
+        }
+        if plan.approvers.contains(&name) {
+            return Err(RetentionError::SamePerson.into());
+        }
+        plan.approvers.push(name);
+        if plan.approvers.len() == APPROVALS {
+            plan.state = PlanState::Deleting;
+        }
+        self.save(caller, "approved", plan, Batch::new()).await.inspect(|_| self.approved.fire())
+    }
+
+    /// Stops a plan. What it has deleted stays deleted.
+    pub async fn cancel(&self, caller: &Caller, id: &str) -> Result<Plan> {
+        let _changing = self.changing.lock().await;
+        match self.plan(caller, id)? {
+            plan if matches!(plan.state, PlanState::Done | PlanState::Cancelled) => Ok(plan),
+            plan => self.save(caller, "cancelled", Plan { state: PlanState::Cancelled, ..plan }, Batch::new()).await,
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! Works out whose each study, case and evidence copy is, and whether that patient's retention period has ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::Day;
+use tessera_consensus::SiteId;
+use tessera_consensus::wire::encode;
+use tessera_federation::ConsultationId;
+use tessera_policy::Identifier;
+
+use super::{Hold, INPATIENT_YEARS, Retention};
+use crate::catalogue::copies::CopyId;
+use crate::catalogue::{self, LocalPatient, StudyRecord, declared, evidence, removal, summary};
+use crate::features::consultation::Case;
+use crate::features::harvest;
+use crate::features::recognition::Prompt;
+use crate::store::{Prefix, Store};
+use crate::{DAY_MS, Result};
+
+/// Identifiers of one person that are followed. Nothing is deleted of a person with more.
+const IDENTIFIERS_MAX: usize = 256;
+/// An earlier study date is that of a device whose clock was never set.
+const CREDIBLE_FROM: u32 = 19_850_000;
+/// An object that joins its study this much later is a new use of it.
+const LATE_OBJECT_MS: u64 = 365 * DAY_MS;
+/// The days end latest in this time zone.
+const EASTMOST_HOURS: i8 = 14;
+
+/// What can be deleted, in the order of deletion. That order is part of the disk format.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Item {
+    Evidence(String, CopyId),
+    Case(ConsultationId),
+    Study(String),
+}
+
+/// An item as a plan lists it. The order of fields is part of the disk format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listed {
+    pub item: Item,
+    pub patients: BTreeSet<Identifier>,
+    /// As `YYYYMMDD`, like every date here.
+    pub last_visit: u32,
+    pub bytes: u64,
+}
+
+/// What an item belongs to.
+#[derive(Clone, Default)]
+pub(super) struct Ties {
+    pub sites: BTreeSet<SiteId>,
+    pub patients: BTreeSet<Identifier>,
+    pub studies: BTreeSet<String>,
+    pub cases: BTreeSet<String>,
+    /// A patient is known only by another hospital's ID.
+    pub is_outside: bool,
+    last_use: u32,
+    /// A case is open, an identity is under review, or a PACS would bring the study back.
+    is_in_use: bool,
+    bytes: u64,
+}
+
+pub(super) enum Verdict {
+    Due(Listed),
+    NotDue,
+    Held,
+    InUse,
+}
+
+/// What only a pass over all cases and recognition prompts shows.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// By the hash of an identifier. A collision only keeps something longer.
+    last_uses: BTreeMap<u64, u32>,
+    evidence: BTreeMap<Item, Ties>,
+    cases: Vec<ConsultationId>,
+}
+
+fn number(day: Day) -> u32 {
+    day.compact().parse().unwrap_or(u32::MAX)
+}
+
+fn date_at(ms: u64) -> u32 {
+    number(Day::at(ms, EASTMOST_HOURS))
+}
+
+/// The study date, or the day of receipt if that date looks like a reset clock's.
+fn date_of(study: &StudyRecord) -> u32 {
+    let [stated, born] =
+        [&study.description.study_date, &study.description.birth_date].map(|it| Day::parse(it).map(number));
+    let is_reused = study.last_received_ms.saturating_sub(study.first_received_ms) > LATE_OBJECT_MS;
+    let credible = stated.filter(|it| *it >= CREDIBLE_FROM && it % 10_000 != 101 && Some(*it) >= born && !is_reused);
+    credible.unwrap_or_else(|| date_at(study.last_received_ms).max(stated.unwrap_or(0)))
+}
+
+impl Survey {
+    /// The evidence copies, then the cases.
+    pub fn items(&self) -> impl Iterator<Item = Item> {
+        self.evidence.keys().cloned().chain(self.cases.iter().copied().map(Item::Case))
+    }
+
+    fn add(&mut self, store: &Store, user: &Ties, evidence: impl IntoIterator<Item = (String, CopyId)>) {
+        for patient in &user.patients {
+            let last = self.last_uses.entry(store.vault().name_hash(&encode(patient))).or_default();
+            *last = user.last_use.max(*last);
+        }
+        for (study, copy) in evidence {
+            let ties = self.evidence.entry(Item::Evidence(study.clone(), copy)).or_default();
+            ties.sites.extend(user.sites.iter().cloned());
+            ties.patients.extend(user.patients.iter().cloned());
+            ties.studies.extend(user.studies.iter().cloned().chain([study]));
+            ties.cases.extend(user.cases.iter().cloned());
+            ties.is_outside |= user.is_outside;
+            ties.is_in_use |= user.is_in_use;
+            ties.last_use = ties.last_use.max(user.last_use);
+        }
+    }
+}
+
+impl Retention {
+    /// It blocks for long.
+    pub(super) fn survey(&self) -> Result<Survey> {
+        let mut survey = Survey::default();
+        self.cases.for_each(|case| {
+            survey.add(&self.store, &self.ties_of_case(case), case.evidence());
+            survey.cases.push(case.id());
+            Ok(())
+        })?;
+        self.store.vault().for_each(&**self.store.engine(), Prefix::Prompts, |_, prompt: Prompt| {
+            let last_use = date_at(prompt.decision.as_ref().map_or(prompt.at, |it| it.at).0);
+            let kept = prompt.decision.iter().filter(|it| it.evidence.is_some());
+            let patients = prompt.identifiers.iter().chain([&prompt.patient]).cloned().collect();
+            let ties = Ties { sites: [prompt.site.clone()].into(), patients, last_use, ..Ties::default() };
+            survey.add(&self.store, &ties, kept.map(|it| (it.study.uid.to_string(), it.study.copy())));
+        })?;
+        Ok(survey)
+    }
+
+    /// These identifiers with all that crosswalk rows join to them, even rows that the images contradict.
+    pub(super) fn person(&self, known: impl IntoIterator<Item = Identifier>) -> Result<BTreeSet<Identifier>> {
+        let (mut person, mut open) = (BTreeSet::new(), Vec::from_iter(known));
+        while let Some(identifier) = open.pop().filter(|_| person.len() < IDENTIFIERS_MAX) {
+            if person.insert(identifier.clone()) {
+                open.extend(self.identities.in_rows_with(&identifier)?);
+            }
+        }
+        Ok(person)
+    }
+
+    /// The sites of this node that took part in a case.
+    pub(super) fn sites_of(&self, case: &Case) -> BTreeSet<SiteId> {
+        let all = case.state.assignments.iter().map(|it| &it.offer.expert.site).chain([case.state.owner()]);
+        all.filter(|it| self.audit.config.is_own(it)).cloned().collect()
+    }
+
+    pub(super) fn ties_of_case(&self, case: &Case) -> Ties {
+        let state = &case.state;
+        let patient =
+            self.input.filed_as(state.owner().as_str(), &LocalPatient::of(&state.patient.issuer, &state.patient.id));
+        Ties {
+            sites: if case.is_own() { [state.owner().clone()].into() } else { self.sites_of(case) },
+            patients: patient.into_iter().collect(),
+            studies: state.studies.iter().map(|it| it.uid.to_string()).collect(),
+            cases: [case.id().to_string()].into(),
+            is_outside: !case.is_own(),
+            last_use: case.entries().map(|it| date_at(it.at.0)).max().unwrap_or(u32::MAX),
+            is_in_use: state.is_open,
+            bytes: state.attachments.iter().map(|it| u64::from(it.bytes)).sum(),
+        }
+    }
+
+    /// A moved study also stays its former patients', whom its originals name.
+    pub(super) fn ties_of_study(&self, study: &StudyRecord) -> Result<Ties> {
+        let (view, uid) = (self.catalogue.view(), &study.description.study);
+        let mut named = BTreeSet::from([study.patient.clone()]);
+        if summary::is_corrected(view, uid)? || study.is_declared() {
+            named.extend(
+                removal::other_versions(view, uid)?.iter().map(|(_, it)| catalogue::patient_of(&it.description)),
+            );
+        }
+        let cases = Vec::from_iter(self.cases.with_study(uid)?.iter().map(|it| self.ties_of_case(it)));
+        Ok(Ties {
+            sites: [study.site.parse()?].into(),
+            patients: named.iter().filter_map(|it| self.input.filed_as(&study.site, it)).collect(),
+            studies: [uid.clone()].into(),
+            cases: cases.iter().flat_map(|it| it.cases.clone()).collect(),
+            is_outside: false,
+            last_use: cases.iter().map(|it| it.last_use).fold(date_of(study), u32::max),
+            is_in_use: cases.iter().any(|it| it.is_in_use)
+                || (harvest::is_followed(view, uid)? && !declared::is_deleted(view, uid)?)
+                || self.identities.is_under_review(study)?,
+            bytes: study.bytes,
+        })
+    }
+
+    /// `None` if the item is not here.
+    pub(super) fn ties(&self, survey: &Survey, item: &Item) -> Result<Option<Ties>> {
+        let view = self.catalogue.view();
+        match item {
+            Item::Study(uid) if removal::is_emptied(view, uid)? => Ok(None),
+            Item::Study(uid) => catalogue::study(view, uid)?.map(|it| self.ties_of_study(&it)).transpose(),
+            Item::Case(id) => Ok(self.cases.get(id)?.map(|it| self.ties_of_case(&it))),
+            Item::Evidence(study, copy) => {
+                let objects = evidence::objects(view, study, copy)?;
+                // Whoever has relied on it since the survey has fetched it again.
+                let fetched = objects.iter().map(|it| date_at(it.receipt.received_ms)).max();
+                let (known, bytes) = (survey.evidence.get(item).cloned(), objects.iter().map(|it| it.size).sum());
+                Ok(known.zip(fetched).map(|(it, fetched)| Ties { last_use: it.last_use.max(fetched), bytes, ..it }))
+            }
+        }
+    }
+
+    /// A last visit before this date is more than `years` ago, whatever this machine's clock says.
+    pub(super) fn cutoff(&self, years: u16) -> u32 {
+        number(Day::at(self.clock.lower_bound().0, 0)).saturating_sub(u32::from(years) * 10_000)
+    }
+
+    /// The date of a person's last visit, and whether they were ever an inpatient.
+    fn last_visit(&self, survey: &Survey, person: &BTreeSet<Identifier>) -> Result<(u32, bool)> {
+        let (mut dates, mut is_inpatient) = (Vec::new(), false);
+        for identifier in person {
+            dates.extend(self.identities.studies_of(identifier)?.iter().map(date_of));
+            dates.extend(survey.last_uses.get(&self.store.vault().name_hash(&encode(identifier))));
+            dates.extend((!self.orders.patients_under(identifier).is_empty()).then_some(u32::MAX));
+            for as_inpatient in [false, true] {
+                let visit = self.store.get::<u64>(Prefix::LastVisits, &encode(&(identifier, as_inpatient)))?;
+                is_inpatient |= as_inpatient && visit.is_some();
+                dates.extend(visit.map(date_at));
+            }
+        }
+        Ok((dates.into_iter().max().unwrap_or(0), is_inpatient))
+    }
+
+    /// Whether a site may delete an item that it keeps for `years`.
+    pub(super) fn judge(
+        &self,
+        survey: &Survey,
+        holds: &[Hold],
+        (site, years): (&SiteId, u16),
+        item: Item,
+    ) -> Result<Verdict> {
+        let Some(ties) =
+            self.ties(survey, &item)?.filter(|it| it.sites.first() == Some(site) && it.last_use < self.cutoff(years))
+        else {
+            return Ok(Verdict::NotDue);
+        };
+        let person = self.person(ties.patients.iter().cloned())?;
+        let (visited, is_inpatient) = self.last_visit(survey, &person)?;
+        let last_visit = visited.max(ties.last_use);
+        Ok(if last_visit >= self.cutoff(if is_inpatient { years.max(INPATIENT_YEARS) } else { years }) {
+            Verdict::NotDue
+        } else if self.covering(holds, &ties)?.is_some() {
+            Verdict::Held
+        } else if ties.is_in_use || person.len() == IDENTIFIERS_MAX {
+            Verdict::InUse
+        } else {
+            Verdict::Due(Listed { item, patients: ties.patients, last_visit, bytes: ties.bytes })
+        })
+    }
+}
