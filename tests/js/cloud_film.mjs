@@ -180,7 +180,6 @@ async function consultExpert(patient) {
   await button(patient, '撤销链接').tap();
   await see(patient, '已撤销');
   await button(expert, '中文').tap();
-  await button(expert, '骨窗').tap();
   await revealsNothing(expert, '此链接已过期、已撤销', 'expert-revoked');
 }
 
@@ -201,7 +200,6 @@ async function lockAndReissue(desk, patient, { url, code }) {
   await row(desk, '已锁定').waitFor({ state: 'hidden' });
   await confirmed(desk, button(dialog(desk), '补发').first());
   const sheet = await printed(desk);
-  await button(patient, '访问记录').tap();
   await see(patient, '本次访问已结束');
   await enterCode(patient, code);
   await revealsNothing(patient, '此链接无效、已过期或已被撤销', 'revoked');

@@ -50,6 +50,11 @@ operations! {
         #[http(Post "/reports/withdrawals", Reports)]
         async fn withdraw_report(body: ReportWithdrawal) -> WithdrawnReports;
 
+        /// Change and list the senders whose documents are an algorithm's, and never a doctor's report.
+        #[socket("/report/algorithms")]
+        #[http(Post "/reports/algorithms", Administration)]
+        async fn name_algorithms(body: AlgorithmChange) -> Algorithms;
+
         /// List the reports on which a move of the study decides. The desk gets them without their contents.
         #[socket("/identity/reports")]
         #[http(Post "/identity/reports", Desk)]
@@ -242,6 +247,9 @@ pub struct Report {
     pub sop_instance_uid: String,
     pub format: ReportFormat,
     pub standing: Option<ReportStanding>,
+    /// With it, `/dicom-web/studies/{study}/arrival?stamp=` tells whether the report may still be shown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stamp: Option<String>,
     pub title: String,
     pub author: String,
     /// YYYY-MM-DD HH:MM, as the document states it; empty if it does not.
@@ -348,4 +356,18 @@ pub struct NewFinding {
 pub struct NewRectification {
     /// What was done.
     pub action: String,
+}
+
+/// Each name is a calling AE title, a manufacturer or a model name.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct AlgorithmChange {
+    #[serde(default)]
+    pub add: Vec<String>,
+    #[serde(default)]
+    pub remove: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct Algorithms {
+    pub names: Vec<String>,
 }

@@ -239,6 +239,9 @@ pub struct OrderCheck {
 pub struct Candidate {
     pub study_uid: String,
     pub recognisable: bool,
+    /// It had a report, and now has none. Only an order check finds this out.
+    #[serde(default)]
+    pub report_withdrawn: bool,
     /// Why not; empty if it is recognisable.
     pub reasons: Vec<Obstacle>,
     /// The reasons in words.
@@ -482,6 +485,8 @@ pub struct RecallNotice {
     pub holder_name: String,
     pub study_uid: String,
     pub study_date: String,
+    /// The modality and the description.
+    pub examination: String,
     /// As the study named the patient when it was disclosed.
     pub patient_name: String,
     /// The identifier that it was fetched for, if its working copy was still here.

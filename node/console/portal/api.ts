@@ -42,6 +42,8 @@ export interface Study {
   series: Series[];
   reports: Report[];
   report_withdrawn: boolean;
+  /** Changes when a report or an image is taken out of the study. */
+  edition: number;
   download_bytes: number;
 }
 
@@ -86,9 +88,10 @@ async function request(method: string, path: string, body?: object): Promise<Res
     const response = await send(method, path, body);
     if (response.ok) return response;
     // A proxy answers with pages of its own.
-    const { code = 'unavailable', attempts_left }: { code?: string; attempts_left?: number } = await response.json().catch(() => ({}));
+    const { code = 'unavailable', reason, attempts_left }: { code?: string; reason?: string; attempts_left?: number } =
+      await response.json().catch(() => ({}));
     if (code === 'no_session') sessionEnded?.();
-    if (method !== 'GET' || attempt >= (ATTEMPTS_MAX.get(code) ?? 1)) throw new Problem(code, attempts_left);
+    if (method !== 'GET' || attempt >= (ATTEMPTS_MAX.get(code) ?? 1)) throw new Problem(reason ?? code, attempts_left);
     await new Promise(resolve => setTimeout(resolve, RETRY_MS));
   }
 }

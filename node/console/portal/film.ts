@@ -8,23 +8,31 @@ import { imageCount, Viewer } from './viewer';
 
 type Tab = 'report' | 'images' | 'share' | 'accesses';
 
-export function showFilm(session: Session, leave: () => void): void {
+let shownEdition: number | undefined;
+
+export const isOutdated = (edition?: number): boolean => shownEdition !== undefined && shownEdition !== edition;
+
+/** `isRevised` says that it replaces an outdated page. */
+export function showFilm(session: Session, leave: () => void, isRevised = false): void {
+  shownEdition = undefined;
   const path = `studies/${session.study}`;
   const load = (): Promise<Study> => call('GET', path);
   const draw = (study: Study): Child[] => {
-    showTabs(session, study, leave);
+    shownEdition = study.edition;
+    showTabs(session, study, leave, isRevised);
     return [];
   };
   show(() => ({ title: 'film', leave, content: [loaded(load, draw)] }));
 }
 
-function showTabs(session: Session, study: Study, leave: () => void): void {
+function showTabs(session: Session, study: Study, leave: () => void, isRevised: boolean): void {
   const path = `studies/${session.study}`;
   const isExpert = session.role === 'expert';
   const [viewer, links] = [new Viewer(path, study, session.sharing_id), new ExpertLinks(path)];
   const tabs: Tab[] = isExpert ? ['report', 'images'] : ['report', 'images', 'share', 'accesses'];
   const contents: Record<Tab, () => Child[]> = {
     report: () => [
+      isRevised && el('p', 'warning', t('revised')),
       isExpert && el('p', 'note', t('expertNote', { time: formatTime(session.expires) })),
       summary(study, isExpert, () => open('images')),
       study.report_withdrawn && el('p', 'warning', t('reportWithdrawn')),

@@ -4,17 +4,19 @@
 import { call, msUntil, onSessionEnd, Problem, type Session } from './api';
 import { type ConsentSession, showConsents } from './consent';
 import { askCode, inviteExpert, showExpertClosed, showMessage } from './entry';
-import { showFilm } from './film';
+import { isOutdated, showFilm } from './film';
 import { discardFrames } from './frames';
 import './portal.css';
-import { t } from './text';
+import { explain, t } from './text';
 
 const STORAGE_KEY = 'tessera.opened';
 const EXPIRY_CHECK_MS = 1000;
+const WATCH_MS = 3000;
 
 const [, kind, token = ''] = /^#([fec])=([\w.-]+)/.exec(location.hash) ?? [];
 const sessionPath = kind === 'c' ? 'consent-session' : 'session';
 let current: Session | ConsentSession | undefined;
+let isWatching = false;
 
 /** A family may open several links on one phone. The cookie is the last one's, so a tab resumes only its own session. */
 const identityOf = (session: Session | ConsentSession): string =>
@@ -32,7 +34,7 @@ function withStorage<T>(use: (storage: Storage) => T): T | undefined {
 function begin(session: Session | ConsentSession): void {
   current = session;
   withStorage(storage => storage.setItem(STORAGE_KEY, identityOf(session)));
-  onSessionEnd(expire);
+  onSessionEnd('study' in session ? () => void watchFilm(true) : expire);
   if ('study' in session) showFilm(session, signOut);
   else showConsents(session, signOut);
 }
@@ -42,11 +44,28 @@ function end(reason?: Problem): void {
   withStorage(storage => storage.removeItem(STORAGE_KEY));
   onSessionEnd(undefined);
   discardFrames();
-  if (kind === 'e') showExpertClosed();
+  if (reason && reason.code !== 'no_session') showMessage('film', () => explain(reason));
+  else if (kind === 'e') showExpertClosed();
   else enter(reason);
 }
 
 const expire = (): void => end(new Problem('no_session'));
+
+/** Takes a film off the screen once it is closed or corrected. Asking does not prolong the session. */
+async function watchFilm(wasRefused = false): Promise<void> {
+  const session = current;
+  if (!session || !('study' in session) || (!wasRefused && (isWatching || document.hidden))) return;
+  isWatching = true;
+  const film = await call<{ state: string; edition?: number }>('GET', 'session/state').catch(() => undefined);
+  isWatching = false;
+  if (session !== current) return;
+  if (film?.state === 'suspended' || film?.state === 'closed') end(new Problem(film.state));
+  else if (wasRefused || film?.state === 'ended') expire();
+  else if (film && isOutdated(film.edition)) {
+    discardFrames();
+    showFilm(session, signOut, true);
+  }
+}
 
 /** The page is cleared even if the node cannot be told. */
 function signOut(): void {
@@ -77,4 +96,5 @@ document.addEventListener('visibilitychange', async () => {
   if (session && current && identityOf(session) !== identityOf(current)) expire();
 });
 setInterval(() => current && msUntil(current.expires) <= 0 && expire(), EXPIRY_CHECK_MS);
+setInterval(() => void watchFilm(), WATCH_MS);
 void start();

@@ -48,6 +48,7 @@ const TEXT = {
     '医院已撤回本次检查的一份报告。此前查看或保存的报告请勿再使用，以本页为准；如有疑问请联系医院。',
     'The hospital has withdrawn a report of this study. Rely only on this page, not on what you read or saved earlier.',
   ],
+  revised: ['医院刚刚更正了本次检查，页面已更新。', 'The hospital has just corrected this examination, and the page is updated.'],
   noReport: ['暂无报告。请稍后再来查看，或咨询医院服务台。', "There is no report yet. Look again later, or ask at the hospital's desk."],
   unreadableReport: ['此报告无法在这里显示，请到医院服务台领取。', "This report cannot be shown here. Ask for it at the hospital's desk."],
   savePdf: ['下载 PDF 报告', 'Download the PDF report'],
@@ -140,6 +141,18 @@ const TERMS = {
     wrong_code: ['访问码不正确，还可以尝试 {count} 次。如访问码丢失，请到医院服务台补办。', "Wrong access code. Attempts left: {count}. If you lost it, ask at the hospital's desk."],
     locked: ['访问码输错次数过多，已被锁定。请携带身份证件到医院服务台解锁。', "Locked after too many wrong codes. Take your ID to the hospital's desk to have it unlocked."],
     not_found: ['此链接无效、已过期或已被撤销。请携带身份证件到医院服务台重新领取。', "This link is not valid, has expired or was revoked. Take your ID to the hospital's desk for a new one."],
+    suspended: [
+      '医院正在核对本次检查，暂时无法查看，此前看到的内容请暂勿使用。请保留此链接，稍后再试；如急需，请咨询医院服务台。',
+      "The hospital is checking this examination. Do not rely on what you saw for now. Keep this link and try again later, or ask at the hospital's desk.",
+    ],
+    closed: [
+      '医院已更正或停止提供本次检查。此前查看或保存的内容，请先向医院服务台核实后再使用。',
+      "The hospital has corrected this examination or stopped sharing it. Ask at its desk before you rely on what you saw or saved.",
+    ],
+    unconfirmed: [
+      '医院影像系统暂时无法确认本次检查。链接仍然有效，请稍后再试。',
+      "The hospital's imaging system cannot confirm this examination at the moment. Your link is still valid; try again later.",
+    ],
     no_session: ['本次访问已结束，请重新输入访问码。', 'This visit has ended. Enter the access code again.'],
     offline: ['网络连接中断，请检查网络后重试。如仍无法打开，请到医院服务台求助。', "The connection was lost. Check your network and try again, or ask at the hospital's desk."],
     busy: ['访问人数较多，请稍后重试。', 'The service is busy. Try again in a moment.'],

@@ -144,6 +144,9 @@ fn print_candidate(it: &Candidate) {
     say!("{:<10} {}: {verdict}", it.study_date, it.site_name);
     say!("           {}", it.study_uid);
     it.assessment.iter().for_each(|assessment| say!("           {}", assessment_text(assessment)));
+    if it.report_withdrawn {
+        say!("           - its report was withdrawn");
+    }
     it.explanations.iter().for_each(|why| say!("           - {why}"));
 }
 
@@ -193,7 +196,15 @@ pub(super) fn print_decision(it: &RecognitionDecision) {
 }
 
 fn print_recall(it: &RecallNotice) {
-    say!("{}  {} {} at {} ({})", it.id, it.patient_name, it.study_date, it.holder_name, it.study_uid);
+    say!(
+        "{}  {} {} {} at {} ({})",
+        it.id,
+        it.patient_name,
+        it.study_date,
+        it.examination,
+        it.holder_name,
+        it.study_uid
+    );
     say!("  {}: {}; fetched by {}", it.time, it.explanation, it.users.join(", "));
     if it.exported {
         say!("  it was sent to a device of this hospital: correct it there too");

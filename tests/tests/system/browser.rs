@@ -7,11 +7,13 @@
 mod access;
 mod cloud_film;
 mod consultation;
+mod corrections;
 mod desk;
 mod devices;
 mod hl7;
 mod oidc;
 mod recognition;
+mod storage;
 
 use std::collections::BTreeMap;
 use std::process::Command;

@@ -173,6 +173,10 @@ fn a_his_is_admitted_by_token_or_jwt_and_never_by_a_session() {
         assert_eq!(statuses.map(|reply| reply.status), [expected; 3], "{:?}", client.options);
     }
 
+    let officer = Client::new_user(&node, "officer", &["--role", "privacy-officer"]);
+    assert_eq!(crate::devices::refused(&officer, RESIDENTS[0]), ["ward@token"]);
+    assert_eq!(officer.post("/api/v1/audit/search", &json!({"patient": "张试一"})).code(), "request.invalid_field");
+
     let audience = format!("{BASE_URL}{SIGN}");
     for algorithm in ["ES384", "RS384"] {
         let client = signer.client(&node, algorithm, &json!({"aud": audience}));

@@ -237,3 +237,10 @@ fn send_over_tls(node: &Node, scratch: &Scratch, study: &str) {
     }
     assert_eq!(files_below(&secure.folder).len(), 1);
 }
+
+/// The users whose refusals are audited under a patient.
+pub fn refused(officer: &Client, patient: &str) -> Vec<String> {
+    let trail = officer.post("/api/v1/audit/search", &json!({"patient": patient})).json();
+    let records = trail["items"].as_array().expect("records").iter().filter(|it| it["action"] == "access_refused");
+    records.map(|it| it["user"].as_str().expect("a user").to_owned()).collect()
+}

@@ -12,6 +12,7 @@ use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::validity::OnScreen;
 
 use super::RequestContext;
 
@@ -49,6 +50,16 @@ pub trait Federated: Send + Sync + 'static {
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;
     /// Why an own study that was opened as this patient's must no longer be sent.
     fn own_closed(&self, _study: &str, _patient: &LocalPatient) -> anyhow::Result<Option<Closed>> {
+        Ok(None)
+    }
+
+    /// Identifies what a page is given of a study, for [`Self::why_outdated`].
+    fn stamp(&self, _study: &str, _given: OnScreen<'_>) -> anyhow::Result<Option<String>> {
+        Ok(None)
+    }
+
+    /// Why the page with this stamp must stop showing the study.
+    fn why_outdated(&self, _study: &str, _stamp: &str) -> anyhow::Result<Option<Closed>> {
         Ok(None)
     }
 

@@ -23,6 +23,7 @@ mod priors;
 mod proof;
 mod sharing;
 pub mod testing;
+mod watch;
 
 use std::sync::Arc;
 
@@ -40,10 +41,11 @@ use crate::headers::HeaderCache;
 
 pub use error::{AccessError, CopyUnavailable};
 pub use federated::Federated;
-pub use preview::{ArrivalStatus, Listed};
+pub use preview::Listed;
 pub use priors::{PRIORS_MAX, PriorsGap};
 pub use proof::StudyAccess;
 pub use tessera_api::HolderRefused;
+pub use watch::ArrivalStatus;
 
 /// The access checks of one node. All gateways share one instance, and with it the lookup cache.
 #[derive(Clone)]
@@ -56,6 +58,8 @@ pub struct Access {
     caller: Option<Caller>,
     /// There, the user whom the request names.
     claimed_user: String,
+    /// Whether the request's token is still valid, if it has one.
+    credential: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }
 
 /// What a requester states about a request. The holder decides a fetch on these values. Empty text means not stated.
@@ -89,6 +93,7 @@ impl Access {
             lookups: Arc::default(),
             headers: Arc::default(),
             caller: None,
+            credential: None,
             claimed_user: String::new(),
         })
     }
@@ -101,6 +106,11 @@ impl Access {
     /// The same checks, audited under the name that a request states where nobody signs in.
     pub fn for_claimed_user(&self, user: &str) -> Arc<Self> {
         Arc::new(Self { claimed_user: user.to_owned(), ..self.clone() })
+    }
+
+    /// The same checks, whose proofs end once `is_valid` is false.
+    pub fn while_valid(&self, is_valid: impl Fn() -> bool + Send + Sync + 'static) -> Arc<Self> {
+        Arc::new(Self { credential: Some(Arc::new(is_valid)), ..self.clone() })
     }
 
     /// The checks for a DICOM device.
@@ -116,6 +126,7 @@ impl Access {
             lookups,
             headers,
             caller: Some(caller.clone()),
+            credential: None,
             claimed_user: String::new(),
         })
     }

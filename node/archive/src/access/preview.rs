@@ -7,15 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Serialize;
 use tessera_clinical::facts::is_report;
 use tessera_federation::wire::v1::{Manifest, ManifestObject};
 use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_site::catalogue::{self, Description, ObjectRecord, SeriesRecord};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::presence::{Extent, Presence};
-use super::{Access, AccessError, CopyUnavailable, RequestContext, StudyAccess};
+use super::{Access, AccessError, CopyUnavailable, StudyAccess};
 use crate::arrivals::{Arrival, Interrupted};
 use crate::headers::{Header, Received};
 
@@ -28,31 +26,6 @@ pub struct Listed {
     pub record: ObjectRecord,
     /// `None` if the object is stored.
     pub header: Option<Header>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ArrivalState {
-    Complete,
-    Arriving,
-    Interrupted,
-    Closed,
-    Absent,
-}
-
-/// How much of a study is here. The counts are 0 unless it is arriving or interrupted.
-#[derive(Serialize)]
-pub struct ArrivalStatus {
-    state: ArrivalState,
-    objects_here: u32,
-    objects_total: u32,
-}
-
-impl ArrivalStatus {
-    /// Whether the study is incomplete, and some of it can be viewed.
-    pub fn is_partly_here(&self) -> bool {
-        self.objects_here > 0
-    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,24 +45,6 @@ struct Reading {
 }
 
 impl Access {
-    pub async fn arrival_status(
-        self: &Arc<Self>,
-        study: &str,
-        context: &RequestContext,
-    ) -> Result<ArrivalStatus, AccessError> {
-        let without_counts = |state| Ok(ArrivalStatus { state, objects_here: 0, objects_total: 0 });
-        let proof = match self.presence_of(study, context, Extent::Preview).await? {
-            Presence::Open(proof) => proof,
-            Presence::Closed(_) => return without_counts(ArrivalState::Closed),
-            Presence::Absent => return without_counts(ArrivalState::Absent),
-        };
-        let Some(copy) = proof.incomplete().cloned() else { return without_counts(ArrivalState::Complete) };
-        let state = if self.federated.is_running(study) { ArrivalState::Arriving } else { ArrivalState::Interrupted };
-        let objects_total = copy.study.objects;
-        let objects_here = self.blocking(move |access| Ok(copies::received(access.view(), &copy.id)?)).await?;
-        Ok(ArrivalStatus { state, objects_here, objects_total })
-    }
-
     /// Waits until an instance is stored, so that [`Access::objects`] finds it.
     pub async fn await_instance(
         self: &Arc<Self>,

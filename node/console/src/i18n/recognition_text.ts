@@ -32,7 +32,9 @@ export const RECOGNITION_TEXT = {
   validUntil: ['Valid until {date}', '有效期至 {date}'],
   wasValidUntil: ['Was valid until {date}', '有效期已于 {date} 截止'],
   ungraded: ['Not graded', '未评级'],
-  withoutReport: ['No report', '无报告'],
+  withoutReport: ['No current report', '无有效报告'],
+  itsReportWithdrawn: ['Report withdrawn', '报告已撤回'],
+  recalledStudy: ['Examination', '检查项目'],
   openImages: ['Open images', '调阅图像'],
 
   // Decisions
@@ -92,7 +94,9 @@ export const RECOGNITION_TEXT = {
   report: ['Report', '报告'],
   reportsOf: ['Report: {study}', '报告：{study}'],
   readReport: ['Read report', '查看报告'],
-  noReport: ['This study has no report.', '该检查暂无报告。'],
+  noReport: ['This study has no report: none was written yet, or it was withdrawn.', '该检查暂无报告：尚未出具，或已被撤回。'],
+  reportClosed: ['The report is no longer shown', '报告已停止显示'],
+  reportUnchecked: ['Cannot check whether this report has been corrected or withdrawn.', '暂时无法确认该报告是否已被更正或撤回。'],
   reportUnreadable: ['This report cannot be shown. Ask the holding hospital for it.', '该报告无法显示，请向影像所在医院索取。'],
   savePdf: ['Download PDF', '下载 PDF 报告'],
   attachReport: ['Attach report', '添加报告'],

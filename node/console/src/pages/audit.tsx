@@ -9,6 +9,7 @@ import { PagedTable, usePages } from '../components/table';
 import { download } from '../download';
 import { formatTime, halfWidth } from '../format';
 import { useText } from '../i18n';
+import { translateDetail } from '../i18n/details';
 
 /** `id` differs for each search, so that repeating one reads again. */
 interface Search {
@@ -22,6 +23,7 @@ export function Audit() {
   const { t } = useText();
   const [search, setSearch] = useState<Search>({ body: {}, id: 0 });
   const [list, setList] = useState<List>('audit');
+  const [isName, setIsName] = useState(false);
   const verify = useMutation({ mutationFn: () => call(api.POST('/audit/verification')) });
   const exportList = useMutation({
     mutationFn: () => call(api.POST(`/${list}/export`, { body: search.body, parseAs: 'blob' })),
@@ -32,7 +34,10 @@ export function Audit() {
     event.preventDefault();
     const values = new FormData(event.currentTarget);
     const text = (name: string) => halfWidth(String(values.get(name)));
-    setSearch({ body: { patient: text('patient'), user: text('user') }, id: search.id + 1 });
+    // The trail has no names, so a search for one would wrongly show that nobody saw the patient.
+    const lacksNumber = /^[^\d:]+$/.test(text('patient').trim());
+    setIsName(lacksNumber);
+    if (!lacksNumber) setSearch({ body: { patient: text('patient'), user: text('user') }, id: search.id + 1 });
   }
 
   const tabs = [
@@ -45,13 +50,14 @@ export function Audit() {
         <Input name="patient" aria-label={t('patientId')} placeholder={t('patientId')} />
         <Input name="user" aria-label={t('userName')} placeholder={t('userName')} />
         <Button type="primary" htmlType="submit">{t('search')}</Button>
-        <Button loading={exportList.isPending} onClick={() => exportList.mutate()}>{t('exportCsv')}</Button>
+        <Button disabled={isName} loading={exportList.isPending} onClick={() => exportList.mutate()}>{t('exportCsv')}</Button>
         <Button loading={verify.isPending} onClick={() => verify.mutate()}>{t('verify')}</Button>
       </form>
       <Failure error={exportList.error} />
       <Failure error={verify.error} />
       {verify.data && <Verification result={verify.data} />}
-      <Tabs destroyOnHidden items={tabs} activeKey={list} onChange={key => setList(key as List)} />
+      {isName ? <Notice type="warning" title={t('auditNeedsId')} />
+        : <Tabs destroyOnHidden items={tabs} activeKey={list} onChange={key => setList(key as List)} />}
     </>
   );
 }
@@ -82,13 +88,10 @@ function Identifiers({ of: [first, ...others] }: { of: string[] }) {
 }
 
 function Trail({ search }: { search: Search }) {
-  const { term, explain } = useText();
-  // A detail is a holder's reason, or begins with a fixed phrase.
-  const detail = (text: string) => term(
-    'reason',
-    /^for [\w-]+: ([\w-]+): /.exec(text)?.[1] ?? '',
-    text.replace(/^.*?(?=: | for |$)/, start => term('auditDetail', start)),
-  );
+  const text = useText();
+  const { t, term, explain } = text;
+  // A detail may be a holder's reason.
+  const detail = (stored: string) => term('reason', /^for [\w-]+: ([\w-]+): /.exec(stored)?.[1] ?? '', translateDetail(text, stored));
   const pages = usePages(['audit', search], params => call(api.POST('/audit/search', { params, body: search.body })));
   return (
     <PagedTable
@@ -97,7 +100,7 @@ function Trail({ search }: { search: Search }) {
       columns={[
         ['time', row => formatTime(row.time)],
         ['user', row => row.user || '—'],
-        ['role', row => term('role', row.role ?? '')],
+        ['role', row => (row.role === 'patient' ? t('patient') : term('role', row.role ?? ''))],
         ['action', row => term('action', row.action === 'listed' && !row.patient.length ? 'listed_unnamed' : row.action)],
         ['patient', row => <Identifiers of={row.patient} />],
         ['detail', row => <div className="prose"><p>{detail(row.detail)}</p><p className="muted">{row.study}</p></div>],

@@ -74,7 +74,9 @@ impl Admission {
         }
         // The gate goes first even for a JWT: a node that has lost its accounts, for example, refuses everybody.
         let admitted = self.gate.check(Permission::OrderChecks, &request.method, &credentials);
-        if matches!(admitted, Err(AuthError::Forbidden)) {
+        // A hook's refusal is recorded with the patient in its body.
+        let is_hook = !request.method.is_safe() && !request.uri.path().ends_with("/feedback");
+        if matches!(admitted, Err(AuthError::Forbidden)) && !is_hook {
             self.gate.record_forbidden(&request.method, &request.uri, &credentials, &serde_json::Value::Null);
         }
         match (admitted, jwt, &self.verifier) {
@@ -89,6 +91,12 @@ impl Admission {
             }
             (admitted, ..) => Ok(admitted?.map(|(_, caller)| caller)),
         }
+    }
+
+    /// The program behind a request, if its token is valid but lacks the permission.
+    pub fn forbidden(&self, headers: &HeaderMap) -> Option<Caller> {
+        let program = self.site.users.tokens.authenticate(bearer_token(headers)?).ok()?;
+        Permission::OrderChecks.role_of(&program).is_none().then(|| program.caller())
     }
 
     fn moment(&self) -> Moment {

@@ -129,6 +129,7 @@ impl Cards {
             facts.extend(until.map(|day| format!("{} {day}", language.pick("有效期至", "valid until"))));
             facts.extend(assessment.has_report.then(|| language.pick("有报告", "with a report").to_owned()));
         }
+        facts.extend(study.report_withdrawn.then(|| language.pick("报告已撤回", "report withdrawn").to_owned()));
         facts.extend(study.reasons.iter().map(|code| language.obstacle(code.into()).to_owned()));
         facts.retain(|fact| !fact.is_empty());
         escaped(&facts.join(language.pick("，", ", ")))

@@ -18,7 +18,7 @@ mod side;
 use std::sync::Arc;
 
 use axum::extract::rejection::JsonRejection;
-use axum::extract::{Path, State};
+use axum::extract::{FromRequest, Path, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -26,6 +26,7 @@ use serde_json::{Value, json};
 use tessera_api::recognition::{CatalogueApi, RecognitionCatalogue};
 use tessera_base::config::CdsConfig;
 use tessera_services::Node;
+use tessera_site::features::audit::Concerning;
 
 use self::admission::{Admission, Client};
 use self::cards::Cards;
@@ -98,13 +99,30 @@ async fn discover(State(gateway): State<Arc<Gateway>>, _: Client, headers: Heade
     Json(json!({"services": Hook::ALL.map(service)}))
 }
 
+/// Audits a hook that lacks the permission, under the patient whom it names.
+async fn record_forbidden(gateway: &Gateway, request: Request) {
+    let Some(caller) = gateway.admission.forbidden(request.headers()) else { return };
+    let (site, reason) = (&gateway.node.site, format!("auth.forbidden: POST {}", request.uri().path()));
+    let issuer = &site.base.config.site_or_default(caller.site.as_str()).issuer;
+    let hook = Json::<HookRequest>::from_request(request, &()).await.ok();
+    let patient = hook.and_then(|it| patient::identify(it.patient(), it.patient_id(), &gateway.config, issuer).ok());
+    site.users.audit.record_refusal(&caller, &patient.map_or(Concerning::Nobody, Concerning::Patient), &reason);
+}
+
 async fn call(
     State(gateway): State<Arc<Gateway>>,
-    client: Client,
+    client: Result<Client>,
     Path(service): Path<String>,
     headers: HeaderMap,
-    body: Body<HookRequest>,
+    request: Request,
 ) -> Result<Json<Value>> {
+    let (client, body) = match client {
+        Ok(client) => (client, Json::<HookRequest>::from_request(request, &()).await),
+        Err(refusal) => {
+            record_forbidden(&gateway, request).await;
+            return Err(refusal);
+        }
+    };
     let (hook, request) = (hook_of(&service)?, parsed(body)?);
     let resolves = |text: &str| client.operations.resolves_order(text);
     let orders: Vec<_> = request.orders(hook)?.into_iter().filter_map(|order| orders::read(order, resolves)).collect();

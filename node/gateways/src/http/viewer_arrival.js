@@ -1,5 +1,52 @@
 
-// Marks a study that has not arrived completely. The node is asked about each study whose series the viewer has listed.
+// Returns a function that covers the whole viewer and says why, or removes the cover if it gets no reason.
+window.tesseraCover = () => {
+  /** @type {Record<string, string[]>} */
+  const reasons = {
+    moved: ['该检查已改归其他患者，请勿用于本患者的诊疗。', 'The study has been moved to another patient. Do not use it for this one.'],
+    withdrawn: ['影像所在医院已撤回或更正该检查，请勿依据此前看到的内容诊疗。', 'Its hospital has withdrawn or corrected the study. Do not rely on what you saw.'],
+    'in-doubt': ['该检查可能属于他人，正在核对患者身份。', 'The study may belong to another patient, and is under review.'],
+    unlinked: ['患者档案的合并或关联已撤销，该检查可能属于他人。', 'A link between patient records was undone, so the study may belong to another patient.'],
+    revised: ['部分图像或报告已撤除，或患者信息已更正，请重新调阅。', 'Images or reports were removed, or patient details corrected. Open the study again.'],
+    'report-withdrawn': ['该检查的报告已撤回，请勿再引用其结论，并请重新调阅。', 'A report was withdrawn. Do not rely on its conclusion, and open the study again.'],
+    revoked: ['患者已撤回授权。', 'The patient has withdrawn consent.'],
+    expired: ['本次调阅已失效，请在控制台重新调阅。', 'This copy is no longer valid. Open the study again from the console.'],
+    restricted: ['您对该检查的调阅权限已终止。', 'Your access to this study has ended.'],
+    'signed-out': ['登录已失效。在控制台重新登录后可继续查看。', 'Your session has ended. Sign in to the console again to continue.'],
+    absent: ['本院当前无法显示该检查，请在控制台重新调阅。', 'The study is not available here. Open it again from the console.'],
+  };
+  const cover = document.createElement('dialog');
+  cover.id = 'tessera-closed';
+  cover.setAttribute('role', 'alertdialog');
+  cover.style.cssText = `position: fixed; inset: 0; z-index: 2147483647; width: 100vw; height: 100vh; max-width: none;
+    max-height: none; margin: 0; padding: 24px; box-sizing: border-box; border: 8px solid #c62828; display: grid; gap: 28px;
+    place-content: center; justify-items: center; background: #111; color: #fff; text-align: center;
+    white-space: pre-line; font: 20px/1.6 sans-serif`;
+  const [title, text, again] = ['h1', 'p', 'a'].map(name => cover.appendChild(document.createElement(name)));
+  title.style.cssText = 'font-size: 28px; font-weight: 600; color: #ff8a80';
+  again.style.cssText = 'padding: 6px 20px; border: 1px solid; border-radius: 6px';
+  again.textContent = '重新加载 Reload';
+
+  /** @param {string | undefined} reason @param {boolean} isOther The address does not name the study. @param {string} address */
+  return (reason, isOther, address) => {
+    if (!reason) {
+      cover.close();
+      return cover.remove();
+    }
+    const lines = (reasons[reason] ?? reasons.restricted).join('\n');
+    const heading = isOther
+      ? '本窗口打开过的另一项检查已停止显示\nAnother study that was opened in this window is no longer shown'
+      : '影像已停止显示\nThe images are no longer shown';
+    if (cover.open && text.textContent === lines && title.textContent === heading) return;
+    [title.textContent, text.textContent] = [heading, lines];
+    again.setAttribute('href', address);
+    if (cover.open) return;
+    document.documentElement.append(cover);
+    cover.showModal();
+  };
+}
+
+// Returns a function that marks the studies that have not arrived completely, or whose state is unknown.
 function tesseraArrivalBanner() {
   const banner = document.createElement('div');
   banner.id = 'tessera-arrival';
@@ -12,59 +59,88 @@ function tesseraArrivalBanner() {
     arriving: count => `检查不完整：正在传输，已收到 ${count} 幅图像\nIncomplete study: ${count} images have arrived`,
     interrupted: count =>
       `检查不完整：传输已中断，已收到 ${count} 幅图像\nIncomplete study: the transfer was interrupted at ${count} images`,
-    closed: () => '调阅权限已终止，不能再读取图像\nAccess to this study has ended',
+    unknown: () => '暂时无法确认该检查是否已被更正或撤回\nCannot check whether this study has been corrected or withdrawn',
   };
-  const statuses = new Map();
-  let page = window.location.search;
-  let isPolling = false;
+  /** @param {{ state: string, objects_here: number, objects_total: number }[]} statuses */
+  return statuses => {
+    const marked = statuses.filter(status => status.state in texts);
+    if (!marked.length) return banner.remove();
+    const isInterrupted = marked.some(status => status.state === 'interrupted');
+    Object.assign(banner.style, isInterrupted ? { background: '#c62828', color: '#fff' } : { background: '#ffd54a', color: '#000' });
+    banner.textContent = [...new Set(marked.map(it => texts[it.state](`${it.objects_here}/${it.objects_total}`)))].join('\n');
+    document.documentElement.append(banner);
+  };
+}
+
+// Polls the node about each study that the viewer has opened. OHIF keeps their images until the page is reloaded, and shows
+// them again without asking, so a study stays watched and a closed one keeps the viewer covered.
+function tesseraWatchStudies() {
+  const TIMEOUT_MS = 15_000;
+  const [cover, banner, studies] = [tesseraCover(), tesseraArrivalBanner(), new Map()];
+  let [address, isSignedOut, isInUse] = [new URL(window.location.href), false, false];
+  const isNotFound = () => window.location.pathname.startsWith('/notfound');
+
+  /** The studies in the address. OHIF drops them when it cannot open one. */
+  function named() {
+    if (!isNotFound()) address = new URL(window.location.href);
+    const lists = [...address.searchParams].filter(([name]) => name.toLowerCase() === 'studyinstanceuids');
+    return lists.flatMap(([, uids]) => uids.split(',')).filter(uid => /^[\d.]+$/.test(uid));
+  }
 
   function show() {
-    const marked = [...statuses.values()].filter(status => status.state in texts);
-    if (!marked.length) return banner.remove();
-    const isArriving = marked.every(status => status.state === 'arriving');
-    Object.assign(banner.style, isArriving ? { background: '#ffd54a', color: '#000' } : { background: '#c62828', color: '#fff' });
-    banner.textContent = marked.map(it => texts[it.state](`${it.objects_here}/${it.objects_total}`)).join('\n');
-    document.documentElement.append(banner);
+    const [all, current] = [[...studies.values()], named()];
+    const closed = all.filter(it => it.state === 'closed');
+    const [own, other] = [closed.find(it => current.includes(it.uid)), closed.find(it => it.stamp)];
+    const otherwise = isSignedOut ? 'signed-out' : isNotFound() ? 'absent' : undefined;
+    cover(own || other ? (own ?? other).reason ?? 'restricted' : otherwise, !own && !!other, address.href);
+    banner(all.filter(it => it.page === address.search || current.includes(it.uid)));
   }
 
-  function forgetOtherPages() {
-    if (page !== window.location.search) statuses.clear();
-    page = window.location.search;
-  }
-
-  /** @param {string} study */
-  async function ask(study) {
-    const status = await fetch(`/dicom-web/studies/${study}/arrival`, { headers: { 'Tessera-Background': '1' } })
-      .then(answer => (answer.ok ? answer.json() : null))
-      .catch(() => null);
-    const last = statuses.get(study);
-    if (!last) return;
-    // A marked study loses its mark only by becoming complete.
-    if (status && (status.state !== 'absent' || !(last.state in texts))) statuses.set(study, status);
-    else if (status) last.state = 'closed';
-    else if (last.state === 'arriving') last.state = 'interrupted';
-  }
-
-  async function poll() {
-    if (isPolling) return;
-    isPolling = true;
-    forgetOtherPages();
-    await Promise.all([...statuses].filter(([, status]) => status.state !== 'complete').map(([study]) => ask(study)));
+  /** @param {string} uid */
+  async function ask(uid) {
+    const study = studies.get(uid) ?? studies.set(uid, { uid }).get(uid);
+    const isClosed = study.stamp && study.state === 'closed';
+    // The holder's recall may yet explain what the ledger has closed.
+    if (study.isAsking || (isClosed && !['revised', 'withdrawn'].includes(study.reason))) return;
+    // Scrolling through loaded images sends no request, so the poll after it counts as the user's.
+    const [headers, abort] = [new Headers(isInUse ? [] : [['Tessera-Background', '1']]), new AbortController()];
+    [study.isAsking, isInUse] = [true, false];
+    setTimeout(() => abort.abort(), TIMEOUT_MS);
+    const path = `/dicom-web/studies/${uid}/arrival${study.stamp ? `?stamp=${study.stamp}` : ''}`;
+    const answer = await fetch(path, { headers, signal: abort.signal }).catch(() => null);
+    const status = answer?.ok ? await answer.json().catch(() => null) : null;
+    if (status || answer?.status === 401) isSignedOut = !status;
+    // An incomplete study loses its mark only by becoming complete.
+    const isIncomplete = ['arriving', 'interrupted'].includes(study.state);
+    if (isClosed) study.reason = status?.reason ?? study.reason;
+    else if (answer?.status === 403) study.state = 'closed';
+    else if (status && !(isIncomplete && status.state === 'absent')) Object.assign(study, status, { stamp: study.stamp ?? status.stamp });
+    else if (study.stamp) study.state = isIncomplete ? 'interrupted' : 'unknown';
+    study.isAsking = false;
     show();
-    isPolling = false;
+  }
+
+  function poll() {
+    new Set([...named(), ...studies.keys()]).forEach(ask);
+    show();
   }
 
   const open = XMLHttpRequest.prototype.open;
   /** @param {unknown[]} options The method, the address and the rest. */
   XMLHttpRequest.prototype.open = function (...options) {
-    const study = /\/dicom-web\/studies\/([\d.]+)\/series(\?|$)/.exec(String(options[1]))?.[1];
-    if (study) {
-      forgetOtherPages();
-      if (!(statuses.get(study)?.state in texts)) statuses.set(study, {});
-      this.addEventListener('loadend', () => ask(study).then(show));
+    const uid = /\/dicom-web\/studies\/([\d.]+)\/series(\?|$)/.exec(String(options[1]))?.[1];
+    if (uid) {
+      ask(uid);
+      studies.get(uid).page = window.location.search;
+      this.addEventListener('loadend', () => ask(uid));
     }
     Reflect.apply(open, this, options);
   };
+  for (const input of ['pointerdown', 'keydown', 'wheel']) {
+    window.addEventListener(input, () => (isInUse = true), { capture: true, passive: true });
+  }
+  document.addEventListener('visibilitychange', poll);
   setInterval(poll, 1000);
+  poll();
 }
-tesseraArrivalBanner();
+tesseraWatchStudies();

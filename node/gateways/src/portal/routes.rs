@@ -35,6 +35,7 @@ pub struct Client(pub IpAddr);
 pub fn router() -> Router<Arc<Portal>> {
     Router::new()
         .route("/api/session", post(open_film).get(film_session).delete(close_film))
+        .route("/api/session/state", get(film_state))
         .route("/api/expert-session", post(open_expert_link))
         .route("/api/studies/{study}", get(summary))
         .route("/api/studies/{study}/instances/{item}/frames/{number}", get(frame))
@@ -136,6 +137,10 @@ async fn open_expert_link(
 async fn film_session(State(portal): Shared, headers: HeaderMap) -> Result<Response> {
     let visit = portal.service.resume(LinkKind::Film, cookie(&headers, LinkKind::Film))?;
     Ok(Json(shown::film_session(&visit)).into_response())
+}
+
+async fn film_state(State(portal): Shared, headers: HeaderMap) -> Result<Response> {
+    Ok(Json(portal.service.watch(cookie(&headers, LinkKind::Film))?).into_response())
 }
 
 fn close(portal: &Portal, headers: &HeaderMap, kind: LinkKind) -> Response {

@@ -35,6 +35,7 @@ pub struct Summary {
     series: Vec<Series>,
     reports: Vec<Report>,
     report_withdrawn: bool,
+    edition: usize,
     download_bytes: u64,
 }
 
@@ -134,7 +135,7 @@ impl Portal {
     }
 
     pub async fn summary(self: &Arc<Self>, visit: &Visit) -> Result<Summary> {
-        let film = visit.clone();
+        let (film, edition) = (visit.clone(), self.service.edition(&visit.link)?);
         let summarise = move |portal: &Self, archive: &Archive, objects| {
             let (StudyRecord { description: study, modalities, .. }, objects) =
                 (portal.service.study(&film)?, archive.with_current_reports(objects));
@@ -149,6 +150,7 @@ impl Portal {
                 modalities,
                 film_expires: rfc3339(film.link.expires_ms),
                 report_withdrawn: archive.has_withdrawn_report(&portal.service.study(&film)?)?,
+                edition,
                 series: series_of(&objects),
                 download_bytes: objects.iter().map(|object| object.size).sum(),
                 reports: archive.read_reports(objects).into_iter().filter_map(report_shown).collect(),

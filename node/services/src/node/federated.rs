@@ -15,7 +15,7 @@ use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
-use tessera_site::features::validity::{Ground, Viewer};
+use tessera_site::features::validity::{Ground, OnScreen, Viewer};
 use tessera_site::{Caller, Site};
 
 use super::Node;
@@ -87,6 +87,14 @@ impl Federated for Federation {
             (self.operations.caller(), Ground::Patient { study: study.into(), patient: patient.clone() });
         let viewer = if self.is_device { Viewer::Device(&caller) } else { Viewer::User(&caller) };
         Ok(self.site.disclosure.validity.check(viewer, &[ground])?)
+    }
+
+    fn stamp(&self, study: &str, given: OnScreen<'_>) -> anyhow::Result<Option<String>> {
+        Ok(Some(self.site.disclosure.copies.stamp(&self.operations.caller(), study, given)?))
+    }
+
+    fn why_outdated(&self, study: &str, stamp: &str) -> anyhow::Result<Option<Closed>> {
+        Ok(self.site.disclosure.copies.why_outdated(&self.operations.caller(), study, stamp)?)
     }
 
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool {

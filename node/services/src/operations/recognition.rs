@@ -37,11 +37,12 @@ impl RecognitionApi for Operations {
     async fn check_order(&self, query: OrderQuery) -> Result<OrderCheck> {
         let patient = self.patient(&query.patient);
         let caller = self.ordering_clinician(query.clinician.as_deref(), &patient).await?;
-        let check = self.answer(self.site.recognition.checks.check(&caller, &patient, &query.item).await)?;
+        let (check, withdrawn) =
+            self.answer(self.site.recognition.checks.check_with_withdrawals(&caller, &patient, &query.item).await)?;
         let names = self.item_names();
         let candidate =
             |it: &recognition::Candidate| self.candidate(&it.study, &it.obstacles, check.item.as_ref(), &names);
-        Ok(OrderCheck {
+        let mut shown = OrderCheck {
             state: check.state().into(),
             patient: check.patient.to_string(),
             item: check.item.as_ref().map(ordered_name),
@@ -51,7 +52,11 @@ impl RecognitionApi for Operations {
             as_of: time_text(check.as_of),
             starter_catalogue: names.is_starter(),
             prompt: check.prompt.map(|prompt| self.prompt_shown(prompt)).transpose()?,
-        })
+        };
+        for it in shown.candidates.iter_mut().chain(shown.prompt.iter_mut().flat_map(|it| &mut it.candidates)) {
+            it.report_withdrawn = withdrawn.iter().any(|record| record.to_string() == it.record);
+        }
+        Ok(shown)
     }
 
     async fn pending_prompts(&self) -> Result<Vec<Prompt>> {
@@ -97,6 +102,7 @@ impl RecognitionApi for Operations {
             holder_name: self.site_name(&it.recall.study.site),
             study_uid: it.recall.study.study_uid.to_string(),
             study_date: it.recall.label.study_date,
+            examination: it.recall.label.examination,
             patient_name: it.recall.label.patient_name,
             patient: it.patient.first().map(|it| it.reveal_command_form()),
             users: Vec::from_iter(it.users),
@@ -160,6 +166,7 @@ impl Operations {
         Candidate {
             study_uid: study.uid.to_string(),
             recognisable: obstacles.is_empty(),
+            report_withdrawn: false,
             reasons: obstacles.iter().map(|&it| it.into()).collect(),
             explanations: obstacles.iter().map(|it| it.explanation().into()).collect(),
             site: study.site.to_string(),
@@ -249,8 +256,7 @@ impl Operations {
 
     /// The status warnings about recognition, quality control and messages.
     pub fn recognition_warnings(&self) -> anyhow::Result<Vec<String>> {
-        const MESSAGE_DELAY_MS: u64 = 3_600_000;
-        let (site, now) = (&self.site, self.site.base.clock.now());
+        let site = &self.site;
         let mut warnings =
             Vec::from_iter(site.quality.standards.fault().map(|it| format!("{it}; see `tessera policy list`")));
         let alerts = site.recognition.alerts.open_count()?;
@@ -266,12 +272,6 @@ impl Operations {
         let overdue = assignments.filter(|it| self.is_overdue(it)).count();
         warnings.extend(
             (overdue > 0).then(|| format!("{overdue} rectification items are overdue; see `tessera peer-review list`")),
-        );
-        let late = site.exchange.messages.queued()?.into_iter().filter(|it| now.since(it.since) > MESSAGE_DELAY_MS);
-        let late: std::collections::BTreeSet<_> = late.map(|it| it.recipient().clone()).collect();
-        warnings.extend(
-            (!late.is_empty())
-                .then(|| format!("messages to {} have been undelivered for over an hour", joined(late, ", "))),
         );
         Ok(warnings)
     }

@@ -22,6 +22,7 @@ use tessera_site::catalogue::{self, ObjectRecord, StudyRecord, copies};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::features::reports::{DEFAULT_TITLE, Standing};
+use tessera_site::features::validity::OnScreen;
 use tokio::task::spawn_blocking;
 
 use super::catalogue::{decode_file, invalid_file};
@@ -55,7 +56,7 @@ fn shown((sop_instance_uid, document): StoredReport, standing: Standing) -> Repo
         Ok(Content::Pdf(bytes)) => (ReportFormat::Pdf, None, Some(BASE64.encode(&bytes))),
         Err(error) => (ReportFormat::Unreadable, Some(error.to_string()), None),
     };
-    Report { sop_instance_uid, format, standing: Some(standing.into()), title, author, time, text, pdf }
+    Report { sop_instance_uid, format, standing: Some(standing.into()), stamp: None, title, author, time, text, pdf }
 }
 
 /// The documents among a study's objects, the current reports first. Blocks for the disk.
@@ -70,6 +71,10 @@ fn documents(archive: &Archive, objects: Vec<ObjectRecord>) -> Vec<Report> {
 fn doctors_reports(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<Report> {
     objects.retain(|it| is_report(&it.description.sop_class));
     documents(archive, objects).into_iter().filter(|it| it.standing != Some(ReportStanding::NotAReport)).collect()
+}
+
+fn stamped(reports: Vec<Report>, stamp: Option<&str>) -> Vec<Report> {
+    reports.into_iter().map(|it| Report { stamp: stamp.map(str::to_owned), ..it }).collect()
 }
 
 impl Operations {
@@ -149,7 +154,8 @@ impl Operations {
         let context =
             RequestContext { patient: patient.trim().into(), purpose: purpose.unwrap_or_default(), user, holder };
         if let Some(proof) = Self::open_reports(access, study.trim(), &context).await? {
-            return Self::read_reports(access, proof).await;
+            let stamp = access.stamp(&proof)?;
+            return Ok(stamped(Self::read_reports(access, proof).await?, stamp.as_deref()));
         }
         self.fetch_reports(study.trim(), context).await.map_err(AccessError::FetchFailed)
     }
@@ -213,15 +219,20 @@ impl Operations {
         if guard.is_joining() {
             self.await_arriving_reports(study).await?;
         }
-        let copy = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
-            Ok(fetched) => fetched.copy,
-            failed => self.audited(&caller, &request, failed).await?.copy,
+        let (copy, disclosure) = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
+            Ok(fetched) => (fetched.copy, fetched.disclosure),
+            failed => self.audited(&caller, &request, failed).await.map(|it| (it.copy, it.disclosure))?,
         };
+        let stamp =
+            self.answer(self.site.disclosure.copies.stamp(&caller, study, OnScreen::Reports(&copy, disclosure)))?;
         let (about, detail) =
             (Concerning::Patient(request.patient), format!("{study} from {} for {}", copy.holder, request.purpose));
         self.answer(self.site.users.audit.record_access(&caller, Action::ReportRead, about, detail).await)?;
         let archive = self.archive.clone();
-        spawn_blocking(move || Ok(doctors_reports(&archive, copies::objects(archive.catalogue().view(), &copy, None)?)))
-            .await?
+        spawn_blocking(move || {
+            let objects = copies::objects(archive.catalogue().view(), &copy, None)?;
+            Ok(stamped(doctors_reports(&archive, objects), Some(&stamp)))
+        })
+        .await?
     }
 }

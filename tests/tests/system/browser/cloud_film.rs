@@ -17,7 +17,7 @@ const REPORT: &str =
     "影像所见：\n右肺上叶见一结节，直径<5 mm。<b>边缘光滑</b> &amp; <img src=x>\n\n诊断意见：\n测试报告，建议随访。";
 
 /// Hospital A has a portal under a path prefix, and B has none.
-fn hospitals() -> Federation {
+pub(super) fn hospitals() -> Federation {
     let scratch = Scratch::new();
     let seats = [ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)];
     let mut nodes: Vec<Node> = seats.map(|seat| Node::init(&scratch, seat)).into();

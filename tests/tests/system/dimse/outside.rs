@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tessera_tests::{A, ALLIANCE, B, Client, Federation, Node, Role, Scratch, Seat, free_port, objects, python};
 
 use super::{CLINIC, Workstation, append_config, client, request, values, with};
-use crate::devices::audited;
+use crate::devices::{audited, refused};
 use crate::send_to_pacs::{PATIENT, link};
 
 const OUTSIDE: &str = "2.25.1";
@@ -102,6 +102,7 @@ fn a_device_sees_another_sites_study_under_an_order_and_gets_it_once_a_user_has_
     check_hidden_copy(&federation, &clinician, &device);
 
     let officer = Client::new_user(node, "officer", &["--role", "privacy-officer"]);
+    assert!(refused(&officer, "B-7").contains(&"AE WS".to_owned()));
     assert_eq!(audited(&officer, "export"), ["C-MOVE to WS, 1 objects", "C-GET, 1 objects"]);
     let trail = officer.post("/api/v1/audit/search", &json!({"user": "li.wei"})).json();
     assert!(trail["items"].as_array().is_some_and(|items| items.iter().any(|it| it["action"] == "search")), "{trail}");

@@ -8,19 +8,16 @@ use tessera_tests::{Client, WORK_DEADLINE, large_object, objects, wait_until};
 
 use super::contents::frame_shape;
 use super::{Hospital, STUDY, id, image, refusal};
+use crate::devices::refused;
 
 const DAY_SECONDS: i32 = 86_400;
 
 /// A download whose client has read only the status line.
-fn stalled_download(hospital: &Hospital, patient: &Client, study: &str) -> (TcpStream, String) {
-    let mut stream = TcpStream::connect(("127.0.0.1", hospital.portal.port)).expect("a connection");
+fn stalled_download(port: u16, path: &str, credential: &str) -> (TcpStream, String) {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
     stream.set_read_timeout(Some(WORK_DEADLINE)).expect("a timeout");
-    let cookie = patient.options.last().expect("a cookie");
-    write!(
-        stream,
-        "GET /film/api/studies/{study}/download HTTP/1.1\r\nHost: it\r\nConnection: close\r\n{cookie}\r\n\r\n"
-    )
-    .expect("sent");
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{credential}\r\n\r\n")
+        .expect("sent");
     let mut status = [0; 12];
     stream.read_exact(&mut status).expect("an answer");
     (stream, String::from_utf8_lossy(&status[9..]).into_owned())
@@ -33,7 +30,8 @@ pub fn a_revocation_ends_a_download(hospital: &Hospital) {
     let patient = hospital.portal.open("session", &film);
     let frame = format!("studies/{study}/instances/{}/frames/10?size=200", large.sop_instance);
     assert_eq!(frame_shape(hospital, &patient, &frame), [200, 200, 1]);
-    let downloads = [(); 3].map(|()| stalled_download(hospital, &patient, study));
+    let (path, cookie) = (format!("/film/api/studies/{study}/download"), patient.options.last().expect("a cookie"));
+    let downloads = [(); 3].map(|()| stalled_download(hospital.portal.port, &path, cookie));
     assert_eq!(downloads.each_ref().map(|(_, status)| status.as_str()), ["200", "200", "429"]);
     for (verb, unknown) in
         [("revoke", "nope"), ("revoke", &format!("{}-0", id(&film))), ("unlock", ""), ("reissue", "无")]
@@ -41,7 +39,14 @@ pub fn a_revocation_ends_a_download(hospital: &Hospital) {
         hospital.node.run(&["film", verb, unknown]).exits_with(1).says("tessera film list");
     }
     assert_eq!(hospital.node.ask(&["film", "revoke", id(&film)])["state"], "revoked");
-    for (mut stream, _) in downloads.into_iter().take(2) {
+    // So does a token's, even if a new token takes its name.
+    let token =
+        || format!("Authorization: Bearer {}", hospital.node.run(&["token", "add", "ai"]).success().stdout.trim());
+    let of_program = stalled_download(hospital.node.http, &format!("/dicom-web/studies/{study}"), &token());
+    assert_eq!(of_program.1, "200");
+    hospital.node.run(&["token", "revoke", "ai"]).success();
+    token();
+    for (mut stream, _) in downloads.into_iter().take(2).chain([of_program]) {
         let mut rest = Vec::new();
         drop(stream.read_to_end(&mut rest));
         assert!(rest.len() < 10 << 20 && !rest.ends_with(b"\r\n0\r\n\r\n"), "{} bytes", rest.len());
@@ -60,11 +65,16 @@ pub fn changes_to_the_study_close_its_film(hospital: &Hospital) {
     let folder = scratch.folder("changed");
     objects(&folder, &changes.map(|(study, _)| image(study, json!({}))));
     node.run(&["import", &folder.display().to_string(), "--wait"]).success();
+    let officer = Client::new_user(node, "officer", &["--role", "privacy-officer"]);
     for (study, command) in changes {
         let film = node.ask(&["film", "issue", study]);
         let patient = portal.open("session", &film);
         node.run(&command.split(' ').collect::<Vec<_>>()).success();
+        let is_audited = || refused(&officer, "A-100").contains(&format!("film:{}", id(&film)));
+        assert_eq!(patient.get("session/state").json(), json!({"state": "closed"}), "{command}");
+        assert!(!is_audited(), "polling is not an access");
         assert_eq!(patient.get(&format!("studies/{study}")).code(), "no_session", "{command}");
+        assert!(is_audited(), "{command}");
         portal.assert_unknown("session", &film);
         assert_eq!(desk.get(&format!("/api/v1/films?study={study}")).json()[0]["state"], "closed");
         node.run(&["film", "reissue", id(&film)]).exits_with(1);

@@ -4,11 +4,11 @@ use tessera_policy::Role;
 
 use super::record::{Link, LinkKind, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
-use super::{FilmError, MINUTE_MS, Portal};
-use crate::catalogue::declared;
+use super::{FilmError, LinkState, MINUTE_MS, Portal};
+use crate::catalogue::{declared, retired};
 use crate::features::audit::Action;
 use crate::features::harvest::{self, Confirmation};
-use crate::{Caller, Result};
+use crate::{Caller, Result, SiteError};
 
 /// How the audit trail's name for an expert begins.
 pub(super) const EXPERT_USER: &str = "expert:";
@@ -18,6 +18,20 @@ pub(super) const EXPERT_USER: &str = "expert:";
 pub struct Visit {
     session: Session,
     pub link: Link,
+}
+
+/// What has become of the film that a page shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "state", rename_all = "snake_case")]
+pub enum FilmState {
+    /// See [`Portal::edition`].
+    Open { edition: usize },
+    /// The link may work again later.
+    Suspended,
+    /// The hospital has corrected or restricted the study.
+    Closed,
+    /// The session or its link has expired or was revoked.
+    Ended,
 }
 
 /// The longest that a session lasts, and the longest that it may idle, in minutes.
@@ -76,6 +90,9 @@ impl Portal {
             return Err(FilmError::NotFound.into());
         }
         self.links.in_force(&link.id).inspect_err(|_| self.links.record_refusal(&link.id, None))?;
+        if link.is_locked() {
+            self.links.record_refusal(&link.id, None);
+        }
         let count = |link: &mut Link| {
             if link.is_locked() {
                 return Err(FilmError::Locked.into());
@@ -92,20 +109,26 @@ impl Portal {
             return Err(error.into());
         }
         let link = self.links.clear_wrong_codes(&link.id).await?;
+        self.confirm(&link, None).await?;
         let (longest, idle) = session_minutes(kind);
         let expires_ms = link.expires_ms.min(self.links.now_ms() + longest * MINUTE_MS);
         self.begin(Session { link: link.id, expert: None, expires_ms, idle_ms: idle * MINUTE_MS }, from).await
     }
 
-    pub(super) async fn begin(&self, session: Session, from: &str) -> Result<(Visit, String)> {
-        let (catalogue, link) = (&self.links.catalogue, self.check(session.clone())?.link);
-        // A declared study is confirmed when it is retrieved.
+    /// Asks the PACS about a harvested study. One that is only declared is confirmed when it is retrieved.
+    pub(super) async fn confirm(&self, link: &Link, expert: Option<&str>) -> Result<()> {
+        let catalogue = &self.links.catalogue;
         if let Some(uid) = link.subject.study()
             && !declared::is_declared(catalogue.view(), uid)?
             && harvest::confirm(catalogue, &self.links.runtime, uid).await? != Confirmation::Current
         {
-            return Err(FilmError::Busy.into());
+            self.links.record_refusal(&link.id, expert);
+            return self.links.in_force(&link.id).and(Err(FilmError::Unconfirmed.into()));
         }
+        Ok(())
+    }
+
+    pub(super) async fn begin(&self, session: Session, from: &str) -> Result<(Visit, String)> {
         let visit = self.check(session)?;
         let key = self.sessions.begin(visit.session.clone(), self.links.runtime.random(), self.links.now_ms())?;
         self.links.record(&visit.caller(), &visit.link, Action::SignIn, format!("from {from}")).await;
@@ -115,6 +138,35 @@ impl Portal {
     pub fn resume(&self, kind: LinkKind, key: &str) -> Result<Visit> {
         let visit = self.check(self.sessions.resume(key, self.links.now_ms()).ok_or(FilmError::NoSession)?)?;
         if visit.link.kind() == kind { Ok(visit) } else { Err(FilmError::NoSession.into()) }
+    }
+
+    /// For an open page's polling, which neither prolongs the session nor is audited.
+    pub fn watch(&self, key: &str) -> Result<FilmState> {
+        let Some(session) = self.sessions.peek(key, self.links.now_ms()) else { return Ok(FilmState::Ended) };
+        let link = match self.links.get(&session.link) {
+            Ok(link) if self.is_admitted(&session, &link) => link,
+            Ok(_) | Err(SiteError::Film(_)) => return Ok(FilmState::Ended),
+            Err(error) => return Err(error),
+        };
+        match self.links.in_force(&link.id) {
+            Ok(_) => Ok(FilmState::Open { edition: self.edition(&link)? }),
+            Err(SiteError::Film(FilmError::Suspended)) => Ok(FilmState::Suspended),
+            Err(SiteError::Film(_)) if self.links.state(&link)? == LinkState::Closed => Ok(FilmState::Closed),
+            Err(SiteError::Film(_)) => Ok(FilmState::Ended),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Changes when a report or an image is taken out of a film's study.
+    pub fn edition(&self, link: &Link) -> Result<usize> {
+        let Some(study) = link.subject.study() else { return Ok(0) };
+        Ok(retired::of_study(self.links.catalogue.view(), study)?.len())
+    }
+
+    fn is_admitted(&self, session: &Session, link: &Link) -> bool {
+        let now_ms = self.links.now_ms();
+        let is_invited = |id: &String| link.experts.iter().any(|it| it.id == *id && !it.has_ended(now_ms));
+        now_ms < session.expires_ms && session.expert.as_ref().is_none_or(is_invited)
     }
 
     pub fn sign_out(&self, key: &str) {
@@ -133,9 +185,7 @@ impl Portal {
             .in_force(&session.link)
             .inspect_err(|_| refused())
             .map_err(FilmError::NoSession.if_not_found())?;
-        let now_ms = self.links.now_ms();
-        let is_invited = |id: &String| link.experts.iter().any(|it| it.id == *id && !it.has_ended(now_ms));
-        match now_ms < session.expires_ms && session.expert.as_ref().is_none_or(is_invited) {
+        match self.is_admitted(&session, &link) {
             true => Ok(Visit { session, link }),
             false => Err(FilmError::NoSession.into()).inspect_err(|_| refused()),
         }

@@ -94,6 +94,10 @@ impl Portal {
         }
         let refused = |_: &_| self.links.record_refusal(token.link(), Some(&id));
         let (film, now_ms) = (self.links.in_force(&film.id).inspect_err(refused)?, self.links.now_ms());
+        // Before the link is used up, so that the expert can try again.
+        if film.experts.iter().any(|it| it.id == id && !it.is_opened && !it.has_ended(now_ms)) {
+            self.confirm(&film, Some(&id)).await?;
+        }
         let idle_ms = u64::from(self.settings.expert_session_minutes) * MINUTE_MS;
         let expires_ms = film.expires_ms.min(now_ms + idle_ms);
         let open = |film: &mut Link| {

@@ -66,6 +66,11 @@ impl Sessions {
         Some(entry.session.clone())
     }
 
+    /// Like [`Self::resume`], but it does not count as a use.
+    pub fn peek(&self, key: &str, now_ms: u64) -> Option<Session> {
+        lock(&self.0).get(&hash_of(key)).filter(|entry| entry.is_live(now_ms)).map(|entry| entry.session.clone())
+    }
+
     pub fn end(&self, key: &str) {
         lock(&self.0).remove(&hash_of(key));
     }

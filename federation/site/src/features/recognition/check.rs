@@ -10,9 +10,9 @@ use tessera_clinical::catalogue::Item;
 use tessera_clinical::mapping::Mapping;
 use tessera_clinical::recognition::{Obstacle, Prior, Scheme};
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::RecognitionId;
 use tessera_federation::history::{Cause, FoundStudy};
 use tessera_federation::wire::v2::PromptStep;
+use tessera_federation::{RecognitionId, RecordId};
 use tessera_policy::{Identifier, VisibilityClass};
 use tessera_storage::engine::{Batch, Ticket};
 
@@ -114,6 +114,16 @@ impl OrderChecks {
 
     /// Only a fault in the request, or a refusal of the lookup, is an error.
     pub async fn check(self: &Arc<Self>, caller: &Caller, patient: &str, order: &str) -> Result<OrderCheck> {
+        Ok(self.check_with_withdrawals(caller, patient, order).await?.0)
+    }
+
+    /// Like [`Self::check`], and returns the candidates whose report was withdrawn too.
+    pub async fn check_with_withdrawals(
+        self: &Arc<Self>,
+        caller: &Caller,
+        patient: &str,
+        order: &str,
+    ) -> Result<(OrderCheck, Vec<RecordId>)> {
         let (site, order) = (self.config.site_of(caller)?, order.trim());
         if !(1..=ORDER_CHARS_MAX).contains(&order.chars().count()) {
             return Err(RecognitionError::InvalidItem.into());
@@ -121,12 +131,31 @@ impl OrderChecks {
         let (patient, as_of) = (self.input.parse(patient)?, self.ledger.certified_at());
         let (suggestions, candidates, gaps) = (Vec::new(), Vec::new(), Vec::new());
         let mut check = OrderCheck { patient, item: None, suggestions, candidates, gaps, as_of, prompt: None };
+        let mut withdrawn = Vec::new();
         match self.item(site, order, &mut check) {
-            Ok(Some(item)) => self.find_candidates(caller, item, &mut check).await?,
+            Ok(Some(item)) => withdrawn = self.find_candidates(caller, item, &mut check).await?,
             Ok(None) => {}
             Err(error) => check.gaps.push(CheckGap::Failed(error)),
         }
-        Ok(check)
+        Ok((check, withdrawn))
+    }
+
+    /// The candidates without a report that had one in an earlier revision.
+    fn with_withdrawn_report(&self, person: &Person, candidates: &[Candidate]) -> Result<Vec<RecordId>> {
+        let mut records = Vec::new();
+        for FoundStudy { place, details, .. } in &person.found.studies {
+            let lacks_report = |it: &PriorStudy| {
+                it.record == details.record
+                    && it.site == details.site
+                    && it.assessed.as_ref().is_some_and(|it| !it.has_report)
+            };
+            if candidates.iter().any(|it| lacks_report(&it.study))
+                && self.book.published.assessment(&place.tag, &details.salt)?.is_some_and(|it| it.has_report)
+            {
+                records.push(details.record);
+            }
+        }
+        Ok(records)
     }
 
     fn item(&self, site: &SiteId, order: &str, check: &mut OrderCheck) -> Result<Option<Item>> {
@@ -142,7 +171,12 @@ impl OrderChecks {
         Ok(None)
     }
 
-    async fn find_candidates(self: &Arc<Self>, caller: &Caller, item: Item, check: &mut OrderCheck) -> Result<()> {
+    async fn find_candidates(
+        self: &Arc<Self>,
+        caller: &Caller,
+        item: Item,
+        check: &mut OrderCheck,
+    ) -> Result<Vec<RecordId>> {
         let (ordered, patient) = (OrderedItem::from(&item), check.patient.clone());
         check.item = Some(ordered.clone());
         let look_up = async {
@@ -156,12 +190,13 @@ impl OrderChecks {
         };
         let gap = match self.runtime.timeout(LOOKUP_WAIT, look_up).await {
             Some(Ok((person, candidates))) => {
+                let withdrawn = self.with_withdrawn_report(&person, &candidates)?;
                 (check.gaps, check.candidates) = (self.gaps(caller, &person)?, candidates);
                 match self.raise(caller, check, ordered, person.identifiers).await {
                     Ok(prompt) => check.prompt = prompt,
                     Err(error) => check.gaps.push(CheckGap::PromptNotStored(error)),
                 }
-                return Ok(());
+                return Ok(withdrawn);
             }
             Some(Err(error @ (SiteError::Input(_) | SiteError::Identity(_) | SiteError::Policy(_)))) => {
                 return Err(error);
@@ -172,7 +207,7 @@ impl OrderChecks {
         check.gaps.push(gap);
         // The doctor can still decide on what an earlier check found.
         check.prompt = self.recent_prompt(caller, &self.input.aliases(&patient)?, &ordered)?;
-        Ok(())
+        Ok(Vec::new())
     }
 
     fn judge(

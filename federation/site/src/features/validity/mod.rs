@@ -5,6 +5,7 @@
 
 mod consents;
 mod ground;
+mod on_screen;
 mod rules;
 mod studies;
 
@@ -13,6 +14,7 @@ use std::sync::{Arc, Mutex};
 
 pub(crate) use consents::WITHOUT_CONSENTS;
 pub use ground::{Derived, Ground, Permission};
+pub use on_screen::OnScreen;
 use tessera_consensus::wire::encode;
 use tessera_federation::machine;
 use tessera_policy::{Identifier, Role};

@@ -6,6 +6,7 @@ import { Notice } from '../../components/feedback';
 import { DataTable, PageControls, PagedTable, usePages } from '../../components/table';
 import { formatDate, formatTime } from '../../format';
 import { useText } from '../../i18n';
+import { translateDetail } from '../../i18n/details';
 import { IdentityDialog, type IdentityTask } from './identity_dialog';
 import { Merges } from './merges';
 
@@ -19,14 +20,13 @@ export function Identity() {
   return <Tabs destroyOnHidden items={items} />;
 }
 
-/** The server's own words, which are in English. */
 function Details({ text }: { text: string }) {
-  const { t, language } = useText();
-  return <details className="muted" open={language === 'en'}><summary>{t('details')}</summary>{text}</details>;
+  return <p className="muted">{translateDetail(useText(), text)}</p>;
 }
 
 function Issues() {
-  const { t } = useText();
+  const text = useText();
+  const { t } = text;
   const pages = usePages(['issues'], params => call(api.GET('/identity/issues', { params })));
   const [task, setTask] = useState<IdentityTask>();
   const [result, setResult] = useState<Schema['IdentityOutcome']>();
@@ -41,7 +41,7 @@ function Issues() {
         {(['correct', 'move', 'confirmId'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
       </div>
       {result && <Alert type="success" showIcon title={t('recorded')} description={<Details text={result.outcome} />} />}
-      {!!result?.notes.length && <Notice type="warning" title={t('warnings')} lines={result.notes} />}
+      {!!result?.notes.length && <Notice type="warning" title={t('warnings')} lines={result.notes.map(it => translateDetail(text, it))} />}
       {pages.query.isLoading && <Spin />}
       {pages.query.isSuccess && !pages.rows.length && <Notice type="info" title={t('noIssues')} />}
       {pages.rows.map((issue, index) => <Issue key={index} issue={issue} onTask={setTask} />)}
@@ -89,6 +89,7 @@ function Issue({ issue, onTask }: { issue: Schema['Page_IdentityIssue']['items']
 }
 
 function Decisions() {
+  const text = useText();
   const pages = usePages(['decisions'], params => call(api.GET('/identity/decisions', { params })));
   return (
     <PagedTable
@@ -96,7 +97,7 @@ function Decisions() {
       columns={[
         ['time', row => formatTime(row.decided)],
         ['user', row => row.by],
-        ['detail', row => <p className="prose">{row.subject}<br />{row.what}</p>],
+        ['detail', row => <p className="prose">{row.subject}<br />{translateDetail(text, row.what)}</p>],
         ['reason', row => <p className="prose">{row.reason}</p>],
       ]}
     />

@@ -74,7 +74,7 @@ function Entry({ candidate, transfer, children }: { candidate: Candidate; transf
     candidate.site_name,
     valid_until && t(reasons.includes('expired') ? 'wasValidUntil' : 'validUntil', { date: valid_until }),
     assessment && !assessment.grade && t('ungraded'),
-    assessment && !assessment.has_report && t('withoutReport'),
+    assessment && !assessment.has_report && t(candidate.report_withdrawn ? 'itsReportWithdrawn' : 'withoutReport'),
   ];
   return (
     <li>

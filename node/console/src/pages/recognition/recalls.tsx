@@ -39,7 +39,8 @@ export function Recalls() {
         keyOf={row => row.id}
         columns={[
           ['patient', row => <>{formatName(row.patient_name)}<p className="muted">{formatId(row.patient ?? '')}</p></>],
-          ['holder', row => <><p className="narrow">{row.holder_name}</p><p className="muted">{formatDate(row.study_date)}</p></>],
+          ['holder', row => <p className="narrow">{row.holder_name}</p>],
+          ['recalledStudy', row => <><p className="narrow">{row.examination}</p><p className="muted">{formatDate(row.study_date)}</p></>],
           ['recallUsers', row => row.users.join(', ')],
           ['whatChanged', row => (
             <div className="prose">

@@ -3,11 +3,15 @@ import { useQuery } from '@tanstack/react-query';
 import { Button, Spin, Tag } from 'antd';
 import { type ReactNode, useState } from 'react';
 import { useAbilities } from '../../abilities';
-import { api, call, type Schema } from '../../api/client';
+import { api, BACKGROUND, call, type Schema, sessionEvents } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
 import { ActionForm, Dialog, TextField } from '../../components/form';
 import { download } from '../../download';
 import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+
+const WATCH_MS = 2000;
+const WATCH_TIMEOUT_MS = 15_000;
 
 interface Props {
   title: string;
@@ -21,8 +25,28 @@ interface Props {
   onClose: () => void;
 }
 
+/** Why the reports with this stamp must no longer be shown; `null` while they may. */
+function useClosure(study: string, stamp: string | null | undefined, attempt: number) {
+  const { isLocked } = useSession();
+  return useQuery({
+    queryKey: ['closure', stamp, attempt],
+    async queryFn(): Promise<string | null> {
+      const abort = new AbortController();
+      setTimeout(() => abort.abort(), WATCH_TIMEOUT_MS);
+      const answer = await fetch(`/dicom-web/studies/${study}/arrival?stamp=${stamp}`, { ...BACKGROUND, signal: abort.signal });
+      if (answer.status === 401) sessionEvents.dispatchEvent(new Event('stale'));
+      if (answer.status === 403) return 'restricted';
+      if (!answer.ok) throw new Error(`HTTP ${answer.status}`);
+      return ((await answer.json()) as { reason?: string }).reason ?? null;
+    },
+    enabled: query => !!stamp && !isLocked && !query.state.data,
+    refetchInterval: WATCH_MS,
+    refetchOnWindowFocus: true,
+  });
+}
+
 export function ReportsDialog({ title, query: first, isOwn, prepare, refusal, onClose }: Props) {
-  const { t } = useText();
+  const { t, term } = useText();
   const { may } = useAbilities();
   const [isWithdrawn, setWithdrawn] = useState(false);
   const [attempt, setAttempt] = useState({ body: first, number: 0 });
@@ -33,6 +57,7 @@ export function ReportsDialog({ title, query: first, isOwn, prepare, refusal, on
       return call(api.POST('/reports/search', { body: attempt.body }));
     },
   });
+  const { data: closed, isError: isUnchecked } = useClosure(first.study, reports?.[0]?.stamp, attempt.number);
   const [lastError, setLastError] = useState<unknown>();
   if (error && error !== lastError) setLastError(error);
   const retry = (purpose = first.purpose) => setAttempt({ body: { ...first, purpose }, number: attempt.number + 1 });
@@ -48,7 +73,9 @@ export function ReportsDialog({ title, query: first, isOwn, prepare, refusal, on
       <div hidden={!error}>{!!lastError && (refusal?.(lastError, retry) ?? <Failure error={lastError} retry={retry} />)}</div>
       {isWithdrawn && <Notice type="info" title={t('reportWithdrawnDone')} />}
       {reports?.length === 0 && <Notice type="info" title={t('noReport')} />}
-      {reports?.map(report => <Report key={report.sop_instance_uid} report={report} withdraw={isOwn && may('reports') ? withdraw : undefined} />)}
+      {closed && <Notice type="error" title={t('reportClosed')} lines={[term('closed', closed)]} />}
+      {isUnchecked && <Notice type="warning" title={t('reportUnchecked')} />}
+      {!closed && reports?.map(report => <Report key={report.sop_instance_uid} report={report} withdraw={isOwn && may('reports') ? withdraw : undefined} />)}
     </Dialog>
   );
 }

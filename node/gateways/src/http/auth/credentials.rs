@@ -106,6 +106,12 @@ impl Authenticator {
         Ok(Identity { principal: session.account.principal.clone(), session: Some(session) })
     }
 
+    /// Repeats the check of a request's token. It goes by the secret, since a new token may take a revoked one's name.
+    pub(super) fn token_check(&self, headers: &HeaderMap) -> impl Fn() -> bool + Send + Sync + use<> {
+        let (site, secret) = (self.site.clone(), bearer_token(headers).unwrap_or_default().to_owned());
+        move || site.users.tokens.authenticate(&secret).is_ok()
+    }
+
     /// The `Set-Cookie` value that stores a session key, or without one deletes it.
     pub fn cookie(&self, key: Option<&SessionKey>, request: &HeaderMap) -> String {
         let (value, expiry) = key.map_or(("", "; Max-Age=0"), |key| (key.0.as_str(), ""));

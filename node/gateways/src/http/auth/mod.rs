@@ -94,7 +94,11 @@ async fn admit(
         }
         None => gate.service.clone(),
     };
-    let service = caller.as_ref().map_or_else(claimed, |caller| gate.service.for_caller(caller));
+    let mut service = caller.as_ref().map_or_else(claimed, |caller| gate.service.for_caller(caller));
+    if let (Some(Identity { session: None, .. }), Some(authenticator)) = (&identity, &gate.authenticator) {
+        let access = service.access.while_valid(authenticator.token_check(request.headers()));
+        service = Arc::new(Service { access, ..gate.service().clone() });
+    }
     let is_change = caller.is_some() && !request.method().is_safe();
     request.extensions_mut().insert(Visitor { identity, caller, access: service.access.clone() });
     request.extensions_mut().insert(service);

@@ -1,4 +1,4 @@
-//! Tells a viewer how much of a study has arrived. It is not part of DICOMweb.
+//! Tells a page how much of a study has arrived, and whether it may still show it. It is not part of DICOMweb.
 
 use axum::Json;
 use axum::extract::{Extension, Path};
@@ -15,5 +15,9 @@ pub async fn status(
     headers: HeaderMap,
     pairs: Pairs,
 ) -> Result<Json<ArrivalStatus>, HttpError> {
-    Ok(Json(service.access.arrival_status(&target.study, &target.context(&service, &headers, &pairs)?).await?))
+    let context = target.context(&service, &headers, &pairs)?;
+    Ok(Json(match pairs.iter().find(|(name, _)| name == "stamp") {
+        Some((_, stamp)) => service.access.watch(&target.study, &context, stamp).await?,
+        None => service.access.arrival_status(&target.study, &context).await?,
+    }))
 }

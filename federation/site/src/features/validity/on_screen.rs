@@ -1,0 +1,139 @@
+//! Tells a page whether the study that it already shows has since been corrected or closed.
+//!
+//! The page keeps a *stamp* of what it was given, and polls with it. A stamp names no patient and opens nothing. It is
+//! authenticated, so nobody learns about a study that was not shown at their site.
+
+use data_encoding::BASE64URL_NOPAD;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::wire::{DecodeError, encode};
+use tessera_federation::DisclosureId;
+use tessera_federation::wire::Format;
+
+use super::{Ground, Viewer};
+use crate::catalogue::copies::{self, Closed, CopyId};
+use crate::catalogue::retired::{self, Retirement};
+use crate::catalogue::{self, LocalPatient, declared};
+use crate::features::disclosure::WorkingCopies;
+use crate::{Caller, Result};
+
+/// What a page is given of a study.
+#[derive(Clone, Copy)]
+pub enum OnScreen<'a> {
+    /// An own study, as this patient's.
+    Own(&'a LocalPatient),
+    Copy(&'a CopyId),
+    /// Another site's reports without their images.
+    Reports(&'a CopyId, DisclosureId),
+}
+
+/// Personal data is in keyed hashes.
+#[derive(Default, Serialize, Deserialize)]
+struct OwnFacts {
+    patient: u64,
+    /// `None` while only the PACS has the images, since it may spell them differently.
+    demographics: Option<u64>,
+    withdrawn_reports: usize,
+    retired_objects: usize,
+    is_in_doubt: bool,
+    is_deleted: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Shown {
+    Own(OwnFacts),
+    Copy(CopyId),
+    Reports(CopyId, DisclosureId),
+}
+
+#[derive(Serialize, Deserialize)]
+struct Stamp {
+    shown: Shown,
+    mac: u64,
+}
+
+impl Format for Stamp {
+    const WHAT: &'static str = "stamp";
+    const BYTES_MAX: usize = 512;
+
+    fn validate(&self) -> std::result::Result<(), DecodeError> {
+        Ok(())
+    }
+}
+
+impl OwnFacts {
+    fn change_since(&self, then: &Self) -> Option<Closed> {
+        let is_renamed = self.demographics.zip(then.demographics).is_some_and(|(now, then)| now != then);
+        let changes = [
+            (self.patient != then.patient, Closed::Moved),
+            (self.is_deleted && !then.is_deleted, Closed::Withdrawn),
+            (self.is_in_doubt && !then.is_in_doubt, Closed::InDoubt),
+            (self.withdrawn_reports > then.withdrawn_reports, Closed::ReportWithdrawn),
+            (self.retired_objects > then.retired_objects || is_renamed, Closed::Revised),
+        ];
+        changes.into_iter().find_map(|(has_happened, why)| has_happened.then_some(why))
+    }
+}
+
+impl WorkingCopies {
+    /// Call it after the access check and before reading the study. It may block.
+    pub fn stamp(&self, caller: &Caller, study: &str, given: OnScreen<'_>) -> Result<String> {
+        let shown = match given {
+            OnScreen::Own(patient) => {
+                let patient = self.stamp_hash(study, patient);
+                Shown::Own(OwnFacts { patient, ..self.own_facts(study)?.unwrap_or_default() })
+            }
+            OnScreen::Copy(copy) => Shown::Copy(copy.clone()),
+            OnScreen::Reports(copy, disclosure) => Shown::Reports(copy.clone(), disclosure),
+        };
+        let mac = self.stamp_hash(study, &(&caller.site, &shown));
+        Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { shown, mac })))
+    }
+
+    /// Why the page with this stamp must stop showing the study. It neither fetches nor audits, and may block.
+    pub fn why_outdated(&self, caller: &Caller, study: &str, stamp: &str) -> Result<Option<Closed>> {
+        let stamp = BASE64URL_NOPAD.decode(stamp.as_bytes()).ok().and_then(|bytes| Stamp::from_bytes(&bytes).ok());
+        let Some(stamp) = stamp.filter(|it| it.mac == self.stamp_hash(study, &(&caller.site, &it.shown))) else {
+            return Ok(Some(Closed::OtherUser));
+        };
+        let (id, disclosure) = match stamp.shown {
+            Shown::Own(then) => {
+                return Ok(self.own_facts(study)?.map_or(Some(Closed::Withdrawn), |now| now.change_since(&then)));
+            }
+            Shown::Copy(id) => (id, None),
+            Shown::Reports(id, disclosure) => (id, Some(disclosure)),
+        };
+        match (copies::copy(self.catalogue.view(), &id)?, disclosure) {
+            (None, _) => Ok(Some(Closed::Expired)),
+            (Some(copy), None) => match self.why_preview_closed_to(caller, &copy, None)? {
+                // The ledger tells only that the study has changed; the holder's recall tells how.
+                Some(vague @ (Closed::Revised | Closed::Withdrawn)) => {
+                    let causes = self.origins.recalls(&id)?.into_values().map(|(cause, _)| cause);
+                    Ok(Some(causes.min().map_or(vague, Closed::from)))
+                }
+                why => Ok(why),
+            },
+            (Some(copy), Some(id)) => {
+                self.validity.check(Viewer::User(caller), &[Ground::Disclosure { copy: copy.id, id }])
+            }
+        }
+    }
+
+    fn own_facts(&self, uid: &str) -> Result<Option<OwnFacts>> {
+        let view = self.catalogue.view();
+        let Some(study) = catalogue::study(view, uid)? else { return Ok(None) };
+        let (stated, retired) = (&study.description, retired::of_study(view, uid)?);
+        let demographics = self.stamp_hash(uid, &[&stated.patient_name, &stated.sex, &stated.birth_date]);
+        Ok(Some(OwnFacts {
+            patient: self.stamp_hash(uid, &study.patient),
+            demographics: (!study.is_declared()).then_some(demographics),
+            withdrawn_reports: retired.iter().filter(|it| it.why == Retirement::Withdrawn).count(),
+            retired_objects: retired.len(),
+            is_in_doubt: self.validity.check(Viewer::Node, &[Ground::Undoubted(uid.to_owned())])?.is_some(),
+            is_deleted: declared::is_deleted(view, uid)?,
+        }))
+    }
+
+    fn stamp_hash(&self, study: &str, value: &impl Serialize) -> u64 {
+        self.store.vault().name_hash(&encode(&("on screen", study, value)))
+    }
+}

@@ -1,0 +1,82 @@
+//! What open pages and order checks learn of corrections.
+
+use tessera_policy::Role;
+
+use super::{PERSON, REPORT, Scene};
+use crate::catalogue::copies::Closed;
+use crate::catalogue::{self, declared::Presence};
+use crate::features::film::{FilmState, IssueFilm};
+use crate::features::validity::OnScreen;
+use crate::tests::films;
+use crate::tests::harness::{A, B, EXAMINED, error_code, ok};
+
+fn withdraw_report(scene: &Scene) {
+    ok(scene[A].reports.withdraw(&scene[A].caller(), EXAMINED, REPORT, "wrong"));
+}
+
+fn set_presence(scene: &Scene, presence: Presence) {
+    _ = scene[A].base.catalogue.set_presence(EXAMINED, presence, scene.now().0).unwrap();
+}
+
+#[test]
+fn a_stamp_is_outdated_by_each_correction_at_both_hospitals() {
+    type Correction = fn(&Scene);
+    let table: [(Correction, Closed); 4] = [
+        (|scene| scene.move_away(EXAMINED), Closed::Moved),
+        (Scene::misfile, Closed::InDoubt),
+        (withdraw_report, Closed::ReportWithdrawn),
+        (|scene| set_presence(scene, Presence::Deleted), Closed::Withdrawn),
+    ];
+    for (correct, expected) in table {
+        let scene = Scene::linked();
+        scene.fetch(&scene[B].physician(), PERSON).unwrap();
+        let (own, copy) = (catalogue::study(scene[A].base.catalogue.view(), EXAMINED).unwrap().unwrap(), scene.copy(B));
+        let pages = [
+            (A, scene[A].signed_in("nurse", Role::Nurse), OnScreen::Own(&own.patient)),
+            (B, scene[B].physician(), OnScreen::Copy(&copy.id)),
+        ];
+        let pages = pages.map(|(at, user, given)| {
+            let copies = &scene[at].disclosure.copies;
+            let stamp = copies.stamp(&user, EXAMINED, given).unwrap();
+            move |study: &str| copies.why_outdated(&user, study, &stamp).unwrap()
+        });
+        assert_eq!(pages.each_ref().map(|poll| poll(EXAMINED)), [None; 2]);
+        assert_eq!(pages.each_ref().map(|poll| poll("1.2.9")), [Some(Closed::OtherUser); 2]);
+        correct(&scene);
+        scene.recall();
+        scene.replicate();
+        assert_eq!(pages.each_ref().map(|poll| poll(EXAMINED)), [Some(expected); 2]);
+    }
+}
+
+#[test]
+fn a_film_outlasts_a_deletion_in_the_pacs_and_polling_does_not_prolong_its_session() {
+    let scene = Scene::new();
+    let (desk, portal) = films::services(&scene);
+    let request = IssueFilm { study: EXAMINED.into(), days: None, sensitive_reason: None };
+    let film = ok(desk.issue_film(&scene[A].caller(), request));
+    let (_, key) = films::open(&portal, &film).unwrap();
+    set_presence(&scene, Presence::Deleted);
+    scene.replicate();
+    portal.links.delete_outdated().unwrap();
+    assert_eq!(portal.watch(&key).unwrap(), FilmState::Suspended);
+    assert_eq!(error_code(films::open(&portal, &film)), Some("portal.suspended"));
+    set_presence(&scene, Presence::Present);
+    portal.links.delete_outdated().unwrap();
+    scene.replicate();
+    let (_, key) = films::open(&portal, &film).unwrap();
+    for expected in [FilmState::Open { edition: 0 }, FilmState::Ended] {
+        scene.executor.advance(20 * 60_000);
+        assert_eq!(portal.watch(&key).unwrap(), expected);
+    }
+}
+
+#[test]
+fn an_order_check_tells_that_a_report_was_withdrawn() {
+    let scene = Scene::linked();
+    let withdrawn = || ok(scene[B].recognition.checks.check_with_withdrawals(&scene[B].caller(), PERSON, "CT-CHEST")).1;
+    assert_eq!(withdrawn(), []);
+    withdraw_report(&scene);
+    scene.replicate();
+    assert_eq!(withdrawn(), [scene.check_order(B).candidates[0].study.record]);
+}
