@@ -8,6 +8,7 @@ import { Tiles } from '../../components/tiles';
 import { formatBytes, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
+import { RestoreWait } from '../storage/restore';
 
 const REFRESH_MS = 5_000;
 
@@ -30,6 +31,7 @@ function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries
   ];
   return (
     <>
+      <RestoreWait />
       {status.harvests?.map(({ device, missing: count }) => !!count && (
         <Notice key={device} type="error" title={t('harvestMissing', { device, count })} lines={[t('harvestDecideAt')]} />
       ))}

@@ -1,0 +1,165 @@
+// The page on storage and backups.
+import type { Entry } from '.';
+
+export const STORAGE_TEXT = {
+  storage: ['Storage and backups', '存储与备份'],
+  diskUsed: ['Disk used', '磁盘已用'],
+  diskAvailable: ['Room for images', '剩余可用'],
+  localImages: ['Images on this disk', '本地影像'],
+  remoteImages: ['Remote images', '远程存储的影像'],
+  dailyGrowth: ['Growth a day', '日均增长'],
+  daysUntilFull: ['Days until full', '预计可用天数'],
+  growthUnknown: ['Growth is estimated after the first day.', '节点运行满一天后开始估算增长速度。'],
+  notGrowing: ['Not growing', '未增长'],
+  diskFilling: [
+    'The disk will be full in about {days} days. The node then refuses new images.',
+    '磁盘预计约 {days} 天后写满，届时将无法接收新影像，请尽快扩容。',
+  ],
+  backups: ['Backups', '备份'],
+  backUpNow: ['Back up now', '立即备份'],
+  startDrill: ['Restore drill', '恢复演练'],
+  drillHelp: [
+    'A drill restores the newest backup into a temporary folder and reads every image. The node keeps working.',
+    '恢复演练会把最新备份恢复到临时目录并逐一读取影像，期间节点照常工作。',
+  ],
+  backupDirectory: ['Directory', '备份目录'],
+  lastBackup: ['Last successful backup', '最近一次成功备份'],
+  keptBackups: ['Backups kept: {count}', '现存备份 {count} 份'],
+  backupsUnscheduled: [
+    'No backup is scheduled. Add a [backup] section to tessera.toml and restart the node.',
+    '尚未设置定时备份。请在 tessera.toml 中添加 [backup] 配置并重启节点。',
+  ],
+  noBackups: ['The directory holds no backup. Check that its disk is mounted.', '备份目录中没有备份，请检查备份磁盘是否已挂载。'],
+  backupFailed: [
+    'The last backup failed or is incomplete. Check the backup disk, and the damaged studies below.',
+    '最近一次备份失败或不完整。请检查备份磁盘的挂载和剩余空间，并查看下方是否有损坏的检查。',
+  ],
+  jobRunning: ['{job}: running. You can leave this page.', '{job}进行中，可以离开本页面。'],
+  jobBackedUp: ['Backup complete: {size}, of which {written} is new.', '备份完成：共 {size}，本次新增 {written}。'],
+  jobDrilled: [
+    'Drill passed. Studies restored and read: {studies}; files: {objects}.',
+    '演练通过：已恢复并读取 {studies} 项检查、{objects} 个影像文件。',
+  ],
+  jobNotRead: ['Files in remote storage, which were not read: {count}.', '另有 {count} 个文件位于远程存储，本次未读取。'],
+  jobVerified: [
+    'All {size} match their checksums, but nothing was restored, because this disk lacks the room. Run tessera restore --drill on another machine.',
+    '备份（{size}）校验无误，但本机空间不足，未实际恢复。请在另一台机器上运行 tessera restore --drill。',
+  ],
+  jobInterrupted: ['{job}: interrupted, because the node stopped. Start it again.', '{job}因节点停止而中断，请重新开始。'],
+  jobFailed: ['{job}: failed.', '{job}失败。'],
+  offSite: ['Off-site copy', '异地副本'],
+  noOffSite: [
+    'There is no off-site copy. A fire or ransomware here could destroy the images and their backups.',
+    '尚未设置异地副本。机房火灾或勒索病毒可能同时毁掉影像和备份。',
+  ],
+  offSiteLocation: ['Location', '存放位置'],
+  offSiteCopied: ['Complete up to', '已同步至'],
+  offSiteUnprotected: ['Oldest unprotected image', '未同步影像最长等待'],
+  offSiteChecked: ['Last read back', '最近抽检'],
+  offSiteCurrent: ['Up to date', '正常'],
+  offSiteFirst: ['First copy not complete', '首次同步未完成'],
+  offSiteBehind: ['Behind', '同步滞后'],
+  offSiteFailing: ['Failing', '同步失败'],
+  offSiteIncomplete: ['Damaged or incomplete', '有损坏或缺失'],
+  offSiteFailure: [
+    'Cannot update the off-site copy {name}. Check the network and its storage.',
+    '异地副本 {name} 无法更新，请检查网络和对端存储。',
+  ],
+  offSiteNoSheet: [
+    '{name} has no current recovery sheet, without which it cannot be restored. Print one: tessera off-site sheet',
+    '异地副本 {name} 尚未打印恢复单，没有恢复单将无法恢复。请运行 tessera off-site sheet 并打印保存。',
+  ],
+  offSitePreserved: [
+    '{name} holds data that this node lacks. See tessera off-site status.',
+    '异地副本 {name} 中保留着本节点没有的数据，详见 tessera off-site status。',
+  ],
+  damagedStudies: ['Damaged studies', '损坏的检查'],
+  noDamage: ['No damaged study has been found.', '未发现损坏的检查。'],
+  damageHelp: [
+    'Run tessera repair to heal them from a backup or the off-site copy, or send them again from the PACS.',
+    '请运行 tessera repair 从备份或异地副本修复，或从 PACS 重新发送。',
+  ],
+  damagedFiles: ['Damaged files', '损坏文件数'],
+  restoreWaits: ['This node was restored, and waits for your confirmation', '本节点已从备份恢复，等待管理员确认'],
+  restoreEffect: [
+    'Until then other hospitals get no images, and cloud films and registration are paused. Own images and emergency access work.',
+    '确认前，暂停向外院提供影像、云胶片和检查登记；本院阅片和紧急调阅不受影响。',
+  ],
+  restoreKnown: [
+    'Restored at {time}. Restrictions applied again: {count}. The newest known is from {known}.',
+    '恢复时间：{time}。已自动补回 {count} 项限制，已知的最后一项限制发生于 {known}。',
+  ],
+  restoreRepeat: [
+    'First repeat any later sensitive marks, hidings and erasures, and revocations of films, tokens, accounts and devices.',
+    '请先补做此后的敏感标记、隐藏、删除登记，以及云胶片、令牌、账号和设备的撤销或停用。',
+  ],
+  restoreAwaitsLedger: [
+    'The ledger has not been read yet, and may bring more restrictions. Wait for it if you can.',
+    '尚未读完联盟账本，其中可能还有限制记录，建议等待同步完成。',
+  ],
+  restoreDamaged: ['Damaged files of restrictions: {count}.', '有 {count} 个限制记录文件已损坏。'],
+  confirmRestore: ['Confirm and resume sharing', '确认并恢复共享'],
+  restoreChecked: ['What you have checked', '核对情况'],
+  undeliveredMessages: ['Undelivered messages', '未送达的消息'],
+  noUndelivered: ['No message is undelivered.', '没有未送达的消息。'],
+  undeliveredHelp: [
+    'Telephone the other hospital about anything urgent, such as a critical finding.',
+    '如涉及危急值等紧急事项，请立即电话通知对方医院。',
+  ],
+  awaitedSites: ['These hospitals have not returned their cases and reports since the restore:', '恢复后，以下医院尚未回传会诊和报告：'],
+} satisfies Record<string, Entry>;
+
+export const STORAGE_TERMS = {
+  backupJob: {
+    backup: ['Backup', '备份'],
+    drill: ['Drill', '恢复演练'],
+  },
+  offSiteKind: {
+    directory: ['Directory', '目录'],
+    s3: ['S3 store', 'S3 对象存储'],
+    partner: ['Partner hospital', '合作医院'],
+  },
+  messageTopic: {
+    consultation: ['Consultation', '会诊'],
+    attachment: ['Attachment', '会诊附件'],
+    'peer-review': ['Peer review', '同行评审'],
+    recall: ['Recall', '召回通知'],
+    reconciliation: ['Reconciliation after a restore', '恢复后核对'],
+  },
+  undeliveredCause: {
+    unreachable: ['Unreachable; still retrying', '无法连接，仍在重试'],
+    rejected: ['Rejected', '被对方拒收'],
+    'old-release': ['Its node needs an upgrade', '对方节点需要升级'],
+  },
+  storageWarning: {
+    'key-file': [
+      'The key file is missing or has changed. The node cannot restart, and its backups cannot be restored.',
+      '密钥文件丢失或已更改，节点重启后将无法启动，备份也无法恢复。',
+    ],
+    disk: ['The disk is full or nearly full.', '磁盘已满或即将写满。'],
+    scrub: ['The damage check has not finished its round in time.', '影像损坏检查未能在设定时间内完成一轮。'],
+    tiers: ['Remote storage has a problem. Older images may be unavailable.', '远程影像存储出现问题，较早的影像可能暂时无法调阅。'],
+    restrictions_uncopied: ['Some restrictions are only on this disk, and would be lost with it.', '部分限制记录仅保存在本机磁盘，磁盘损坏时将会丢失。'],
+    restore: [
+      'Studies that arrived after the restored backup are missing. Send them again.',
+      '缺少备份之后接收的检查，请从 PACS 重新发送。',
+    ],
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export const STORAGE_ERRORS = {
+  'backup.running': ['A backup or drill is already running.', '已有备份或演练正在进行，请等待其完成。'],
+  'registration.restore_unconfirmed': ['An administrator must first confirm the restore of this node.', '本节点刚从备份恢复，须先由管理员确认。'],
+  'storage.images_unavailable': [
+    'Older images are in remote storage, which cannot be read now. Try again later.',
+    '较早的影像存放在远程存储中，暂时无法读取，请稍后重试。',
+  ],
+  'backup.not_configured': STORAGE_TEXT.backupsUnscheduled,
+} satisfies Record<string, Entry>;
+
+export const RESTORE_REASONS = {
+  'holder-restored': [
+    'The holding hospital was restored from a backup, and its administrator has yet to confirm it. Emergency access works.',
+    '对方医院系统刚从备份恢复，待其管理员确认后即可调阅；急诊可使用紧急调阅。',
+  ],
+} satisfies Record<string, Entry>;

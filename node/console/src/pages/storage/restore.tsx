@@ -1,0 +1,64 @@
+// What a restore leaves open: the operator's confirmation, and messages between hospitals.
+import { Card } from 'antd';
+import { api, BACKGROUND, call } from '../../api/client';
+import { Failure, Notice } from '../../components/feedback';
+import { ActionForm, TextField } from '../../components/form';
+import { DataTable } from '../../components/table';
+import { formatTime } from '../../format';
+import { useText } from '../../i18n';
+import { usePolled } from './polling';
+
+export function RestoreWait() {
+  const { t } = useText();
+  const { data, refetch } = usePolled('restrictions', () => call(api.GET('/restrictions', BACKGROUND)));
+  if (!data?.awaits_confirmation) return null;
+  const lines = [
+    t('restoreEffect'),
+    t('restoreKnown', { time: formatTime(data.restored_at), count: data.replayed, known: formatTime(data.known_until) }),
+    t('restoreRepeat'),
+    data.awaits_ledger ? t('restoreAwaitsLedger') : '',
+    data.damaged_files ? t('restoreDamaged', { count: data.damaged_files }) : '',
+  ];
+  async function confirm(body: { reason: string }) {
+    await call(api.POST('/restrictions/confirm', { body }));
+    await refetch();
+  }
+  return (
+    <Card>
+      <div className="stack">
+        <Notice type="error" title={t('restoreWaits')} lines={lines.filter(Boolean)} />
+        <ActionForm danger submit="confirmRestore" action={confirm}>
+          <TextField name="reason" label="restoreChecked" charsMax={500} required />
+        </ActionForm>
+      </div>
+    </Card>
+  );
+}
+
+export function Undelivered() {
+  const { t, term } = useText();
+  const { data, error } = usePolled('deliveries', () => call(api.GET('/deliveries', BACKGROUND)));
+  const awaited = data?.awaited.map(it => (it.old_release ? `${it.site_name} · ${term('undeliveredCause', 'old-release')}` : it.site_name));
+  return (
+    <>
+      <h2>{t('undeliveredMessages')}</h2>
+      <Failure error={error} />
+      {!!awaited?.length && <Notice type="warning" title={t('awaitedSites')} lines={awaited} />}
+      {data?.undelivered.length === 0 && <p className="muted">{t('noUndelivered')}</p>}
+      {!!data?.undelivered.length && (
+        <>
+          <Notice type="error" title={t('undeliveredHelp')} />
+          <DataTable
+            rows={data.undelivered}
+            columns={[
+              ['time', row => formatTime(row.since)],
+              ['site', row => row.site_name],
+              ['detail', row => <>{term('messageTopic', row.topic)}<p className="muted">{row.about}</p></>],
+              ['state', row => term('undeliveredCause', row.cause)],
+            ]}
+          />
+        </>
+      )}
+    </>
+  );
+}
