@@ -52,6 +52,7 @@ struct Disk {
     /// By ticket, then by order of registration.
     waiters: BTreeMap<(Ticket, u64), DurableCallback>,
     registrations: u64,
+    reads: usize,
     auto_flush: bool,
     full: bool,
     failure: Option<EngineError>,
@@ -82,6 +83,11 @@ impl MemoryEngine {
         Self::with_state(image.0.clone())
     }
 
+    /// How many rows were looked up or scanned, apart from those of snapshots.
+    pub fn reads(&self) -> usize {
+        self.lock().reads
+    }
+
     fn with_state(state: Tables) -> Self {
         let disk = Disk {
             state,
@@ -90,6 +96,7 @@ impl MemoryEngine {
             durable: Ticket::ZERO,
             waiters: BTreeMap::new(),
             registrations: 0,
+            reads: 0,
             auto_flush: false,
             full: false,
             failure: None,
@@ -286,21 +293,22 @@ impl Engine for MemoryEngine {
 impl View for MemoryEngine {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
         // Under the lock, so that a following write need not copy the table.
-        let disk = self.lock();
+        let mut disk = self.lock();
         disk.check_alive()?;
+        disk.reads += 1;
         disk.state.get(table, key)
     }
 
     fn scan(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
-        let disk = self.lock();
+        let mut disk = self.lock();
         disk.check_alive()?;
-        disk.state.scan(table, from, to, limit)
+        disk.state.scan(table, from, to, limit).inspect(|pairs| disk.reads += pairs.len())
     }
 
     fn scan_back(&self, table: Table, from: &[u8], to: Option<&[u8]>, limit: usize) -> Result<Pairs, EngineError> {
-        let disk = self.lock();
+        let mut disk = self.lock();
         disk.check_alive()?;
-        disk.state.scan_back(table, from, to, limit)
+        disk.state.scan_back(table, from, to, limit).inspect(|pairs| disk.reads += pairs.len())
     }
 }
 

@@ -19,6 +19,8 @@
 //!
 //! Not here: column families per caller, merge operators, TTL. Tables are fixed at open.
 
+mod read_only;
+
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -28,11 +30,13 @@ use std::time::Duration;
 
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    BlockBasedOptions, BottommostLevelCompaction, Cache, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB,
-    DBCompressionType, DBRawIterator, DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode, WriteBatch,
+    BlockBasedIndexType, BlockBasedOptions, BottommostLevelCompaction, Cache, ColumnFamily, ColumnFamilyDescriptor,
+    CompactOptions, DB, DBCompressionType, DBRawIterator, DBRecoveryMode, Options, ReadOptions, SnapshotWithThreadMode,
+    WriteBatch,
 };
 use self_cell::self_cell;
 
+pub use self::read_only::ReadOnlyTable;
 use crate::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables};
 use crate::flusher::Flusher;
 use crate::hot::HotRows;
@@ -51,6 +55,9 @@ const MEMORY_FILTER_SHARE: f64 = 0.004;
 const FILE_SYNC_BYTES: u64 = 1024 * 1024;
 /// Log files that are kept for tables with few writes, bytes; beyond it their memory is flushed.
 const LOG_BYTES_MAX: u64 = 256 * 1024 * 1024;
+const CHECKPOINT_LOG_BYTES_MAX: u64 = 4 * 1024 * 1024;
+/// The same for [`RocksEngine::open_large`]. Opening replays the log twice.
+const SHORT_LOG_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// RocksDB's own message log: files kept and bytes in each.
 const MESSAGE_LOG_FILES: usize = 4;
 const MESSAGE_LOG_BYTES: usize = 4 * 1024 * 1024;
@@ -129,11 +136,30 @@ impl RocksEngine {
     /// [`Self::verify`] is refused and left untouched. Tables that exist and are not listed (written by a newer
     /// version, say) are kept and not accessible.
     pub fn open(directory: &Path, tables: &[Table], options: EngineOptions) -> Result<Self, EngineError> {
+        Self::open_with(directory, tables, options, database_options(), BlockBasedOptions::default())
+    }
+
+    /// Like [`Self::open`], for a database whose Bloom filters and block indexes outgrow the cache. They are
+    /// partitioned, so that a read loads a few kilobytes of them instead of a file's megabytes.
+    pub fn open_large(directory: &Path, tables: &[Table], options: EngineOptions) -> Result<Self, EngineError> {
+        let (mut database, mut blocks) = (database_options(), BlockBasedOptions::default());
+        database.set_max_total_wal_size(SHORT_LOG_BYTES_MAX);
+        blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+        blocks.set_partition_filters(true);
+        Self::open_with(directory, tables, options, database, blocks)
+    }
+
+    fn open_with(
+        directory: &Path,
+        tables: &[Table],
+        options: EngineOptions,
+        mut database: Options,
+        blocks: BlockBasedOptions,
+    ) -> Result<Self, EngineError> {
         check_tables(tables)?;
         std::fs::create_dir_all(directory).map_err(|error| integrity::io_error(directory, &error))?;
         let lock = integrity::lock(directory)?;
-        let mut database = database_options();
-        let table_options = table_options(options.block_cache_bytes);
+        let table_options = table_options_with(blocks, options.block_cache_bytes);
         let exists = Self::exists(directory)?;
         let existing = if exists { integrity::check(directory, &database, &table_options)? } else { Vec::new() };
         database.create_if_missing(!exists);
@@ -218,7 +244,10 @@ fn database_options() -> Options {
 }
 
 fn table_options(block_cache_bytes: usize) -> Options {
-    let mut blocks = BlockBasedOptions::default();
+    table_options_with(BlockBasedOptions::default(), block_cache_bytes)
+}
+
+fn table_options_with(mut blocks: BlockBasedOptions, block_cache_bytes: usize) -> Options {
     blocks.set_block_cache(&Cache::new_lru_cache(block_cache_bytes));
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
@@ -476,7 +505,13 @@ impl Engine for RocksEngine {
 
     fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {
         self.hand_on()?;
-        let created = Checkpoint::new(&self.store.db).and_then(|checkpoint| checkpoint.create_checkpoint(directory));
+        // A short log is copied. Flushing at frequent checkpoints would make RocksDB rewrite its tables all the time.
+        let files = std::fs::read_dir(&self.store.directory).into_iter().flatten().flatten();
+        let logs = files.filter(|file| file.path().extension().is_some_and(|it| it == "log"));
+        let log_bytes: u64 = logs.filter_map(|log| Some(log.metadata().ok()?.len())).sum();
+        let flush_from = if log_bytes < CHECKPOINT_LOG_BYTES_MAX { 1 << 40 } else { 0 };
+        let created = Checkpoint::new(&self.store.db)
+            .and_then(|checkpoint| checkpoint.create_checkpoint_with_log_size(directory, flush_from));
         created.map_err(|error| engine_error(&error))
     }
 

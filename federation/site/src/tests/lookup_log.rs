@@ -26,7 +26,7 @@ fn users(node: &Node, number: u32) -> Vec<String> {
 }
 
 fn verify(node: &Node) -> Result<ChainCheck> {
-    node.lookups.log.verify(&mut |_| {})
+    node.lookups.log.verify(0)
 }
 
 fn anchor(node: &Node, now: UnixMillis) {

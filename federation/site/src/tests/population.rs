@@ -83,6 +83,7 @@ fn store_unchecked(world: &mut World, fields: Vec<String>) {
     let mut stored: Vec<Vec<String>> = store.get(Prefix::Crosswalk, &pair).expect("a working disk").unwrap_or_default();
     stored.push(fields);
     store.write(Prefix::Crosswalk, &pair, &stored).expect("a working disk");
+    store.remove(Prefix::IndexProgress, &[Prefix::CrosswalkIndex as u8]).expect("a working disk");
     world.restart(A);
 }
 

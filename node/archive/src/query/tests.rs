@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tessera_site::catalogue::{self, CATALOGUE, Description, Phase, StudyRecord, key, patient_of};
+use tessera_storage::MemoryEngine;
 use tessera_storage::engine::{Batch, Engine};
 
 use super::*;
@@ -147,6 +148,51 @@ async fn the_index_finds_what_a_scan_finds() {
             (0..5).for_each(|_| change(&**archive.engine(), &mut rng));
         }
         assert!(selective > 10, "seed {seed}: only {selective} queries were selective");
+    }
+}
+
+fn open(disk: &MemoryEngine, folder: &tempfile::TempDir) -> (Arc<crate::Archive>, Arc<Access>) {
+    let archive = testing::open(Arc::new(disk.clone().auto_flush(true)), folder.path());
+    (archive.clone(), Access::new(archive, Arc::new(Told::default())))
+}
+
+#[tokio::test]
+async fn the_index_survives_crashes_and_neither_a_start_nor_a_search_reads_all_studies() {
+    let (mut rng, folder) = (ChaCha8Rng::seed_from_u64(7), tempfile::tempdir().expect("a folder"));
+    let mut disk = MemoryEngine::open(&tessera_base::tables::TABLES).expect("tables").auto_flush(true);
+    (0..2 * STUDIES).for_each(|_| change(&disk, &mut rng));
+    let mut built = Vec::new();
+    for _ in 0..12 {
+        let (archive, access) = open(&disk, &folder);
+        for _ in 0..8 {
+            compare(&access, &mut rng).await;
+        }
+        built.push(!archive.index.build_page().expect("a page"));
+        disk = disk.auto_flush(false);
+        for _ in 0..16 {
+            archive.index.build_page().expect("a page");
+            (0..8).for_each(|_| change(&**archive.engine(), &mut rng));
+        }
+        disk = disk.crash(rng.random_range(disk.unsynced() / 2..=disk.unsynced()));
+    }
+    assert_eq!((built[1], built[8]), (false, true), "crashes both during and after the build");
+
+    let studies = catalogue::studies_after(&disk, "", usize::MAX).expect("a scan");
+    let before = disk.reads();
+    let (archive, access) = open(&disk, &folder);
+    build_index(archive.clone()).await;
+    assert!(disk.reads() - before < studies.len() / 4, "{} reads to start", disk.reads() - before);
+    // A day of its own, and enough changes afterwards to move it from the journal into a block.
+    let (study, study_date, accession) = ("2.1".into(), "20250101".into(), "UNIQUE".into());
+    let (description, mut batch) = (Description { study, study_date, accession, ..Default::default() }, Batch::new());
+    catalogue::put_study(&mut batch, &StudyRecord { description, ..studies[0].clone() });
+    archive.submit(batch).expect("a write");
+    (0..STUDIES).for_each(|_| change(&**archive.engine(), &mut rng));
+    for (accession, matches, reads_max) in [("UNIQUE", 1, 15), ("ABSENT", 0, 0), ("*NIQ*", 1, studies.len() / 6)] {
+        let (mut query, before) = (Query::default(), disk.reads());
+        query.add_condition("AccessionNumber", accession, false).expect("a condition");
+        assert_eq!(drain(all_studies(&access, query, None).await).await.len(), matches, "{accession}");
+        assert!(disk.reads() - before <= reads_max, "{accession}: {} reads", disk.reads() - before);
     }
 }
 

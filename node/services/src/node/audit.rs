@@ -34,8 +34,8 @@ impl AuditApi for Context {
     }
 
     async fn search_disclosures(&self, paging: Paging, query: AuditQuery) -> Result<Page<Disclosure>> {
-        let (found, is_truncated) = disclosures(self, query, Action::AuditSearch).await?;
-        Ok(Page { truncated: is_truncated, ..paging.page(found, false) })
+        let (found, has_more) = disclosures(self, query, Action::AuditSearch, paging.items_needed() as usize).await?;
+        Ok(paging.page(found, has_more))
     }
 }
 
@@ -62,7 +62,7 @@ impl Context {
 
     /// All matching disclosures, or an error if they are too many.
     pub async fn export_disclosures(&self, query: AuditQuery) -> Result<Vec<Disclosure>> {
-        let (found, is_truncated) = disclosures(self, query, Action::AuditExport).await?;
+        let (found, is_truncated) = disclosures(self, query, Action::AuditExport, EXPORTED_MAX).await?;
         if is_truncated { Err(too_many()) } else { Ok(found) }
     }
 }
@@ -92,6 +92,12 @@ fn too_many() -> Error {
 
 /// Reading the audit trail is itself audited.
 async fn admitted(context: &Context, query: AuditQuery, action: Action, what: &str) -> Result<AuditFilter> {
+    if query.patient.as_deref().is_some_and(looks_like_name) {
+        return Err(Error::invalid(
+            "patient",
+            "give an ID, not a name; write an ID without digits as hospital:ISSUER/ID",
+        ));
+    }
     let stated = |text: Option<String>| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     let (patient, user) = (stated(query.patient).map(|text| context.operations.patient(&text)), stated(query.user));
     let detail = user.as_ref().map_or_else(|| what.to_owned(), |user| format!("{what} of user {user}"));
@@ -99,10 +105,15 @@ async fn admitted(context: &Context, query: AuditQuery, action: Action, what: &s
     Ok(AuditFilter { patient, user, ..AuditFilter::default() })
 }
 
-async fn disclosures(context: &Context, query: AuditQuery, action: Action) -> Result<(Vec<Disclosure>, bool)> {
+async fn disclosures(
+    context: &Context,
+    query: AuditQuery,
+    action: Action,
+    limit: usize,
+) -> Result<(Vec<Disclosure>, bool)> {
     let AuditFilter { patient, user, .. } = admitted(context, query, action, "disclosures").await?;
-    let (mut found, is_truncated) = context.site().users.audit.disclosures(&context.caller, patient).await?;
-    found.retain(|it| user.as_ref().is_none_or(|user| it.user.user().as_str().to_lowercase() == user.to_lowercase()));
+    let (found, is_truncated) =
+        context.site().users.audit.newest_disclosures(&context.caller, patient, user, limit).await?;
     let shown = found.into_iter().map(|it| Disclosure {
         time: rfc3339(it.requested.0),
         patient: revealed(&it.patient),
@@ -118,4 +129,10 @@ async fn disclosures(context: &Context, query: AuditQuery, action: Action) -> Re
         policies: it.grounds.map(|grounds| policies_used(&grounds.versions)).unwrap_or_default(),
     });
     Ok((shown.collect(), is_truncated))
+}
+
+/// The trail has no names, so a search for one would wrongly answer that nobody saw the patient.
+fn looks_like_name(text: &str) -> bool {
+    let is_id_character = |it: char| it.is_ascii_digit() || matches!(it, '０'..='９' | ':' | '：');
+    !text.contains(is_id_character) && text.trim().contains(|it: char| !it.is_ascii() || it == ' ' || it == '^')
 }

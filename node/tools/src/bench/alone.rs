@@ -82,6 +82,21 @@ impl Alone {
         let ports = free_ports(2)?;
         let dir = create(root, ports[0], ports[1]).await?;
         prepare(&dir).await?;
+        Self::spawn(dir, [ports[0], ports[1]]).await
+    }
+
+    /// Kills the node, awaits `meanwhile`, and starts the node again. Also returns when that start began.
+    pub async fn restart(
+        mut self,
+        meanwhile: impl Future<Output = anyhow::Result<()>>,
+    ) -> anyhow::Result<(Self, Instant)> {
+        self.process.kill().await?;
+        meanwhile.await?;
+        let begun = Instant::now();
+        Ok((Self::spawn(self.dir, [self.dicom, self.http]).await?, begun))
+    }
+
+    async fn spawn(dir: PathBuf, ports: [SocketAddr; 2]) -> anyhow::Result<Self> {
         let log = File::create(dir.join("node.log"))?;
         let mut node = node_until_we_end(&std::env::current_exe()?, &dir);
         let process = node.stdout(log.try_clone()?).stderr(log).spawn().context("cannot start a node")?;

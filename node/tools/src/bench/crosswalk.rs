@@ -48,14 +48,20 @@ fn write_export(path: &Path, rows: u32) -> anyhow::Result<()> {
     write!(file, "病人ID,姓名,性别,出生日期,身份证号\r\n")?;
     for row in 0..rows {
         let id = 10_000_000 + u64::from(row) * ID_STEP % ID_MODULUS;
-        let (day, month, year) = (1 + row % 28, 1 + row / 28 % 12, 1940 + row / 336 % 80);
-        let (order, region) = (1 + row / 26_880 % 99, 110_101 + row / (26_880 * 99));
-        let number = format!("{region}{year}{month:02}{day:02}{order:03}");
+        let (number, (year, month, day), order) = resident(row);
         let name: String = [1, 10, 100].map(|step| NAME_CHARACTERS[(row / step % 10) as usize]).iter().collect();
         let sex = if order % 2 == 1 { '男' } else { '女' };
-        write!(file, "{id:010},{name},{sex},{year}/{month}/{day},{number}{}\r\n", check_character(&number))?;
+        write!(file, "{id:010},{name},{sex},{year}/{month}/{day},{number}\r\n")?;
     }
     Ok(file.flush()?)
+}
+
+/// A distinct resident ID for each row, with its birth date and order code.
+pub(super) fn resident(row: u32) -> (String, (u32, u32, u32), u32) {
+    let (day, month, year) = (1 + row % 28, 1 + row / 28 % 12, 1940 + row / 336 % 80);
+    let (order, region) = (1 + row / 26_880 % 99, 110_101 + row / (26_880 * 99));
+    let digits = format!("{region}{year}{month:02}{day:02}{order:03}");
+    (format!("{digits}{}", check_character(&digits)), (year, month, day), order)
 }
 
 /// ISO 7064 MOD 11-2, as in GB 11643.

@@ -1,5 +1,5 @@
 //! Decides when studies are assessed: changed ones as soon as their images pause, and all stored ones, in the
-//! background, after the catalogue or a mapping has changed.
+//! background, after the catalogue has changed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::select_all;
 use serde::{Deserialize, Serialize};
-use tessera_consensus::Hash;
+use tessera_consensus::{Hash, UnixMillis};
 use tessera_storage::engine::Batch;
 
 use super::Assessor;
@@ -25,6 +25,8 @@ const PAGE: usize = 256;
 const SCAN_SLICE_MS: u64 = 500;
 /// The scan pauses while the outbox holds more commands, so that it delays no live work.
 const SCAN_OUTBOX_MAX: u64 = 256;
+/// Part of the scan's basis, so that studies which release 35aa1ad assessed are indexed by their texts.
+const SCAN_VERSION: &[u8] = b"2";
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Scan {
@@ -138,18 +140,35 @@ impl Assessor {
 
     /// Whether stored studies are still being mapped.
     pub fn is_scanning(&self) -> Result<bool> {
-        Ok(self.stored_scan()?.is_none_or(|scan| scan.after.is_some()))
+        Ok(self.stored_scan()?.is_none_or(|scan| scan.after.is_some()) || self.next_remapping()?.is_some())
     }
 
-    /// Submits a change of the mappings, and has all studies mapped again. Hold the catalogue's writer lock.
-    pub(super) fn submit_and_rescan(&self, mut batch: Batch) -> Result<tessera_storage::engine::Ticket> {
-        self.store.delete(&mut batch, Prefix::AssessmentScan, b"");
-        self.store.submit(batch).inspect(|_| self.scan_restarted.fire())
+    /// Whether background work that began at `started` must give way to live work.
+    pub(super) fn must_pause(&self, started: UnixMillis, remaining: &mut Remaining) -> bool {
+        let must_pause = self.runtime.monotonic().since(started) > SCAN_SLICE_MS
+            || self.commands.outbox().waiting() > SCAN_OUTBOX_MAX;
+        if must_pause {
+            remaining.again_in(0);
+        }
+        must_pause
+    }
+
+    /// Maps a stored study again. If that fails, the study is queued.
+    pub(super) fn revisit(&self, study: Option<&StudyRecord>, remaining: &mut Remaining) -> Result<()> {
+        if let Some(study) = study.filter(|it| is_assessable(it) && self.settles_in_ms(it) == 0)
+            && !remaining.note(self.assess(study, Cause::Scan, |_| Ok(())))?
+        {
+            let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+            catalogue::mark_changed(&mut batch, &study.description.study);
+            self.store.submit(batch)?;
+        }
+        Ok(())
     }
 
     /// The running scan, or a new one if its basis has changed.
     fn current_scan(&self) -> Result<Scan> {
-        let basis = (self.standards.catalogue()?.hash, self.ledger.has_protocol_2()?);
+        let basis =
+            (Hash::blake3(&[self.standards.catalogue()?.hash.as_bytes(), SCAN_VERSION]), self.ledger.has_protocol_2()?);
         let _writing = self.catalogue.lock();
         if let Some(scan) = self.stored_scan()?.filter(|scan| scan.basis == basis) {
             return Ok(scan);
@@ -164,22 +183,13 @@ impl Assessor {
             return Ok(());
         }
         let (scan, started) = (self.current_scan()?, self.runtime.monotonic());
+        self.remap(started, remaining)?;
         let mut after = scan.after.clone();
-        while let Some(last) = &after {
-            if self.runtime.monotonic().since(started) > SCAN_SLICE_MS
-                || self.commands.outbox().waiting() > SCAN_OUTBOX_MAX
-            {
-                remaining.again_in(0);
-                break;
-            }
+        while let Some(last) = &after
+            && !self.must_pause(started, remaining)
+        {
             let next = catalogue::studies_after(self.catalogue.view(), last, 1)?.pop();
-            if let Some(study) = next.as_ref().filter(|it| is_assessable(it) && self.settles_in_ms(it) == 0)
-                && !remaining.note(self.assess(study, Cause::Scan, |_| Ok(())))?
-            {
-                let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-                catalogue::mark_changed(&mut batch, &study.description.study);
-                self.store.submit(batch)?;
-            }
+            self.revisit(next.as_ref(), remaining)?;
             after = next.map(|study| study.description.study);
         }
         let _writing = self.catalogue.lock();

@@ -1,8 +1,5 @@
 //! The holder's side of the audit trail: what other sites received or were refused.
 
-use std::cmp::Reverse;
-use std::sync::Arc;
-
 use tessera_clinical::facts::is_report;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::retrieve::wire::v1::{Receipt, RetrievalRequest, SignedRequest};
@@ -13,7 +10,6 @@ use crate::features::disclosure::Grounds;
 use crate::store::Prefix;
 use crate::{Caller, Result, catalogue};
 
-const DISCLOSURES_MAX: usize = 200_000;
 /// How the detail of a holder's `report_read` begins.
 pub(super) const REPORTS_ONLY: &str = "only the reports were sent";
 
@@ -43,8 +39,10 @@ impl Audit {
     /// The transfer does not wait for this record, because the disclosure itself is durable already.
     pub fn record_disclosed(&self, request: &RetrievalRequest, objects: u32) {
         let record = || {
-            let patient = self.present_patient(request)?;
-            self.store.write(Prefix::DisclosedPatients, request.challenge.as_bytes(), &patient)?;
+            let name = request.challenge.as_bytes();
+            if self.store.get::<Vec<Identifier>>(Prefix::DisclosedPatients, name)?.is_none() {
+                self.store.write(Prefix::DisclosedPatients, name, &self.present_patient(request)?)?;
+            }
             self.submit_sent(request, Action::Disclosed, &format!("{objects} objects"))
         };
         log_failure(record(), &requester(request), Action::Disclosed);
@@ -81,13 +79,13 @@ impl Audit {
         self.submit(&requester(request), action, subject, &format!("{what} for {}", request.purpose)).map(drop)
     }
 
-    fn present_patient(&self, request: &RetrievalRequest) -> Result<Vec<Identifier>> {
+    pub(super) fn present_patient(&self, request: &RetrievalRequest) -> Result<Vec<Identifier>> {
         let study = catalogue::study(self.catalogue.view(), request.study.study_uid.as_str())?;
         Ok(study.map(|it| self.of_study(&it)).unwrap_or_default())
     }
 
     /// Release 35aa1ad named the patient only in the audit record, and release 8905e2b nowhere.
-    fn disclosed_patient(&self, request: &RetrievalRequest) -> Result<Vec<Identifier>> {
+    pub(super) fn disclosed_patient(&self, request: &RetrievalRequest) -> Result<Vec<Identifier>> {
         if let Some(patient) = self.store.get(Prefix::DisclosedPatients, request.challenge.as_bytes())? {
             return Ok(patient);
         }
@@ -97,35 +95,5 @@ impl Audit {
         let nearest =
             records.into_iter().filter(|it| it.user == user).min_by_key(|it| it.time_ms.abs_diff(request.created.0));
         nearest.map_or_else(|| self.present_patient(request), |it| Ok(it.identifiers))
-    }
-
-    /// The disclosures of the caller's sites, newest first, and whether the node has more than it lists.
-    pub async fn disclosures(
-        self: &Arc<Self>,
-        caller: &Caller,
-        patient: Option<String>,
-    ) -> Result<(Vec<Disclosed>, bool)> {
-        let (this, caller) = (self.clone(), caller.clone());
-        self.runtime.offload(move || this.read_disclosures(&caller, patient.as_deref())).await
-    }
-
-    fn read_disclosures(&self, caller: &Caller, patient: Option<&str>) -> Result<(Vec<Disclosed>, bool)> {
-        let (wanted, mut found) =
-            (patient.map(|text| self.input.aliases(&self.input.parse(text)?)).transpose()?, Vec::new());
-        let all: Vec<SignedRequest> = self.store.all(Prefix::Disclosures, DISCLOSURES_MAX + 1)?;
-        let is_truncated = all.len() > DISCLOSURES_MAX;
-        for SignedRequest { request, .. } in all.into_iter().filter(|it| caller.may_see(it.request.study.site.as_str()))
-        {
-            let study = request.study.study_uid.to_string();
-            let patient = self.disclosed_patient(&request)?;
-            if wanted.as_ref().is_none_or(|wanted| wanted.iter().any(|it| patient.contains(it))) {
-                let (holder, requester) = (request.study.site, request.requester_site);
-                let (requested, user, purpose) = (request.created, request.user, request.purpose);
-                let grounds = self.store.get(Prefix::DisclosureGrounds, request.challenge.as_bytes())?;
-                found.push(Disclosed { requested, study, patient, holder, requester, user, purpose, grounds });
-            }
-        }
-        found.sort_by_key(|disclosed| Reverse(disclosed.requested));
-        Ok((found, is_truncated))
     }
 }

@@ -6,9 +6,10 @@ use tessera_consensus::UnixMillis;
 use tessera_policy::Identifier;
 
 use super::{Action, Audit, Event};
+use crate::features::history::LogTerm;
 use crate::{Caller, Result};
 
-/// Records that one call reads. No index is used, because an index could omit a record unnoticed.
+/// Records that one call reads.
 const SCANNED_MAX: u64 = 200_000;
 
 #[derive(Clone, Debug, Default)]
@@ -60,7 +61,7 @@ impl Audit {
         }
     }
 
-    /// The page is incomplete if it omits a record that names a patient only by another hospital's ID.
+    /// The page is incomplete if it may omit a record that names a patient only by another hospital's ID.
     fn scan(&self, caller: &Caller, filter: &AuditFilter, mut wanted: Vec<Identifier>) -> Result<AuditPage> {
         let patient = filter.patient.as_deref();
         if let Some(text) = patient {
@@ -70,11 +71,25 @@ impl Audit {
         let is_wanted = |it: &Identifier| is_typed.as_ref().is_none_or(|is_typed| wanted.contains(it) || is_typed(it));
         let user = filter.user.as_ref().map(|user| user.trim().to_lowercase());
         let end = self.log.head()?.count.min(filter.before.unwrap_or(u64::MAX));
-        let (mut records, mut number, mut is_incomplete) = (Vec::new(), end, false);
-        while number > end.saturating_sub(SCANNED_MAX) && records.len() < filter.limit {
-            number -= 1;
-            let stored = self.log.record(number)?;
-            let (event, mut named) = (stored.event(&self.config.default_site().id), stored.identifiers);
+        let terms = match (patient, &user) {
+            (Some(_), _) => wanted.iter().map(LogTerm::patient).chain([LogTerm::UnrecordedList]).collect(),
+            (None, Some(user)) => vec![LogTerm::User(user.clone())],
+            (None, None) if caller.is_confined => vec![LogTerm::Site(Some(caller.site.clone())), LogTerm::Site(None)],
+            (None, None) => Vec::new(),
+        };
+        let (candidates, mut records, mut is_incomplete) = (self.log.candidates(terms, end)?, Vec::new(), false);
+        for site in self.config.sites.iter().filter(|it| patient.is_some() && caller.may_see(it.id.as_str())) {
+            is_incomplete |= self.log.names_outside_patients(&site.id)?;
+        }
+        for (number, scanned) in candidates.zip(0_u64..) {
+            let number = number?;
+            let stored = self.log.record(number);
+            // An unreadable record fails only the page that begins with it.
+            if scanned == SCANNED_MAX || records.len() >= filter.limit || (stored.is_err() && !records.is_empty()) {
+                return Ok(AuditPage { records, next: Some(number + 1), is_incomplete });
+            }
+            let stored = stored?;
+            let (event, mut named) = (stored.event(&self.config.default_site().id), self.log.named_in(&stored)?);
             if !caller.may_see(event.site.as_str()) || user.as_ref().is_some_and(|it| stored.user.to_lowercase() != *it)
             {
                 continue;
@@ -88,6 +103,6 @@ impl Audit {
                 is_incomplete = named.iter().any(|it| self.input.may_be_outside(it));
             }
         }
-        Ok(AuditPage { records, next: (number > 0).then_some(number), is_incomplete })
+        Ok(AuditPage { records, next: None, is_incomplete })
     }
 }

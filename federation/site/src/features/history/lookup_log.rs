@@ -7,7 +7,7 @@
 //!    then on no record of that day can be altered, removed or inserted unnoticed.
 //! 3. Days end by [`Clock::lower_bound`], so a wall clock that is ahead ends no day that still receives records.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use tessera_federation::wire::v1::{self, AuditAnchorPublic};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::{LookupError, Person};
+use super::{LogTerm, LookupError, Person};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Event, index_with};
 use crate::features::identity::PatientInput;
@@ -36,6 +36,8 @@ use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError, lock};
 const DAY_END_CHECK: Duration = Duration::from_secs(60);
 /// Lookups of one patient that are returned.
 const RETURNED_MAX: usize = 1000;
+/// The newest records that are verified when a patient's lookups are listed.
+const VERIFIED_MAX: u64 = if cfg!(test) { 20 } else { 20_000 };
 /// Anchors of this node that are read: a century's.
 const ANCHORS_MAX: usize = 36_525;
 const USER_CHARS_MAX: usize = 200;
@@ -84,7 +86,14 @@ pub struct Lookup {
 }
 
 impl Lookup {
-    fn action(&self) -> Action {
+    pub(super) fn site(&self) -> Option<&SiteId> {
+        match &self.subject {
+            Subject::Event(event) => Some(&event.site),
+            _ => None,
+        }
+    }
+
+    pub(super) fn action(&self) -> Action {
         match &self.subject {
             Subject::History => Action::HistoryLookup,
             Subject::Consents => Action::ConsentLookup,
@@ -172,26 +181,31 @@ pub struct LookupLog {
 }
 
 impl LookupLog {
-    /// Verifies the whole log, and lists the lookups of a patient if one is given. No index is used, because an index
-    /// could omit a record unnoticed.
+    /// Lists a patient's lookups and verifies the newest records. Without a patient, verifies the whole log.
     pub async fn report(self: &Arc<Self>, _caller: &Caller, patient: Option<&str>) -> Result<LookupReport> {
         let (this, patient) = (self.clone(), patient.map(str::to_owned));
         self.runtime.offload(move || this.read_report(patient.as_deref())).await
     }
 
     fn read_report(&self, patient: Option<&str>) -> Result<LookupReport> {
-        let patient = patient.map(|text| self.input.parse(text)).transpose()?;
-        let mut meant = patient.as_ref().map_or(Ok(Vec::new()), |typed| self.input.meanings(typed))?;
-        meant.extend(patient.clone());
-        let (mut newest, mut has_more) = (VecDeque::new(), false);
-        let chain = self.verify(&mut |lookup| {
+        let Some(patient) = patient.map(|text| self.input.parse(text)).transpose()? else {
+            return Ok(LookupReport { patient: None, lookups: Vec::new(), has_more: false, chain: self.verify(0)? });
+        };
+        let (mut meant, count, mut lookups) = (self.input.meanings(&patient)?, self.head()?.count, Vec::new());
+        meant.push(patient.clone());
+        let chain = self.verify(count.saturating_sub(VERIFIED_MAX))?;
+        let mut numbers = self.candidates(meant.iter().map(LogTerm::patient).collect(), count)?;
+        while lookups.len() <= RETURNED_MAX
+            && let Some(number) = numbers.next()
+        {
+            let lookup = self.record(number?)?;
             if lookup.occasion().is_some() && meant.iter().any(|identifier| lookup.identifiers.contains(identifier)) {
-                newest.push_front(lookup);
-                has_more |= newest.len() > RETURNED_MAX;
-                newest.truncate(RETURNED_MAX);
+                lookups.push(lookup);
             }
-        })?;
-        Ok(LookupReport { patient, lookups: newest.into(), has_more, chain })
+        }
+        let has_more = lookups.len() > RETURNED_MAX;
+        lookups.truncate(RETURNED_MAX);
+        Ok(LookupReport { patient: Some(patient), lookups, has_more, chain })
     }
 
     /// Logs a lookup durably.
@@ -230,8 +244,9 @@ impl LookupLog {
             identifiers,
             studies,
         };
+        let entries = self.entries_of_new(head.count, &lookup)?;
         let batch = |head: Head| {
-            let mut batch = Batch::new();
+            let mut batch = entries.clone();
             self.store.put(&mut batch, Prefix::Lookups, &head.count.to_be_bytes(), &lookup);
             self.store.put(&mut batch, Prefix::LookupHead, HEAD, &head.after(&lookup));
             if let Some((study, numbers)) = &accesses {
@@ -282,25 +297,32 @@ impl LookupLog {
         }
     }
 
-    /// Recomputes the chain, passing each record to `visit`, and compares it with the ledger's anchors.
-    pub(crate) fn verify(&self, visit: &mut dyn FnMut(Lookup)) -> Result<ChainCheck> {
+    /// Recomputes the chain from the record `first` on, and compares it with the index and the ledger's anchors.
+    pub(crate) fn verify(&self, first: u64) -> Result<ChainCheck> {
         let (stored, mut head, mut heads) = (self.head()?, Head::default(), BTreeMap::new());
-        let mut events = 0;
+        if first > 0 {
+            let Lookup { previous, chain_ms, .. } = self.record(first)?;
+            head = Head { hash: previous, count: first, chain_ms, ..head };
+        }
+        let (first_day, unindexed, mut events, mut repaired) = (head.day(), self.unindexed()?, 0, 0_u64);
         while head.count < stored.count {
             let lookup = self.record(head.count)?;
             if lookup.previous != head.hash {
                 return Err(LookupError::RecordAltered(head.count).into());
             }
+            repaired += u64::from(head.count >= unindexed && self.repair_entries(head.count, &lookup)?);
             head = head.after(&lookup);
             heads.insert(head.day(), head.hash);
             events += u64::from(lookup.occasion().is_none());
-            visit(lookup);
+        }
+        if repaired > 0 {
+            tracing::warn!(records = repaired, "restored missing entries of the audit index; repeat earlier searches");
         }
         if head.hash != stored.hash {
             return Err(SiteError::from(LookupError::HeadAltered));
         }
-        let mut check = ChainCheck { records: stored.count - events, events, ..ChainCheck::default() };
-        for (day, anchored) in self.anchors()? {
+        let mut check = ChainCheck { records: stored.count - first - events, events, ..ChainCheck::default() };
+        for (day, anchored) in self.anchors()?.split_off(&first_day) {
             match heads.get(&day) {
                 Some(head) if anchored.contains(head) => check.days_confirmed += 1,
                 Some(_) => check.days_differing.push(day),

@@ -54,6 +54,11 @@ impl Issuers {
         self.unscoped.iter().map(Issuer::as_str).collect::<Vec<_>>().join("/")
     }
 
+    /// Changes whenever [`Self::of_typed`] would.
+    pub fn typed_fingerprint(&self) -> String {
+        format!("{}/{}", self.fingerprint(), self.suffixes.concat())
+    }
+
     /// The ledger's name for the issuer in a study of `site`.
     pub fn of_study(&self, site: &str, issuer: &str) -> Issuer {
         self.scope(issuer, &suffix(site))

@@ -1,20 +1,23 @@
-//! The stored crosswalk. Rows stay encrypted on disk; memory holds only an index of about 60 bytes a row, from which the
-//! few rows around one identifier are loaded when needed.
+//! The stored crosswalk. Rows stay encrypted on disk, where an index leads to the few around one identifier.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use event_listener::Event;
+use serde::Serialize;
 use tessera_policy::{CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defect, Identifier};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::issuers::Issuers;
-use crate::store::{NameHash, Prefix, Store};
+use crate::store::journal::wire::Kind;
+use crate::store::{Entry, Index, NameHash, Prefix, Store};
 use crate::{Result, lock};
 
 /// Rows that are loaded for one identifier. A holder refuses to decide on a patient with a quarter as many.
 const PAIRS_PER_IDENTIFIER_MAX: usize = 1024;
+/// Raise it when parsing, defects or unified forms of identifiers change, so that the index is rebuilt.
+const INDEX_VERSION: u32 = 1;
 
 /// One row, with the fields that it is stored as.
 #[derive(Clone)]
@@ -65,46 +68,34 @@ pub(super) fn crosswalk_from(rows: &[Row]) -> Result<Crosswalk> {
     Ok(crosswalk)
 }
 
-#[derive(Default)]
-struct Index {
-    /// The hash of an identifier, and a vault record that mentions it.
-    mentions: BTreeSet<(u64, NameHash)>,
-    /// Records whose identifier has a defect, confirmed or not.
-    defective: BTreeSet<NameHash>,
-    merges: BTreeSet<NameHash>,
+/// What leads to a vault record of rows. The order is part of the disk format.
+#[derive(Serialize)]
+enum Term {
+    /// An identifier's canonical bytes.
+    Mentions(Vec<u8>),
+    /// Its identifier has a defect, confirmed or not.
+    Defective,
+    Merge,
 }
 
-fn hash(identifier: &Identifier) -> u64 {
-    let hash = blake3::hash(&identifier.canonical_bytes());
-    u64::from_le_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
-}
-
-impl Index {
-    fn set(&mut self, record: NameHash, row: &CrosswalkRow, is_stored: bool) {
-        let (identifier, defect) = (row.identifier(), row.identifier().defect());
-        let mut mentioned = vec![hash(row.local())];
-        // Nothing may lead from a placeholder to the many patients who share it.
-        if defect != Some(Defect::Placeholder) {
-            mentioned.extend([hash(identifier), hash(&identifier.unified())]);
-        }
-        if is_stored {
-            self.mentions.extend(mentioned.into_iter().map(|hash| (hash, record)));
-            self.defective.extend(defect.map(|_| record));
-            self.merges.extend(is_merge(row).then_some(record));
-        } else {
-            for hash in mentioned {
-                self.mentions.remove(&(hash, record));
-            }
-            self.defective.remove(&record);
-            self.merges.remove(&record);
-        }
+fn terms(row: &CrosswalkRow) -> Vec<Term> {
+    let (identifier, defect) = (row.identifier(), row.identifier().defect());
+    let mut mentioned = BTreeSet::from([row.local().canonical_bytes()]);
+    // Nothing may lead from a placeholder to the many patients who share it.
+    if defect != Some(Defect::Placeholder) {
+        mentioned.extend([identifier.canonical_bytes(), identifier.unified().canonical_bytes()]);
     }
+    let kinds = defect.map(|_| Term::Defective).into_iter().chain(is_merge(row).then_some(Term::Merge));
+    mentioned.into_iter().map(Term::Mentions).chain(kinds).collect()
+}
+
+fn index(store: &Store) -> Index<'_, Term> {
+    Index::new(store, Prefix::CrosswalkIndex)
 }
 
 pub(super) struct Rows {
     store: Arc<Store>,
     issuers: Arc<Issuers>,
-    index: Mutex<Index>,
     editing: Mutex<()>,
     /// Counts the edits that removed a row, and announces them.
     pub removals: (AtomicU64, Event),
@@ -114,7 +105,7 @@ pub(super) struct Rows {
 pub(super) struct RowEdit<'a> {
     rows: &'a Rows,
     batch: Batch,
-    indexed: Vec<(NameHash, CrosswalkRow, bool)>,
+    has_removal: bool,
     _exclusive: MutexGuard<'a, ()>,
 }
 
@@ -123,15 +114,21 @@ fn confirmation_name(row: &CrosswalkRow) -> Vec<u8> {
 }
 
 impl Rows {
+    /// Builds the index after an upgrade or a change of the configured issuers. No identity is decided without it.
     pub fn load(store: Arc<Store>, issuers: Arc<Issuers>) -> Result<Self> {
-        let mut index = Index::default();
-        store.vault().for_each(&**store.engine(), Prefix::Crosswalk, |record, statements: Vec<Vec<String>>| {
+        let (index, basis) = (index(&store), format!("{INDEX_VERSION}/{}", issuers.typed_fingerprint()));
+        let add = |batch: &mut Batch, record: NameHash, statements: Vec<Vec<String>>| -> Result<()> {
             // A row whose patient ID is now recognised as a placeholder has no effect.
             if let Some(Ok(row)) = statements.into_iter().next().map(|fields| Row::parse(fields, &issuers)) {
-                index.set(record, &row.parsed, true);
+                terms(&row.parsed).iter().for_each(|term| index.add(batch, term, record.into()));
             }
-        })?;
-        Ok(Self { store, issuers, index: Mutex::new(index), editing: Mutex::default(), removals: Default::default() })
+            Ok(())
+        };
+        if index.build_page(Prefix::Crosswalk, &basis, add)? {
+            tracing::info!("indexing the crosswalk; this happens once");
+            while index.build_page(Prefix::Crosswalk, &basis, add)? {}
+        }
+        Ok(Self { store, issuers, editing: Mutex::default(), removals: Default::default() })
     }
 
     /// Parses a row, and marks it as confirmed if an operator has confirmed its identifier for this patient.
@@ -155,14 +152,14 @@ impl Rows {
         records.into_iter().flatten().map(|fields| self.parse(fields)).collect()
     }
 
+    /// The rows of each record that has a term.
+    fn records(&self, term: Term) -> impl Iterator<Item = Result<Vec<Row>>> {
+        index(&self.store).entries(vec![term], 0).map(move |entry| self.read(entry? as NameHash))
+    }
+
     pub fn mentioning(&self, identifier: &Identifier) -> Result<Vec<Row>> {
-        let hash = hash(identifier);
-        let records: Vec<NameHash> = {
-            let index = lock(&self.index);
-            let mentions = index.mentions.range((hash, NameHash::MIN)..=(hash, NameHash::MAX));
-            mentions.map(|(_, record)| *record).take(PAIRS_PER_IDENTIFIER_MAX).collect()
-        };
-        Ok(records.into_iter().map(|record| self.read(record)).collect::<Result<Vec<_>>>()?.concat())
+        let records = self.records(Term::Mentions(identifier.canonical_bytes()));
+        Ok(records.take(PAIRS_PER_IDENTIFIER_MAX).collect::<Result<Vec<_>>>()?.concat())
     }
 
     /// The rows for a local patient ID.
@@ -184,30 +181,19 @@ impl Rows {
 
     /// At most `limit` stored rows that link nothing because of their identifier's defect.
     pub fn defective(&self, limit: usize) -> Result<Vec<Row>> {
-        let (mut found, mut from) = (Vec::new(), NameHash::MIN);
-        while found.len() < limit {
-            let Some(record) = lock(&self.index).defective.range(from..).next().copied() else { break };
-            found.extend(self.read(record)?.into_iter().find(|row| row.parsed.defect().is_some()));
-            let Some(next) = record.checked_add(1) else { break };
-            from = next;
-        }
-        Ok(found)
+        let defective = |rows: Vec<Row>| rows.into_iter().find(|row| row.parsed.defect().is_some());
+        self.records(Term::Defective).filter_map(|rows| rows.map(defective).transpose()).take(limit).collect()
     }
 
     /// Each retired patient ID with its surviving one.
     pub fn merged(&self) -> Result<Vec<(Identifier, Identifier)>> {
-        let (records, mut pairs) = (lock(&self.index).merges.clone(), Vec::new());
-        for record in records {
-            pairs.extend(
-                self.read(record)?.first().map(|it| (it.parsed.local().clone(), it.parsed.identifier().clone())),
-            );
-        }
-        Ok(pairs)
+        let pair = |rows: Vec<Row>| rows.first().map(|it| (it.parsed.local().clone(), it.parsed.identifier().clone()));
+        self.records(Term::Merge).filter_map(|rows| rows.map(pair).transpose()).collect()
     }
 
     /// Starts an edit. Read the rows that it changes only after this.
     pub fn edit(&self) -> RowEdit<'_> {
-        RowEdit { rows: self, batch: Batch::new(), indexed: Vec::new(), _exclusive: lock(&self.editing) }
+        RowEdit { rows: self, batch: Batch::new(), has_removal: false, _exclusive: lock(&self.editing) }
     }
 }
 
@@ -223,6 +209,12 @@ impl RowEdit<'_> {
             if statements == of_pair(before) {
                 continue;
             }
+            // A new row is journalled only if it lifts a removal.
+            if of_pair(before).iter().any(|it| !statements.contains(it))
+                || !matches!(store.restriction::<Vec<Vec<String>>>(Kind::Rows, &row.pair), Ok(None))
+            {
+                store.restrict(&mut self.batch, Kind::Rows, &row.pair, &statements);
+            }
             match statements.is_empty() {
                 true => store.delete(&mut self.batch, Prefix::Crosswalk, &row.pair),
                 false => store.put(&mut self.batch, Prefix::Crosswalk, &row.pair, &statements),
@@ -230,7 +222,14 @@ impl RowEdit<'_> {
             if statements.is_empty() && row.parsed.identifier().defect().is_some() {
                 store.delete(&mut self.batch, Prefix::ConfirmedIdentifiers, &confirmation_name(&row.parsed));
             }
-            self.indexed.push((store.vault().name_hash(&row.pair), row.parsed.clone(), !statements.is_empty()));
+            let record = Entry::from(store.vault().name_hash(&row.pair));
+            for term in terms(&row.parsed) {
+                match statements.is_empty() {
+                    true => index(store).remove(&mut self.batch, &term, record),
+                    false => index(store).add(&mut self.batch, &term, record),
+                }
+            }
+            self.has_removal |= statements.is_empty();
         }
     }
 
@@ -241,9 +240,7 @@ impl RowEdit<'_> {
 
     pub fn submit(self) -> Result<Ticket> {
         let ticket = self.rows.store.submit(self.batch)?;
-        let mut index = lock(&self.rows.index);
-        self.indexed.iter().for_each(|(record, row, is_stored)| index.set(*record, row, *is_stored));
-        if self.indexed.iter().any(|(_, _, is_stored)| !is_stored) {
+        if self.has_removal {
             let (count, event) = &self.rows.removals;
             count.fetch_add(1, Ordering::SeqCst);
             event.notify(usize::MAX);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Pairs, Table, Ticket, View};
 
-use super::{Change, StudyIndex};
+use super::StudyIndex;
 
 pub(super) struct IndexingEngine {
     pub inner: Arc<dyn Engine>,
@@ -32,12 +32,7 @@ impl View for IndexingEngine {
 
 impl Engine for IndexingEngine {
     fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
-        let changes: Vec<Change> = batch.operations().filter_map(Change::of).collect();
-        let ticket = self.inner.submit(batch)?;
-        if !changes.is_empty() {
-            self.index.apply(changes);
-        }
-        Ok(ticket)
+        self.index.submit(batch)
     }
 
     fn on_durable(&self, ticket: Ticket, done: DurableCallback) {

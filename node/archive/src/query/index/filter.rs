@@ -2,6 +2,7 @@
 //!
 //! A cell is a folded value between two `=`, so that exact, prefix and infix patterns are all substring searches, in
 //! each component group of a name. A filter may accept a study that does not match, but never rejects one that does.
+//! Cells are stored, so a change to their folding needs a new index.
 
 use memchr::memmem::Finder;
 use tessera_site::catalogue::StudyRecord;
@@ -15,6 +16,9 @@ use crate::query::names::compact;
 
 pub const COLUMNS: usize = 5;
 const TAGS: [TagNumber; COLUMNS] = [ACCESSION_NUMBER, PATIENT_ID, PATIENT_NAME, STUDY_DESCRIPTION, MODALITIES_IN_STUDY];
+
+/// The first columns have mostly distinct values, which are worth looking up directly.
+pub const EXACT_COLUMNS: usize = 3;
 
 /// A study's values, in the order of [`TAGS`]. They have no control characters.
 pub type Cells = [String; COLUMNS];
@@ -35,10 +39,23 @@ pub struct Term {
     pub needles: Vec<Finder<'static>>,
 }
 
+impl Term {
+    /// The whole value or component group that the term requires, if it can be looked up directly.
+    pub fn exact(&self) -> Option<&[u8]> {
+        let [needle] = self.needles.as_slice() else { return None };
+        let value = needle.needle().strip_prefix(b"=")?.strip_suffix(b"=")?;
+        value.split(|byte| *byte == b'=').find(|part| self.column < EXACT_COLUMNS && !part.is_empty())
+    }
+}
+
 /// The terms that all hold for a matching study, the most selective first.
 pub struct Filter(pub(super) Vec<Term>);
 
 impl Filter {
+    pub fn accepts(&self, cells: &Cells) -> bool {
+        self.0.iter().all(|term| term.needles.iter().any(|it| it.find(cells[term.column].as_bytes()).is_some()))
+    }
+
     pub fn of(query: &Query) -> Self {
         let mut terms = Vec::new();
         for condition in query.conditions() {

@@ -1,175 +1,202 @@
-//! The search index: one row for each own study and complete working copy, sorted by date and UID.
+//! The search index: one row for each own study and complete working copy, sorted by date and UID. It only selects
+//! candidates: the catalogue's record decides whether a study matches.
 //!
-//! It exists only in memory, so the disk reveals nothing through it. It is built from the catalogue after each start
-//! and follows every write. It only selects candidates: the catalogue's record decides whether a study matches.
-//!
-//! A study's key is `<date>\0<uid>`, as in the catalogue's index by date. A copy's key adds `\0` and its record's key.
+//! A changed row is journalled in its study's batch, and later merged into its [block](blocks). Both are in the
+//! catalogue's table, so they are encrypted, backed up and restored with it. Memory holds only the journal and the copies.
 
+mod blocks;
+mod changes;
 mod engine;
 mod filter;
-mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Instant;
 
-use tessera_site::catalogue::copies::{COPIES, CopyRecord, CopyState};
-use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, StudyRecord};
-use tessera_storage::engine::{Engine, EngineError, Operation, Table, View};
+use tessera_site::catalogue::copies::COPIES;
+use tessera_site::catalogue::{self, CATALOGUE, CatalogueError};
+use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, View};
 
-use self::filter::Cells;
+use self::blocks::{BLOCK_ROWS_MAX, Blocks, Rows};
+use self::changes::{Changes, Row};
 pub(super) use self::filter::Filter;
-use self::rows::Rows;
 use super::QueryError;
 use super::cancellation::{self, Cancellation};
 use crate::Archive;
 
 /// The records that are read at a time.
 const PAGE: usize = 256;
+/// Rows that wait to be merged, so that one rewrite of a block takes many.
+const JOURNAL_ROWS_MAX: usize = 4 * BLOCK_ROWS_MAX;
+/// Followed by a row's key.
+const JOURNAL: &[u8] = b"Ij";
 
-type RecordKey = (Table, Vec<u8>);
-
-/// The effect of one write on the index.
-enum Change {
-    /// A study's or a copy's record, with its new row if it has one.
-    Record(RecordKey, Option<(Vec<u8>, Cells)>),
-    /// A study no longer has this key.
-    Removed(Vec<u8>),
-}
-
-fn row_key(study: &StudyRecord) -> Vec<u8> {
-    [study.description.study_date.as_bytes(), study.description.study.as_bytes()].join(&0)
-}
-
-impl Change {
-    fn of(operation: Operation<'_>) -> Option<Self> {
-        let damaged = |_: &_| tracing::error!("a damaged study record is missing from searches; restore a backup");
-        Some(match operation {
-            Operation::Put { table: CATALOGUE, key: key @ [b's', ..], value } => {
-                let study: Option<StudyRecord> = catalogue::load(value).inspect_err(damaged).ok();
-                Self::Record((CATALOGUE, key.to_vec()), study.map(|study| (row_key(&study), filter::cells(&study))))
-            }
-            Operation::Put { table: COPIES, key: key @ [b'c', ..], value } => {
-                let copy: Option<CopyRecord> = catalogue::load(value).inspect_err(damaged).ok();
-                let row = |copy: CopyRecord| ([&row_key(&copy.study), key].join(&0), filter::cells(&copy.study));
-                Self::Record((COPIES, key.to_vec()), copy.filter(|copy| copy.state == CopyState::Complete).map(row))
-            }
-            Operation::Delete { table: CATALOGUE, key: key @ [b's', ..] } => {
-                Self::Record((CATALOGUE, key.to_vec()), None)
-            }
-            Operation::Delete { table: COPIES, key: key @ [b'c', ..] } => Self::Record((COPIES, key.to_vec()), None),
-            Operation::Delete { table: CATALOGUE, key: [b'd', key @ ..] } => Self::Removed(key.to_vec()),
-            _ => return None,
-        })
-    }
-}
-
-#[derive(Default)]
 struct State {
-    rows: Rows,
-    is_built: bool,
+    blocks: Blocks,
+    journal: Rows,
+    /// Merging goes round the journal, and continues here.
+    merged_until: Vec<u8>,
+    copies: Rows,
     /// The row key of each copy, by the key of its record.
-    copies: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// While the build reads a page: the records written meanwhile, of which it may have read an old version.
-    written: Option<BTreeSet<RecordKey>>,
+    copy_keys: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 impl State {
-    fn apply(&mut self, change: Change) {
-        let (record, row) = match change {
-            Change::Record(record, row) => (record, row),
-            Change::Removed(key) => return self.rows.remove(&key),
-        };
-        if record.0 == COPIES {
-            if let Some(old) = self.copies.remove(&record.1) {
-                self.rows.remove(&old);
-            }
-            self.copies.extend(row.iter().map(|(key, _)| (record.1.clone(), key.clone())));
+    fn set_copy(&mut self, record: Vec<u8>, row: Option<Row>) {
+        if let Some(old) = self.copy_keys.remove(&record) {
+            self.copies.remove(&old);
         }
         if let Some((key, cells)) = row {
-            self.rows.put(&key, &cells);
+            self.copy_keys.insert(record, key.clone());
+            self.copies.insert(key, cells);
         }
-        if let Some(written) = &mut self.written {
-            written.insert(record);
+    }
+
+    /// Moves the next rows of the journal into their block.
+    fn merge_next(&mut self, engine: &dyn Engine) -> Result<(), EngineError> {
+        let mut next = self.journal.range(self.merged_until.clone()..).peekable();
+        let bound = next.peek().map(|(key, _)| self.blocks.bound_of(key));
+        let next = next.take_while(|(key, _)| Some(self.blocks.bound_of(key)) == bound).take(BLOCK_ROWS_MAX);
+        let (rows, mut batch) = (Vec::from_iter(next.map(|(key, cells)| (key.clone(), cells.clone()))), Batch::new());
+        self.merged_until = rows.last().map(|(key, _)| [key.as_slice(), &[0]].concat()).unwrap_or_default();
+        let bounds = self.blocks.merge(engine, &mut batch, &rows, true)?;
+        rows.iter().for_each(|(key, _)| _ = batch.delete(CATALOGUE, [JOURNAL, key].concat()));
+        engine.submit(batch)?;
+        self.blocks.bounds.extend(bounds);
+        rows.iter().for_each(|(key, _)| _ = self.journal.remove(key));
+        Ok(())
+    }
+
+    /// Searches the last block below `end`, or skips those that cannot match. Returns how far that went, and the keys.
+    fn find_last(&self, view: &dyn View, filter: &Filter, end: &[u8]) -> Result<(Vec<u8>, Vec<Vec<u8>>), EngineError> {
+        let ceiling = self.blocks.ceiling(view, filter, end)?;
+        match self.blocks.last_below(&ceiling) {
+            Some(bound) => Ok((bound.clone(), blocks::find(view, bound, filter)?)),
+            None => Ok(Default::default()),
         }
     }
 }
 
 pub struct StudyIndex {
+    engine: Arc<dyn Engine>,
     state: RwLock<State>,
 }
 
 impl StudyIndex {
-    /// Returns an index that has only the copies so far, and the engine that all writers must use from now on.
+    /// Returns the stored index, and the engine that all writers must use from now on.
     pub fn attach(inner: Arc<dyn Engine>) -> Result<(Arc<Self>, Arc<dyn Engine>), EngineError> {
-        let (index, mut from) = (Arc::new(Self { state: RwLock::default() }), b"c".to_vec());
-        while index.read_page(&*inner, COPIES, &mut from, b"d")? {}
+        let (journal, merged_until, copies, copy_keys) = Default::default();
+        let mut state = State { blocks: Blocks::open(&*inner)?, journal, merged_until, copies, copy_keys };
+        for (key, cells) in inner.scan_prefix(CATALOGUE, JOURNAL, usize::MAX)? {
+            state.journal.insert(key[JOURNAL.len()..].to_vec(), catalogue::load(&cells).map_err(blocks::damaged)?);
+        }
+        let mut from = b"c".to_vec();
+        while let page = inner.scan(COPIES, &from, Some(b"d"), PAGE)?
+            && let Some((last, _)) = page.last()
+        {
+            from = [last.as_slice(), &[0]].concat();
+            page.iter().for_each(|(key, value)| state.set_copy(key.clone(), changes::copy_row(key, value)));
+        }
+        let index = Arc::new(Self { engine: inner.clone(), state: RwLock::new(state) });
         Ok((index.clone(), Arc::new(engine::IndexingEngine { inner, index })))
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, State> {
+        self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, State> {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn apply(&self, changes: Vec<Change>) {
+    fn submit(&self, mut batch: Batch) -> Result<Ticket, EngineError> {
+        let Changes { studies, copies } = Changes::of(&*self.engine, &batch)?;
+        if studies.is_empty() && copies.is_empty() {
+            return self.engine.submit(batch);
+        }
+        studies.iter().for_each(|(key, cells)| catalogue::store(&mut batch, [JOURNAL, key].concat(), cells));
         let mut state = self.write();
-        changes.into_iter().for_each(|change| state.apply(change));
+        let ticket = self.engine.submit(batch)?;
+        state.journal.extend(studies);
+        copies.into_iter().for_each(|(record, row)| state.set_copy(record, row));
+        while state.journal.len() > JOURNAL_ROWS_MAX {
+            if let Err(error) = state.merge_next(&*self.engine) {
+                tracing::warn!(%error, "failed to compact the search index; will retry");
+                break;
+            }
+        }
+        Ok(ticket)
     }
 
-    /// Indexes all own studies. Only one build may run at a time. Blocks for the disk.
-    pub(super) fn build(&self, view: &dyn View, cancellation: &Cancellation) -> Result<(), QueryError> {
-        let mut from = b"s".to_vec();
-        while self.read_page(view, CATALOGUE, &mut from, b"t").map_err(CatalogueError::from)? {
+    /// Indexes the studies that an earlier release stored. Only one build may run at a time. Blocks for the disk.
+    fn build(&self, cancellation: &Cancellation) -> Result<(), QueryError> {
+        while self.build_page().map_err(CatalogueError::from)? {
             cancellation.check_waiting()?;
         }
-        self.write().is_built = true;
         Ok(())
     }
 
-    /// Indexes some records and advances `from` past them. Returns whether there may be more.
-    fn read_page(&self, view: &dyn View, table: Table, from: &mut Vec<u8>, to: &[u8]) -> Result<bool, EngineError> {
-        self.write().written = Some(BTreeSet::new());
-        let page = view.scan(table, from, Some(to), PAGE);
-        let read = page.iter().flatten().filter_map(|(key, value)| Change::of(Operation::Put { table, key, value }));
-        let read: Vec<Change> = read.collect();
-        let mut state = self.write();
-        let written = state.written.take().unwrap_or_default();
-        let is_current = |change: &Change| !matches!(change, Change::Record(record, _) if written.contains(record));
-        read.into_iter().filter(is_current).for_each(|change| state.apply(change));
-        let page = page?;
-        if let Some((last, _)) = page.last() {
-            *from = [last, &[0][..]].concat();
+    /// Returns whether more may remain.
+    pub(super) fn build_page(&self) -> Result<bool, EngineError> {
+        let (engine, mut header, mut rows) = (&*self.engine, self.read().blocks.header.clone(), Vec::new());
+        let Some(from) = &header.unbuilt else { return Ok(false) };
+        let page = engine.scan(CATALOGUE, &catalogue::key(b'd', &[from.as_slice()]), Some(b"e"), BLOCK_ROWS_MAX)?;
+        for uid in page.iter().filter_map(|(key, _)| key.rsplit(|byte| *byte == 0).next()) {
+            rows.extend(engine.get(CATALOGUE, &catalogue::key(b's', &[uid]))?.as_deref().and_then(changes::study_row));
         }
-        Ok(page.len() == PAGE)
+        rows.sort();
+        // A study that has changed since it was read has a newer row, in the journal or already in its block.
+        let (mut state, mut batch, mut bounds) = (self.write(), Batch::new(), Vec::new());
+        for rows in rows.chunk_by(|one, other| state.blocks.bound_of(&one.0) == state.blocks.bound_of(&other.0)) {
+            bounds.extend(state.blocks.merge(engine, &mut batch, rows, false)?);
+        }
+        header.unbuilt = page.get(BLOCK_ROWS_MAX - 1).map(|(last, _)| [&last[1..], &[0]].concat());
+        header.put(&mut batch);
+        engine.submit(batch)?;
+        state.blocks.bounds.extend(bounds);
+        state.blocks.header = header;
+        Ok(true)
     }
 
-    /// See [`Rows::take_last`]. Until the index is built, own studies come unfiltered from the catalogue's index by date.
+    /// Returns the last keys in `range` whose rows may pass the filter, in descending order, and shortens the range to
+    /// what remains to be searched. It may return none although more remain.
+    ///
+    /// Without terms, and until the index is built, own studies are exactly those in the catalogue's index by date.
     pub(super) fn take_last(
         &self,
         view: &dyn View,
         filter: &Filter,
         range: &mut Range<Vec<u8>>,
     ) -> Result<Vec<Vec<u8>>, CatalogueError> {
-        let state = || self.state.read().unwrap_or_else(PoisonError::into_inner);
-        if state().is_built {
-            return Ok(state().rows.take_last(filter, range));
-        }
-        let [from, to] = [&range.start, &range.end].map(|key| catalogue::key(b'd', &[key.as_slice()]));
-        let page = view.scan_back(CATALOGUE, &from, Some(&to), PAGE)?;
-        let mut keys: Vec<Vec<u8>> = page.iter().map(|(key, _)| key[1..].to_vec()).collect();
-        let start = keys.last().filter(|_| keys.len() == PAGE).unwrap_or(&range.start).clone();
+        let state = self.read();
+        let is_filtered = !filter.0.is_empty() && state.blocks.header.unbuilt.is_none();
+        let (start, stored) =
+            if is_filtered { state.find_last(view, filter, &range.end)? } else { by_date(view, range)? };
+        let start = start.max(range.start.clone());
         let taken = start.clone()..std::mem::replace(&mut range.end, start);
-        keys.extend(state().copies.values().filter(|key| taken.contains(*key)).cloned());
-        keys.sort_by(|a, b| b.cmp(a));
-        Ok(keys)
+        let mut keys = BTreeSet::from_iter(stored.into_iter().filter(|key| taken.contains(key)));
+        for rows in is_filtered.then_some(&state.journal).into_iter().chain([&state.copies]) {
+            keys.extend(
+                rows.range(taken.clone()).filter(|(_, cells)| filter.accepts(cells)).map(|(key, _)| key.clone()),
+            );
+        }
+        Ok(keys.into_iter().rev().collect())
     }
 }
 
-/// Builds an archive's index, without which searches are complete but slow.
+/// Like [`State::find_last`], without a filter.
+fn by_date(view: &dyn View, range: &Range<Vec<u8>>) -> Result<(Vec<u8>, Vec<Vec<u8>>), EngineError> {
+    let [from, to] = [&range.start, &range.end].map(|key| catalogue::key(b'd', &[key.as_slice()]));
+    let keys =
+        Vec::from_iter(view.scan_back(CATALOGUE, &from, Some(&to), PAGE)?.iter().map(|(key, _)| key[1..].to_vec()));
+    Ok((keys.get(PAGE - 1).cloned().unwrap_or_default(), keys))
+}
+
+/// Completes an archive's index after an upgrade. Until then, searches are complete but slow.
 pub async fn build_index(archive: Arc<Archive>) {
     let started = Instant::now();
-    let build = cancellation::run(move |cancellation| archive.index.build(archive.catalogue().view(), cancellation));
+    let build = cancellation::run(move |cancellation| archive.index.build(cancellation));
     match build.await {
         Ok(()) => tracing::info!(ms = started.elapsed().as_millis(), "search index built"),
         Err(error) => {

@@ -1,0 +1,74 @@
+//! After a site has changed what a text means, maps again only the studies that have that text.
+//!
+//! A study that is not indexed yet is still ahead of the worker's scan, which uses the new mapping.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::mapping::normalise;
+use tessera_consensus::UnixMillis;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::worker::Remaining;
+use super::{Assessment, Assessor};
+use crate::store::{Entry, Index, Prefix};
+use crate::{Result, catalogue};
+
+/// Studies between two writes of the progress.
+const PAGE: usize = 16;
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Remapping {
+    /// Random, to tell a further change of the text from the one before.
+    id: [u8; 8],
+    /// Normalised.
+    text: String,
+    from: Entry,
+}
+
+impl Assessor {
+    fn studies_by_text(&self) -> Index<'_, String> {
+        Index::new(&self.store, Prefix::StudiesByText)
+    }
+
+    /// Indexes a study under every text for which a site's mapping is consulted. Outdated entries do no harm.
+    pub(super) fn index_texts(&self, batch: &mut Batch, uid: &str, study: &Assessment) -> Result<()> {
+        let examination = &study.inspection.examination;
+        let mut texts = examination.procedure_codes.iter().map(String::as_str).chain([examination.label()]);
+        texts.try_for_each(|text| self.studies_by_text().add_text(batch, &normalise(text), uid))
+    }
+
+    /// Submits a change of these normalised texts' mappings. Hold the catalogue's writer lock.
+    pub(super) fn submit_and_remap(&self, mut batch: Batch, texts: &BTreeSet<String>) -> Result<Ticket> {
+        for text in texts {
+            let remapping = Remapping { id: self.runtime.random(), text: text.clone(), from: 0 };
+            self.store.put(&mut batch, Prefix::Remappings, text.as_bytes(), &remapping);
+        }
+        self.store.submit(batch).inspect(|_| self.scan_restarted.fire())
+    }
+
+    pub(super) fn next_remapping(&self) -> Result<Option<Remapping>> {
+        Ok(self.store.all(Prefix::Remappings, 1)?.pop())
+    }
+
+    pub(super) fn remap(&self, started: UnixMillis, remaining: &mut Remaining) -> Result<()> {
+        while let Some(remapping) = self.next_remapping()?
+            && !self.must_pause(started, remaining)
+        {
+            let page = self.studies_by_text().texts(&remapping.text, remapping.from, PAGE + 1)?;
+            for (_, uid) in page.iter().take(PAGE) {
+                self.revisit(catalogue::study(self.catalogue.view(), uid)?.as_ref(), remaining)?;
+            }
+            let (_writing, name) = (self.catalogue.lock(), remapping.text.as_bytes());
+            if self.store.get::<Remapping>(Prefix::Remappings, name)?.as_ref() == Some(&remapping) {
+                match page.get(PAGE) {
+                    Some(&(from, _)) => {
+                        self.store.write(Prefix::Remappings, name, &Remapping { from, ..remapping.clone() })?
+                    }
+                    None => self.store.remove(Prefix::Remappings, name)?,
+                };
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,162 @@
+//! Stores disclosures with an index by patient, user and site, and lists them newest first.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+use tessera_consensus::SiteId;
+use tessera_federation::DisclosureId;
+use tessera_federation::retrieve::wire::v1::{RetrievalRequest, SignedRequest};
+use tessera_policy::Identifier;
+use tessera_storage::engine::Batch;
+
+use super::{Audit, Disclosed};
+use crate::retry::{Backoff, ROUND_PAUSE};
+use crate::store::{Entry, Index, NameHash, Prefix};
+use crate::{Caller, Result};
+
+/// Matching disclosures that one call returns.
+const RETURNED_MAX: usize = 200_000;
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(3600);
+
+/// The order is part of the disk format.
+#[derive(Serialize)]
+enum Term {
+    All,
+    Site(SiteId),
+    /// In lower case.
+    User(String),
+    Patient(Identifier),
+}
+
+fn user_of(request: &RetrievalRequest) -> String {
+    request.user.user().as_str().to_lowercase()
+}
+
+impl Audit {
+    fn disclosure_index(&self) -> Index<'_, Term> {
+        Index::new(&self.store, Prefix::DisclosureIndex)
+    }
+
+    /// Adds a disclosure to a batch, under the patient whom its study has now.
+    pub fn put_disclosure(&self, batch: &mut Batch, id: DisclosureId, signed: &SignedRequest) -> Result<()> {
+        let (record, patient) = (self.store.vault().name_hash(id.as_bytes()), self.present_patient(&signed.request)?);
+        self.store.put(batch, Prefix::Disclosures, id.as_bytes(), signed);
+        self.index_disclosure(batch, record, &signed.request, patient);
+        Ok(())
+    }
+
+    fn index_disclosure(
+        &self,
+        batch: &mut Batch,
+        record: NameHash,
+        request: &RetrievalRequest,
+        patient: Vec<Identifier>,
+    ) {
+        self.store.put(batch, Prefix::DisclosedPatients, request.challenge.as_bytes(), &patient);
+        let newest_first = (Entry::from(!request.created.0) << NameHash::BITS) | Entry::from(record);
+        let terms = [Term::All, Term::Site(request.study.site.clone()), Term::User(user_of(request))];
+        for term in patient.into_iter().map(Term::Patient).chain(terms) {
+            self.disclosure_index().add(batch, &term, newest_first);
+        }
+    }
+
+    /// Indexes some disclosures of earlier releases, and returns whether more remain.
+    fn index_old_disclosures(&self) -> Result<bool> {
+        self.disclosure_index().build_page(Prefix::Disclosures, "", |batch, record, signed: SignedRequest| {
+            self.index_disclosure(batch, record, &signed.request, self.disclosed_patient(&signed.request)?);
+            Ok(())
+        })
+    }
+
+    /// The same for both disclosures and audit records. A failure of one does not hold up the other.
+    pub(crate) fn index_page(&self) -> Result<bool> {
+        match (self.index_old_disclosures(), self.log.build_page()) {
+            (Ok(true), _) | (_, Ok(true)) => Ok(true),
+            (disclosures, records) => disclosures.and(records),
+        }
+    }
+
+    /// Indexes what earlier releases stored, and ends when that is done.
+    pub(crate) async fn run_indexing(self: Arc<Self>) -> Result<()> {
+        let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
+        loop {
+            let this = self.clone();
+            match self.runtime.offload(move || this.index_page()).await {
+                Ok(true) => backoff.reset(),
+                Ok(false) => return Ok(()),
+                Err(error) => {
+                    tracing::warn!(%error, "failed to index the audit trail; will retry");
+                    self.runtime.sleep(backoff.next_pause()).await;
+                }
+            }
+        }
+    }
+
+    /// The disclosures of the caller's sites, newest first, and whether more match than are listed.
+    pub async fn disclosures(
+        self: &Arc<Self>,
+        caller: &Caller,
+        patient: Option<String>,
+    ) -> Result<(Vec<Disclosed>, bool)> {
+        self.newest_disclosures(caller, patient, None, RETURNED_MAX).await
+    }
+
+    /// The same for at most `limit`, optionally to one user. After an upgrade, it first completes the index.
+    pub async fn newest_disclosures(
+        self: &Arc<Self>,
+        caller: &Caller,
+        patient: Option<String>,
+        user: Option<String>,
+        limit: usize,
+    ) -> Result<(Vec<Disclosed>, bool)> {
+        let (this, caller, user) = (self.clone(), caller.clone(), user.map(|it| it.trim().to_lowercase()));
+        self.runtime.offload(move || this.read_disclosures(&caller, patient, user, limit.min(RETURNED_MAX))).await
+    }
+
+    fn read_disclosures(
+        &self,
+        caller: &Caller,
+        patient: Option<String>,
+        user: Option<String>,
+        limit: usize,
+    ) -> Result<(Vec<Disclosed>, bool)> {
+        let terms = match (&patient, &user) {
+            (Some(text), _) => self.input.aliases(&self.input.parse(text)?)?.into_iter().map(Term::Patient).collect(),
+            (None, Some(user)) => vec![Term::User(user.clone())],
+            (None, None) if caller.is_confined => vec![Term::Site(caller.site.clone())],
+            (None, None) => vec![Term::All],
+        };
+        while self.index_old_disclosures()? {}
+        let (vault, mut found) = (self.store.vault(), Vec::new());
+        for entry in self.disclosure_index().entries(terms, 0) {
+            let stored: Vec<SignedRequest> =
+                vault.by_name_hash(&**self.store.engine(), Prefix::Disclosures, entry? as NameHash)?;
+            for SignedRequest { request, .. } in stored {
+                if !caller.may_see(request.study.site.as_str())
+                    || user.as_ref().is_some_and(|it| *it != user_of(&request))
+                {
+                    continue;
+                }
+                if found.len() == limit {
+                    return Ok((found, true));
+                }
+                found.push(self.describe_disclosure(request)?);
+            }
+        }
+        Ok((found, false))
+    }
+
+    fn describe_disclosure(&self, request: RetrievalRequest) -> Result<Disclosed> {
+        Ok(Disclosed {
+            patient: self.disclosed_patient(&request)?,
+            grounds: self.store.get(Prefix::DisclosureGrounds, request.challenge.as_bytes())?,
+            requested: request.created,
+            study: request.study.study_uid.to_string(),
+            holder: request.study.site,
+            requester: request.requester_site,
+            user: request.user,
+            purpose: request.purpose,
+        })
+    }
+}

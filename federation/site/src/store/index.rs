@@ -1,0 +1,141 @@
+//! Secondary indexes over the vault: for each term, an ordered set of numbers.
+//!
+//! A key is the prefix, a keyed hash of the term, and the entry. The disk therefore shows which entries share a term,
+//! but not the term. Writers add entries in the batch of their record, so crashes and backups keep the two in step.
+
+use std::collections::BTreeSet;
+use std::marker::PhantomData;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::wire::encode;
+use tessera_storage::engine::{Batch, Pairs, prefix_end};
+
+use super::vault::shorten;
+use super::{NameHash, Prefix, Store, VAULT};
+use crate::Result;
+
+/// The bytes that a key omits from the end of its term's hash.
+const OMITTED_BYTES: usize = 16;
+/// Entries of one term that are read at a time.
+const PAGE: usize = 64;
+/// Records that a build indexes in one write.
+const BUILD_PAGE: usize = if cfg!(test) { 16 } else { 2048 };
+
+pub(crate) type Entry = u128;
+
+#[derive(Serialize, Deserialize)]
+struct Build {
+    basis: String,
+    /// The key at which it continues; `None` when it is complete.
+    from: Option<Vec<u8>>,
+}
+
+pub(crate) struct Index<'a, Term> {
+    store: &'a Store,
+    prefix: Prefix,
+    term: PhantomData<fn(&Term)>,
+}
+
+fn entry_of(key: &[u8]) -> Entry {
+    key.last_chunk().map_or(0, |bytes| Entry::from_be_bytes(*bytes))
+}
+
+impl<'a, Term: Serialize> Index<'a, Term> {
+    pub fn new(store: &'a Store, prefix: Prefix) -> Self {
+        Self { store, prefix, term: PhantomData }
+    }
+
+    fn key(&self, term: &Term, entry: Entry) -> Vec<u8> {
+        let mut key = self.store.vault.key(self.prefix, &encode(&(self.prefix as u8, term)));
+        key.truncate(key.len() - OMITTED_BYTES);
+        key.extend(entry.to_be_bytes());
+        key
+    }
+
+    pub fn add(&self, batch: &mut Batch, term: &Term, entry: Entry) {
+        batch.put(VAULT, self.key(term, entry), []);
+    }
+
+    pub fn remove(&self, batch: &mut Batch, term: &Term, entry: Entry) {
+        batch.delete(VAULT, self.key(term, entry));
+    }
+
+    pub fn contains(&self, term: &Term, entry: Entry) -> Result<bool> {
+        Ok(self.store.engine.get(VAULT, &self.key(term, entry))?.is_some())
+    }
+
+    /// Adds a text, encrypted, unless the term has it. Its entry is a keyed hash.
+    pub fn add_text(&self, batch: &mut Batch, term: &Term, text: &str) -> Result<()> {
+        let entry = entry_of(&self.store.vault.key(self.prefix, &encode(&(term, text))));
+        if !self.contains(term, entry)? {
+            self.store.vault.seal(batch, self.key(term, entry), &text);
+        }
+        Ok(())
+    }
+
+    fn page(&self, term: &Term, from: Entry, limit: usize) -> Result<Pairs> {
+        let from = self.key(term, from);
+        let to = prefix_end(&from[..from.len() - size_of::<Entry>()]);
+        Ok(self.store.engine.scan(VAULT, &from, to.as_deref(), limit)?)
+    }
+
+    /// At most `limit` of a term's texts, from the entry `from` on.
+    pub fn texts(&self, term: &Term, from: Entry, limit: usize) -> Result<Vec<(Entry, String)>> {
+        let page = self.page(term, from, limit)?;
+        page.iter().map(|(key, sealed)| Ok((entry_of(key), self.store.vault.open(key, sealed)?))).collect()
+    }
+
+    fn union(&self, terms: &[Term], from: Entry) -> Result<Vec<Entry>> {
+        let mut entries = BTreeSet::new();
+        for term in terms {
+            entries.extend(self.page(term, from, PAGE)?.iter().map(|(key, _)| entry_of(key)));
+        }
+        Ok(entries.into_iter().take(PAGE).collect())
+    }
+
+    /// The entries that any of the terms has, ascending from `from`.
+    pub fn entries(self, terms: Vec<Term>, from: Entry) -> impl Iterator<Item = Result<Entry>> {
+        let mut from = Some(from);
+        let pages = std::iter::from_fn(move || match self.union(&terms, from.take()?) {
+            Ok(page) => {
+                from = page.get(PAGE - 1).and_then(|last| last.checked_add(1));
+                Some(Vec::from_iter(page.into_iter().map(Ok)))
+            }
+            Err(error) => Some(vec![Err(error)]),
+        });
+        pages.flatten()
+    }
+
+    /// Indexes the next records under `source` with `add`, and returns whether more remain. An index that was built on
+    /// another `basis` is emptied first.
+    pub fn build_page<T: Serialize + DeserializeOwned>(
+        &self,
+        source: Prefix,
+        basis: &str,
+        mut add: impl FnMut(&mut Batch, NameHash, T) -> Result<()>,
+    ) -> Result<bool> {
+        let (store, name, mut batch) = (self.store, [self.prefix as u8], Batch::new());
+        let start = store.vault.key_prefix(source);
+        let from = match store.get::<Build>(Prefix::IndexProgress, &name)? {
+            Some(build) if build.basis == basis => build.from,
+            outdated => {
+                if outdated.is_some() {
+                    batch.delete_range(VAULT, name, [name[0] + 1]);
+                }
+                Some(start.clone())
+            }
+        };
+        let Some(from) = from else { return Ok(false) };
+        let page = store.engine.scan(VAULT, &from, prefix_end(&start).as_deref(), BUILD_PAGE)?;
+        for (key, sealed) in &page {
+            add(&mut batch, shorten(&key[start.len()..]), store.vault.open(key, sealed)?)?;
+        }
+        let from = page.get(BUILD_PAGE - 1).map(|(last, _)| [last.as_slice(), b"\0"].concat());
+        store.put(&mut batch, Prefix::IndexProgress, &name, &Build { basis: basis.to_owned(), from });
+        match store.submit(batch) {
+            Err(error) if error.is_disk_full() && page.is_empty() => Ok(false),
+            submitted => submitted.map(|_| page.len() == BUILD_PAGE),
+        }
+    }
+}
