@@ -468,6 +468,7 @@ impl Node {
     /// A backup is made while it runs.
     pub fn back_up(&mut self) {
         self.backup = Some(self.ledger.copy());
+        self.witness.iter().for_each(|witness| witness.backed_up(self.host));
     }
 
     /// Its machine is lost, and the newest backup takes its place; false if there is none. What it took since is gone

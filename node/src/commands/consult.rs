@@ -237,7 +237,10 @@ fn print_standing(case: &Consultation) {
         print_text("", &it.text);
     }
     if case.undelivered {
-        say!("    another site cannot be reached; messages to it are retried");
+        say!("    UNDELIVERED: another site cannot be reached, or has rejected a message; it is retried");
+    }
+    if case.summary.alerts.contains(&tessera_api::consultation::CaseAlert::CriticalUndelivered) {
+        say!("    a critical finding has not arrived; telephone the requesting hospital now");
     }
 }
 

@@ -59,6 +59,7 @@ pub(super) enum MessageKind {
 #[derive(Default)]
 pub(super) struct Casebook {
     pub cases: CaseRecord,
+    pub restores: super::restores::Restores,
     pub transfers: BTreeMap<Host, Queued>,
     orders: BTreeMap<Host, Orders>,
     /// By holder.
@@ -76,6 +77,8 @@ impl Casebook {
     }
 
     pub fn restored(&mut self, host: Host) {
+        self.restores.restore(host);
+        self.cases.restored(host);
         let orders = self.orders(host);
         orders.prompts.clear();
         orders.acknowledged.clear();

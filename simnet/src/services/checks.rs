@@ -170,18 +170,13 @@ impl Services {
             match is_erased_after(steps, study) || self.script().erases(self.host, study) {
                 true => self.check_erased(study, &found),
                 false => {
-                    if let Some((promise, what)) = self.registration_fault(study, objects, &found)?
-                        && !self.is_excused_by_restore(study, &found)
-                    {
+                    if let Some((promise, what)) = self.registration_fault(study, objects, &found)? {
                         self.breach(promise, format!("study {study} {what}; {}", self.revisions(study, &found)));
                     }
                 }
             }
         }
-        // A restored site may try to revise a record that it withdrew after its backup, and reports that.
-        let is_excused = |why: &str| self.is_restored() && why == rejections::sentence(rejections::WITHDRAWN);
-        if let Some(rejected) = self.site.registration.registrations.rejected()?.iter().find(|it| !is_excused(&it.why))
-        {
+        if let Some(rejected) = self.site.registration.registrations.rejected()?.first() {
             self.breach(Promise::NothingLost, format!("study {} was rejected: {}", rejected.study, rejected.why));
         }
         if !self.is_restored() && self.site.registration.restore.missing_studies()?.is_some() {
@@ -208,18 +203,9 @@ impl Services {
     }
 
     fn check_erased(&self, study: u32, found: &History) {
-        // A restored site cannot erase records that it registered after the backup and no longer knows.
-        if !self.is_restored() && found.studies.iter().any(|found| self.is_of_study(found, study)) {
+        if found.studies.iter().any(|found| self.is_of_study(found, study)) {
             self.breach(Promise::NobodyHoldsTheList, format!("study {study} was erased, and can still be read"));
         }
-    }
-
-    /// A restored site knows nothing of the corrections and crosswalk changes that were made after its backup. It does
-    /// not disclose a record that they withdrew, and cannot find one that they put under another identifier.
-    fn is_excused_by_restore(&self, study: u32, found: &History) -> bool {
-        let was_withdrawn =
-            found.studies.iter().any(|found| self.is_of_study(found, study) && found.withdrawn.is_some());
-        self.is_restored() && (was_withdrawn || has_old_number(self.patient(study)))
     }
 
     pub(super) fn revisions(&self, study: u32, found: &History) -> String {
@@ -253,6 +239,7 @@ impl Services {
             return fault(Promise::NothingLost, "is not served under its current record");
         };
         let revisions = found.studies.iter().filter(|other| other.details.record == details.record).count() as u32;
+        // A restored site registers the objects that it has, and again as the lost ones are resent.
         if revisions >= objects && !self.is_restored() && !self.has_clock_been_set_back() {
             return fault(Promise::OneHistory, "was registered again without a change");
         }

@@ -20,6 +20,7 @@ use tessera_site::features::consultation::{Case, List, NoticeKind};
 use super::Services;
 use super::consultations::{COLLEAGUE, EXPERTS, assertion};
 use super::readings::{Readings, SentLog};
+use super::restores::EXISTS;
 use crate::clock::true_time;
 use crate::images::Examination;
 use crate::journal::Promise;
@@ -50,7 +51,7 @@ pub(super) const fn answer_ms(urgency: Urgency) -> u64 {
     }
 }
 
-fn text_of(entry: &Entry) -> Option<&String> {
+pub(super) fn text_of(entry: &Entry) -> Option<&String> {
     match &entry.event {
         Event::Reported(report) => Some(&report.text.impression),
         Event::Critical { text, .. } => Some(text),
@@ -77,9 +78,9 @@ fn deadlines(case: &Case, readings: &Readings) -> Vec<(UnixMillis, Event, &'stat
 }
 
 impl Services {
-    /// A restore loses cases and delivered messages, and a removed member's messages are refused.
+    /// A removed member's messages are refused.
     fn is_excused(&self, host: Host) -> bool {
-        self.world.truth.has_forgotten(host) || self.world.truth.is_expelled(host)
+        self.world.truth.is_expelled(host)
     }
 
     fn owner_of(case: &Case) -> Host {
@@ -107,7 +108,7 @@ impl Services {
     pub(super) fn check_own_case(&self, id: ConsultationId) -> Result<Option<Arc<Case>>> {
         let service = self.consultations();
         let Some(case) = service.book.get(&id)? else {
-            if !self.is_restored() {
+            if self.survives([self.host], id.as_bytes(), EXISTS) {
                 self.breach(Promise::NoCaseLost, format!("lost consultation {id} after acknowledging it"));
             }
             return Ok(None);
@@ -152,7 +153,7 @@ impl Services {
 
     /// An expert's hospital that has confirmed the end of an assignment does not offer the reading any more.
     pub(super) fn check_worklists(&self, case: &Case, sent: &SentLog, readings: &Readings) {
-        if self.is_excused(self.host) || self.is_excused(Self::owner_of(case)) {
+        if sent.is_diverged || self.is_excused(self.host) || self.is_excused(Self::owner_of(case)) {
             return;
         }
         let is_valid = |id: EntryId| readings.all.iter().any(|it| it.id == id && !sent.is_known(it.ended));
@@ -172,6 +173,9 @@ impl Services {
         }
         for (_, sent) in self.witness.casebook().cases.sent.iter().filter(|((to, _), _)| *to == self.host) {
             if matches!(sent.entries.first(), Some(Entry { event: Event::Requested(it), .. }) if it.study.uid == *uid) {
+                if sent.is_diverged {
+                    return Ok(());
+                }
                 let lasting = Readings::of(&sent.entries).all.into_iter().filter(|it| !sent.is_known(it.closed));
                 assigned.extend(lasting.map(|it| it.offer.expert).filter(|it| it.site == site).map(|it| it.user));
             }
@@ -242,10 +246,20 @@ impl Services {
     /// At the end, the owner has each acknowledged case with all that its experts wrote, and the ledger has its steps.
     pub(super) fn check_consultations(&self) -> Result<()> {
         let requested = self.witness.casebook().cases.requested.clone();
-        for (id, _) in requested.into_iter().filter(|(_, owner)| *owner == self.host && !self.is_restored()) {
+        for (id, _) in requested.into_iter().filter(|(_, owner)| *owner == self.host) {
+            if !self.survives([self.host], id.as_bytes(), EXISTS)
+                && self.survives(self.world.plan.size.hosts(), id.as_bytes(), EXISTS)
+            {
+                self.hold(id.as_bytes(), EXISTS);
+            }
             let Some(case) = self.check_own_case(id)? else { continue };
+            if case.entries().any(|it| it.by.is_none() && matches!(it.event, Event::Note { .. })) {
+                self.note("consultation outlasts a restore");
+            }
             let written = self.witness.casebook().cases.written.get(&id).cloned().unwrap_or_default();
-            for (author, text) in written.iter().filter(|(author, _)| !self.is_excused(*author)) {
+            for (author, text) in
+                written.iter().filter(|(author, text)| self.survives([self.host, *author], id.as_bytes(), text))
+            {
                 let count = case.entries().filter(|it| text_of(it) == Some(text)).count();
                 if count != 1 {
                     self.breach(Promise::NoCaseLost, format!("consultation {id} has {author}'s {text} {count} times"));

@@ -193,6 +193,7 @@ impl Services {
         match service.request(&doctor, new).await {
             Ok(case) => {
                 self.note("consultation requested");
+                self.hold(case.id().as_bytes(), super::restores::EXISTS);
                 self.witness.casebook().cases.requested.insert(case.id(), self.host);
             }
             // It was requested before a crash, or the study was erased.
@@ -308,6 +309,7 @@ impl Services {
             let text = format!("critical finding of {} at {}", expert.user, true_time().0);
             let step = Step::Critical { code: String::new(), text: text.clone() };
             self.step(expert, case, step, "critical finding raised").await?;
+            self.hold(case.id().as_bytes(), &text);
             self.witness.casebook().cases.written.entry(case.id()).or_default().push((self.host, text));
         }
         let event = match own.offer.duty {
@@ -323,6 +325,7 @@ impl Services {
         let text = Text { findings: "generated findings".into(), impression: impression.clone(), ..Text::default() };
         let submission = Submission { text, reason: String::new(), is_confirmed: true };
         self.consultations().submit(expert, &case.id().to_string(), submission).await?;
+        self.hold(case.id().as_bytes(), &impression);
         self.witness.casebook().cases.written.entry(case.id()).or_default().push((self.host, impression));
         self.note(event);
         Ok(())

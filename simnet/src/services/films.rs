@@ -29,14 +29,14 @@ const PAUSE_MS: std::ops::Range<u64> = 200..1_500;
 const FILMS_MAX: usize = 3;
 pub(super) const ADDRESS: &str = "192.0.2.1";
 
-/// A film as its holders know it. It survives a crash of the node, but not a restore, which may undo a revocation.
+/// A film as its holders know it. A restore may lose it, but not its revocation.
 #[derive(Clone)]
 pub(super) struct Film {
     id: String,
     token: Token,
     code: String,
     expires_ms: u64,
-    is_revoked: bool,
+    pub is_revoked: bool,
     /// The consecutive wrong codes that the site has certainly counted.
     wrong_codes: u8,
     /// The key of the patient's newest session.

@@ -10,6 +10,7 @@
 //! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
 //! - `steps`, `merges`, `merge_checks`: the plan's script, its wrong merges, and that no access outlasts their undoing
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
+//! - `restores`: what must outlast a restore from backup
 //! - `regulator`: an observer that counts what hospitals seal to it
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
 //! - `checks`: what must hold of a site while it runs and at the end
@@ -39,6 +40,7 @@ mod peers;
 mod readings;
 mod recorded;
 mod regulator;
+mod restores;
 mod review_checks;
 mod reviews;
 mod runtime;
@@ -272,6 +274,7 @@ impl Services {
             is_staff_at_work: AtomicBool::new(true),
             started: true_time(),
         });
+        services.open_journal()?;
         services.start_tasks(rng, run);
         Ok(services)
     }
@@ -282,6 +285,7 @@ impl Services {
         self.check_pending_transfers();
         self.site.start();
         self.start_harvest();
+        self.spawn(Self::confirm_restore);
         self.spawn(|this| async move {
             let failure = this.site.supervisor.failure().await;
             this.mailbox.post(Request::Failed(Promise::NothingLost, failure.to_string()));

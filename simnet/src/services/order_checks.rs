@@ -77,7 +77,7 @@ impl Services {
     pub(super) fn unassessed(&self) -> Result<usize> {
         let (base, registrations) = (&self.site.base, &self.site.registration.registrations);
         let mut count = catalogue::changed_after(base.catalogue.view(), "", usize::MAX)?.len();
-        for study in self.published_studies(self.host)?.filter(|_| !self.is_restored()) {
+        for study in self.published_studies(self.host)? {
             if let Some(registration) = registrations.get(self.study(study).study_uid().as_str())? {
                 count += usize::from(newest_assessment(base.ledger.state(), &registration.tag)?.is_none());
             }
@@ -217,7 +217,7 @@ impl Services {
             if shown.all != recorded.assessed {
                 breach(format!("{shown:?}, and the ledger has {} assessed studies", recorded.assessed));
             }
-            if shown != published && !truth.has_forgotten(*host) && !truth.is_expelled(*host) {
+            if shown != published && !truth.is_expelled(*host) {
                 breach(format!("{shown:?}, and the workload makes {published:?}"));
             }
         }

@@ -270,8 +270,11 @@ impl Services {
             let recalled = recalled_study(&request);
             let reply = match recalled.and(this.world.plan.mutation) {
                 Some(Mutation::IgnoresCorrections) => SiteReply::Delivered,
-                _ => this.site.answer(this.world.founding.identity(from).node, request).await,
+                _ => this.site.answer(this.world.founding.identity(from).node, request.clone()).await,
             };
+            if reply == SiteReply::Delivered {
+                this.hold_delivered(&request);
+            }
             if let (Some(study), SiteReply::Delivered) = (recalled, &reply) {
                 this.witness.progress().recalled.insert((this.host, study));
             }

@@ -76,6 +76,10 @@ impl Readings {
                 }
             }
             Event::Cancelled { .. } => self.is_closed = true,
+            // The logs from before and after a restore were merged here. Each may have filled the seat.
+            Event::Note { .. } if entry.by.is_none() => {
+                self.has_overlap = BTreeSet::from_iter(self.open().map(|it| it.offer.seat)).len() < self.open().count();
+            }
             _ => {}
         }
         if self.is_closed {
@@ -90,6 +94,8 @@ pub(super) struct SentLog {
     pub entries: Vec<Entry>,
     /// How many of them the hospital has confirmed.
     pub delivered: usize,
+    /// A restore has left the hospital with another log, until it confirms this one.
+    pub is_diverged: bool,
 }
 
 impl SentLog {
@@ -121,15 +127,28 @@ pub(super) fn case_message(request: &mut SiteRequest) -> Option<(&mut Message, C
 }
 
 impl CaseRecord {
+    pub fn restored(&mut self, host: Host) {
+        for (_, sent) in self.sent.iter_mut().filter(|((to, _), _)| *to == host) {
+            (sent.delivered, sent.is_diverged) = (0, true);
+        }
+    }
+
     /// Notes entries that leave for a hospital, and again when it confirms them.
     pub fn observe(&mut self, to: Host, message: &CaseMessage, is_delivered: bool) {
         let Body::Entries { from, entries } = &message.body else { return };
         let (sent, from) = (self.sent.entry((to, message.case)).or_default(), *from as usize);
         // There is a gap only after a restore.
-        let Some(known) = sent.entries.len().checked_sub(from) else { return };
-        sent.entries.extend(entries.iter().skip(known).cloned());
-        if is_delivered {
+        let Some(known) = sent.entries.get(from..) else { return };
+        if let Some(same) =
+            known.iter().zip(entries).position(|(known, it)| (known.id, known.logged) != (it.id, it.logged))
+        {
+            sent.entries.truncate(from + same);
+            (sent.delivered, sent.is_diverged) = (sent.delivered.min(from + same), true);
+        }
+        sent.entries.extend(entries.iter().skip(sent.entries.len() - from).cloned());
+        if is_delivered && from <= sent.delivered {
             sent.delivered = sent.delivered.max(from + entries.len());
+            sent.is_diverged &= sent.delivered < sent.entries.len();
         }
     }
 }

@@ -7,31 +7,41 @@ use tessera_site::features::peer_review::{Assignment, AssignmentState};
 
 use super::Services;
 use super::casebook::{MessageKind, Review};
+use super::restores::{CANCELLED, EXISTS};
 use crate::journal::Promise;
 
 impl Services {
-    /// How many messages wait for a hospital that is still a member.
+    /// How many messages to a hospital that is still a member, and answers from one, are outstanding.
     pub(super) fn undelivered(&self) -> Result<usize> {
         let is_expelled = |site: &SiteId| {
             self.world.founding.identities.iter().any(|it| it.site == *site && self.world.truth.is_expelled(it.host))
         };
-        Ok(self.site.exchange.messages.queued()?.iter().filter(|it| !is_expelled(it.recipient())).count())
+        let messages = &self.site.exchange.messages;
+        let waiting = [messages.queued()?, messages.rejected()?].concat();
+        Ok(waiting.iter().filter(|it| !is_expelled(it.recipient())).count() + messages.unanswered()?.len())
     }
 
     /// Both hospitals of a pair compare their assignments with what either has acknowledged.
     pub(super) fn check_reviews(&self) -> Result<()> {
         let (truth, Some((holder, reviewer))) = (&self.world.truth, self.review_pair()) else { return Ok(()) };
-        // A restore loses messages that were delivered, and nobody sends them again.
-        if [holder, reviewer].into_iter().any(|host| truth.has_forgotten(host) || truth.is_expelled(host)) {
+        if [holder, reviewer].into_iter().any(|host| truth.is_expelled(host)) {
             return Ok(());
         }
         let acknowledged = self.witness.casebook().reviews(holder).clone();
+        let restores: u32 = [holder, reviewer].map(|host| self.witness.casebook().restores.count(host)).iter().sum();
         for (id, review) in &acknowledged {
+            let survives = |text: &str| self.survives([holder, reviewer], id.as_bytes(), text);
+            if !survives(EXISTS) {
+                continue;
+            }
+            let [problem, action] =
+                [&review.problem, &review.action].map(|it| it.clone().filter(|text| survives(text)));
+            let review = &Review { is_cancelled: review.is_cancelled && survives(CANCELLED), problem, action };
             let stored = self.site.base.assignments.get(id)?;
             if !stored.is_some_and(|stored| self.has_effects(&stored, review)) {
                 self.breach(Promise::NothingLost, format!("lacks assignment {id} as it was acknowledged: {review:?}"));
             }
-            self.check_sent_once(*id);
+            self.check_sent_once(*id, restores as usize);
         }
         Ok(())
     }
@@ -52,12 +62,13 @@ impl Services {
             && review.action.as_ref().is_none_or(|acknowledged| action == Some(acknowledged))
     }
 
-    /// An assignment that took effect twice would be declined twice, or reopened and closed again.
-    fn check_sent_once(&self, id: AssignmentId) {
+    /// An assignment that took effect twice would be declined twice, or reopened and closed again. A restored site
+    /// may repeat a step.
+    fn check_sent_once(&self, id: AssignmentId, restores: usize) {
         use MessageKind::{Assigned, Cancelled, Declined, Found, Rectified};
         for kind in [Assigned, Cancelled, Declined, Found, Rectified] {
             let count = self.witness.casebook().arrivals(id, kind);
-            if count > 1 {
+            if count > 1 + restores {
                 self.breach(Promise::OneHistory, format!("assignment {id} has {count} different {kind:?} messages"));
             }
         }

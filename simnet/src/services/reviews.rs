@@ -15,6 +15,7 @@ use tessera_site::{Caller, Result, SiteError};
 use super::Services;
 use super::archive::STUDY_DATE;
 use super::casebook::Review;
+use super::restores::{CANCELLED, EXISTS};
 use crate::network::Host;
 
 const REVIEWER: &str = "reviewer-1";
@@ -44,6 +45,10 @@ impl Services {
     }
 
     async fn review_errand(&self, pair: (Host, Host), has_signed: &mut bool, rng: &mut ChaCha8Rng) -> Result<()> {
+        // Staff do not repeat what the status says may still come back.
+        if !self.site.exchange.messages.unanswered()?.is_empty() {
+            return Ok(());
+        }
         let ((holder, reviewer), mut contracts) = (pair, self.site.contracts.list(&self.caller())?);
         contracts.retain(|it| it.terms.purposes == [u16::from(Purpose::QualityReview)]);
         if contracts.iter().any(|it| it.state == ContractState::InForce) {
@@ -89,7 +94,8 @@ impl Services {
         self.site.users.sign_in.sign_in_external(&user, "simulated").await.map(drop)
     }
 
-    fn acknowledge_review(&self, holder: Host, id: AssignmentId, change: impl FnOnce(&mut Review)) {
+    fn acknowledge_review(&self, holder: Host, id: AssignmentId, fact: &str, change: impl FnOnce(&mut Review)) {
+        self.hold(id.as_bytes(), fact);
         change(self.witness.casebook().reviews(holder).entry(id).or_default());
     }
 
@@ -101,10 +107,10 @@ impl Services {
         if let Some(id) = known.iter().find(|it| it.awaits_rectification()).map(|it| it.terms.id) {
             let action = format!("action {}", rng.random::<u32>());
             service.rectify(&caller, &id.to_string(), &action).await?;
-            self.acknowledge_review(self.host, id, |review| review.action = Some(action));
+            self.acknowledge_review(self.host, id, &action, |review| review.action = Some(action.clone()));
         } else if let Some(id) = open.filter(|_| rng.random_ratio(1, 4)).map(|it| it.terms.id) {
             service.cancel(&caller, &id.to_string()).await?;
-            self.acknowledge_review(self.host, id, |review| review.is_cancelled = true);
+            self.acknowledge_review(self.host, id, CANCELLED, |review| review.is_cancelled = true);
         } else if known.len() < ASSIGNMENTS_MAX {
             let name = if rng.random_ratio(1, 4) { UNKNOWN_REVIEWER } else { REVIEWER };
             let day = Day::parse(STUDY_DATE).expect("a date");
@@ -119,7 +125,7 @@ impl Services {
                 is_dry_run: false,
             };
             let drawn = service.draw(&caller, request).await?.assignments;
-            drawn.iter().for_each(|it| self.acknowledge_review(self.host, it.terms.id, |_| ()));
+            drawn.iter().for_each(|it| self.acknowledge_review(self.host, it.terms.id, EXISTS, |_| ()));
         }
         Ok(())
     }
@@ -131,7 +137,7 @@ impl Services {
         let Some(id) = open.map(|it| it.terms.id) else { return Ok(()) };
         let problem = format!("problem {}", rng.random::<u32>());
         service.submit_finding(&caller, &id.to_string(), Grade::C, &problem, DAYS).await?;
-        self.acknowledge_review(holder, id, |review| review.problem = Some(problem));
+        self.acknowledge_review(holder, id, &problem, |review| review.problem = Some(problem.clone()));
         Ok(())
     }
 }

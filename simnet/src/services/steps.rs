@@ -196,7 +196,7 @@ impl Services {
 
     /// At the end, the ledger has each denial, and the link of an examined person exactly if the row is there.
     pub(super) fn check_script(&self) -> Result<()> {
-        for &Step { person, action, .. } in self.script().steps_of(self.host).filter(|_| !self.is_restored()) {
+        for &Step { person, action, .. } in self.script().steps_of(self.host) {
             let found = self.records_of(person)?;
             let is_linked = found.links.iter().any(|it| it.ended.is_none() && it.details.site == self.caller().site);
             let is_denied = found.consents.iter().any(|it| it.details.terms.decision() == ConsentDecision::Deny);

@@ -60,7 +60,7 @@ pub(crate) enum Promised {
     BreakGlass(tessera_federation::BreakGlassId),
 }
 
-/// What one site has reported as done. A restore from backup voids it.
+/// What one site has reported as done. Only its restrictions outlast a restore from backup.
 #[derive(Default)]
 struct Done {
     promised: BTreeSet<Promised>,
@@ -234,8 +234,15 @@ impl Witness {
         self.with_done(host, |done| done.unlinked.get(&patient).copied())
     }
 
+    pub fn backed_up(&self, host: Host) {
+        self.casebook().restores.back_up(host);
+    }
+
     pub fn restored(&self, host: Host) {
-        lock(&self.seen).done.remove(&host);
+        self.with_done(host, |done| {
+            done.promised.retain(|it| matches!(it, Promised::Revocation(_)));
+            done.films.retain(|it| it.is_revoked);
+        });
         self.casebook().restored(host);
     }
 }

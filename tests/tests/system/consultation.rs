@@ -167,6 +167,8 @@ fn a_township_ct_comes_back_as_a_signed_and_corrected_report() {
     let [mut resident, mut senior] = enrol(&federation);
     bad_requests_are_refused(&federation);
 
+    let backup = federation.scratch.path().join("backup").display().to_string();
+    federation.nodes[TOWNSHIP].run(&["backup", "--to", &backup]).success();
     let attachment = file(&federation, "化验单.txt", ATTACHMENT);
     let case = federation.nodes[TOWNSHIP].ask(&request(&["--prior", PRIOR.uid, "--attach", &attachment]));
     let id = text(&case["summary"]["id"]);
@@ -201,7 +203,31 @@ fn a_township_ct_comes_back_as_a_signed_and_corrected_report() {
     senior.submit(id, CORRECTED, REASON);
     other_programs_read_the_report(&federation, id);
     the_readings_are_counted(&federation);
+    the_case_returns_to_a_restored_township(&mut federation, &backup, &senior, id);
     nothing_clinical_is_stored_elsewhere(&mut federation, id);
+}
+
+/// The backup is older than the request.
+fn the_case_returns_to_a_restored_township(federation: &mut Federation, backup: &str, expert: &Expert, id: &str) {
+    let [county, township] = federation.nodes.get_disjoint_mut([COUNTY, TOWNSHIP]).expect("two nodes");
+    township.kill();
+    std::fs::remove_dir_all(&township.directory).expect("removed");
+    expert.act(id, &json!({"action": "critical", "code": "pulmonary-embolism", "text": CRITICAL}));
+    let is_alerting = |it: &Value| list(&it["summary"]["alerts"]).contains(&json!("critical-undelivered"));
+    assert_eq!(await_value("the alert", || expert.case(id), is_alerting)["undelivered"], true);
+    county.run(&["consult", "show", id]).success().says("UNDELIVERED");
+    county.run(&["status"]).says("telephone township now");
+    let administrator = Client::new_user(county, "it", &["--role", "administrator"]);
+    let undelivered = || administrator.get("/api/v1/deliveries").json()["undelivered"].take();
+    assert_eq!(["site", "about", "cause"].map(|field| undelivered()[0][field].take()), ["township", id, "unreachable"]);
+
+    township.run(&["restore", "--from", backup]).success();
+    township.start();
+    await_value("the delivery", || expert.case(id), |it| it["undelivered"] == false && !is_alerting(it));
+    let case = await_filed(township, id, 3);
+    assert_eq!(Vec::from_iter(list(&case["critical"]).iter().map(|it| it["told"].is_string())), [true, false]);
+    await_value("the attachment", || township.ask(&["consult", "show", id]), |it| it["attachments"][0]["here"] == true);
+    await_value("an empty list", undelivered, |it| *it == json!([]));
 }
 
 fn bad_requests_are_refused(federation: &Federation) {

@@ -244,3 +244,40 @@ fn a_review_ends_on_both_sides_when_its_grounds_are_gone() {
         assert_eq!(states(&world), [[expected]; 2], "event {number}");
     }
 }
+
+#[test]
+fn assignments_and_results_return_to_a_restored_site_and_open_nothing_by_themselves() {
+    let mut world = World::with_assessed_study();
+    contract(&world, Purpose::QualityReview);
+    add_reviewer(&world);
+    let backups = [A, B].map(|at| world[at].host.disk.image());
+    let assignment = draw(&world, "2026-Q2", 1, false).unwrap().assignments.remove(0);
+    let id = assignment.terms.id;
+    deliver(&world);
+    world.roll_back(A, &backups[A]);
+    world[A].exchange.inbox.reconciliation.ask().unwrap();
+    let mut invented = world[B].base.assignments.get(&id).unwrap().unwrap();
+    invented.terms.study.study_uid = "1.2.3".parse().unwrap();
+    assert_ne!(
+        world.forge(B, A, &crate::features::reconciliation::wire::Body::Review(invented.into())),
+        SiteReply::Delivered
+    );
+    world.reconcile();
+    assert_eq!(states(&world), [[AssignmentState::Open]; 2]);
+    assert!(!is_allowed(&world, &assignment, |_| {}));
+    assert_eq!(world[A].exchange.peer_review.unconfirmed_draws().unwrap(), ["2026-Q2".to_owned()].into());
+    draw(&world, "2026-Q2", 1, false).unwrap();
+    assert!(is_allowed(&world, &assignment, |_| {}));
+
+    ok(world[B].exchange.peer_review.submit_finding(&reviewer(&world), &id.to_string(), Grade::C, "伪影", 30));
+    deliver(&world);
+    ok(world[A].exchange.peer_review.rectify(&world[A].caller(), &id.to_string(), "已培训"));
+    deliver(&world);
+    for at in [B, A] {
+        world.roll_back(at, &backups[at]);
+        world.reconcile();
+        let back = world[at].base.assignments.get(&id).unwrap().unwrap();
+        assert_eq!([back.finding.unwrap().problem, back.rectified.unwrap().action], ["伪影", "已培训"]);
+        assert_eq!(states(&world), [[AssignmentState::Reviewed]; 2]);
+    }
+}

@@ -93,6 +93,8 @@ export const CONSULTATION_TERMS = {
     closed: ['Case closed', '会诊已结束'],
   },
   caseAlert: {
+    undelivered: ['Undelivered', '未送达'],
+    'critical-undelivered': ['Critical finding undelivered: telephone', '危急值未送达，请电话通知'],
     'identity-in-doubt': ['Patient in doubt', '患者身份待核实'],
     'report-withdrawn': ['Report withdrawn', '报告已撤回'],
     critical: ['Critical finding', '危急值'],

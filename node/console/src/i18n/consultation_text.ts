@@ -14,6 +14,8 @@ export const CONSULTATION_TEXT = {
   confirmAndSendHelp: ['No priors are sent. The reader sees the doubt, and the report states it with your name.', '不附既往检查。阅片页面和报告将注明“患者身份待核实”，并记录您的姓名。'],
   patientChecked: ["I have checked that these images are this patient's", '我已核对，本次检查的图像确属该患者'],
   checkPatientFirst: ['Check the patient, and tick the box.', '请核对患者后勾选。'],
+  caseUndelivered: ['Not yet delivered to the other hospital; it is retried. Telephone them if it is urgent.', '尚未送达对方医院，将自动重试。如情况紧急，请电话联系。'],
+  criticalUndelivered: ['The critical finding has not reached the requesting hospital. Telephone them now, and record the call.', '危急值未送达申请医院！请立即电话通知，并登记电话通知记录。'],
   caseReportWithdrawn: ['The requesting hospital has withdrawn this report. Do not rely on it.', '申请医院已撤回本报告，请勿作为诊疗依据。'],
 
   // Lists and alerts

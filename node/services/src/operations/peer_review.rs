@@ -78,7 +78,9 @@ impl Operations {
     }
 
     fn assignments_shown(&self, assignments: Vec<peer_review::Assignment>) -> Result<Vec<Assignment>> {
-        let undelivered: BTreeSet<_> = self.site.exchange.messages.queued()?.into_iter().map(|it| it.about).collect();
+        let messages = &self.site.exchange.messages;
+        let undelivered: BTreeSet<_> =
+            messages.queued()?.into_iter().chain(messages.rejected()?).map(|it| it.about).collect();
         let shown = |it: peer_review::Assignment| Assignment {
             state: self.site.base.assignments.state(&it).into(),
             rectification: it.finding.as_ref().and_then(|finding| finding.due).map(|due| Rectification {

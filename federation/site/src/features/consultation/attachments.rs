@@ -1,5 +1,7 @@
 //! A case's attachments. They are stored encrypted in parts, and a site asks for them once it has an assignment.
 
+use std::sync::Arc;
+
 use serde_bytes::ByteBuf;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
@@ -25,11 +27,11 @@ pub struct File {
     pub bytes: Vec<u8>,
 }
 
-fn part_name(case: ConsultationId, hash: &Digest, part: u32) -> Vec<u8> {
+pub(super) fn part_name(case: ConsultationId, hash: &Digest, part: u32) -> Vec<u8> {
     encode(&(case, hash, part))
 }
 
-fn parts(attachment: &Attachment) -> u32 {
+pub(super) fn parts(attachment: &Attachment) -> u32 {
     (attachment.bytes as usize).min(ATTACHMENT_BYTES_MAX).div_ceil(PART_BYTES) as u32
 }
 
@@ -68,9 +70,21 @@ impl Consultations {
         self.store.get(Prefix::Attachments, &part_name(case, hash, part))
     }
 
+    /// `None` unless all parts are here and match the hash.
+    fn whole(&self, case: ConsultationId, attachment: &Attachment) -> Result<Option<Vec<ByteBuf>>> {
+        let read = (0..parts(attachment)).rev().map(|part| self.part(case, &attachment.hash, part));
+        let Some(mut all) = read.map(Result::transpose).collect::<Option<Result<Vec<_>>>>().transpose()? else {
+            return Ok(None);
+        };
+        all.reverse();
+        let mut hasher = blake3::Hasher::new();
+        all.iter().for_each(|part| _ = hasher.update(part));
+        Ok((*hasher.finalize().as_bytes() == attachment.hash).then_some(all))
+    }
+
     /// The parts arrive in order, so the last one tells.
     pub fn has_attachment(&self, case: &Case, attachment: &Attachment) -> Result<bool> {
-        Ok(case.is_own() || self.part(case.id(), &attachment.hash, parts(attachment).saturating_sub(1))?.is_some())
+        Ok(self.part(case.id(), &attachment.hash, parts(attachment).saturating_sub(1))?.is_some())
     }
 
     /// `name` is the attachment's hash in hexadecimal.
@@ -101,8 +115,8 @@ impl Consultations {
             change.record.wanted.retain(|(by, _)| by != site);
             return Ok(());
         }
-        for Attachment { hash, .. } in state.attachments.iter().take(ATTACHMENTS_MAX) {
-            if change.record.wanted.insert((site.clone(), *hash)) {
+        for it @ Attachment { hash, .. } in state.attachments.iter().take(2 * ATTACHMENTS_MAX) {
+            if change.record.wanted.insert((site.clone(), *hash)) && self.whole(change.record.id, it)?.is_none() {
                 self.writer.send(
                     &mut change.batch,
                     (site, state.owner()),
@@ -114,40 +128,70 @@ impl Consultations {
         Ok(())
     }
 
-    /// At the owner: queues an attachment, once, for a site that has an assignment.
-    pub(super) fn send_attachment(
-        &self,
-        change: &mut Change,
-        state: &CaseState,
-        to: &SiteId,
-        hash: Digest,
-    ) -> Result<()> {
-        let is_assigned = state.assignments.iter().any(|it| it.has_access && it.offer.expert.site == *to);
-        let attachment = state.attachments.iter().find(|it| it.hash == hash && is_assigned);
-        let Some(attachment) = attachment.filter(|_| change.record.wanted.insert((to.clone(), hash))) else {
-            return Ok(());
-        };
-        for part in 0..parts(attachment) {
-            let bytes = self.part(change.record.id, &hash, part)?.unwrap_or_default();
-            let body = Body::AttachmentPart { hash, part, bytes };
-            self.writer.send(&mut change.batch, (state.owner(), to), change.record.id, body)?;
+    /// At a restored owner: asks a party for the attachments that are not here.
+    pub(super) fn want_lost_attachments(&self, change: &mut Change, state: &CaseState, from: &SiteId) -> Result<()> {
+        for it in &state.attachments {
+            if self.whole(change.record.id, it)?.is_none() {
+                self.writer.send(
+                    &mut change.batch,
+                    (state.owner(), from),
+                    change.record.id,
+                    Body::WantAttachment(it.hash),
+                )?;
+            }
         }
         Ok(())
     }
 
-    /// Returns whether the case has such a part.
-    pub(super) fn put_part(
+    /// Queues an attachment for the case's owner, or once for a site that has an assignment.
+    pub(super) fn send_attachment(
         &self,
-        batch: &mut Batch,
-        case: &Case,
+        change: &mut Change,
+        state: &CaseState,
+        (from, to): (&SiteId, &SiteId),
+        hash: Digest,
+    ) -> Result<()> {
+        let Some(attachment) = state.attachments.iter().find(|it| it.hash == hash) else { return Ok(()) };
+        let is_assigned = state.assignments.iter().any(|it| it.has_access && it.offer.expert.site == *to);
+        if to == state.owner() || (is_assigned && change.record.wanted.insert((to.clone(), hash))) {
+            for (part, bytes) in (0..).zip(self.whole(change.record.id, attachment)?.unwrap_or_default()) {
+                self.writer.send(
+                    &mut change.batch,
+                    (from, to),
+                    change.record.id,
+                    Body::AttachmentPart { hash, part, bytes },
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the case has such a part. A whole attachment is never overwritten.
+    pub(super) fn take_part(
+        &self,
+        mut batch: Batch,
+        case: &Arc<Case>,
         (hash, part): (Digest, u32),
         bytes: &ByteBuf,
-    ) -> bool {
-        let mut attachments = case.state.attachments.iter().take(ATTACHMENTS_MAX);
-        let fits = bytes.len() <= PART_BYTES && attachments.any(|it| it.hash == hash && part < parts(it));
-        if fits {
-            self.store.put(batch, Prefix::Attachments, &part_name(case.id(), &hash, part), bytes);
+    ) -> Result<bool> {
+        // A merged log may have the attachments of two.
+        let found =
+            case.state.attachments.iter().take(2 * ATTACHMENTS_MAX).find(|it| it.hash == hash && part < parts(it));
+        let Some(attachment) = found.filter(|_| bytes.len() <= PART_BYTES) else { return Ok(false) };
+        if self.whole(case.id(), attachment)?.is_some() {
+            return Ok(true);
         }
-        fits
+        self.store.put(&mut batch, Prefix::Attachments, &part_name(case.id(), &hash, part), bytes);
+        self.store.submit(batch)?;
+        if case.is_own() && self.whole(case.id(), attachment)?.is_some() {
+            // These sites asked while it was missing.
+            let mut change = Change::of(case);
+            change.record.wanted.retain(|it| it.1 != hash);
+            for (site, _) in case.record.wanted.iter().filter(|it| it.1 == hash) {
+                self.send_attachment(&mut change, &case.state, (case.state.owner(), site), hash)?;
+            }
+            self.writer.commit(change)?;
+        }
+        Ok(true)
     }
 }

@@ -37,6 +37,8 @@ pub enum NoticeKind {
     ReportWithdrawn,
     /// A study in doubt was not sent for hosted reading. There is no case, so the notice's is zero.
     Held,
+    CriticalUndelivered,
+    Undelivered,
 }
 
 /// It names no patient.

@@ -25,6 +25,7 @@ const UNREACHABLE_MS: u64 = 30_000;
 const NEWS_MS: u64 = 7 * DAY_MS;
 /// Routing stops here. The case is then still escalated, and can be cancelled.
 const ENTRIES_MAX: usize = 1_000;
+const LOST: &str = "a study of this case was lost in a restore; send its images to this node again";
 const IN_DOUBT: &str = "the patient's identity is under review; resolve that, or have a clinician confirm the patient";
 
 pub(super) fn assertion(person: &Person, role: Role) -> Result<UserAssertion> {
@@ -82,7 +83,7 @@ impl Consultations {
         for case in self.book.active() {
             let first = deadlines(&case).map(|(at, _)| at).chain(self.untold_here(&case).map(|it| it.due));
             let first = first.chain(case.record.news.values().map(|since| since.plus_ms(NEWS_MS))).min();
-            if first.is_some_and(|at| at <= now) {
+            if first.is_some_and(|at| at <= now) && !self.messages.may_return(case.state.requested) {
                 retry_on_error(self.escalate(&case.id()), "a consultation's escalation")?;
             }
             next = next.into_iter().chain(first).min();
@@ -117,7 +118,7 @@ impl Consultations {
     /// Returns whether any own case is open.
     pub(crate) async fn route_all(&self) -> Result<bool> {
         let open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.is_own() && it.state.is_open));
-        for case in &open {
+        for case in open.iter().filter(|it| !self.messages.may_return(it.state.requested)) {
             retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
         }
         Ok(!open.is_empty())
@@ -202,6 +203,11 @@ impl Consultations {
                     Ok(offer) if offer.expert.site != *case.state.owner() => offer,
                     chosen => return Ok(chosen.map_err(|vacancy| Vacancy { refusal, ..vacancy })),
                 };
+            if case.state.studies.iter().any(|it| self.awaits_images(it).unwrap_or(false)) {
+                refusal = LOST.into();
+                refused.insert(offer.expert.site);
+                continue;
+            }
             if case.state.identity == Identity::InDoubt {
                 refusal = IN_DOUBT.into();
                 refused.insert(offer.expert.site);

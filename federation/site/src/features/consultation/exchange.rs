@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tessera_clinical::consultation::routing::Obstacle;
-use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
@@ -22,12 +22,21 @@ const ENTRY_BYTES_MAX: usize = 96 * 1024;
 const LOG_BYTES_MAX: usize = 24 << 20;
 const LOG_ENTRIES_MAX: usize = 5_000;
 
+pub(super) fn is_within_limits(log: &[Entry]) -> bool {
+    log.len() <= LOG_ENTRIES_MAX && encode(&log).len() <= LOG_BYTES_MAX
+}
+
 impl MessageHandler for Consultations {
-    fn receive(&self, message: &Message, mut batch: Batch) -> Result<bool> {
+    fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
         let Ok(CaseMessage { case: id, body }) = CaseMessage::from_bytes(&message.body) else { return Ok(false) };
         let (_updating, (from, to)) = (self.book.lock(), (&message.from, &message.to));
         let known = self.book.get(&id)?;
-        let is_from_owner = matches!(body, Body::Entries { .. } | Body::AttachmentPart { .. });
+        let is_from_owner = match body {
+            Body::Entries { .. } => true,
+            Body::Step(_) | Body::Resend(_) => false,
+            // A restored owner asks for its attachments too.
+            Body::WantAttachment(_) | Body::AttachmentPart { .. } => known.as_ref().is_some_and(|it| !it.is_own()),
+        };
         let has_parties = |it: &Arc<Case>| match is_from_owner {
             true => !it.is_own() && it.state.owner() == from,
             false => it.is_own() && it.state.owner() == to && it.record.sent.contains_key(from),
@@ -35,9 +44,7 @@ impl MessageHandler for Consultations {
         let mut change = match (&known, &body) {
             (Some(case), _) if !has_parties(case) => return Ok(false),
             (Some(case), Body::AttachmentPart { hash, part, bytes }) => {
-                return Ok(
-                    self.put_part(&mut batch, case, (*hash, *part), bytes) && self.store.submit(batch).map(|_| true)?
-                );
+                return self.take_part(batch, case, (*hash, *part), bytes);
             }
             (Some(case), _) => Change::of(case),
             (None, Body::Entries { .. }) => Change::new(id, false),
@@ -55,42 +62,50 @@ impl MessageHandler for Consultations {
             }
             (Body::Step(entry), Some(case)) => self.take_step(&mut change, &case.state, from, *entry)?,
             (Body::Resend(position), _) => {
-                change.record.sent.entry(from.clone()).and_modify(|sent| *sent = position.min(*sent));
-                change.record.wanted.retain(|(site, _)| site != from);
+                change.rewind(from, position);
                 true
             }
             (Body::WantAttachment(hash), Some(case)) => {
-                self.send_attachment(&mut change, &case.state, from, hash).map(|()| true)?
+                self.send_attachment(&mut change, &case.state, (to, from), hash).map(|()| true)?
             }
             _ => false,
         };
-        let log = &change.record.log;
-        Ok(is_valid
-            && log.len() <= LOG_ENTRIES_MAX
-            && encode(log).len() <= LOG_BYTES_MAX
-            && self.writer.commit(change).map(|_| true)?)
+        Ok(is_valid && is_within_limits(&change.record.log) && self.writer.commit(change).map(|_| true)?)
     }
 }
 
 impl Consultations {
     fn take_entries(&self, change: &mut Change, message: &Message, position: u32, entries: Vec<Entry>) -> Result<bool> {
         let (mut offers, mut lost) = (Vec::new(), Vec::new());
+        change.counted.extend(self.branches(&change.record.id)?.iter().flatten().map(|it| it.id));
+        if position == 0 {
+            // After a restore of either site, a request for an attachment may be lost.
+            change.record.wanted.clear();
+        }
         for (position, entry) in (position as usize..).zip(entries) {
             let is_whole = entry.event != Event::Withheld;
             change.record.pending.retain(|it| it.id != entry.id || !is_whole);
-            if let Some(known) = change.record.log.get_mut(position).filter(|known| known.id == entry.id) {
+            if let Some(known) =
+                change.record.log.get_mut(position).filter(|known| (known.id, known.logged) == (entry.id, entry.logged))
+            {
                 // A site that takes part again gets what was withheld.
-                if known.event == Event::Withheld {
+                if known.event == Event::Withheld || encode(&known.event).len() < encode(&entry.event).len() {
                     *known = entry;
                 }
                 continue;
             }
             // The owner was restored from a backup if it has another entry here. It then lacks this site's later steps.
-            lost.extend(change.record.log.drain(position..));
-            offers.extend(matches!(entry.event, Event::Assigned(_)).then_some(entry.id));
+            if position < change.record.log.len() {
+                self.keep_branch(change)?;
+                lost.extend(change.record.log.drain(position..));
+            }
+            offers.extend(
+                (matches!(entry.event, Event::Assigned(_)) && !change.counted.contains(&entry.id)).then_some(entry.id),
+            );
             change.record.log.push(entry);
         }
         let Some(state) = change.state().filter(|it| *it.owner() == message.from) else { return Ok(false) };
+        lost.retain(|lost| change.record.entries().all(|it| it.id != lost.id));
         for entry in lost.into_iter().filter(|it| it.by.as_ref().is_some_and(|by| self.config.is_own(&by.site))) {
             self.writer.forward(change, entry)?;
         }
@@ -119,11 +134,29 @@ impl Consultations {
     }
 
     /// Appends an expert's step, if it is that expert's to take.
-    fn take_step(&self, change: &mut Change, state: &CaseState, from: &SiteId, mut entry: Entry) -> Result<bool> {
+    fn take_step(&self, change: &mut Change, state: &CaseState, from: &SiteId, entry: Entry) -> Result<bool> {
         if change.record.log.iter().any(|it| it.id == entry.id) {
             return Ok(true);
         }
-        let Some(by) = entry.by.as_ref().filter(|by| by.site == *from) else { return Ok(false) };
+        // A correction must not overtake the report that it corrects, which a restored owner is about to get back.
+        if matches!(&entry.event, Event::Reported(it) if !it.reason.is_empty())
+            && self.messages.may_return(state.requested)
+        {
+            return Ok(false);
+        }
+        let checked = self.checked_step(state, from, entry, self.clock.now())?;
+        Ok(checked.map(|entry| change.record.log.push(entry)).is_some())
+    }
+
+    /// A step as the owner logs it at the time `now`; `None` unless it is that expert's to take.
+    pub(super) fn checked_step(
+        &self,
+        state: &CaseState,
+        from: &SiteId,
+        mut entry: Entry,
+        now: UnixMillis,
+    ) -> Result<Option<Entry>> {
+        let Some(by) = entry.by.as_ref().filter(|by| by.site == *from) else { return Ok(None) };
         let own = match &entry.event {
             Event::Accepted(assignment)
             | Event::Declined { assignment, .. }
@@ -138,9 +171,9 @@ impl Consultations {
             _ => None,
         };
         let own = own.filter(|it| it.offer.expert.is(from, &by.user) && encode(&entry).len() <= ENTRY_BYTES_MAX);
-        let Some(own) = own else { return Ok(false) };
+        let Some(own) = own else { return Ok(None) };
         // The expert's clock must not postpone a deadline, nor date a step before the assignment.
-        let (now, settings) = (self.clock.now(), self.standards.consultation_settings()?);
+        let settings = self.standards.consultation_settings()?;
         (entry.by, entry.at, entry.logged) = (Some(own.offer.expert.clone()), entry.at.max(own.at).min(now), now);
         match &mut entry.event {
             Event::Critical { due, .. } => {
@@ -149,7 +182,6 @@ impl Consultations {
             Event::Reopened { due, .. } => *due = now.plus_ms(self.time_allowed_ms(&state.request)?),
             _ => {}
         }
-        change.record.log.push(entry);
-        Ok(true)
+        Ok(Some(entry))
     }
 }

@@ -17,7 +17,6 @@ use super::party_view::PartyView;
 use super::wire::Person;
 use super::{Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations};
 use crate::features::audit::{Action, Concerning};
-use crate::features::messages::Queued;
 use crate::store::{Prefix, Store};
 use crate::{Caller, Result, SiteConfig};
 
@@ -47,6 +46,9 @@ pub enum Alert {
     Report,
     IdentityInDoubt,
     ReportWithdrawn,
+    Undelivered,
+    /// The expert must telephone.
+    CriticalUndelivered,
 }
 
 pub struct CasePage {
@@ -123,15 +125,6 @@ impl Consultations {
             .record_access(caller, Action::ConsultationRead, case.subject(), detail)
             .await
             .map(|()| case.shown_to(caller))
-    }
-
-    /// Whether a message about the case waits for a site that cannot be reached.
-    pub fn is_undelivered(&self, case: &Case) -> Result<bool> {
-        let is_failing = |site| self.messages.failing_for_ms(site).is_some();
-        let mut sites = case.state.assignments.iter().map(|it| &it.offer.expert.site).chain([case.state.owner()]);
-        let is_stuck =
-            |it: &Queued| it.about == *case.id().as_bytes() && self.messages.failing_for_ms(it.recipient()).is_some();
-        Ok(sites.any(is_failing) && self.messages.queued()?.iter().any(is_stuck))
     }
 
     pub fn alerts(&self, caller: &Caller, case: &Case) -> BTreeSet<Alert> {

@@ -1,7 +1,7 @@
 //! How much of a case's log an expert, or an expert's site, may have.
 //!
 //! A party has every entry while it takes part. Afterwards it only learns what becomes of a report that it holds, and of
-//! the critical findings that it raised.
+//! its own critical findings and late reports.
 
 use super::CaseState;
 use super::wire::{Entry, EntryId, Event, Person};
@@ -22,8 +22,12 @@ impl<'a, F: Fn(&Person) -> bool> PartyView<'a, F> {
         let whole = own.map(|it| it.ended.map_or(state.entries, |position| position + 1)).max().unwrap_or(0);
         let holds_report = state.reports.iter().any(|it| it.version.is_some() && it.position < whole);
         let findings = state.critical.iter().filter(|it| is_party(&it.by)).map(|it| it.position);
-        let until =
-            findings.chain(holds_report.then_some(state.last_notice)).fold(whole, |until, at| until.max(at + 1));
+        let reports =
+            state.reports.iter().filter(|it| it.version.is_none() && is_party(&it.author)).map(|it| it.position);
+        let until = findings
+            .chain(reports)
+            .chain(holds_report.then_some(state.last_notice))
+            .fold(whole, |until, at| until.max(at + 1));
         Self { state, is_party, holds_report, whole, until }
     }
 

@@ -5,21 +5,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tessera_consensus::wire::encode;
-use tessera_consensus::{Hash, Lane, SiteId};
-use tessera_federation::ConsultationId;
+use tessera_consensus::{Lane, SiteId};
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{self, CaseStep, CaseStepPublic, Topic};
+use tessera_federation::{ConsultationId, machine};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::book::Record;
 use super::party_view::PartyView;
 use super::state::Effect;
-use super::wire::{Body, CaseMessage, Entry, Event, Person};
-use super::{Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, figures, lists};
+use super::wire::{Body, CaseMessage, Entry, EntryId, Event, Person};
+use super::{
+    Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, authenticity, figures, lists,
+};
 use crate::clock::Clock;
 use crate::features::messages::Messages;
-use crate::ledger::AccessChanges;
+use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::Runtime;
 use crate::store::Store;
 use crate::submission::{CommandContext, Commands};
@@ -27,6 +29,8 @@ use crate::{Result, SiteConfig, SiteError};
 
 /// The entries in one message, together.
 const ENTRIES_BYTES_MAX: usize = 192 * 1024;
+/// An older entry of a closed case is no news when it returns after a restore.
+const RETURNED_NEWS_MS: u64 = 30 * crate::DAY_MS;
 
 pub struct CaseWriter {
     pub notices: Backlog<Notice>,
@@ -37,6 +41,7 @@ pub struct CaseWriter {
     pub(crate) commands: Arc<Commands>,
     pub(crate) changes: Arc<AccessChanges>,
     pub(crate) store: Arc<Store>,
+    pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) runtime: Arc<dyn Runtime>,
 }
@@ -46,20 +51,43 @@ pub(super) struct Change {
     before: Option<Arc<Case>>,
     pub record: Record,
     pub batch: Batch,
+    /// The entries that the figures, the ledger and the notices have had.
+    pub counted: BTreeSet<EntryId>,
 }
 
 impl Change {
     pub fn of(case: &Arc<Case>) -> Self {
-        Self { before: Some(case.clone()), record: case.record.clone(), batch: Batch::new() }
+        let counted = case.record.log.iter().map(|it| it.id).collect();
+        Self { counted, before: Some(case.clone()), record: case.record.clone(), batch: Batch::new() }
     }
 
     pub fn new(id: ConsultationId, is_own: bool) -> Self {
-        Self { before: None, record: Record::new(id, is_own), batch: Batch::new() }
+        Self { counted: BTreeSet::new(), before: None, record: Record::new(id, is_own), batch: Batch::new() }
+    }
+
+    /// Has a site sent the log again from a position, and lets it ask for the attachments again.
+    pub fn rewind(&mut self, site: &SiteId, position: u32) {
+        self.record.sent.entry(site.clone()).and_modify(|sent| *sent = position.min(*sent));
+        self.record.wanted.retain(|(by, _)| by != site);
     }
 
     pub fn state(&self) -> Option<CaseState> {
         CaseState::of(self.record.entries(), |_, _, _| {})
     }
+}
+
+/// Splits entries into runs that fit a message, each with its position.
+pub(crate) fn message_parts(entries: &[Entry]) -> impl Iterator<Item = (usize, &[Entry])> {
+    let mut next = 0;
+    std::iter::from_fn(move || {
+        let (from, mut bytes) = (next, 0);
+        let fitting = entries.get(from..)?.iter().take_while(|entry| {
+            bytes += encode(entry).len();
+            bytes <= ENTRIES_BYTES_MAX
+        });
+        next += fitting.count().max(1);
+        Some((from, entries.get(from..next)?))
+    })
 }
 
 fn public_step(case: ConsultationId, state: &CaseState, entry: &Entry, (step, expert): &Effect) -> CaseStepPublic {
@@ -73,7 +101,7 @@ fn public_step(case: ConsultationId, state: &CaseState, entry: &Entry, (step, ex
         month: state.request.month,
         at: entry.at,
         step: *step,
-        document: Hash::blake3(&[b"tessera/v2/consultation\0", &state.request.salt, &encode(entry)]),
+        document: authenticity::document(&state.request, entry),
     }
 }
 
@@ -87,7 +115,8 @@ impl CaseWriter {
     pub(super) fn append(&self, change: &mut Change, by: Option<Person>, event: Event) -> Result<()> {
         let entry = self.entry(by, event);
         if change.record.is_own {
-            change.record.log.push(entry);
+            let id = authenticity::next_id(&self.store, change.record.id, &change.record.log, &entry);
+            change.record.log.push(Entry { id, ..entry });
             return Ok(());
         }
         self.forward(change, entry)
@@ -116,11 +145,9 @@ impl CaseWriter {
     }
 
     pub(super) fn commit(&self, change: Change) -> Result<(Arc<Case>, Ticket)> {
-        let (Change { before, mut record, mut batch }, mut new) = (change, Vec::new());
+        let (Change { before, mut record, mut batch, counted }, mut new) = (change, Vec::new());
         let state = CaseState::of(record.entries(), |position, entry, effect| {
-            new.extend(
-                (record.counted as usize..record.log.len()).contains(&position).then(|| (entry.clone(), effect)),
-            );
+            new.extend((position < record.log.len() && !counted.contains(&entry.id)).then(|| (entry.clone(), effect)));
         });
         let state = state.ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
         record.counted = record.counted.max(record.log.len() as u32);
@@ -173,7 +200,11 @@ impl CaseWriter {
                 steps.extend(Group::of(&public).map(|group| (Group { expert, ..group }, public.step)));
             }
             let draft = || CommandContext::None.draft(Lane::Bulk, v2::CONSULTATION_STEP, public.to_bytes(), None);
-            drafts.extend(record.is_own.then(draft));
+            // A step that returns after a restore is usually in the ledger already.
+            let recorded = || {
+                machine::applied_at(self.ledger.state(), &self.ledger.node(), v2::CONSULTATION_STEP, &public.to_bytes())
+            };
+            drafts.extend((record.is_own && (self.store.restored().is_none() || recorded()?.is_none())).then(draft));
         }
         figures::add(&self.store, batch, steps).map(|()| drafts)
     }
@@ -195,6 +226,9 @@ impl CaseWriter {
         let report = state.reports.iter().find(|it| it.id == entry.id);
         if let Some(version) = report.filter(|it| record.is_own && it.signer.is_some()).and_then(|it| it.version) {
             self.filings.put(batch, &Filing { case: record.id, version });
+        }
+        if self.store.restored().is_some_and(|it| !state.is_open && it.at.since(entry.logged) > RETURNED_NEWS_MS) {
+            return;
         }
         let requester = record.is_own.then_some(&state.request.requester);
         // Only those who took part before are told that something has changed.
@@ -259,13 +293,8 @@ impl CaseWriter {
             if (*sent as usize).max(whole) < horizon {
                 record.withheld.entry(site.clone()).or_insert(whole as u32);
             }
-            while let Some(rest @ [_, ..]) = record.log.get(*sent as usize..horizon) {
-                let mut bytes = 0;
-                let fitting = rest.iter().take_while(|entry| {
-                    bytes += encode(entry).len();
-                    bytes <= ENTRIES_BYTES_MAX
-                });
-                let numbered = (*sent as usize..).zip(&rest[..fitting.count().max(1)]);
+            for (_, part) in message_parts(record.log.get(*sent as usize..horizon).unwrap_or_default()) {
+                let numbered = (*sent as usize..).zip(part);
                 let entries = Vec::from_iter(numbered.map(|(at, it)| view.entry(at, it)));
                 let from = std::mem::replace(sent, *sent + entries.len() as u32);
                 self.send(batch, (state.owner(), site), record.id, Body::Entries { from, entries })?;

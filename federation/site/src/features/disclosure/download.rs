@@ -24,6 +24,7 @@ use crate::features::break_glass::Case;
 use crate::features::consent::BlockingDenial;
 use crate::features::encounters::EncounterId;
 use crate::features::history::Person;
+use crate::features::recalls::Received;
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Priority, Progress, Runtime, Stage, Transfer};
 use crate::retry::Trigger;
@@ -224,6 +225,7 @@ impl Download<'_> {
                 copies.authorise_assigned(&copy, purpose, allowed).await?
             }
         };
+        Received::keep(&copies.validity, allowed.disclosure, self.intent, &record.study)?;
         // Only the images name an assigned study's patient, so the record of the offer names nobody.
         if !is_audited || (allowed.is_complete && matches!(self.entitlement, Entitlement::Assigned(_))) {
             let detail = self.audit_detail();
@@ -271,6 +273,9 @@ impl Download<'_> {
     async fn fetched(&self, ended: Result<Summary, Failure>) -> Result<Fetched> {
         let summary = ended.map_err(|failure| self.explain(failure))?;
         self.retrieval.receipts.record_as_requester(&summary.receipt).await?;
+        if let Some(copy) = self.stored()? {
+            Received::keep(&self.retrieval.copies.validity, summary.disclosure, self.intent, &copy.study)?;
+        }
         let (copy, Summary { disclosure, missing, held, received_bytes, reused_bytes, .. }) = (self.copy(), summary);
         if !missing.is_empty() {
             return Err(DisclosureError::Incomplete { holder: copy.holder, missing, received: held }.into());

@@ -186,7 +186,7 @@ impl Identities {
     }
 
     /// Identifiers under which a patient's studies were once registered or linked. Denials under them still count.
-    pub(super) fn former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
+    pub(crate) fn former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
         Ok(self.store.get(Prefix::FormerIdentifiers, &local.canonical_bytes())?.unwrap_or_default())
     }
 

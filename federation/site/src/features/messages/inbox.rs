@@ -9,17 +9,19 @@ use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::v2::{Message, SiteReply, Topic};
 use tessera_storage::engine::Batch;
 
+use crate::features::reconciliation::Reconciliation;
 use crate::ledger::Ledger;
 use crate::store::{Prefix, Store};
 use crate::{Result, SiteConfig, lock};
 
 pub trait MessageHandler: Send + Sync + 'static {
-    /// Adds the message's effect to `batch` and submits it. Returns `false`, and submits nothing, if the message can
-    /// never be accepted. After an error the sender repeats it.
+    /// Adds the message's effect to `batch` and submits it. Returns `false`, and submits nothing, if it rejects
+    /// the message. After an error the sender repeats it.
     fn receive(&self, message: &Message, batch: Batch) -> Result<bool>;
 }
 
 pub struct Inbox {
+    pub reconciliation: Arc<Reconciliation>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) handlers: Vec<(Topic, Arc<dyn MessageHandler>)>,
     pub(crate) store: Arc<Store>,

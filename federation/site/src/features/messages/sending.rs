@@ -25,6 +25,7 @@ use crate::ports::{Peers, Runtime};
 use crate::retry::{Backoff, Trigger};
 use crate::store::{Prefix, Store};
 use crate::{Result, lock};
+use event_listener::{Event, EventListener};
 
 /// Undelivered messages to one site.
 pub(super) const QUEUED_MAX: usize = 2_000;
@@ -36,8 +37,8 @@ type Lane = (SiteId, SiteId, Topic);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Queued {
-    id: MessageId,
-    order: u64,
+    pub(super) id: MessageId,
+    pub(super) order: u64,
     lane: Lane,
     /// The ID of whatever the message is about.
     pub about: [u8; 16],
@@ -48,18 +49,26 @@ impl Queued {
     pub const fn recipient(&self) -> &SiteId {
         &self.lane.1
     }
+
+    pub const fn topic(&self) -> Topic {
+        self.lane.2
+    }
 }
 
 pub struct Messages {
-    store: Arc<Store>,
-    ledger: Arc<Ledger>,
-    clock: Arc<Clock>,
+    pub(super) store: Arc<Store>,
+    pub(super) ledger: Arc<Ledger>,
+    pub(super) clock: Arc<Clock>,
     peers: Arc<dyn Peers>,
-    runtime: Arc<dyn Runtime>,
+    pub(super) runtime: Arc<dyn Runtime>,
     next_order: AtomicU64,
     added: Trigger,
     /// The sites whose last delivery failed, with the monotonic time of the first failure.
     failing: Mutex<BTreeMap<SiteId, UnixMillis>>,
+    /// The topics that a site has refused because its release does not know them.
+    pub(super) unsupported: Mutex<BTreeSet<(SiteId, Topic)>>,
+    pub(super) retry_rejected: Trigger,
+    attempted: Event,
 }
 
 impl Messages {
@@ -73,15 +82,22 @@ impl Messages {
             next_order: AtomicU64::new(0),
             added: Trigger::default(),
             failing: Mutex::default(),
+            unsupported: Mutex::default(),
+            retry_rejected: Trigger::default(),
+            attempted: Event::new(),
         };
         this.next_order.store(this.queued()?.last().map_or(0, |last| last.order + 1), Ordering::Relaxed);
         Ok(this)
     }
 
-    /// The undelivered messages, oldest first.
+    /// The messages that wait for delivery, oldest first.
     pub fn queued(&self) -> Result<Vec<Queued>> {
+        self.stored(Prefix::QueuedMessages)
+    }
+
+    pub(super) fn stored(&self, prefix: Prefix) -> Result<Vec<Queued>> {
         let mut queued = Vec::new();
-        self.store.vault().for_each(&**self.store.engine(), Prefix::QueuedMessages, |_, it: Queued| queued.push(it))?;
+        self.store.vault().for_each(&**self.store.engine(), prefix, |_, it: Queued| queued.push(it))?;
         queued.sort_by_key(|it| it.order);
         Ok(queued)
     }
@@ -121,7 +137,61 @@ impl Messages {
         lock(&self.failing).get(site).map(|since| self.runtime.monotonic().since(*since))
     }
 
+    /// Completes after the next attempt to deliver any message.
+    pub(crate) fn on_attempt(&self) -> EventListener {
+        self.attempted.listen()
+    }
+
+    /// Queues the recalls that a restored site was sent. They keep their IDs, so it applies only those that it lost.
+    pub(crate) fn repeat_recalls(&self, (from, to): &super::Parties) -> Result<()> {
+        let (mut delivered, mut batch) = (self.stored(Prefix::DeliveredRecalls)?, Batch::new());
+        delivered.retain(|it| it.lane.0 == *from && it.lane.1 == *to);
+        delivered.sort_by_key(|it| it.since);
+        for mut it in delivered {
+            it.order = self.next_order.fetch_add(1, Ordering::Relaxed);
+            self.store.delete(&mut batch, Prefix::DeliveredRecalls, it.id.as_bytes());
+            self.store.put(&mut batch, Prefix::QueuedMessages, it.id.as_bytes(), &it);
+        }
+        self.submit(batch).map(drop)
+    }
+
+    /// Changes the delivered recalls of one disclosure.
+    pub(crate) fn edit_recalls<T: Format>(&self, about: &[u8; 16], edit: impl Fn(&mut T)) -> Result<()> {
+        for Queued { id, .. } in self.stored(Prefix::DeliveredRecalls)?.iter().filter(|it| it.about == *about) {
+            let Some(bytes) = self.store.get::<ByteBuf>(Prefix::MessageBodies, id.as_bytes())? else { continue };
+            let mut body = T::from_bytes(&bytes)?;
+            edit(&mut body);
+            self.store.write(Prefix::MessageBodies, id.as_bytes(), &ByteBuf::from(body.to_bytes()))?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the delivered recalls and the rejected messages that were queued before this time.
+    pub(crate) fn prune(&self, before: UnixMillis) -> Result<()> {
+        for prefix in [Prefix::DeliveredRecalls, Prefix::RejectedMessages] {
+            self.stored(prefix)?.iter().filter(|it| it.since < before).try_for_each(|it| self.move_to(it, None))?;
+        }
+        Ok(())
+    }
+
+    /// Keeps a message under this prefix alone, or deletes it.
+    fn move_to(&self, queued: &Queued, kept: Option<Prefix>) -> Result<()> {
+        let (name, mut batch) = (queued.id.as_bytes(), Batch::new());
+        for prefix in [Prefix::QueuedMessages, Prefix::RejectedMessages, Prefix::DeliveredRecalls] {
+            self.store.delete(&mut batch, prefix, name);
+        }
+        match kept {
+            Some(prefix) => self.store.put(&mut batch, prefix, name, queued),
+            None => self.store.delete(&mut batch, Prefix::MessageBodies, name),
+        }
+        self.store.submit(batch).map(drop)
+    }
+
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        future::try_join(self.run_lanes(), self.run_rejected()).await.map(drop)
+    }
+
+    async fn run_lanes(&self) -> Result<()> {
         let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
         loop {
             for Queued { lane, .. } in self.queued()? {
@@ -157,30 +227,46 @@ impl Messages {
     pub(crate) async fn deliver(&self, queued: &Queued) -> Result<bool> {
         let (id, (from, to, topic)) = (queued.id, queued.lane.clone());
         let Some(body) = self.store.get::<ByteBuf>(Prefix::MessageBodies, id.as_bytes())? else { return Ok(true) };
-        let Some(node) = self.ledger.node_of(&to)? else { return Ok(false) };
         // A message must not tell of a change that a power failure could still undo.
         self.store.sync().await?;
-        let started = self.runtime.monotonic();
+        let (started, node) = (self.runtime.monotonic(), self.ledger.node_of(&to)?);
         let request = SiteRequest::Deliver(Message { id, from, to, topic, body: body.into_vec() });
-        match self.peers.ask_site(node.join.node_id(), request).await {
-            Ok(SiteReply::Delivered) => {}
-            Ok(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) if topic == Topic::RECALL => {
-                // The site is reachable, and takes the recall once it is upgraded.
-                lock(&self.failing).remove(queued.recipient());
+        let reply = match node {
+            Some(node) => self.peers.ask_site(node.join.node_id(), request).await.ok(),
+            None => None,
+        };
+        self.settle(queued, reply, started).inspect(|_| _ = self.attempted.notify(usize::MAX))
+    }
+
+    fn settle(&self, queued: &Queued, reply: Option<SiteReply>, started: UnixMillis) -> Result<bool> {
+        let (to, topic) = (queued.recipient(), queued.topic());
+        let is_rejected = self.store.get::<Queued>(Prefix::RejectedMessages, queued.id.as_bytes())?.is_some();
+        match reply {
+            Some(SiteReply::Delivered) => {
+                self.move_to(queued, (topic == Topic::RECALL).then_some(Prefix::DeliveredRecalls))?;
+                if topic == Topic::RETURNED {
+                    self.retry_rejected.fire();
+                }
+            }
+            _ if is_rejected => return Ok(true),
+            Some(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) if topic >= Topic::RECALL => {
+                // The site is reachable, and takes the message once it is upgraded.
+                lock(&self.unsupported).insert((to.clone(), topic));
+                lock(&self.failing).remove(to);
                 return Ok(false);
             }
-            Ok(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => {
-                tracing::warn!(to = %queued.recipient(), %id, "a site rejected a message, which is not sent again");
+            Some(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => {
+                tracing::warn!(%to, id = %queued.id, "a site rejected a message; will retry");
+                self.move_to(queued, Some(Prefix::RejectedMessages))?;
+                self.retry_rejected.fire();
             }
             _ => {
-                lock(&self.failing).entry(queued.recipient().clone()).or_insert(started);
+                lock(&self.failing).entry(to.clone()).or_insert(started);
                 return Ok(false);
             }
         }
-        lock(&self.failing).remove(queued.recipient());
-        let mut batch = Batch::new();
-        self.store.delete(&mut batch, Prefix::QueuedMessages, id.as_bytes());
-        self.store.delete(&mut batch, Prefix::MessageBodies, id.as_bytes());
-        self.store.submit(batch).map(|_| true)
+        lock(&self.failing).remove(to);
+        lock(&self.unsupported).remove(&(to.clone(), topic));
+        Ok(true)
     }
 }

@@ -106,6 +106,11 @@ impl Assignments {
         Ok(self.get(id)?.filter(|it| self.state(it) == AssignmentState::Open))
     }
 
+    /// Whether only the reviewer's site vouches for an assignment, after a restore.
+    pub(super) fn is_unconfirmed(&self, id: &AssignmentId) -> Result<bool> {
+        Ok(self.store.get::<AssignmentId>(Prefix::UnconfirmedReviews, id.as_bytes())?.is_some())
+    }
+
     /// This holder's own open assignment with this ID, if it names exactly the request's study and user.
     pub(crate) fn backing(
         &self,
@@ -120,6 +125,6 @@ impl Assignments {
         let Some(named) = self.open(id)?.filter(|it| is_review && !it.is_incoming && is_named(it)) else {
             return Ok(None);
         };
-        Ok(named.has_grounds(validity)?.then_some(named))
+        Ok((named.has_grounds(validity)? && !self.is_unconfirmed(id)?).then_some(named))
     }
 }

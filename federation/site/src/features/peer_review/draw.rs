@@ -20,6 +20,7 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::DisclosureError;
 use crate::features::registration::modalities;
 use crate::features::validity::{Derived, Ground};
+use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
 const DRAWN_MAX: u32 = 200;
@@ -138,10 +139,8 @@ impl PeerReview {
         reviewers.dedup();
         let (assigned, from, until) = (self.clock.now(), request.from.to_string(), request.until.to_string());
         let assignment = |(study, (reviewer, reviewer_site)): (&StudyRecord, (UserId, SiteId))| {
-            let names = ["assignment", &seed, &study.description.study, reviewer.as_str(), reviewer_site.as_str()];
-            let (id, _) = self.registrations.local_record_id(names.join("\0").as_bytes());
             let terms = AssignmentTerms {
-                id: AssignmentId::from_bytes(*id.as_bytes()),
+                id: self.assignment_id(&seed, &study.description.study, &reviewer, &reviewer_site),
                 study: self.registrations.reference_to(study)?,
                 study_date: study.description.study_date.chars().take(8).collect(),
                 modality: Vec::from_iter(
@@ -163,11 +162,25 @@ impl PeerReview {
         Ok(Draw { seed, population, assignments })
     }
 
+    pub(super) fn assignment_id(&self, seed: &str, study: &str, reviewer: &UserId, site: &SiteId) -> AssignmentId {
+        let names = ["assignment", seed, study, reviewer.as_str(), site.as_str()];
+        AssignmentId::from_bytes(*self.registrations.local_record_id(names.join("\0").as_bytes()).0.as_bytes())
+    }
+
     /// Stores and sends the new assignments. One that was declined is offered again.
     fn assign(&self, draw: &mut Draw, is_dry_run: bool) -> Result<Ticket> {
         let (_updating, mut batch) = (self.assignments.lock(), Batch::new());
         for assignment in &mut draw.assignments {
+            let confirms = !is_dry_run && self.assignments.is_unconfirmed(&assignment.terms.id)?;
+            if confirms {
+                self.assignments.store.delete(&mut batch, Prefix::UnconfirmedReviews, assignment.terms.id.as_bytes());
+            }
             match self.assignments.get(&assignment.terms.id)?.filter(|it| it.state != AssignmentState::Declined) {
+                Some(mut known) if confirms => {
+                    known.terms.expires = known.terms.expires.min(assignment.terms.expires);
+                    self.assignments.put(&mut batch, &known);
+                    *assignment = known;
+                }
                 Some(known) => *assignment = known,
                 None if is_dry_run => {}
                 None => {
@@ -180,7 +193,7 @@ impl PeerReview {
         self.messages.submit(batch).inspect(|_| self.changes.local_change())
     }
 
-    fn put_grounds(&self, batch: &mut Batch, terms: &AssignmentTerms) -> Result<()> {
+    pub(super) fn put_grounds(&self, batch: &mut Batch, terms: &AssignmentTerms) -> Result<()> {
         let (validity, uid) = (&self.holder.validity, terms.study.study_uid.to_string());
         let study = catalogue::study(self.catalogue.view(), &uid)?.ok_or(PeerReviewError::NothingToDraw)?;
         let mut grounds = validity.of_study(&study)?;

@@ -7,6 +7,7 @@
 
 mod assignments;
 mod draw;
+mod recovery;
 mod service;
 mod watch;
 

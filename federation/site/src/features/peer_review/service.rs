@@ -231,6 +231,13 @@ impl MessageHandler for PeerReview {
                     (ReviewMessage::Rectified(_, done), true, _) if it.awaits_rectification() => {
                         it.rectified = Some(done)
                     }
+                    // After a restore, a result may come twice or too early. Its sender must learn that it was not taken.
+                    (ReviewMessage::Found(_, finding), false, _) if it.finding.as_ref() != Some(&finding) => {
+                        return Ok(false);
+                    }
+                    (ReviewMessage::Rectified(_, done), true, _) if it.rectified.as_ref() != Some(&done) => {
+                        return Ok(false);
+                    }
                     _ => {}
                 }
                 self.assignments.put(&mut batch, &it);

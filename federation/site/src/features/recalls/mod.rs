@@ -5,11 +5,14 @@
 //! [`RecallNotices`] closes the working copy and tells its users. A consultation has its own messages instead.
 
 mod notices;
+mod recovery;
 mod sending;
 mod watch_list;
 mod wire;
 
 pub use notices::{Notice, RecallNotices};
+pub(crate) use recovery::Received;
 pub use sending::Recalls;
+pub(crate) use sending::WATCHED_MS;
 pub(crate) use watch_list::{Disclosed, WatchList};
 pub use wire::{Cause, Label, Position, Recall};

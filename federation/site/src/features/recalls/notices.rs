@@ -89,6 +89,17 @@ impl RecallNotices {
         self.store.durable(ticket).await
     }
 
+    /// Takes the patient's name off a study's open notices. They stay, because a doctor may still have to act.
+    fn remove_names(&self, batch: &mut Batch, Recall { study, .. }: &Recall) -> Result<()> {
+        let visit = |_, mut it: Notice| {
+            if (&it.recall.study.site, &it.recall.study.study_uid) == (&study.site, &study.study_uid) {
+                it.recall.label.redact();
+                self.store.put(batch, Prefix::RecallNotices, it.id.as_bytes(), &it);
+            }
+        };
+        Ok(self.store.vault().for_each(&**self.store.engine(), Prefix::RecallNotices, visit)?)
+    }
+
     fn put_notice(&self, batch: &mut Batch, site: &SiteId, recall: Recall, patient: Vec<Identifier>) -> Result<()> {
         let subject = encode(&(site, &recall.study.site, &recall.study.study_uid, recall.cause, &recall.label));
         let id = format!("{:016x}", self.store.vault().name_hash(&subject));
@@ -97,8 +108,11 @@ impl RecallNotices {
         users.extend((users.len() < OF_STUDY_MAX).then(|| recall.user.to_string()));
         let patient = if earlier.is_empty() { patient } else { earlier };
         let is_exported = outside::is_study(self.catalogue.view(), recall.study.study_uid.as_str())?;
-        let notice = Notice { id, site: site.clone(), at: self.clock.now(), recall, patient, users, is_exported };
+        let mut notice = Notice { id, site: site.clone(), at: self.clock.now(), recall, patient, users, is_exported };
         self.store.put(batch, Prefix::RecallNotices, notice.id.as_bytes(), &notice);
+        // No erasure reaches the journal.
+        notice.recall.label.redact();
+        self.store.journal_as(batch, Prefix::RecallNotices, notice.id.as_bytes(), &notice);
         Ok(())
     }
 }
@@ -112,12 +126,21 @@ impl MessageHandler for RecallNotices {
             CopyId { holder: message.from.clone(), record: recall.study.record, revision: recall.study.revision };
         let (is_here, mut recalled) =
             (copies::copy(self.catalogue.view(), &copy)?.is_some(), self.origins.recalls(&copy)?);
-        if is_here && recall.cause != Cause::Unconfirmed && recalled.len() < OF_STUDY_MAX {
+        // Recalls that are repeated after a restore may come out of order, and must not reopen the copy to anybody.
+        let would_reopen =
+            !recall.only_for.is_empty() && recalled.get(&recall.disclosure).is_some_and(|it| it.1.is_empty());
+        if is_here && !would_reopen && recall.cause != Cause::Unconfirmed && recalled.len() < OF_STUDY_MAX {
             recalled.insert(recall.disclosure, (recall.cause, recall.only_for.clone()));
             self.store.put(&mut batch, Prefix::CopyRecalls, &copy.bytes(), &recalled);
         }
         let receipt = self.store.get::<SignedReceipt>(Prefix::SignedReceipts, recall.disclosure.as_bytes())?;
-        let was_received = is_here || receipt.is_some_and(|it| it.receipt.commitment == recall.study.commitment);
+        // A restore may have taken both the copy and the receipt of a study that doctors have seen.
+        let was_received = is_here
+            || receipt.map_or(self.store.restored().is_some(), |it| it.receipt.commitment == recall.study.commitment);
+        if recall.cause == Cause::Restricted && recall.only_for.is_empty() {
+            self.remove_names(&mut batch, &recall)?;
+            super::Received::remove_name(&self.store, &mut batch, &recall)?;
+        }
         // That warning is sent with the disclosure, and may overtake it.
         if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted {
             self.put_notice(&mut batch, &message.to, recall, self.origins.identifiers(&copy)?)?;

@@ -27,13 +27,15 @@ use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
 /// The longest lifetime that a node can give its working copies.
-const WATCHED_MS: u64 = 366 * DAY_MS;
+pub(crate) const WATCHED_MS: u64 = 366 * DAY_MS;
 /// A rule change is applied to disclosures up to this age. The requester applies it to all its copies.
 const RULE_CHANGE_MS: u64 = 30 * DAY_MS;
 /// Studies that a sweep checks before changed ones have their turn again.
 const SWEEP_PAGE: usize = 64;
 /// A sweep is followed by a pause this many times as long.
 const PAUSE_FACTOR: u64 = 10;
+/// The last recall of a watch.
+const ENDED: (Cause, u32) = (Cause::Restricted, u32::MAX);
 
 pub struct Recalls {
     pub(crate) holder: Arc<Holder>,
@@ -119,7 +121,23 @@ impl Recalls {
 
     async fn check_study(self: &Arc<Self>, uid: &str) -> Result<()> {
         for before in self.holder.watched.of(uid)? {
-            let Some(study) = catalogue::study(self.holder.catalogue.view(), uid)? else { break };
+            let is_erased = self.holder.registrations.has_erasure_decision(uid)?;
+            let study = catalogue::study(self.holder.catalogue.view(), uid)?;
+            // A disclosure that returned after a restore waits for its study to be sent again.
+            if study.is_none() && !is_erased && before.then.patient.is_empty() && !self.is_outdated(before.at) {
+                continue;
+            }
+            let Some(study) = study.filter(|_| !is_erased) else {
+                self.end(before).await?;
+                continue;
+            };
+            // What else becomes of a moved study is the second patient's business.
+            if before.told.contains(&(Cause::Moved, 0)) {
+                if self.is_outdated(before.at) {
+                    self.send(before, Vec::new()).await?;
+                }
+                continue;
+            }
             let (this, mut watch, present) = (self.clone(), before.clone(), study.clone());
             let compare = move || this.corrections(&mut watch, &present).map(|causes| (watch, causes));
             let (mut watch, mut causes) = self.holder.runtime.offload(compare).await?;
@@ -139,8 +157,22 @@ impl Recalls {
         Ok(())
     }
 
+    /// Ends the watch of an erased or deleted study. The last recall takes the patient's name off the open notices.
+    async fn end(&self, mut watch: Watch) -> Result<()> {
+        let is_here = catalogue::study(self.holder.catalogue.view(), watch.request.study.study_uid.as_str())?.is_some();
+        let is_moved = is_here
+            && !watch.then.patient.is_empty()
+            && self.holder.validity.check(Viewer::Node, &watch.then.grounds)? == Some(Closed::Moved);
+        let moved = (is_moved && watch.told.insert((Cause::Moved, 0))).then_some(Cause::Moved);
+        watch.then.label.redact();
+        self.messages.edit_recalls(watch.id.as_bytes(), |it: &mut Recall| it.label.redact())?;
+        watch.told.insert(ENDED);
+        self.send(watch, moved.into_iter().chain([Cause::Restricted]).map(|it| (it, Vec::new())).collect()).await
+    }
+
     fn corrections(&self, watch: &mut Watch, study: &StudyRecord) -> Result<Vec<(Cause, u32)>> {
         let (validity, mut causes) = (&self.holder.validity, Vec::new());
+        watch.then.complete(validity, study, watch.request.purpose)?;
         match validity.check(Viewer::Node, &watch.then.grounds)? {
             Some(Closed::Withdrawn) if validity.registrations.has_erasure_decision(&study.description.study)? => {
                 return Ok(vec![(Cause::Restricted, 0)]);
@@ -197,12 +229,15 @@ impl Recalls {
         let (Watch { id, request, then, .. }, mut batch) = (&watch, Batch::new());
         let (study, to) = (&request.study, &request.requester_site);
         for (cause, only_for) in causes.clone() {
-            let (user, label) = (request.user.user().clone(), then.label.clone());
+            let (user, mut label) = (request.user.user().clone(), then.label.clone());
+            // All restrictions look like an erasure.
+            if cause == Cause::Restricted {
+                label.redact();
+            }
             let recall = Recall { disclosure: *id, study: study.clone(), user, cause, label, only_for };
             self.messages.put(&mut batch, (study.site.clone(), to.clone(), Topic::RECALL), *id.as_bytes(), &recall)?;
         }
-        // What becomes of a moved study is the second patient's business.
-        let has_ended = self.is_outdated(watch.at) || watch.told.contains(&(Cause::Moved, 0));
+        let has_ended = self.is_outdated(watch.at) || watch.told.contains(&ENDED);
         self.holder.watched.update(study.study_uid.as_str(), batch, |all| match has_ended {
             true => all.retain(|it| it.id != *id),
             false => all.iter_mut().filter(|it| it.id == *id).for_each(|it| it.clone_from(&watch)),

@@ -1,12 +1,12 @@
 //! The holder's disclosures that may still be recalled, by study. The order of fields is part of the disk format.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
 use tessera_federation::DisclosureId;
-use tessera_federation::retrieve::wire::v1::RetrievalRequest;
+use tessera_federation::retrieve::wire::v1::{RetrievalId, RetrievalRequest};
 use tessera_federation::wire::v2::{DocumentVersion, OFFERED_TEXT_CHARS_MAX};
 use tessera_policy::{Identifier, Purpose, VisibilityClass};
 use tessera_storage::engine::Batch;
@@ -58,9 +58,11 @@ impl Disclosed {
         grounds.extend(validity.of_patient(&resolution.local)?);
         let patient = std::iter::once(resolution.local).chain(resolution.linked).collect();
         let text = |text: &str| text.chars().take(OFFERED_TEXT_CHARS_MAX).collect();
+        let examination = format!("{} {}", study.description.modality, study.description.study_description);
         let label = Label {
             patient_name: text(&study.description.patient_name),
             study_date: text(&study.description.study_date),
+            examination: text(examination.trim()),
             is_private: class.visibility != VisibilityClass::Open
                 || !matches!(purpose, Purpose::Treatment | Purpose::Recognition),
         };
@@ -78,11 +80,13 @@ impl Disclosed {
 pub(crate) struct WatchList {
     store: Arc<Store>,
     updating: Mutex<()>,
+    /// The requests of the latest disclosures, newest first.
+    pub(super) recent_requests: Mutex<VecDeque<RetrievalId>>,
 }
 
 impl WatchList {
     pub fn new(store: Arc<Store>) -> Self {
-        Self { store, updating: Mutex::default() }
+        Self { store, updating: Mutex::default(), recent_requests: Mutex::default() }
     }
 
     pub(super) fn of(&self, study: &str) -> Result<Vec<Watch>> {

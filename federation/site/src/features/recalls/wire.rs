@@ -32,6 +32,8 @@ pub type Position = (Role, Option<Title>);
 pub struct Label {
     pub patient_name: String,
     pub study_date: String,
+    /// The modality and the description.
+    pub examination: String,
     /// Only the user who asked may learn of it.
     pub is_private: bool,
 }
@@ -45,6 +47,14 @@ pub struct Recall {
     pub label: Label,
     /// If there are any, the copy closes only to these: the holder's own rule file, which no other site has, refuses them.
     pub only_for: Vec<Position>,
+}
+
+impl Label {
+    /// Leaves only the date, as after an erasure.
+    pub(super) fn redact(&mut self) {
+        self.patient_name.clear();
+        self.examination.clear();
+    }
 }
 
 impl Format for Recall {

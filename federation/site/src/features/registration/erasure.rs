@@ -70,12 +70,21 @@ impl Erasure {
         if [&reason, &caller.user].iter().any(|text| text.chars().count() > TEXT_CHARS_MAX) {
             return Err(RegistrationError::TextTooLong.into());
         }
+        // After a restore, the registrar erases the records that this node no longer knows.
+        if self.registrations.get(&study)?.is_none() && self.registrations.has_erasure_decision(&study)? {
+            return Err(RegistrationError::AlreadyErased.into());
+        }
         let known = self.registrations.get(&study)?.ok_or_else(|| RegistrationError::NotRegistered(study.clone()))?;
         let decision = ErasureDecision { by: caller.user.clone(), reason, at: self.clock.now() };
         let ticket = {
             let (_writing, mut batch) = (self.registrations.catalogue.lock(), Batch::new());
             self.store.put(&mut batch, Prefix::Erasures, study.as_bytes(), &decision);
             crate::catalogue::mark_changed(&mut batch, &study);
+            if self.store.restored().is_some()
+                && let Some(mut it) = crate::catalogue::study(self.registrations.catalogue.view(), &study)?
+            {
+                crate::catalogue::reopen(&mut it, &mut batch);
+            }
             self.store.submit(batch)?
         };
         self.store.durable(ticket).await?;

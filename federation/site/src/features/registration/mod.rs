@@ -9,6 +9,7 @@ mod after_restore;
 mod backfill;
 mod concealment;
 mod erasure;
+mod lost_records;
 mod record;
 mod references;
 mod registrar;

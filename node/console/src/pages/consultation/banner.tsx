@@ -30,7 +30,8 @@ export function CriticalBanner({ hasWatermark }: { hasWatermark?: boolean }) {
     return () => void (document.title = 'Tessera');
   }, [title]);
   if (!cases.length) return null;
-  const demand = (it: Summary) => t(isRequester(it) ? (isEscalated(it) ? 'criticalOverdue' : 'criticalToAcknowledge') : isEscalated(it) ? 'criticalTelephone' : 'criticalAwaited');
+  const demand = (it: Summary) => t(it.alerts.includes('critical-undelivered') ? 'criticalUndelivered'
+    : isRequester(it) ? (isEscalated(it) ? 'criticalOverdue' : 'criticalToAcknowledge') : isEscalated(it) ? 'criticalTelephone' : 'criticalAwaited');
   return (
     <div className="critical-banner" role="alert" aria-label={t('criticalFinding')}>
       {cases.slice(0, SHOWN_MAX).map(it => (

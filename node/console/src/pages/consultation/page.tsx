@@ -43,11 +43,12 @@ function CaseView({ of }: { of: Case }) {
   return (
     <>
       <Heading of={of} />
+      {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={t('criticalUndelivered')} />}
       <CriticalFindings of={of} />
       <Doubt of={of} />
       <News of={of} />
       <Vacancies of={of} />
-      {of.undelivered && <Notice type="info" title={t('undelivered')} />}
+      {of.undelivered && <Notice type="warning" title={t('caseUndelivered')} />}
       <div className={hasImages ? 'case reading' : 'case'}>
         {view && hasImages && <Images of={of} view={view} onClose={() => setView(undefined)} />}
         <div className="case-parts">

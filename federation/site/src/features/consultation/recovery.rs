@@ -1,0 +1,245 @@
+//! Brings a case back to a restored site.
+//!
+//! An expert's site is sent the log again. An owner is sent the parties' logs, and merges them with its own by time, so
+//! that a report that was signed before the restore prevails over a reassignment after it. Reports keep their version
+//! numbers: nothing is inserted before one.
+
+use std::collections::BTreeSet;
+
+use tessera_consensus::wire::encode;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::ConsultationId;
+use tessera_federation::wire::v2::CaseStep;
+use tessera_storage::engine::Batch;
+
+use super::book::Record;
+use super::exchange::is_within_limits;
+use super::wire::{Ending, Entry, Event, Source, Study};
+use super::writer::Change;
+use super::{Case, CaseState, Consultations, Filing, ReportStatus, authenticity, report_uids};
+use crate::Result;
+use crate::catalogue::{self, LocalPatient};
+use crate::features::disclosure::DisclosureError;
+use crate::features::messages::Parties;
+use crate::store::Prefix;
+
+/// Tells the readers of a merged log what happened. Its ID vouches for the new order.
+const MERGED: &str = "【记录已恢复】申请医院的系统曾从备份恢复，缺失的会诊记录已从会诊医院取回。";
+/// Replaced logs that an expert's site keeps of one case.
+const BRANCHES_MAX: usize = 8;
+const BRANCHES_BYTES_MAX: usize = 28 << 20;
+
+fn fold(log: &[Entry]) -> Option<CaseState> {
+    CaseState::of(log.iter(), |_, _, _| {})
+}
+
+fn takes_part(log: &[Entry], site: &SiteId) -> bool {
+    log.iter().any(|it| matches!(&it.event, Event::Assigned(offer) if offer.expert.site == *site))
+}
+
+/// Ends all but one assignment of each seat. The first expert keeps it, under their newest assignment.
+fn surplus(state: &CaseState) -> Vec<Event> {
+    let open = || state.assignments.iter().filter(|it| it.is_open());
+    let kept = |seat| {
+        let first = &state.in_seat(seat)?.offer.expert;
+        open().rfind(|it| it.offer.seat == seat && it.offer.expert.is(&first.site, &first.user)).map(|it| it.id)
+    };
+    open().filter(|it| kept(it.offer.seat) != Some(it.id)).map(|it| Event::Ended(it.id, Ending::Unreachable)).collect()
+}
+
+impl Consultations {
+    /// The cases that two sites share, each with the time of its last entry. Active ones count as the newest.
+    pub(crate) fn shared(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
+        let (active, mut shared) = (BTreeSet::from_iter(self.book.active().iter().map(|it| it.id())), Vec::new());
+        self.store.vault().for_each(&**self.store.engine(), Prefix::Consultations, |_, it: Record| {
+            let Some(Event::Requested(request)) = it.log.first().map(|it| &it.event) else { return };
+            let (owner, expert) = if it.is_own { (own, other) } else { (other, own) };
+            if request.requester.site == *owner && takes_part(&it.log, expert) {
+                let last = it.entries().last().filter(|_| !active.contains(&it.id));
+                shared.push((last.map_or(UnixMillis(u64::MAX), |it| it.logged), it.id));
+            }
+        })?;
+        Ok(shared)
+    }
+
+    /// At the owner: sends a party the log from its beginning.
+    pub(crate) fn resend(&self, id: &ConsultationId, to: &SiteId) -> Result<()> {
+        let _updating = self.book.lock();
+        let Some(case) = self.book.get(id)?.filter(|it| it.is_own()) else { return Ok(()) };
+        let mut change = Change::of(&case);
+        change.rewind(to, 0);
+        self.writer.commit(change).map(drop)
+    }
+
+    /// At an expert's site: the logs that a restored owner has replaced, oldest first.
+    pub(super) fn branches(&self, id: &ConsultationId) -> Result<Vec<Vec<Entry>>> {
+        Ok(self.store.get(Prefix::CaseBranches, id.as_bytes())?.unwrap_or_default())
+    }
+
+    /// Keeps a log that is about to be replaced, since this may be its only copy.
+    pub(super) fn keep_branch(&self, change: &mut Change) -> Result<()> {
+        let mut branches = self.branches(&change.record.id)?;
+        branches.push(change.record.log.clone());
+        while branches.len() > BRANCHES_MAX || encode(&branches).len() > BRANCHES_BYTES_MAX {
+            branches.remove(0);
+        }
+        self.store.put(&mut change.batch, Prefix::CaseBranches, change.record.id.as_bytes(), &branches);
+        Ok(())
+    }
+
+    /// At an expert's site: all that it has of a case.
+    pub(crate) fn logs_to_return(&self, id: &ConsultationId) -> Result<Vec<Vec<Entry>>> {
+        let _updating = self.book.lock();
+        let Some(case) = self.book.get(id)?.filter(|it| !it.is_own()) else { return Ok(Vec::new()) };
+        Ok(self.branches(id)?.into_iter().chain([case.entries().cloned().collect()]).collect())
+    }
+
+    /// At the owner: collects the parts of a party's log, and merges it once it is whole.
+    pub(crate) fn take_returned(
+        &self,
+        mut batch: Batch,
+        parties: &Parties,
+        (id, from): (ConsultationId, u32),
+        entries: Vec<Entry>,
+        is_last: bool,
+    ) -> Result<bool> {
+        let name = encode(parties);
+        let mut log = match self.store.get::<(ConsultationId, Vec<Entry>)>(Prefix::ReturnedLogs, &name)? {
+            _ if from == 0 => Vec::new(),
+            Some((case, log)) if case == id && log.len() == from as usize => log,
+            // Another restore took the beginning, and the answer to that one brings it all.
+            _ => return Ok(true),
+        };
+        log.extend(entries);
+        if !is_within_limits(&log) {
+            return Ok(false);
+        }
+        if !is_last {
+            self.store.put(&mut batch, Prefix::ReturnedLogs, &name, &(id, log));
+            return self.store.submit(batch).map(|_| true);
+        }
+        self.store.delete(&mut batch, Prefix::ReturnedLogs, &name);
+        self.recover(batch, parties, id, &log)
+    }
+
+    fn recover(&self, batch: Batch, (own, other): &Parties, id: ConsultationId, returned: &[Entry]) -> Result<bool> {
+        let (_updating, known) = (self.book.lock(), self.book.get(&id)?);
+        let Some(Event::Requested(request)) = returned.first().map(|it| &it.event) else { return Ok(false) };
+        let verified = authenticity::verify(&self.store, &self.ledger, id, request, returned)?;
+        // Only the ledger vouches for a case of release 0.2.
+        if !verified[0] && !self.ledger.progress().caught_up {
+            return Err(DisclosureError::NotCaughtUp.into());
+        }
+        let is_ours = known.as_ref().map_or(verified[0], |it| it.is_own() && it.record.log[0] == returned[0]);
+        if !is_ours || request.requester.site != *own {
+            return Ok(false);
+        }
+        let mut change = known.as_ref().map_or_else(|| Change::new(id, true), Change::of);
+        change.batch = batch;
+        self.merge(&mut change, other, returned, &verified)?;
+        let log = &change.record.log;
+        let Some(state) = fold(log).filter(|_| takes_part(log, other) && is_within_limits(log)) else {
+            return Ok(false);
+        };
+        if known.is_none_or(|it| it.record.log != *log) {
+            let note = Event::Note { text: MERGED.into(), key_image: None };
+            surplus(&state).into_iter().chain([note]).try_for_each(|it| self.writer.append(&mut change, None, it))?;
+            change.record.sent.clone().keys().for_each(|site| change.rewind(site, 0));
+            change.record.withheld.clear();
+            self.watch_again(&mut change, &state)?;
+        }
+        self.want_lost_attachments(&mut change, &state, other)?;
+        self.writer.commit(change).map(|_| true)
+    }
+
+    /// Inserts the entries that are verified, and the steps that the party could take anyway.
+    fn merge(&self, change: &mut Change, from: &SiteId, returned: &[Entry], verified: &[bool]) -> Result<()> {
+        let (log, ids) = (&mut change.record.log, BTreeSet::from_iter(returned.iter().map(|it| it.id)));
+        let reports = fold(log).map(|it| it.reports).unwrap_or_default();
+        let mut at = reports.iter().rfind(|it| it.version.is_some()).map_or(0, |it| it.position + 1);
+        for (entry, is_verified) in returned.iter().zip(verified).filter(|(it, _)| it.event != Event::Withheld) {
+            if let Some(known) = log.iter().position(|it| it.id == entry.id) {
+                // A report that overtook its log may be late only because of what was done after the restore.
+                let is_late = reports
+                    .iter()
+                    .any(|it| it.id == entry.id && it.status == ReportStatus::Late && it.author.site == *from);
+                let earlier =
+                    log[..known].iter().rposition(|it| it.logged <= entry.logged).map_or(at, |it| at.max(it + 1));
+                if is_late && earlier < known {
+                    log[known].logged = entry.logged.max(log[known].at);
+                    log[earlier..=known].rotate_right(1);
+                    change.counted.remove(&entry.id);
+                    at = earlier + 1;
+                } else {
+                    at = at.max(known + 1);
+                }
+                continue;
+            }
+            at += log[at..].iter().take_while(|it| it.logged < entry.logged && !ids.contains(&it.id)).count();
+            let mut placed = is_verified.then(|| (at, entry.clone()));
+            // By a slow clock, a pending step seems older than its assignment.
+            for position in [at, log.len()] {
+                if placed.is_none()
+                    && let Some(state) = fold(&log[..position])
+                {
+                    let logged = entry.logged.max(log[position - 1].logged).min(self.clock.now());
+                    placed = self.checked_step(&state, from, entry.clone(), logged)?.map(|it| (position, it));
+                }
+            }
+            if let Some((position, entry)) = placed {
+                log.insert(position, entry);
+                at = position + 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ties the studies to the patient whom the case names, since the backup may be older than a correction.
+    fn watch_again(&self, change: &mut Change, state: &CaseState) -> Result<()> {
+        let (id, named) = (change.record.id, LocalPatient::of(&state.patient.issuer, &state.patient.id));
+        for uid in state.studies.iter().filter(|it| it.holder == *state.owner()).map(|it| it.uid.as_str()) {
+            let mut watchers = self.book.watchers(uid)?;
+            if watchers.iter().all(|(case, _)| *case != id) {
+                let prior = catalogue::study(self.catalogue.view(), uid)?.filter(|_| uid != state.study().uid.as_str());
+                watchers.push((id, prior.map_or_else(|| named.clone(), |it| it.patient)));
+                self.store.put(&mut change.batch, Prefix::StudyConsultations, uid.as_bytes(), &watchers);
+            }
+            catalogue::mark_changed(&mut change.batch, uid);
+        }
+        Ok(())
+    }
+
+    /// Whether a study of an own case was lost in a restore, and has yet to be sent again. It is not withdrawn for that.
+    pub(super) fn awaits_images(&self, study: &Study) -> Result<bool> {
+        Ok(self.store.restored().is_some()
+            && matches!(study.source, Source::Owner { .. })
+            && catalogue::study(self.catalogue.view(), study.uid.as_str())?.is_none()
+            && !self.holder.registrations.is_retracted(study.uid.as_str())?)
+    }
+
+    /// Whether the ledger has a cancellation of an open case that no party has returned.
+    pub(super) fn has_lost_cancellation(&self, case: &Case) -> Result<bool> {
+        Ok(case.state.is_open
+            && case.state.round == 0
+            && !self.messages.may_return(case.state.requested)
+            && authenticity::lost_steps(&self.store, &self.ledger, case)?
+                .iter()
+                .any(|it| it.step == CaseStep::Cancelled))
+    }
+
+    /// Has the signed reports filed that came back before their study did.
+    pub(super) fn file_again(&self, id: &ConsultationId) -> Result<()> {
+        let Some(case) = self.book.get(id)?.filter(|_| self.store.restored().is_some()) else { return Ok(()) };
+        for version in
+            case.state.reports.iter().filter(|it| it.signer.is_some() && !it.is_withdrawn).filter_map(|it| it.version)
+        {
+            if catalogue::object(self.catalogue.view(), &report_uids(*id, version).1)?.is_none() {
+                let mut batch = Batch::new();
+                self.writer.filings.put(&mut batch, &Filing { case: *id, version });
+                self.store.submit(batch)?;
+                self.book.announce();
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,64 @@
+//! Recalls after a restore of the requester or of the holder.
+
+use tessera_policy::{Purpose, Role};
+
+use super::{PERSON, Scene};
+use crate::catalogue::copies::Closed;
+use crate::features::recalls::Cause;
+use crate::features::reconciliation::wire::Body;
+use crate::tests::harness::{A, B, EXAMINED, STUDY, ok};
+
+#[test]
+fn a_restored_requester_gets_exactly_the_recalls_that_it_lost() {
+    let mut scene = Scene::linked();
+    let (doctor, unfetched) = (scene.account(B, "doctor", Role::Physician, None), scene[B].host.disk.image());
+    scene.fetch(&doctor, PERSON).unwrap();
+    let fetched = scene[B].host.disk.image();
+    scene.move_away(EXAMINED);
+    scene.recall();
+    let notices = &scene[B].exchange.recall_notices;
+    ok(notices.acknowledge(&doctor, &ok(notices.list(&doctor))[0].id));
+    let acknowledged = scene[B].host.disk.image();
+    for (backup, causes) in [(acknowledged, &[][..]), (unfetched, &[Cause::Moved]), (fetched, &[Cause::Moved])] {
+        scene.0.roll_back(B, &backup);
+        scene.reconcile();
+        assert_eq!(scene.notices(&doctor), causes);
+    }
+    assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), Some(Closed::Moved));
+}
+
+#[test]
+fn a_restored_holder_recalls_what_it_disclosed_after_its_backup() {
+    for is_moved_first in [false, true] {
+        let mut scene = Scene::linked();
+        let (doctor, backup) = (scene.account(B, "doctor", Role::Physician, None), scene[A].host.disk.image());
+        scene.fetch(&doctor, PERSON).unwrap();
+        scene.0.roll_back(A, &backup);
+        if !is_moved_first {
+            scene.reconcile();
+            scene.recall();
+            assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), None);
+        }
+        scene.move_away(EXAMINED);
+        scene.reconcile();
+        scene.recall();
+        assert_eq!(scene.notices(&doctor), [Cause::Moved]);
+        assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), Some(Closed::Moved));
+    }
+}
+
+#[test]
+fn a_requester_cannot_have_another_study_watched() {
+    let mut scene = Scene::linked();
+    let (doctor, backup) = (scene.account(B, "doctor", Role::Physician, None), scene[A].host.disk.image());
+    scene.fetch(&doctor, PERSON).unwrap();
+    scene.0.roll_back(A, &backup);
+    scene[A].exchange.inbox.reconciliation.ask().unwrap();
+    let mut received =
+        scene[B].exchange.recalls.received(&scene.copy(B).authorisations[0].disclosure).unwrap().unwrap();
+    received.request.study.study_uid = STUDY.parse().unwrap();
+    scene.forge(B, A, &Body::Disclosure(received.into()));
+    assert_eq!(scene[A].exchange.recalls.watched_studies().unwrap(), [""; 0]);
+    scene.recall();
+    assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), Some(Closed::Restricted));
+}

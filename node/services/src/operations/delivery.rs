@@ -1,0 +1,90 @@
+//! Undelivered messages and unfinished reconciliation, as a list and as status warnings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tessera_api::Result;
+use tessera_api::delivery::{AwaitedSite, Deliveries, DeliveryApi, MessageTopic, UndeliveredMessage};
+use tessera_base::time::rfc3339;
+use tessera_federation::MessageId;
+use tessera_federation::wire::v2::Topic;
+use tessera_site::features::messages::{Failure, Undelivered};
+
+use super::{Operations, joined};
+
+const LISTED_MAX: usize = 1_000;
+/// Sites that a warning names.
+const NAMED_MAX: usize = 10;
+
+impl DeliveryApi for Operations {
+    fn deliveries(&self) -> Result<Deliveries> {
+        let (messages, ledger, mut seen) = (&self.site.exchange.messages, &self.site.base.ledger, BTreeSet::new());
+        let mut all = self.answer(messages.undelivered())?;
+        all.retain(|it| {
+            seen.insert((it.message.recipient().clone(), it.message.topic(), it.message.about, it.failure))
+        });
+        let shown = |Undelivered { message, failure, .. }| UndeliveredMessage {
+            site: message.recipient().to_string(),
+            site_name: ledger.site_name(message.recipient()),
+            topic: match message.topic() {
+                Topic::CONSULTATION => MessageTopic::Consultation,
+                Topic::ATTACHMENT => MessageTopic::Attachment,
+                Topic::PEER_REVIEW => MessageTopic::PeerReview,
+                Topic::RECALL => MessageTopic::Recall,
+                _ => MessageTopic::Reconciliation,
+            },
+            about: MessageId::from_bytes(message.about).to_string(),
+            since: rfc3339(message.since.0),
+            cause: failure.into(),
+        };
+        let awaited = self.answer(messages.unanswered())?.into_iter();
+        let awaited = awaited.map(|(site, old_release)| AwaitedSite {
+            site: site.to_string(),
+            site_name: ledger.site_name(&site),
+            old_release,
+        });
+        Ok(Deliveries {
+            undelivered: all.into_iter().take(LISTED_MAX).map(shown).collect(),
+            awaited: awaited.collect(),
+        })
+    }
+}
+
+impl Operations {
+    pub fn delivery_warnings(&self) -> anyhow::Result<Vec<String>> {
+        let (exchange, mut failed) = (&self.site.exchange, BTreeMap::<_, BTreeSet<_>>::new());
+        let critical = exchange.consultations.book.active().into_iter().filter(|it| it.has_undelivered_finding());
+        let mut warnings = Vec::from_iter(critical.map(|it| {
+            format!("a critical finding in consultation {} is undelivered; telephone {} now", it.id(), it.state.owner())
+        }));
+        for it in exchange.messages.undelivered()?.into_iter().filter(|it| it.raises_alert) {
+            failed.entry(it.failure).or_default().insert(it.message.recipient().clone());
+        }
+        warnings.extend(failed.into_iter().map(|(failure, sites)| {
+            let why = match failure {
+                Failure::Unreachable => "the site cannot be reached",
+                Failure::Rejected => "they were rejected, perhaps after a restore there; tell that hospital",
+                Failure::OldRelease => "the site must be upgraded first",
+            };
+            format!(
+                "messages to {} are undelivered, and are retried: {why}",
+                joined(sites.iter().take(NAMED_MAX), ", ")
+            )
+        }));
+        let awaited = exchange.messages.unanswered()?;
+        let named = awaited
+            .iter()
+            .take(NAMED_MAX)
+            .map(|(site, is_old)| format!("{site}{}", if *is_old { " (must be upgraded first)" } else { "" }));
+        warnings.extend((!awaited.is_empty()).then(|| {
+            format!(
+                "cases, reviews and recalls may be missing until {} hospitals have sent theirs again: {}",
+                awaited.len(),
+                joined(named, ", ")
+            )
+        }));
+        warnings.extend(exchange.peer_review.unconfirmed_draws()?.iter().map(|seed| {
+            format!("reviewers cannot fetch the assignments that came back to this node; repeat the draw with seed {seed:?}, or cancel them")
+        }));
+        Ok(warnings)
+    }
+}
