@@ -211,9 +211,10 @@ impl RowEdit<'_> {
             }
             // A new row is journalled only if it lifts a removal.
             if of_pair(before).iter().any(|it| !statements.contains(it))
-                || !matches!(store.restriction::<Vec<Vec<String>>>(Kind::Rows, &row.pair), Ok(None))
+                || !matches!(store.newest_entry(&Kind::Rows.name_of(&row.pair)), Ok(None))
             {
-                store.restrict(&mut self.batch, Kind::Rows, &row.pair, &statements);
+                let value = (row.parsed.local(), row.parsed.identifier(), &statements);
+                store.restrict(&mut self.batch, Kind::Rows, &row.pair, &value);
             }
             match statements.is_empty() {
                 true => store.delete(&mut self.batch, Prefix::Crosswalk, &row.pair),
