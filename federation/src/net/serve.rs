@@ -55,6 +55,11 @@ pub trait HolderHost: HolderView + Send + Sync + 'static {
     fn group_hashes(&self, hash: &Hash, size: u64) -> Option<Vec<GroupHash>>;
     /// `None` when the object is damaged or not here.
     fn read_group(&self, hash: &Hash, size: u64, group: u32) -> Option<Vec<u8>>;
+    /// The refusal that ends a session if an object could not be read for a reason that will pass.
+    fn outage(&self, _hash: &Hash) -> Option<Ruling> {
+        None
+    }
+
     /// Finds the pixels in an object's first group. Without them the object has no header, and compresses less well.
     fn pixel_layout(&self, _transfer_syntax: &str, _first_group: &[u8]) -> Option<PixelLayout> {
         None
@@ -249,6 +254,11 @@ impl Serving {
         let to_compress = self.session.served(object).filter(|_| self.compresses).cloned();
         self.pump.beside(ready(()), move |()| {
             let bytes = host.read_group(&hash, size, group);
+            if bytes.is_none()
+                && let Some(refusal) = host.outage(&hash)
+            {
+                return Some(Event::Session(HolderInput::Decided(refusal)));
+            }
             let block =
                 to_compress.zip(bytes.as_ref()).and_then(|(served, bytes)| reader.compress(&served, group, bytes));
             Some(Event::GroupRead { object, group, bytes, block })
@@ -297,7 +307,11 @@ impl Serving {
                     Some(if written { HolderInput::ReceiptDurable } else { HolderInput::ReceiptFailed })
                 }),
                 HolderOutput::ReadHashes { object, hash, size } => self.pump.beside(ready(()), move |()| {
-                    Some(Event::Session(HolderInput::HashesRead { object, hashes: host.group_hashes(&hash, size) }))
+                    let hashes = host.group_hashes(&hash, size);
+                    let refusal = if hashes.is_none() { host.outage(&hash) } else { None };
+                    Some(Event::Session(
+                        refusal.map_or(HolderInput::HashesRead { object, hashes }, HolderInput::Decided),
+                    ))
                 }),
                 HolderOutput::ReadGroup { object, group, hash, size } => self.read_group(object, group, hash, size),
                 HolderOutput::End(outcome) => self.outcome = Some(*outcome),

@@ -62,7 +62,12 @@ impl Error {
     }
 
     pub fn internal(cause: impl Into<anyhow::Error>) -> Self {
-        Self::new(Kind::Internal, UNCODED, "internal error; see the node's log").for_operator(say::whole(&cause.into()))
+        let cause = cause.into();
+        match tessera_storage::pixels::StoreError::unavailable_in(&*cause) {
+            Some(outage) => Self::new(Kind::Unavailable, "storage.images_unavailable", outage.to_string()),
+            None => Self::new(Kind::Internal, UNCODED, "internal error; see the node's log")
+                .for_operator(say::whole(&cause)),
+        }
     }
 
     pub fn with_field(self, field: &'static str) -> Self {

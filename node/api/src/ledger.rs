@@ -1,5 +1,7 @@
 //! The ledger's checkpoints and tiles, for exports, backups and recovery.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 use tessera_consensus::replica::tiles::Tile;
 
@@ -31,6 +33,10 @@ operations! {
         /// Write checkpoints of the databases, for a backup.
         #[socket("/backup/checkpoints", anonymous)]
         blocking fn write_checkpoints() -> ();
+
+        /// Heal damaged images from a backup or the off-site copies.
+        #[socket("/backup/repair", anonymous)]
+        blocking fn repair(call: RepairCall) -> RepairDone;
     }
 }
 
@@ -66,4 +72,28 @@ pub struct SurveyAnswers {
     pub certified_at_ms: u64,
     /// By node name; `None` if the node did not answer.
     pub peers: Vec<(String, Option<Position>)>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RepairCall {
+    /// A backup directory; otherwise the regular backups and the off-site copies are used.
+    pub from: Option<PathBuf>,
+    pub passphrase_file: Option<PathBuf>,
+    /// Whether to read all local images first.
+    pub check_all: bool,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct RepairDone {
+    /// How many backup directories and off-site copies could be opened.
+    pub sources: usize,
+    pub healed_objects: usize,
+    pub healed_packs: usize,
+    pub damaged_packs: usize,
+    /// The UIDs of the studies that are still damaged, up to 1000.
+    pub damaged_studies: Vec<String>,
+    /// Whether healed objects wait for a start to be catalogued.
+    pub needs_restart: bool,
+    /// Why copies could not be read.
+    pub failures: Vec<String>,
 }

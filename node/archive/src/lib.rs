@@ -20,6 +20,7 @@
 //! - [`correction`]: rewriting a study's objects with corrected patient attributes
 //! - [`messages`]: texts for operators about catalogue states
 //! - [`space`]: what nobody needs goes back to the file system
+//! - [`cold`]: reading evicted packs from the off-site copies
 //! - [`scrubbing`]: looking after the disk, and naming what is damaged
 //! - [`sink`], [`import`]: the doors
 
@@ -29,6 +30,7 @@ pub mod aside;
 #[cfg(test)]
 mod catalogue_tests;
 pub mod charsets;
+pub mod cold;
 pub mod copying;
 #[cfg(test)]
 mod copying_tests;
@@ -128,6 +130,7 @@ pub struct Archive {
     devices: Arc<Devices>,
     config: Config,
     condition: scrubbing::Condition,
+    cold: Arc<cold::Cold>,
 }
 
 impl Archive {
@@ -138,6 +141,18 @@ impl Archive {
         site_key: SiteKey,
         config: Config,
     ) -> anyhow::Result<Arc<Self>> {
+        Self::open_with_remotes(engine, pixels, site_key, config, None)
+    }
+
+    /// As [`Self::open`], with the copies that evicted packs are read from.
+    pub fn open_with_remotes(
+        engine: Arc<dyn Engine>,
+        pixels: &Path,
+        site_key: SiteKey,
+        config: Config,
+        remotes: Option<Arc<dyn cold::Remotes>>,
+    ) -> anyhow::Result<Arc<Self>> {
+        let cold = cold::Cold::new(pixels, &config, remotes);
         let options = StoreOptions { free_bytes_min: config.archive.free_bytes_min, ..Default::default() };
         let (index, engine) = query::StudyIndex::attach(engine)?;
         let catalogue = Catalogue::new(engine);
@@ -149,7 +164,8 @@ impl Archive {
             missed::note(&mut batch, &recovered);
             noting.submit(batch).map(drop).map_err(StoreError::from)
         };
-        let (store, report) = PixelStore::open(pixels, site_key, engine, options, &mut on_recovered)?;
+        let (store, report) =
+            PixelStore::open_with_tier(pixels, site_key, engine, options, Some(cold.clone()), &mut on_recovered)?;
         let archive = Arc::new(Self {
             catalogue,
             index,
@@ -162,6 +178,7 @@ impl Archive {
             devices: Devices::new(&config),
             config,
             condition: scrubbing::Condition::default(),
+            cold,
         });
         let issuers: Vec<_> = archive.config.site.iter().map(|site| (site.id.clone(), site.issuer.clone())).collect();
         archive.catalogue.upgrade(&issuers)?;

@@ -4,22 +4,35 @@
 //! Damage is found here, at a start and by readers, and kept by the pixel store. An object that is damaged is neither
 //! shown nor sent; the same bytes, sent again, heal it. Not here: repair.
 //!
-//! Bounded: [`PACE_BYTES_PER_S`], one record at a time; [`NAMED_MAX`] places are named, the others counted.
+//! Bounded: one record at a time, at no more than `archive.scrub_bytes_per_second_max`.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod names;
+mod round;
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tessera_base::locked;
 use tessera_base::tables::TABLES;
-use tessera_site::catalogue::{self, ObjectRecord, copies};
-use tessera_storage::pixels::{Damage, ObjectHash, ScrubCursor, ScrubReport};
+use tessera_base::time::now_ms;
+use tessera_storage::pixels::{ScrubCursor, ScrubReport};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
+pub use self::names::DamagedStudy;
+use self::round::Round;
 use crate::Archive;
 
-/// What looking after the disk may take of its bandwidth.
+/// The pace of a check that is in no hurry.
 pub const PACE_BYTES_PER_S: u64 = 8 * 1024 * 1024;
-/// Pause after a whole round.
+/// How often the rest of a round is measured, because new images add to it.
+const MEASURING: Duration = Duration::from_secs(600);
+/// The most lost time that is made up for at full speed.
+const CATCH_UP_MAX: Duration = Duration::from_secs(1);
+/// Looking for missing packs takes at most one part in so many of the time.
+const NAMING_SHARE: u32 = 20;
+const NAMING_PAUSE_MAX: Duration = Duration::from_secs(600);
+/// The least time between the starts of two rounds.
 const REST: Duration = Duration::from_secs(24 * 3600);
 /// How often it is looked whether a reader has met damage that has no name yet.
 const NAMING: Duration = Duration::from_secs(5);
@@ -27,15 +40,15 @@ const NAMING: Duration = Duration::from_secs(5);
 const CURSOR_KEPT_BYTES: u64 = 256 * 1024 * 1024;
 /// Rows of the database that are read at a time.
 const PAGE: usize = 1024;
-/// Damaged places that are named, and of which the names are looked for.
-const NAMED_MAX: usize = 20;
 /// Damaged places that are looked at before a round.
 const LOOKED_AT_AGAIN_MAX: usize = 1000;
 
 /// What is known of the disk's condition. In memory: the store keeps the damages themselves.
 #[derive(Default)]
 pub struct Condition {
-    names: Mutex<BTreeMap<ObjectHash, Vec<String>>>,
+    findings: Mutex<Arc<names::Findings>>,
+    naming: Mutex<()>,
+    round: Mutex<Option<Round>>,
     /// The archive's database can't be read everywhere.
     database: Mutex<Option<String>>,
 }
@@ -49,6 +62,7 @@ pub fn pace(bytes: u64) -> Duration {
 pub async fn scrub(archive: Arc<Archive>) {
     let mut from = cursor(&archive);
     loop {
+        let began = Instant::now();
         let looked_again = look_again(&archive).await;
         if let Err(error) = looked_again.and(round(&archive, from).await) {
             tracing::error!(error = format!("{error:#}"), "failed to scrub the packs");
@@ -56,7 +70,7 @@ pub async fn scrub(archive: Arc<Archive>) {
         read_database(&archive).await;
         // A round that began in the middle is no whole one.
         if from == ScrubCursor::default() {
-            tokio::time::sleep(REST).await;
+            tokio::time::sleep_until(began + REST).await;
         }
         from = ScrubCursor::default();
     }
@@ -69,15 +83,30 @@ fn cursor(archive: &Archive) -> ScrubCursor {
 /// A disk that could not be read may be well again, and a pack restored: what was damaged need not wait for a whole round.
 async fn look_again(archive: &Arc<Archive>) -> anyhow::Result<()> {
     for damage in archive.pixels().damages(LOOKED_AT_AGAIN_MAX)? {
-        step(archive, ScrubCursor::at(damage.place)).await?;
+        tokio::time::sleep(pace(step(archive, ScrubCursor::at(damage.place)).await?.bytes_read)).await;
     }
     Ok(())
 }
 
 async fn round(archive: &Arc<Archive>, from: ScrubCursor) -> anyhow::Result<()> {
     let (mut next, mut since_kept) = (Some(from), 0);
+    let shared = archive.clone();
+    let mut round = spawn_blocking(move || Round::begin_or_resume(&shared)).await?;
+    let (mut due, mut measure_at) = (Instant::now(), Instant::now());
     while let Some(at) = next {
+        if Instant::now() >= measure_at {
+            let shared = archive.clone();
+            let packs = spawn_blocking(move || shared.pixels().local_packs(at)).await??;
+            (round.remaining_bytes, measure_at) =
+                (packs.iter().map(|(_, bytes)| bytes).sum(), Instant::now() + MEASURING);
+        }
+        *locked(&archive.condition().round) = Some(round);
         let report = step(archive, at).await?;
+        round.remaining_bytes = round.remaining_bytes.saturating_sub(report.bytes_read);
+        let rate = round.bytes_per_second(&archive.config.archive, now_ms());
+        due += due.elapsed().saturating_sub(CATCH_UP_MAX)
+            + Duration::from_secs_f64(report.bytes_read as f64 / rate as f64);
+        tokio::time::sleep_until(due).await;
         since_kept += report.bytes_read;
         if since_kept >= CURSOR_KEPT_BYTES || report.next.is_none() {
             since_kept = 0;
@@ -85,20 +114,21 @@ async fn round(archive: &Arc<Archive>, from: ScrubCursor) -> anyhow::Result<()> 
         }
         next = report.next;
     }
-    Ok(())
+    *locked(&archive.condition().round) = None;
+    Round::finish(archive)
 }
 
-/// Looks at one record, and takes the time for it.
+/// Looks at one record.
 async fn step(archive: &Arc<Archive>, at: ScrubCursor) -> anyhow::Result<ScrubReport> {
     let scrubbing = archive.clone();
-    let report = tokio::task::spawn_blocking(move || scrubbing.pixels().scrub_next(at)).await??;
+    let report = spawn_blocking(move || scrubbing.pixels().scrub_next(at)).await??;
     if let Some(damage) = &report.damage {
         tracing::error!(%damage, "scrub found corrupt data on this node's disk");
     }
     if let Some(error) = &report.failure {
         tracing::error!(%error, "failed to scrub a pack; continuing with the others");
     }
-    tokio::time::sleep(pace(report.bytes_read)).await;
+
     Ok(report)
 }
 
@@ -108,7 +138,7 @@ async fn read_database(archive: &Arc<Archive>) {
         let mut from = Vec::new();
         loop {
             let (reading, begin) = (archive.clone(), from.clone());
-            let read = tokio::task::spawn_blocking(move || reading.engine().scan(table, &begin, None, PAGE)).await;
+            let read = spawn_blocking(move || reading.engine().scan(table, &begin, None, PAGE)).await;
             let page = match read {
                 Ok(Ok(page)) => page,
                 Ok(Err(error)) => return archive.condition().database_damaged(table, &error.to_string()),
@@ -128,12 +158,12 @@ async fn read_database(archive: &Arc<Archive>) {
 /// Finds the names of damaged objects, for ever.
 pub async fn name_damages(archive: Arc<Archive>) {
     loop {
-        let naming = archive.clone();
-        let named = tokio::task::spawn_blocking(move || naming.find_names()).await;
+        let (naming, began) = (archive.clone(), Instant::now());
+        let named = spawn_blocking(move || naming.find_damaged_studies()).await;
         if let Ok(Err(error)) = named {
             tracing::error!(error = format!("{error:#}"), "failed to identify the damaged objects");
         }
-        tokio::time::sleep(NAMING).await;
+        tokio::time::sleep((began.elapsed() * NAMING_SHARE).clamp(NAMING, NAMING_PAUSE_MAX)).await;
     }
 }
 
@@ -145,48 +175,14 @@ impl Condition {
 }
 
 impl Archive {
-    /// Looks for the objects that are made of damaged bytes, once for each.
-    fn find_names(&self) -> anyhow::Result<()> {
-        let damaged = self.pixels().damages(NAMED_MAX)?.into_iter().filter_map(|damage| damage.hash);
-        let damaged: BTreeSet<ObjectHash> = damaged.collect();
-        let unnamed: BTreeSet<[u8; 32]> = {
-            let mut names = locked(&self.condition().names);
-            names.retain(|hash, _| damaged.contains(hash));
-            damaged.iter().filter(|hash| !names.contains_key(hash)).map(|hash| *hash.digest()).collect()
-        };
-        if unnamed.is_empty() {
-            return Ok(());
-        }
-        let mut found: BTreeMap<ObjectHash, Vec<String>> =
-            unnamed.iter().map(|hash| (ObjectHash::blake3(*hash), Vec::new())).collect();
-        let view = &**self.engine();
-        let mut add = |object: &ObjectRecord, whose: &str| {
-            let d = &object.description;
-            let name = format!("object {} of study {}{whose}", d.sop_instance, d.study);
-            found.entry(ObjectHash::blake3(object.hash)).or_default().push(name);
-        };
-        catalogue::objects_of_hashes(view, &unnamed, |object| add(object, ""))?;
-        for copy in copies::all(view)? {
-            let whose = format!(" (working copy from {})", copy.id.holder);
-            let objects = copies::objects(view, &copy.id, None)?;
-            objects.iter().filter(|object| unnamed.contains(&object.hash)).for_each(|object| add(object, &whose));
-        }
-        for (hash, names) in &found {
-            tracing::error!(%hash, names = names.join(", "), "an object is damaged on this node's disk");
-        }
-        locked(&self.condition().names).extend(found);
-        Ok(())
+    /// Says so if the damage check will not finish its round in time.
+    pub fn scrub_warning(&self) -> Option<String> {
+        locked(&self.condition().round).as_ref()?.warning(&self.config.archive, now_ms())
     }
 
     /// What people have to know of the disk's condition, in sentences that say what helps.
     pub fn damage_sentences(&self) -> anyhow::Result<Vec<String>> {
-        let damages = self.pixels().damages(NAMED_MAX + 1)?;
-        let names = locked(&self.condition().names);
-        let mut sentences: Vec<String> =
-            damages.iter().take(NAMED_MAX).map(|damage| sentence(damage, &names)).collect();
-        if damages.len() > NAMED_MAX {
-            sentences.push("this node's disk has more damage than is listed here".into());
-        }
+        let mut sentences = self.image_damage()?;
         if let Some(what) = &*locked(&self.condition().database) {
             sentences.push(format!(
                 "the archive database is corrupt ({what}): the affected records cannot be read. Stop the node and \
@@ -195,16 +191,6 @@ impl Archive {
         }
         Ok(sentences)
     }
-}
-
-fn sentence(damage: &Damage, names: &BTreeMap<ObjectHash, Vec<String>>) -> String {
-    let named = damage.hash.and_then(|hash| names.get(&hash)).filter(|names| !names.is_empty());
-    let what = named.map_or_else(|| "data that belongs to no study".to_owned(), |names| names.join(", "));
-    format!(
-        "this node's disk is damaged: cannot read {what} ({damage}); it is neither shown nor sent. To repair it, \
-         resend it from its device or PACS, or import its file; or restore the pack from backup or fix the disk, then \
-         restart the node"
-    )
 }
 
 #[cfg(test)]
@@ -236,7 +222,7 @@ mod tests {
         while let Some(at) = next {
             next = archive.pixels().scrub_next(at).expect("a step").next;
         }
-        archive.find_names().expect("names");
+        archive.find_damaged_studies().expect("names");
         let sentences = archive.damage_sentences().expect("sentences");
         let [sentence] = sentences.as_slice() else { panic!("{sentences:?}") };
         assert!(

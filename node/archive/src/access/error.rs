@@ -62,6 +62,9 @@ pub enum AccessError {
     MissingAfterFetch,
     #[error("series or instance not found in this study")]
     ObjectNotFound,
+    /// The images are evicted, and no off-site copy can be read now.
+    #[error(transparent)]
+    Unavailable(tessera_storage::pixels::StoreError),
     /// The text is for the log only, because it may name files.
     #[error("{0}")]
     Internal(String),
@@ -92,6 +95,7 @@ impl AccessError {
             Self::NotHeld => "access.not_held",
             Self::CopyClosed(_) => "access.copy_closed",
             Self::Incomplete => "access.incomplete",
+            Self::Unavailable(_) => "storage.images_unavailable",
             Self::HolderRefused(_) => "access.holder_refused",
             Self::FetchFailed(_) => "access.fetch_failed",
             Self::ClosedAfterFetch(_) => "access.closed_after_fetch",
@@ -118,7 +122,7 @@ impl From<AccessError> for Error {
             E::AmbiguousStudy | E::UidCollision => Kind::Conflict,
             E::OtherPatient | E::ObjectNotFound | E::NotHeld => Kind::NotFound,
             E::CopyClosed(_) | E::ClosedAfterFetch(_) => Kind::Forbidden,
-            E::Incomplete => Kind::Unavailable,
+            E::Incomplete | E::Unavailable(_) => Kind::Unavailable,
             E::PatientUnverified(_) | E::MissingAfterFetch => Kind::Elsewhere,
             E::Internal(_) => Kind::Internal,
         };

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use tessera_policy::Purpose;
-use tessera_site::catalogue::copies::{self, CopyRecord, CopyState};
+use tessera_site::catalogue::copies::{self, Closed, CopyRecord, CopyState};
 use tessera_site::catalogue::{self, LocalPatient, ObjectRecord, SeriesRecord, StudyRecord};
 use tessera_site::features::audit::Concerning;
+use tessera_site::features::validity::OnScreen;
 
 use super::presence::availability;
 use super::{Access, AccessError, CopyUnavailable, RequestContext};
@@ -122,12 +123,25 @@ impl Access {
             (Some(_), None) if proof.preview.is_some() => return Err(AccessError::Incomplete),
             (Some(copy), _) => self.copy_objects(&proof.study_uid, &copy.id, series, instance)?,
         };
+        self.archive.check_available(&objects).map_err(AccessError::Unavailable)?;
         if objects.is_empty() { Err(AccessError::ObjectNotFound) } else { Ok(objects) }
+    }
+
+    /// What a page polls [`Self::watch`] with while it shows the study. Blocks for the disk.
+    pub fn stamp(&self, proof: &StudyAccess) -> Result<Option<String>, AccessError> {
+        let given = match &proof.source {
+            Source::Own(patient) => OnScreen::Own(patient),
+            Source::Copy(copy, _) => OnScreen::Copy(&copy.id),
+        };
+        self.federated.stamp(&proof.study_uid, given).map_err(|error| AccessError::Internal(format!("{error:#}")))
     }
 
     /// Checks that a proof still holds. A gateway calls this before each chunk that it sends and after each wait for
     /// its client, and aborts the transfer on an error. Blocks for the disk.
     pub fn recheck(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
+        if self.credential.as_ref().is_some_and(|is_valid| !is_valid()) {
+            return Err(CopyUnavailable::Closed(Closed::AccountEnded));
+        }
         let (opened, purpose) = match &proof.source {
             Source::Own(patient) => return availability(self.federated.own_closed(&proof.study_uid, patient)),
             Source::Copy(opened, purpose) => (opened, purpose),

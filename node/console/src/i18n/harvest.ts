@@ -55,6 +55,7 @@ export const HARVEST_TERMS = {
 export const HARVEST_REASONS = {
   'pacs-retrieving': ['The images are being retrieved from the PACS. Retry shortly.', '正在从 PACS 取回影像，请稍后重试。'],
   'pacs-retrieved': ['The images were retrieved from the PACS and are being registered. Retry shortly.', '影像已从 PACS 取回，正在登记，请稍后重试。'],
+  'store-unavailable': ['These older images are in a remote store that is unavailable. Retry later.', '较早的影像存放在远程存储中，暂时无法读取，请稍后重试。'],
   'pacs-unavailable': ["The hospital's PACS, which has the images, is unavailable. Retry later.", '保存影像的 PACS 暂时不可用，请稍后重试。'],
   'pacs-unconfirmed': ["The hospital's PACS has not confirmed the study. Retry later, or contact that hospital.", '该医院的 PACS 暂时无法核实此检查，请稍后重试或联系该医院。'],
   'pacs-failed': ["The hospital's PACS cannot supply the study. Contact that hospital.", '该医院的 PACS 无法提供此检查，请联系该医院。'],

@@ -49,7 +49,7 @@ pub enum HttpError {
          contact the node's operator; `tessera status` lists the damage"
     )]
     Damaged(String),
-    /// The study has not arrived completely.
+    /// The study has not arrived completely, or its evicted images cannot be read now.
     #[error("{0}")]
     Incomplete(String),
     #[error("too many transfers are running; try again in a few seconds")]
@@ -105,7 +105,7 @@ impl From<AccessError> for HttpError {
             AccessError::AmbiguousStudy | AccessError::UidCollision => Self::Conflict(text),
             AccessError::OtherPatient | AccessError::ObjectNotFound | AccessError::NotHeld => Self::NotFound(text),
             AccessError::CopyClosed(_) | AccessError::ClosedAfterFetch(_) => Self::Refused(text),
-            AccessError::Incomplete => Self::Incomplete(text),
+            AccessError::Incomplete | AccessError::Unavailable(_) => Self::Incomplete(text),
             // The cause may name files.
             AccessError::FetchFailed(error) if error.kind == Kind::Internal => Self::Internal(error.to_string()),
             AccessError::HolderRefused(refused) => Self::HolderRefused(refused),
@@ -134,6 +134,7 @@ impl From<QueryError> for HttpError {
 impl From<StoreError> for HttpError {
     fn from(error: StoreError) -> Self {
         match error {
+            StoreError::Unavailable { .. } => Self::Incomplete(error.to_string()),
             StoreError::Damaged { damage } => Self::Damaged(damage.to_string()),
             other => Self::Internal(other.to_string()),
         }

@@ -30,6 +30,7 @@ pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: boo
     archive(&mut out, &status);
     disks(&mut out, member);
     backups(&mut out, member);
+    tessera_member::off_site::write_metrics(&status.off_site, &mut out);
     member.voters.write(member, &mut out)?;
     node.audit_export.write(member, &mut out)?;
     traffic.write(&mut out);
@@ -66,7 +67,30 @@ fn archive(out: &mut Exposition, status: &StatusDone) {
     out.gauge("archive_working_copies", "Working copies of other sites' studies.", status.copies);
 }
 
+fn storage(out: &mut Exposition, member: &Member) {
+    let (archive, keys) = (&member.archive, tessera_member::backup::keys::warning(&member.home, &member.secrets.site));
+    out.flag("key_file_failing", "Whether a key file is missing or has changed.", keys.is_some());
+    out.gauge(
+        "archive_damaged_studies",
+        "Studies with unreadable images, up to 1000.",
+        archive.damaged_studies().len() as u64,
+    );
+    out.flag(
+        "archive_scrub_late",
+        "Whether the damage check will miss its deadline.",
+        archive.scrub_warning().is_some(),
+    );
+    out.gauge(
+        "tiers_evicted_bytes",
+        "Size of the packs that are only in off-site copies.",
+        archive.pixels().space().evicted_bytes,
+    );
+    out.gauge("tiers_cache_bytes", "Size of the cache of evicted images.", archive.cold().cached_bytes());
+    out.flag("tiers_failing", "Whether evicting or reading back images fails.", !archive.cold().warnings().is_empty());
+}
+
 fn backups(out: &mut Exposition, member: &Member) {
+    storage(out, member);
     let BackupState { last_success, failure, .. } = schedule::state(&member.home);
     if member.config.backup.is_some() || last_success.is_some() {
         let help = "When the last successful backup began, in Unix time; 0 if there was none.";

@@ -12,7 +12,7 @@ pub enum PortalError {
     Film(FilmError),
     #[error("this image cannot be displayed here; download the study instead")]
     Unrenderable,
-    #[error("the images are being retrieved from the hospital's PACS; retry in a moment")]
+    #[error("the images are being retrieved from the hospital's PACS or remote store; retry in a moment")]
     Preparing,
     #[error("{}", FilmError::Busy)]
     Busy,
@@ -47,6 +47,7 @@ impl From<SiteError> for PortalError {
 impl From<AccessError> for PortalError {
     fn from(error: AccessError) -> Self {
         match error {
+            AccessError::Unavailable(_) => Self::Preparing,
             AccessError::ObjectNotFound | AccessError::NotHeld => FilmError::NotFound.into(),
             error => Self::internal(error),
         }
@@ -59,6 +60,7 @@ impl From<HttpError> for PortalError {
             HttpError::NotAcceptable(_) | HttpError::Unprocessable(_) => Self::Unrenderable,
             HttpError::Refused(_) => FilmError::NoSession.into(),
             HttpError::Busy => Self::Busy,
+            HttpError::Incomplete(_) => Self::Preparing,
             HttpError::Internal(cause) => Self::Internal(cause),
             error => Self::internal(error),
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, ensure};
@@ -13,16 +13,21 @@ use tessera_archive::pin::Pin;
 use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::Home;
 use tessera_base::time::now_ms;
+use tessera_storage::pixels::{Inventory, OBJECTS, PixelStore, SiteKey};
+use tessera_storage::rocks::ReadOnlyTable;
 
+use super::packs::{self, Checked, Earlier};
 use super::repository::{Passphrase, Repository};
-use super::snapshot::{CHUNK_BYTES_MAX, Chunk, ChunkId, File, Snapshot};
+use super::snapshot::{Chunk, ChunkId, File, Snapshot};
 use super::source::{self, Checkpointing, SourceFile};
-use super::workers;
+use super::{keys, workers};
 use crate::founding::installed;
 
 const TAIL_BYTES: u64 = 64 * 1024;
+/// What a failing disk loses as a whole.
+const SECTOR_BYTES: u64 = 512;
 /// The ID of a chunk that has yet to be read.
-const UNREAD: ChunkId = [0; 32];
+pub(super) const UNREAD: ChunkId = [0; 32];
 
 pub struct Target {
     pub directory: PathBuf,
@@ -43,6 +48,18 @@ pub struct Created {
     pub pruned: usize,
     /// Why older backups were not deleted. The new one is complete all the same.
     pub prune_failure: Option<String>,
+    /// Images that are only in the off-site copies, and so not in this backup.
+    #[serde(default)]
+    pub evicted_bytes: u64,
+    /// Damaged images and unusable keys. The backup was written, but counts as failed.
+    #[serde(default)]
+    pub problems: Vec<String>,
+}
+
+pub(super) struct Copied {
+    pub(super) files: Vec<File>,
+    pub(super) written_bytes: u64,
+    checked: Checked,
 }
 
 /// Backs the node up. Blocks.
@@ -66,45 +83,64 @@ pub fn run(
     let shares_disk = home.pixels().metadata()?.dev() == repository.root().metadata()?.dev();
     let reserve_bytes = if shares_disk { config.archive.free_bytes_min.saturating_mul(2) } else { 0 };
     let created_ms = now_ms();
-    let copied =
-        source::capture(home, federation, running).and_then(|it| copy(&repository, &it, reserve_bytes, progress));
+    PixelStore::check_key(&home.pixels(), SiteKey::new(*site_key))?;
+    let copied = source::capture(home, federation, running).and_then(|sources| {
+        let database = if running.is_some() { source::checkpoint_of(&home.database()) } else { home.database() };
+        let index = ReadOnlyTable::open(&database, OBJECTS).context("cannot read the archive database")?;
+        let inventory = Inventory::new(&home.pixels(), SiteKey::new(*site_key), &index);
+        copy(&repository, &sources, Some(&inventory), reserve_bytes, progress)
+    });
     source::remove_checkpoints(home, federation)?;
-    let (files, written_bytes) = copied?;
+    let Copied { files, written_bytes, checked: Checked { report, evicted_bytes, .. } } = copied?;
+    let key_problem = keys::warning(home, site_key);
     let snapshot = Snapshot { node_name: config.name.clone(), created_ms, files };
     let (name, files, bytes) = (repository.write_snapshot(&snapshot)?, snapshot.files.len(), snapshot.bytes());
     drop(snapshot);
-    let pruned = target.keep.map_or(Ok(0), |keep| repository.prune(keep));
+    // Older backups may hold the last good copy of the keys.
+    let pruned = target.keep.filter(|_| key_problem.is_none()).map_or(Ok(0), |keep| repository.prune(keep));
     let pruned = pruned.context("the backup is complete, but older ones could not be deleted");
     let (prune_failure, pruned) = (pruned.as_ref().err().map(tessera_base::say::whole), pruned.unwrap_or(0));
-    Ok(Created { name, encrypted: repository.is_encrypted(), files, bytes, written_bytes, pruned, prune_failure })
+    let (encrypted, problems) = (repository.is_encrypted(), key_problem.into_iter().chain(report.problems()).collect());
+    Ok(Created { name, encrypted, files, bytes, written_bytes, pruned, prune_failure, evicted_bytes, problems })
 }
 
-/// Stores the chunks that are missing. Returns the files' descriptions and the bytes written.
+/// Stores the chunks that are missing. With an `inventory`, the packs are verified first.
 pub(super) fn copy(
     repository: &Repository,
     sources: &[SourceFile],
+    inventory: Option<&Inventory>,
     reserve_bytes: u64,
     progress: &ProgressBar,
-) -> anyhow::Result<(Vec<File>, u64)> {
+) -> anyhow::Result<Copied> {
     // If the previous snapshot is damaged, everything is read again.
-    let previous = repository.snapshots()?.last().and_then(|name| repository.read_snapshot(name).ok());
-    let previous = previous.into_iter().flat_map(|snapshot| snapshot.files).map(|file| (file.path.clone(), file));
-    let mut previous: BTreeMap<String, File> = previous.collect();
-    let plan = |source: &SourceFile| plan(repository, source, &mut previous);
-    let mut files = sources.iter().map(plan).collect::<anyhow::Result<Vec<File>>>()?;
+    let mut previous =
+        repository.snapshots()?.last().and_then(|name| Earlier::read(repository, name).ok()).unwrap_or_default();
+    let planned =
+        sources.iter().map(|it| plan(repository, it, &mut previous.files).map(|file| (file.path.clone(), file)));
+    let mut files = planned.collect::<anyhow::Result<BTreeMap<String, File>>>()?;
+    let checked =
+        inventory.map(|it| packs::check(repository, it, &previous, &mut files)).transpose()?.unwrap_or_default();
+    let report = checked.report.to_file()?;
+    if let Some(report) = &report {
+        let file = plan(repository, report, &mut previous.files)?;
+        files.insert(file.path.clone(), file);
+    }
+    let sources: BTreeMap<&Path, &SourceFile> = sources.iter().chain(&report).map(|it| (&*it.path, it)).collect();
     let mut unread = Vec::new();
-    for (source, file) in sources.iter().zip(&mut files) {
-        let mut end = 0;
-        for chunk in &mut file.chunks {
-            let offset = end;
-            end += u64::from(chunk.bytes);
-            unread.extend((chunk.id == UNREAD).then_some((source, offset, chunk)));
+    for (path, file) in &mut files {
+        let source = sources.get(Path::new(path)).copied();
+        let flaws = packs::number_of(path).and_then(|pack| checked.unreadable.get(&pack));
+        for (span, chunk) in packs::spans(file).into_iter().zip(&mut file.chunks).filter(|(_, it)| it.id == UNREAD) {
+            unread.push((source, span.start, flaws.is_some_and(|flaws| packs::overlaps(flaws, &span)), chunk));
         }
     }
     progress.set_length(unread.iter().map(|(.., chunk)| u64::from(chunk.bytes)).sum());
     let written = AtomicU64::new(0);
-    workers::for_each(unread.into_iter(), |(source, offset, chunk), content| {
-        read(source, offset, chunk.bytes as usize, content)?;
+    workers::for_each(unread.into_iter(), |(source, offset, is_flawed, chunk), content| {
+        match source {
+            Some(source) if !is_flawed => read(source, offset, chunk.bytes as usize, content)?,
+            source => *content = salvage(source, offset, chunk.bytes as usize),
+        }
         chunk.id = repository.id_of(content);
         if !repository.has(chunk) {
             check_room(repository, reserve_bytes)?;
@@ -114,7 +150,7 @@ pub(super) fn copy(
         progress.inc(chunk.bytes.into());
         Ok(())
     })?;
-    Ok((files, written.into_inner()))
+    Ok(Copied { files: files.into_values().collect(), written_bytes: written.into_inner(), checked })
 }
 
 /// Divides a file into chunks, and takes the IDs of unchanged ones from the previous backup.
@@ -126,18 +162,17 @@ fn plan(repository: &Repository, source: &SourceFile, previous: &mut BTreeMap<St
     if let Some(before) = previous.remove(path).filter(|it| source.content.is_none() && it.bytes() <= source.bytes) {
         let is_unchanged = before.bytes() == source.bytes && before.modified_ns == modified_ns;
         let has_grown = before.bytes() < source.bytes && file.is_pack();
-        let is_prefix = is_unchanged || (has_grown && before.tail == Some(tail(source, before.bytes())?));
+        let is_prefix =
+            is_unchanged || (has_grown && tail(source, before.bytes()).is_ok_and(|it| before.tail == Some(it)));
         file.tail = before.tail.filter(|_| is_unchanged);
         // The old boundaries stay even if the chunks are read again, so that equal content is not stored twice.
         let reused =
             |chunk: Chunk| if is_prefix && repository.has(&chunk) { chunk } else { Chunk { id: UNREAD, ..chunk } };
         file.chunks = before.chunks.into_iter().map(reused).collect();
     }
-    for offset in (file.bytes()..source.bytes).step_by(CHUNK_BYTES_MAX as usize) {
-        file.chunks.push(Chunk { id: UNREAD, bytes: (source.bytes - offset).min(CHUNK_BYTES_MAX.into()) as u32 });
-    }
+    file.extend_to(source.bytes, UNREAD);
     if file.is_pack() && file.tail.is_none() {
-        file.tail = Some(tail(source, source.bytes)?);
+        file.tail = tail(source, source.bytes).ok();
     }
     Ok(file)
 }
@@ -162,6 +197,21 @@ fn read(source: &SourceFile, offset: u64, bytes: usize, content: &mut Vec<u8>) -
             .with_context(|| format!("cannot read {}", source.location.display()))?,
     }
     Ok(())
+}
+
+/// Reads a part of a pack that is known to be flawed, with zeros for what is missing or unreadable.
+fn salvage(source: Option<&SourceFile>, offset: u64, bytes: usize) -> Vec<u8> {
+    let (mut content, mut done) = (vec![0; bytes], 0);
+    let Some(file) = source.and_then(|it| fs::File::open(&it.location).ok()) else { return content };
+    while done < bytes {
+        let at = offset + done as u64;
+        done += match file.read_at(&mut content[done..], at) {
+            Ok(0) => break,
+            Ok(count) => count,
+            Err(_) => (SECTOR_BYTES - at % SECTOR_BYTES) as usize,
+        };
+    }
+    content
 }
 
 /// A backup on the node's own disk must not stop its ingest.

@@ -25,6 +25,8 @@ const PAGE_STUDIES: usize = 256;
 pub struct Drilled {
     pub studies: u64,
     pub objects: u64,
+    /// Objects that are only in the off-site copies. They are not read, and not counted in `objects`.
+    pub evicted_objects: u64,
     pub ledger_entries: u64,
     /// The UIDs of studies with an object that cannot be read.
     pub damaged_studies: Vec<String>,
@@ -37,7 +39,10 @@ pub fn run(backup: &Backup, scratch: &Path) -> anyhow::Result<Drilled> {
     // The marker stays, so that nobody can start what a killed drill leaves behind.
     let _claim = claim(&home)?;
     backup.unpack(&home, false)?;
-    read_back(&home)
+    let (drilled, lacking) = (read_back(&home)?, super::report::incompleteness(backup.repository, &backup.snapshot)?);
+    // What is lacking may be no current object of a study.
+    anyhow::ensure!(lacking.is_empty() || !drilled.damaged_studies.is_empty(), lacking.join("; "));
+    Ok(drilled)
 }
 
 /// Audits the ledger of a stopped node, and decrypts every current object of its own studies.
@@ -54,7 +59,11 @@ pub fn read_back(home: &Home) -> anyhow::Result<Drilled> {
     {
         for study in page {
             after = study.description.study;
-            let objects = catalogue::objects_of(view, &after, None)?;
+            let is_cold =
+                |object: &ObjectRecord| archive.pixels().is_cold(&ObjectHash::blake3(object.hash)) == Ok(true);
+            let (evicted, objects): (Vec<_>, Vec<_>) =
+                catalogue::objects_of(view, &after, None)?.into_iter().partition(is_cold);
+            drilled.evicted_objects += evicted.len() as u64;
             (drilled.studies, drilled.objects) = (drilled.studies + 1, drilled.objects + objects.len() as u64);
             if !objects.iter().all(|object| is_readable(&archive, object)) {
                 drilled.damaged_studies.push(after.clone());

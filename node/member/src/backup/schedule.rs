@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use anyhow::Context;
 use indicatif::ProgressBar;
 use serde::{Deserialize, Serialize};
 use tessera_archive::pin::Pin;
@@ -25,6 +26,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(15 * 60);
 pub struct BackupState {
     /// When the last successful backup began, in Unix seconds.
     pub last_success: Option<u64>,
+    /// When the last backup began that was written, even if it found damage. Repeating it would not help.
+    pub last_written: Option<u64>,
     /// Where it went.
     pub directory: Option<PathBuf>,
     /// Why the last attempt failed, if it did.
@@ -49,9 +52,11 @@ pub fn record(home: &Home, config: &Config, directory: &Path, began_ms: u64, out
     if !is_regular {
         return;
     }
-    state.failure = outcome.as_ref().map_or_else(|error| Some(say::whole(error)), |done| done.prune_failure.clone());
-    if outcome.is_ok() {
-        (state.last_success, state.directory) = (Some(began_ms / 1000), Some(directory));
+    let failure = |done: &Created| done.problems.first().or(done.prune_failure.as_ref()).cloned();
+    state.failure = outcome.as_ref().map_or_else(|error| Some(say::whole(error)), failure);
+    if let Ok(done) = outcome {
+        (state.last_written, state.directory) = (Some(began_ms / 1000), Some(directory));
+        state.last_success = state.last_written.filter(|_| done.problems.is_empty()).or(state.last_success);
     }
     let json = serde_json::to_vec_pretty(&state).unwrap_or_default();
     if let Err(error) = replace(&home.backup_state(), &json, 0o644) {
@@ -88,16 +93,27 @@ fn step(member: &Member, may_retry: bool) -> anyhow::Result<()> {
         tracing::debug!(error = say::whole(&error), "failed to remove stale checkpoints");
     }
     let Some(configured) = member.config.backup.as_ref().filter(|_| may_retry) else { return Ok(()) };
-    let (state, began_ms) = (state(home), now_ms());
-    let last_success = state.last_success.filter(|_| state.directory.as_ref() == Some(&configured.to));
-    if !configured.is_due(last_success, began_ms / 1000) {
-        return Ok(());
+    if configured.is_due(last_written(home, configured), now_ms() / 1000) {
+        back_up_now(member)?;
     }
-    let outcome = back_up(member, configured, last_success.is_some());
-    record(home, &member.config, &configured.to, began_ms, &outcome);
-    let Created { name, bytes, written_bytes, .. } = outcome?;
-    tracing::info!(name, bytes, written_bytes, "backup complete");
     Ok(())
+}
+
+fn last_written(home: &Home, configured: &BackupConfig) -> Option<u64> {
+    let state = state(home);
+    state.last_written.or(state.last_success).filter(|_| state.directory.as_ref() == Some(&configured.to))
+}
+
+/// Takes the configured backup, and records its outcome. Blocks.
+pub fn back_up_now(member: &Member) -> anyhow::Result<Created> {
+    let configured = member.config.backup.as_ref().context("the configuration has no [backup] section")?;
+    let began_ms = now_ms();
+    let outcome = back_up(member, configured, last_written(&member.home, configured).is_some());
+    record(&member.home, &member.config, &configured.to, began_ms, &outcome);
+    outcome.inspect(|Created { name, bytes, written_bytes, problems, .. }| match problems.is_empty() {
+        true => tracing::info!(name, bytes, written_bytes, "backup complete"),
+        false => tracing::error!(name, problems = problems.join("; "), "the backup found problems"),
+    })
 }
 
 fn back_up(member: &Member, configured: &BackupConfig, was_used: bool) -> anyhow::Result<Created> {

@@ -53,6 +53,13 @@ impl File {
         self.chunks.iter().map(|chunk| u64::from(chunk.bytes)).sum()
     }
 
+    /// Appends chunks with this ID until the file has `bytes`.
+    pub(super) fn extend_to(&mut self, bytes: u64, id: ChunkId) {
+        for offset in (self.bytes()..bytes).step_by(CHUNK_BYTES_MAX as usize) {
+            self.chunks.push(Chunk { id, bytes: (bytes - offset).min(CHUNK_BYTES_MAX.into()) as u32 });
+        }
+    }
+
     pub fn is_pack(&self) -> bool {
         self.path.starts_with(super::source::PACKS)
     }

@@ -17,10 +17,23 @@ use tessera_consensus::{FederationId, kernel};
 
 use crate::member::{Member, epochs};
 
-pub(super) const PACKS: &str = "archive/pixels/packs";
+pub(crate) const PACKS: &str = "archive/pixels/packs";
 /// Transient files, and those that describe this directory and not its data.
-const SKIPPED: [&str; 5] =
-    ["archive/pixels/incoming", "archive/pixels/partial", "archive/pixels/LOCK", "backup.json", "survey.json"];
+const SKIPPED: [&str; 13] = [
+    "backup-jobs.json",
+    "disk-use.json",
+    "drill",
+    "archive/pixels/incoming",
+    "archive/pixels/partial",
+    "archive/pixels/LOCK",
+    "archive/pixels/cache",
+    "archive/pixels/cold",
+    "archive/pixels/suspect",
+    "off-site",
+    "backup-report.json",
+    "backup.json",
+    "survey.json",
+];
 const CHECKPOINT_EXTENSIONS: [&str; 2] = ["checkpoint", "checkpoint.tmp"];
 /// Files up to this size are read at once, because the node may replace them.
 const SMALL_FILE_BYTES_MAX: u64 = 1 << 20;
@@ -86,13 +99,13 @@ pub fn lock_stopped(home: &Home) -> anyhow::Result<Option<fs::File>> {
 }
 
 /// The databases that a running node may have open, in the order in which they are captured.
-fn databases(home: &Home, federation: FederationId) -> anyhow::Result<Vec<PathBuf>> {
+pub(crate) fn databases(home: &Home, federation: FederationId) -> anyhow::Result<Vec<PathBuf>> {
     let epochs = epochs::epochs_on_disk(home, federation)?.into_iter();
     let logs = epochs.map(|epoch| epochs::directory(home, federation, epoch).join("raft"));
     Ok([home.database(), home.ledger(federation)].into_iter().chain(logs).collect())
 }
 
-fn checkpoint_of(database: &Path) -> PathBuf {
+pub(super) fn checkpoint_of(database: &Path) -> PathBuf {
     database.with_extension(CHECKPOINT_EXTENSIONS[0])
 }
 
@@ -133,8 +146,30 @@ pub fn capture(
     let root = home.root();
     remove_checkpoints(home, federation)?;
     let open = if running.is_some() { databases(home, federation)? } else { Vec::new() };
+    let mut files = small_files(home, &open)?;
+    if let Some(write_checkpoints) = running {
+        write_checkpoints().context("the node cannot write a checkpoint of its databases")?;
+    }
+    for (index, database) in open.iter().enumerate() {
+        // The archive database and the ledger always have one.
+        if index < 2 || checkpoint_of(database).exists() {
+            files.extend(list(&checkpoint_of(database), database.strip_prefix(root)?, &|_| false)?);
+        }
+    }
+    files.extend(list(&root.join(PACKS), Path::new(PACKS), &|_| false)?);
+    files.sort_by(|one, other| one.path.cmp(&other.path));
+    Ok(files)
+}
+
+/// Lists all but the packs, the `open` databases and checkpoints, and reads the small files.
+pub(crate) fn small_files(home: &Home, open: &[PathBuf]) -> anyhow::Result<Vec<SourceFile>> {
+    let root = home.root();
+
     let is_skipped = |path: &Path| {
-        SKIPPED.iter().chain([&PACKS]).any(|skipped| path == Path::new(skipped)) || open.contains(&root.join(path))
+        SKIPPED.iter().chain([&PACKS]).any(|skipped| path == Path::new(skipped))
+            || open.contains(&root.join(path))
+            || (CHECKPOINT_EXTENSIONS.iter().any(|end| path.to_string_lossy().ends_with(&format!(".{end}")))
+                && !root.join(path).is_file())
     };
     let mut files = Vec::new();
     for mut file in list(root, Path::new(""), &is_skipped)? {
@@ -147,16 +182,5 @@ pub fn capture(
         }
         files.push(file);
     }
-    if let Some(write_checkpoints) = running {
-        write_checkpoints().context("the node cannot write a checkpoint of its databases")?;
-    }
-    for (index, database) in open.iter().enumerate() {
-        // The archive database and the ledger always have one.
-        if index < 2 || checkpoint_of(database).exists() {
-            files.extend(list(&checkpoint_of(database), database.strip_prefix(root)?, &|_| false)?);
-        }
-    }
-    files.extend(list(&root.join(PACKS), Path::new(PACKS), &|_| false)?);
-    files.sort_by(|one, other| one.path.cmp(&other.path));
     Ok(files)
 }

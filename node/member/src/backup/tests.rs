@@ -47,7 +47,8 @@ impl Bench {
     /// Returns the bytes read and written, after checking that the backup holds the pack.
     fn back_up(&self, repository: &Repository) -> (u64, u64) {
         let (sources, progress) = (source::list(&self.path("node"), Path::new(""), &|_| false), ProgressBar::hidden());
-        let (files, written) = create::copy(repository, &sources.expect("files"), 0, &progress).expect("copied");
+        let create::Copied { files, written_bytes: written, .. } =
+            create::copy(repository, &sources.expect("files"), None, 0, &progress).expect("copied");
         let name =
             repository.write_snapshot(&Snapshot { node_name: "a".into(), created_ms: 0, files }).expect("written");
         let (mut restored, mut content) = (Vec::new(), Vec::new());

@@ -2,7 +2,7 @@
 
 use data_encoding::BASE64;
 use tessera_api::Result;
-use tessera_api::ledger::{LedgerApi, SurveyAnswers, WitnessesDone};
+use tessera_api::ledger::{LedgerApi, RepairCall, RepairDone, SurveyAnswers, WitnessesDone};
 use tessera_api::membership::{ChangeDone, MembersDone, MembershipApi, MembershipCall};
 use tessera_consensus::replica::tiles::Tile;
 use tessera_member::{backup, recovery};
@@ -52,6 +52,10 @@ impl LedgerApi for Context {
 
     async fn survey(&self, tickets: Vec<Vec<u8>>) -> Result<SurveyAnswers> {
         Ok(recovery::survey::ask_peers(&self.node.member, tickets).await?)
+    }
+
+    fn repair(&self, call: RepairCall) -> Result<RepairDone> {
+        Ok(tessera_member::repair::run(&self.node.member, &call)?)
     }
 
     fn write_checkpoints(&self) -> Result<()> {

@@ -82,6 +82,7 @@ impl From<AccessError> for End {
     fn from(error: AccessError) -> Self {
         Self::Final(match error {
             AccessError::Internal(cause) => Outcome::internal(cause),
+            AccessError::Unavailable(error) => Outcome::new(status::CANNOT_PERFORM_SUB_OPERATIONS, error),
             // A PACS that cannot be reached now.
             AccessError::HolderRefused(refused) => Outcome::new(status::CANNOT_PERFORM_SUB_OPERATIONS, refused.why),
             error => Outcome::new(status::UNABLE_TO_PROCESS, error),

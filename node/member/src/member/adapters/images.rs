@@ -51,6 +51,10 @@ impl Images for ArchiveImages {
         self.0.report_facts(object).map_err(failed)
     }
 
+    fn prefetch(&self, study_uid: &str) {
+        self.0.cold().prefetch(study_uid);
+    }
+
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError> {
         self.0.evict_expired_copies(now.0).map_err(failed)
     }

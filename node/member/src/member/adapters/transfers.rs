@@ -15,7 +15,7 @@ use tessera_federation::retrieve::{
     Facts, Failure, HolderView, Identity, NewDisclosure, RequesterRecord, Ruling, Summary,
 };
 use tessera_site::catalogue::copies::CopyId;
-use tessera_site::features::disclosure::Holder;
+use tessera_site::features::disclosure::{Holder, PinStage};
 use tessera_site::ports::{Priority, Transfer, Transfers};
 use tessera_site::{DisclosureServices, ledger};
 use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, StoreError, group_bytes};
@@ -147,6 +147,11 @@ impl HolderHost for Host {
         let bytes = group_bytes(group.into(), size)?;
         let hash = ObjectHash::blake3(*hash.as_bytes());
         logged(self.member.archive.pixels().read_range(&hash, u64::from(group) * GROUP_BYTES, bytes))
+    }
+
+    fn outage(&self, hash: &Hash) -> Option<Ruling> {
+        let is_cold = self.member.archive.pixels().is_cold(&ObjectHash::blake3(*hash.as_bytes()));
+        (is_cold == Ok(true)).then(|| PinStage::StoreUnavailable.refusal())
     }
 
     fn pixel_layout(&self, transfer_syntax: &str, first_group: &[u8]) -> Option<PixelLayout> {

@@ -1,0 +1,17 @@
+//! Checks that the keys which the node holds in memory could be read again.
+
+use tessera_base::home::Home;
+use tessera_base::say;
+
+/// Says why the node could neither restart nor be restored with the key files as they are now.
+pub fn warning(home: &Home, site_key: &[u8; 32]) -> Option<String> {
+    let why = match home.load_secrets() {
+        Ok(secrets) if *secrets.site == *site_key => return None,
+        Ok(_) => "secrets.json is another node's".to_owned(),
+        Err(error) => say::whole(&anyhow::Error::from(error)),
+    };
+    Some(format!(
+        "a key file is missing or has changed: {why}. Put it back before the node stops: without it, the node cannot \
+         start and its backups cannot be restored"
+    ))
+}

@@ -1,0 +1,64 @@
+//! What a backup found wrong with the node's packs. It is a file of the snapshot, present only if there was anything.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::repository::Repository;
+use super::snapshot::Snapshot;
+use super::source::SourceFile;
+
+pub(super) const PATH: &str = "backup-report.json";
+/// The most packs that are named in messages.
+const NAMED_MAX: usize = 10;
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Report {
+    pub(super) packs: BTreeMap<u64, Finding>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Finding {
+    pub(super) what: String,
+    /// The bytes that are missing or damaged on the node.
+    pub(super) flawed: Vec<Range<u64>>,
+    /// The bytes of which this backup has no good copy either.
+    pub(super) lost: Vec<Range<u64>>,
+}
+
+impl Report {
+    pub(super) fn of(repository: &Repository, snapshot: &Snapshot) -> anyhow::Result<Self> {
+        let Some(file) = snapshot.files.iter().find(|file| file.path == PATH) else { return Ok(Self::default()) };
+        let (mut json, mut content) = (Vec::new(), Vec::new());
+        for chunk in &file.chunks {
+            repository.read_chunk(chunk, &mut content)?;
+            json.append(&mut content);
+        }
+        Ok(serde_json::from_slice(&json)?)
+    }
+
+    pub(super) fn to_file(&self) -> anyhow::Result<Option<SourceFile>> {
+        let json = serde_json::to_vec_pretty(self)?;
+        let (bytes, content) = (json.len() as u64, Some(json));
+        let file = SourceFile { path: PATH.into(), location: PATH.into(), content, bytes, mode: 0o600, modified_ns: 0 };
+        Ok((!self.packs.is_empty()).then_some(file))
+    }
+
+    pub(super) fn problems(&self) -> Vec<String> {
+        let sentence = |Finding { what, lost, .. }: &Finding| match lost.is_empty() {
+            true => format!("the node's images are damaged ({what}); the backup keeps their last good copy"),
+            false => format!("the backup is incomplete: it has no good copy of damaged images ({what})"),
+        };
+        let more = self.packs.len().saturating_sub(NAMED_MAX);
+        let more = (more > 0).then(|| format!("{more} more packs are affected"));
+        self.packs.values().take(NAMED_MAX).map(sentence).chain(more).collect()
+    }
+}
+
+/// Says which images a backup lacks, because the node had lost them before they were backed up.
+pub fn incompleteness(repository: &Repository, snapshot: &Snapshot) -> anyhow::Result<Vec<String>> {
+    let mut report = Report::of(repository, snapshot)?;
+    report.packs.retain(|_, finding| !finding.lost.is_empty());
+    Ok(report.problems())
+}

@@ -1,0 +1,42 @@
+//! `tessera repair`.
+
+use anyhow::ensure;
+use tessera_api::client;
+use tessera_api::ledger::{self, RepairCall, RepairDone};
+use tessera_base::home::Home;
+use tessera_base::say;
+use tessera_base::say::say;
+
+use crate::cli;
+
+pub async fn repair(options: cli::Repair) -> anyhow::Result<()> {
+    let call = RepairCall {
+        from: options.from.map(std::path::absolute).transpose()?,
+        passphrase_file: options.passphrase_file.map(std::path::absolute).transpose()?,
+        check_all: options.check_all,
+    };
+    let is_named = call.from.is_some();
+    let done: RepairDone = client::call(&Home::new(&options.dir.dir).socket(), ledger::repair(call), |_| {}).await?;
+    done.failures.iter().for_each(|why| say::error(why));
+    match options.json {
+        true => super::json(&done)?,
+        false => print(&done),
+    }
+    let is_healed = done.damaged_packs == 0;
+    ensure!(done.sources > 0 || (is_healed && !is_named), "no backup could be opened: name one with --from");
+    ensure!(is_healed, "{} packs are still damaged: try another backup, or send the studies again", done.damaged_packs);
+    Ok(())
+}
+
+fn print(done: &RepairDone) {
+    match done.healed_packs + done.damaged_packs {
+        0 => say!("No damage is known."),
+        packs => {
+            say!("Healed {} objects; {} of {packs} damaged packs are whole.", done.healed_objects, done.healed_packs)
+        }
+    }
+    done.damaged_studies.iter().for_each(|study| say!("Still damaged: study {study}"));
+    if done.needs_restart {
+        say!("Restart the node to catalogue the objects that were unreadable when it started.");
+    }
+}

@@ -1,0 +1,145 @@
+//! Eviction to real off-site copies, and reading back through outages, kills, restores and rebuilds.
+
+use std::fs;
+use std::path::PathBuf;
+
+use tessera_tests::{
+    A, ALLIANCE, B, Client, D, Federation, Node, S3, Sample, Scratch, WORK_DEADLINE, assert_same_data_sets, ct_study,
+    dcmtk, files_below, flip, large_object, largest, wait_until, warns,
+};
+
+use crate::hl7::CHEST_CT;
+use crate::hl7::feed::{Feed, append_config, order, visit};
+use crate::repair::retrieve;
+
+const EVICT: &str = "evict_after_days = 0\ncache_bytes = 25000000";
+const UNAVAILABLE: &str = "temporarily unavailable";
+
+fn files(node: &Node, folder: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(node.directory.join("archive/pixels").join(folder));
+    entries.into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+}
+
+fn cached_bytes(node: &Node) -> u64 {
+    files(node, "cache").iter().filter_map(|file| file.metadata().ok()).map(|it| it.len()).sum()
+}
+
+/// Only the growing pack stays. Each object of over 8 MiB has a complete pack of its own.
+fn await_eviction(node: &Node) {
+    node.await_status("the eviction", |_| files(node, "packs").len() == 1);
+}
+
+fn restart(node: &mut Node) {
+    node.kill();
+    node.start();
+}
+
+fn assert_readable(node: &Node, scratch: &Scratch, name: &str, samples: &[Sample]) {
+    let (folder, studies) = (scratch.folder(name), samples.iter().map(|it| it.study.as_str()).collect::<Vec<_>>());
+    tessera_tests::retrieve(&node.url("/dicom-web"), &studies, &folder);
+    assert_same_data_sets(&folder, samples);
+    assert!(!warns(&node.status().expect("running"), "disk is damaged"));
+}
+
+#[test]
+fn packs_leave_once_two_copies_are_verified_and_survive_kills_a_restore_and_a_rebuild() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.configure(&[("compaction_interval_ms", "100")]);
+    node.replace_section("tiers", EVICT);
+    let copies = [("one", "needs an [[off_site]]"), ("two", "accept_one_copy")].map(|(name, refusal)| {
+        assert!(node.start_in_vain().contains(refusal));
+        let folder = scratch.folder(name);
+        append_config(&node, &format!("\n[[off_site]]\nname = '{name}'\ndirectory = {folder:?}\ninterval_ms = 200\n"));
+        folder
+    });
+    node.replace_section("tiers", "");
+    node.start();
+    let samples =
+        [1, 2, 3].map(|seed| large_object(&scratch.path().join(format!("{seed}.dcm")), seed, 5, "P1", "SITEA"));
+    node.send(&samples);
+    node.await_status("both copies", |status| {
+        (0..2)
+            .map(|copy| &status["off_site"][copy])
+            .all(|it| it["pending_bytes"] == 0 && it["stored_bytes"].as_u64() > Some(30 << 20))
+    });
+    flip(&largest(&node.directory, ".pack").0, 5_000_000);
+    node.run(&["repair", "--check-all"]).success().says("Healed 1 objects");
+
+    // A damaged copy holds its pack back until it has been replaced.
+    flip(&largest(&copies[1], "").0, 100);
+    node.replace_section("tiers", EVICT);
+    restart(&mut node);
+    for packs in [3, 2] {
+        wait_until("a pack to leave", WORK_DEADLINE, || (files(&node, "packs").len() <= packs).then_some(()));
+        restart(&mut node);
+    }
+    await_eviction(&node);
+    fs::rename(&copies[0], scratch.path().join("lost")).expect("lost");
+    restart(&mut node);
+    assert_readable(&node, &scratch, "from the second copy", &samples);
+    assert!((1..=25_000_000).contains(&cached_bytes(&node)));
+    assert!(warns(&node.status().expect("running"), "cannot be read from the off-site copy one"));
+
+    let to = scratch.path().join("backup").display().to_string();
+    node.run(&["backup", "--to", &to]).success().says("of evicted images");
+    node.run(&["restore", "--from", &to, "--drill"]).success().says("3 evicted objects");
+    node.kill();
+    fs::remove_dir_all(&node.directory).expect("destroyed");
+    node.run(&["restore", "--from", &to]).success();
+    node.start();
+    assert_readable(&node, &scratch, "restored", &samples);
+
+    node.kill();
+    fs::remove_dir_all(node.directory.join("archive/db")).expect("destroyed");
+    node.run(&["rebuild-archive"]).success();
+    node.start();
+    assert_readable(&node, &scratch, "rebuilt", &samples);
+}
+
+#[test]
+fn s3_outages_are_temporary_for_every_client_and_an_order_prefetches_its_priors() {
+    let scratch = Scratch::new();
+    let mut s3 = S3::start(&scratch);
+    let nodes = Vec::from([A, D].map(|seat| Node::init(&scratch, ALLIANCE[seat])));
+    nodes[A].configure(&[("compaction_interval_ms", "100")]);
+    nodes[A].replace_section("tiers", &format!("{EVICT}\naccept_one_copy = true"));
+    append_config(&nodes[A], &s3.section("cloud"));
+    let feed = Feed::listed_at(&nodes[A], "clinicians = ['D001=li']\nnotice_given = true");
+    let mut federation = Federation::of(scratch, nodes, &[]);
+    let sent = ct_study(&federation.scratch.folder("sent"), 1, &[18], ["SITEA", "P1"], &[]);
+    let (study, patient) = (&sent[0].study, "hospital:SITEA/P1");
+    federation.nodes[A].send(&sent);
+    federation.settle();
+    federation.allow(A, B, patient);
+    await_eviction(&federation.nodes[A]);
+
+    s3.stop();
+    restart(&mut federation.nodes[A]);
+    federation.settle();
+    let (node, to) = (&federation.nodes[A], federation.scratch.folder("fetched"));
+    let reply = retrieve(&Client::anonymous(node), study);
+    assert!(reply.status == 503 && reply.text.contains(UNAVAILABLE), "{} {}", reply.status, reply.text);
+    node.run(&["ae", "add", "WS", "--address", "127.0.0.1", "--allow", "get"]).success();
+    let get = format!("-d -S -aet WS -aec TESSERA -k 0008,0052=STUDY -k 0020,000D={study} 127.0.0.1 {}", node.dicom);
+    dcmtk("getscu", &get.split(' ').collect::<Vec<_>>()).says("0xa702");
+    let fetch = || federation.nodes[B].run(&["fetch", study, "--id", patient, "--to", &to.display().to_string()]);
+    fetch().says(UNAVAILABLE);
+    assert!(files_below(&to).is_empty());
+    let status = node.status().expect("running");
+    assert!(warns(&status, "evicted images cannot be read") && !warns(&status, "damaged"), "{status:#}");
+
+    s3.resume();
+    node.await_status("the outage to end", |status| !warns(status, "evicted images cannot be read"));
+    fetch().success();
+    assert_same_data_sets(&to, &sent);
+
+    restart(&mut federation.nodes[A]);
+    federation.settle();
+    let node = &federation.nodes[A];
+    node.run(&["user", "add", "li", "--role", "physician"]).success();
+    assert!(cached_bytes(node) < 9 << 20);
+    let placed = feed.message("ORM^O01", &["PID|||P1\n", &visit("V1", "D001"), &order("NW", "R1", CHEST_CT)]);
+    feed.send(&[(&placed, "AA", "")]);
+    wait_until("the prefetch", WORK_DEADLINE, || (cached_bytes(node) > 9 << 20).then_some(()));
+}
