@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use tessera_tests::{
-    A, ALLIANCE, Client, Federation, Node, Role, Sample, Scratch, Seat, WORK_DEADLINE, files_with, kept_exactly,
-    large_object, small_objects, wait_until, warns,
+    A, ALLIANCE, Client, Federation, Node, Role, Sample, Scratch, Seat, WORK_DEADLINE, curl, files_with, large_object,
+    small_objects, wait_until, warns,
 };
 
 use crate::off_site::{add_section, await_copy};
@@ -68,16 +68,26 @@ fn restore(federation: &Federation, sheet: &str) {
     listed.exits_with(1).says("not for the node of this recovery sheet");
 }
 
+fn assert_served(node: &Node, image: &Sample, folder: &Path) {
+    let token = node.run(&["token", "add", "viewer", "--role", "physician"]).success().stdout;
+    let (bearer, out) = (format!("Authorization: Bearer {}", token.trim()), folder.join("study").display().to_string());
+    let url = node.url(&format!("/dicom-web/studies/{}", image.study));
+    assert_eq!(curl(&url, &["--header", &bearer, "--output", &out], ["%{http_code}"; 2])[1], "200");
+    // The file's own header is not sent.
+    assert_eq!(files_with(folder, &fs::read(&image.file).expect("the image")[1024..]).len(), 1);
+}
+
 #[test]
 fn a_node_that_loses_its_disk_during_ingest_returns_from_its_partner_with_its_restrictions() {
     let mut federation = found();
     let (scratch, owner, partner) = (&federation.scratch, &federation.nodes[OWNER], &federation.nodes[PARTNER]);
     let [disk, late] = ["disk", "late"].map(|name| scratch.folder(name));
     grant(partner, &disk);
-    let images: Vec<Sample> = vec![large_object(&scratch.path().join("large.dcm"), 2, 20, "PATIENT-4711", "SITEB")];
+    let images: Vec<Sample> = vec![large_object(&scratch.path().join("large.dcm"), 2, 6, "PATIENT-4711", "SITEB")];
     let (study, patient) = (images[0].study.as_str(), "hospital:SITEB/PATIENT-4711");
     owner.send(&images);
     small_objects(&late, 3, 2, 100, "SITEB");
+    Client::new_user(owner, "li", &["--role", "physician"]);
     let token = owner.run(&["token", "add", "his"]).success().stdout;
     let his = Client::anonymous(owner).with_header(&format!("Authorization: Bearer {}", token.trim()));
     assert_eq!(his.get("/api/v1/sites").status, 200);
@@ -107,7 +117,8 @@ fn a_node_that_loses_its_disk_during_ingest_returns_from_its_partner_with_its_re
     wait_until("the restrictions", WORK_DEADLINE, || {
         (owner.history(patient).first()?["marks"][0] == "hiv" && his.get("/api/v1/sites").status == 401).then_some(())
     });
-    kept_exactly(owner, &images, &federation.scratch.folder("retrieved"));
+    let retrieved = federation.scratch.folder("retrieved");
+    assert_served(owner, &images[0], &retrieved);
     await_copy(owner);
     federation.nodes[PARTNER].run(&["partner", "undelete", "owner", "--days", "1"]).success();
     federation.nodes[PARTNER].run(&["partner", "end", "owner"]).success();

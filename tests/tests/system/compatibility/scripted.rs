@@ -18,11 +18,12 @@ pub static RELEASE: Release = Release {
     first_port: 19_440,
 };
 
-/// Fields with sentences for people. Only their JSON type is compared.
+/// Fields with sentences for people, and the program's newest protocol. Only their JSON type is compared.
 pub const PROSE: &[&str] = &[
     "error",
     "explanations",
     "hints",
+    "known_protocol",
     "message",
     "message_zh",
     "missing",
