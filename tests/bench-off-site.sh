@@ -11,7 +11,7 @@ read -ra ports < <(python3 -c 'import socket
 print(*[it.getsockname()[1] for it in [socket.create_server(("127.0.0.1", 0)) for _ in range(8)]])')
 "$here/s3-server.sh" "$folder" "${ports[@]}" >"$folder/log" 2>&1 &
 server=$!
-trap 'kill "$server"; wait "$server" || true; rm -rf "$folder"' EXIT
+trap 'kill -KILL "$server"; wait "$server" 2>/dev/null || true; rm -rf "$folder"' EXIT
 endpoint=http://127.0.0.1:${ports[0]}
 request=(curl --silent --noproxy '*' --output /dev/null --retry 60 --retry-delay 1 --retry-connrefused)
 "${request[@]}" "$endpoint" || { tail "$folder/log" >&2; exit 1; }

@@ -71,3 +71,13 @@ impl S3 {
         )
     }
 }
+
+impl Drop for S3 {
+    /// SeaweedFS has no option for the place of these sockets.
+    fn drop(&mut self) {
+        self.stop();
+        for (service, ports) in ["s3", "master", "volume", "filer"].iter().zip(self.ports.chunks(2)) {
+            drop(std::fs::remove_file(format!("/tmp/seaweedfs-{service}-grpc-{}.sock", ports[1])));
+        }
+    }
+}

@@ -11,10 +11,11 @@ use tessera_base::home::{Home, write_new};
 use tessera_base::say;
 use tessera_base::say::say;
 use tessera_base::time::rfc3339;
+use tessera_member::backup::journal;
 use tessera_member::backup::repository::{Damaged, Repository};
 use tessera_member::backup::restore::Backup;
+use tessera_member::off_site;
 use tessera_member::off_site::sheet::{Location, Sheet};
-use tessera_member::off_site::{self, journal};
 
 use super::backup;
 use crate::cli::{self, NamedCopy, OffSite};

@@ -7,6 +7,7 @@ pub mod create;
 pub mod drill;
 pub mod growth;
 pub mod jobs;
+pub mod journal;
 pub mod keys;
 pub mod manifest;
 pub(crate) mod packs;

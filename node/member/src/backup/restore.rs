@@ -23,7 +23,7 @@ use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::member::seat::forfeit_seat;
 use crate::member::{epochs, open_ledger};
-use crate::{off_site, restrictions};
+use crate::restrictions;
 
 /// With pauses that double, a restore outlasts an outage of a quarter of an hour.
 const RETRIES: u32 = 10;
@@ -83,7 +83,7 @@ impl Backup<'_> {
         let restored = self.unpack(home, skip_damaged_images).and_then(|mut skipped| {
             match self.repository.directory() {
                 Some(directory) => drop(restrictions::import(home, directory)?),
-                None => skipped.extend(off_site::journal::download(self.repository, Some(home))?),
+                None => skipped.extend(super::journal::download(self.repository, Some(home))?),
             }
             restrictions::mark_restored(home)?;
             let has_lost_seat = forfeit_seats(home).context("the restored databases cannot be opened")?;

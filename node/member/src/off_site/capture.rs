@@ -8,8 +8,8 @@ use anyhow::Context;
 use tessera_consensus::kernel;
 use tessera_storage::pixels::{Inventory, SiteKey};
 
-use super::journal::JOURNAL;
 use super::packs::modified_ns;
+use crate::backup::journal::JOURNAL;
 use crate::backup::source::{self, PACKS, SourceFile};
 use crate::member::{Member, epochs};
 

@@ -1,67 +1,8 @@
-//! Copies the journal of restrictions apart from the snapshots, so that a restore of any snapshot gets all of it.
-
-use std::collections::BTreeSet;
-
-use anyhow::Context;
-use tessera_base::home::{Home, replace};
+//! Whether the journal of restrictions is safe in an off-site copy.
 
 use super::state::Folder;
-use crate::backup::repository::{Repository, names_in, unless_damaged};
+use crate::backup::journal::local;
 use crate::member::Member;
-
-/// The folder's name, in the node's directory and in the copy.
-pub(super) const JOURNAL: &str = crate::restrictions::FOLDER;
-
-fn entries(names: impl IntoIterator<Item = String>) -> BTreeSet<String> {
-    let is_entry =
-        |name: &String| name.strip_suffix(".sealed").is_some_and(|it| it.bytes().all(|it| it.is_ascii_hexdigit()));
-    names.into_iter().filter(is_entry).collect()
-}
-
-pub(super) fn local(home: &Home) -> anyhow::Result<BTreeSet<String>> {
-    Ok(entries(names_in(&home.root().join(JOURNAL))?))
-}
-
-pub(super) fn upload(repository: &Repository, home: &Home, name: &str) -> anyhow::Result<()> {
-    let path = format!("{JOURNAL}/{name}");
-    let content = std::fs::read(home.root().join(&path)).with_context(|| format!("cannot read {path}"))?;
-    repository.write_sealed(&path, &content)
-}
-
-pub(super) fn remote(repository: &Repository) -> anyhow::Result<BTreeSet<String>> {
-    Ok(entries(repository.store().list(JOURNAL)?))
-}
-
-fn read(repository: &Repository, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-    unless_damaged(repository.read_sealed(&format!("{JOURNAL}/{name}")))
-}
-
-/// Reads the entries that `home` lacks and stores them there. Returns what is wrong with the damaged ones.
-pub fn download(repository: &Repository, home: Option<&Home>) -> anyhow::Result<Vec<String>> {
-    let (present, mut damaged) = (home.map(local).transpose()?.unwrap_or_default(), Vec::new());
-    for name in remote(repository)?.difference(&present) {
-        match (read(repository, name)?, home) {
-            (None, _) => damaged.push(format!("{JOURNAL}/{name} is damaged in the copy, so a restriction may be lost")),
-            (Some(content), Some(home)) => replace(&home.root().join(JOURNAL).join(name), &content, 0o600)?,
-            _ => {}
-        }
-    }
-    Ok(damaged)
-}
-
-/// Uploads the entries that are missing in the copy and, if it `reads` them all, the damaged ones.
-pub(super) fn mend(repository: &Repository, home: &Home, reads: bool) -> anyhow::Result<()> {
-    let (local, remote) = (local(home)?, remote(repository)?);
-    for name in &local {
-        if !remote.contains(name) {
-            upload(repository, home, name)?;
-        } else if reads && read(repository, name)?.is_none() {
-            repository.store().delete(&format!("{JOURNAL}/{name}"))?;
-            upload(repository, home, name)?;
-        }
-    }
-    Ok(())
-}
 
 /// Whether some copy has the whole journal.
 pub fn is_copied(member: &Member) -> bool {
