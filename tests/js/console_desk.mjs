@@ -106,6 +106,12 @@ async function identity() {
   await page.getByRole('tab').first().click();
   await row('2.25.4').first().waitFor();
   await capture('identity-zh');
+  await see('合并已撤销，该检查可能属于');
+  for (const study of ['2.25.1', '2.25.2']) {
+    await button('保留原归属', row(study)).click();
+    await confirm('已核对申请单');
+    await button('保留原归属', row(study)).waitFor({ state: 'hidden' });
+  }
   await button('转至其他患者', row('2.25.4').first()).click();
   await page.getByRole('checkbox', { name: '平扫报告' }).check();
   await capture('identity-move-zh');

@@ -85,6 +85,10 @@ fn two_people_delete_what_no_hold_keeps_and_a_restore_undoes_neither() {
     node.run(&["restore", "--from", &backup]).success();
     assert!(has_large_pack(node));
     node.start();
+    node.run(&["retention", "preview", "--reason", "x"]).exits_with(1).says("until the restore is confirmed");
+    node.run(&["restrictions", "confirm", "--reason", "nothing is missing"]).success();
     await_deletion(node);
     assert_eq!(Vec::from_iter(list(&node.ask(&["retention", "holds"])).iter().map(|it| &it["target"])), ["P42"]);
+    federation.settle();
+    assert!(federation.nodes[A].history("hospital:SITEB/P41").is_empty());
 }

@@ -13,15 +13,15 @@
 //! | `s<study>`, `r<study>\0<series>` | Study, series |
 //! | `i<study>\0<series>\0<sop>` | Index of a study's objects |
 //! | `p<issuer>\0<id>\0<study>`, `d<date>\0<study>` | Indexes of studies by patient and by date |
-//! | `w<study>` | Study that is still receiving |
-//! | `R<study>` | Receiving study that was reopened without a new object |
-//! | `A<study>` | Study that has changed since it was assessed |
-//! | `K<study>` | Study that has changed since the consultations last looked at it |
+//! | `w<study>`, `R<study>` | Study that is still receiving; one that was reopened without a new object |
+//! | `A<study>`, `K<study>` | Study that has changed since it was assessed; since the consultations looked at it |
 //! | `O<study>`, `O<study>\0<sop>` | Another site's study and object that left as a marked copy: [`super::outside`] |
 //! | `D<study>`, `E<device>`, `F<study>` | Harvested studies: [`super::declared`] |
 //! | `X`, `Y` | Retired objects: [`super::retired`]; reports that a move keeps: [`super::moves`] |
 //! | `M`, `N` | Studies that were fetched, and objects saved into them: [`super::annotations`] |
+//! | `Z` | Emptied studies: [`super::removal`]; senders that are algorithms; studies that may be annotations |
 //! | `H` | The harvests' settings and progress, and what each PACS last said of a study |
+//! | `I` | The node's search index |
 //! | `n`, `u` | Totals, quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |

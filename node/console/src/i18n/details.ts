@@ -127,6 +127,8 @@ const SENTENCES: Entry[] = [
   ['at {word}', '向 {1} 查询'],
   ['{word} from {word}', '{1}，来自 {2}'],
   ['{word} to {word}', '{1}，至 {2}'],
+  ['a merge was undone, and it may belong to {text}', '合并已撤销，该检查可能属于 {1}'],
+  ['a merge was undone', '撤销合并'],
   ['the PACS lists it under {list}', 'PACS 中登记在 {1} 名下'],
   ['{count} objects were resent as {list}', '{1} 个影像文件以 {2} 的身份重新发送'],
   ['the images or rows of {list} disagree on {list}', '{1} 的影像或对照记录中，{2}不一致'],
