@@ -37,7 +37,7 @@ impl Restrictions {
         if entries.is_empty() {
             return Ok(());
         }
-        let applied = self.store.write_each(&entries, |batch, entry| {
+        let apply = |batch: &mut Batch, entry: &Entry| {
             // Somebody may have decided again while the earlier entries were applied.
             self.store.newest_entry(&entry.name())?.iter().try_for_each(|newest| self.apply(newest))?;
             self.store.delete(batch, Prefix::UnappliedRestrictions, &entry.name());
@@ -45,7 +45,10 @@ impl Restrictions {
                 self.store.put(batch, Prefix::UnsubmittedRestrictions, &entry.name(), &entry.name());
             }
             Ok(())
-        });
+        };
+        // One that fails holds up no other.
+        let results = Vec::from_iter(entries.iter().map(|entry| self.store.write_each([entry], apply)));
+        let applied: Result<()> = results.into_iter().collect();
         self.changes.local_change();
         self.store.journal.replayed.notify(usize::MAX);
         applied.inspect_err(|error| tracing::error!(%error, "failed to replay a restriction; will retry"))

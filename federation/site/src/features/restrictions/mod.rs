@@ -55,7 +55,10 @@ impl Restrictions {
             None if was_restored => self.store.note_restore(false)?,
             None => {}
         }
-        self.apply_queued()?;
+        // Care goes on while the worker retries.
+        if retry_on_error(self.apply_queued(), "a restriction")? == Round::Retry && !self.store.awaits_confirmation() {
+            self.store.note_restore(false)?;
+        }
         let seeded = self.store.seed_journal(|| {
             self.accounts.seed_journal()?;
             self.sensitivity.seed_journal()?;
