@@ -1,6 +1,8 @@
 //! The site's encrypted local records. They share one engine with the catalogue and the outbox, so that a change and
 //! the command it causes are one atomic write.
 
+mod index;
+pub(crate) mod journal;
 mod prefix;
 mod vault;
 
@@ -11,19 +13,22 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket};
 
+pub(crate) use index::{Entry, Index};
+pub use journal::{JournalFiles, MemoryFiles, Restore};
 pub use prefix::Prefix;
 pub use vault::{NameHash, VAULT, Vault, VaultError};
 
 use crate::Result;
 
 pub struct Store {
+    pub(crate) journal: journal::Journal,
     engine: Arc<dyn Engine>,
     vault: Vault,
 }
 
 impl Store {
     pub fn new(engine: Arc<dyn Engine>, vault: Vault) -> Arc<Self> {
-        Arc::new(Self { engine, vault })
+        Arc::new(Self { journal: Default::default(), engine, vault })
     }
 
     pub fn engine(&self) -> &Arc<dyn Engine> {
@@ -44,10 +49,12 @@ impl Store {
     }
 
     pub fn put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
+        self.journal_put(batch, prefix, name, value);
         self.vault.put(batch, prefix, name, value);
     }
 
     pub fn delete(&self, batch: &mut Batch, prefix: Prefix, name: &[u8]) {
+        self.journal_delete(batch, prefix, name);
         self.vault.delete(batch, prefix, name);
     }
 
@@ -71,7 +78,13 @@ impl Store {
     }
 
     /// Waits until the write with this ticket, and every earlier one, survives a power failure.
+    /// Their restrictions then survive the loss of the database too.
     pub async fn durable(&self, ticket: Ticket) -> Result<()> {
+        self.synced(ticket).await?;
+        self.file_new_entries().await
+    }
+
+    async fn synced(&self, ticket: Ticket) -> Result<()> {
         let (sender, receiver) = oneshot::channel();
         self.engine.on_durable(ticket, Box::new(move |result| drop(sender.send(result))));
         let closed = |_| EngineError::Dead { cause: "closed before the batch was durable".to_owned() };

@@ -64,7 +64,7 @@ impl Vault {
         key
     }
 
-    fn key_prefix(&self, prefix: Prefix) -> Vec<u8> {
+    pub(super) fn key_prefix(&self, prefix: Prefix) -> Vec<u8> {
         let mut bytes = vec![prefix as u8];
         if prefix.is_per_federation() {
             bytes.extend_from_slice(self.federation.hash().as_bytes());
@@ -73,7 +73,10 @@ impl Vault {
     }
 
     pub fn put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
-        let key = self.key(prefix, name);
+        self.seal(batch, self.key(prefix, name), value);
+    }
+
+    pub(super) fn seal<T: Serialize>(&self, batch: &mut Batch, key: Vec<u8>, value: &T) {
         let nonce: [u8; NONCE_BYTES] = lock(&self.nonces).random();
         let plain = Zeroizing::new(encode(value));
         let sealed = self
@@ -143,11 +146,23 @@ impl Vault {
         Ok(())
     }
 
+    /// Encrypts bytes, bound to `context`. With a record's key as the context, the result is that record.
+    pub(super) fn seal_bytes(&self, context: &[u8], plain: &[u8]) -> Vec<u8> {
+        let nonce: [u8; NONCE_BYTES] = lock(&self.nonces).random();
+        let sealed = self.cipher().encrypt(XNonce::from_slice(&nonce), Payload { msg: plain, aad: context });
+        [nonce.as_slice(), &sealed.expect("records are far below the cipher's limit")].concat()
+    }
+
+    pub(super) fn open_bytes(&self, context: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, body) = sealed.split_at_checked(NONCE_BYTES)?;
+        self.cipher().decrypt(XNonce::from_slice(nonce), Payload { msg: body, aad: context }).ok()
+    }
+
     fn cipher(&self) -> XChaCha20Poly1305 {
         XChaCha20Poly1305::new((&*self.value_key).into())
     }
 
-    fn open<T: Serialize + DeserializeOwned>(&self, key: &[u8], sealed: &[u8]) -> Result<T, VaultError> {
+    pub(super) fn open<T: Serialize + DeserializeOwned>(&self, key: &[u8], sealed: &[u8]) -> Result<T, VaultError> {
         let (nonce, body) = sealed.split_at_checked(NONCE_BYTES).ok_or(VaultError::Corrupt)?;
         let plain = self.cipher().decrypt(XNonce::from_slice(nonce), Payload { msg: body, aad: key });
         let plain = Zeroizing::new(plain.map_err(|_| VaultError::Corrupt)?);
@@ -155,7 +170,7 @@ impl Vault {
     }
 }
 
-fn shorten(hashed_name: &[u8]) -> NameHash {
+pub(super) fn shorten(hashed_name: &[u8]) -> NameHash {
     hashed_name.first_chunk().map_or(0, |bytes| NameHash::from_be_bytes(*bytes))
 }
 

@@ -116,6 +116,7 @@ impl Assessor {
         self.recover_grade(study, &mut after)?;
         edit(&mut after)?;
         after.mapping = self.mappings.map_study(&items.value, &after)?;
+        self.index_texts(&mut batch, uid, &after)?;
         if before.as_ref() != Some(&after) {
             self.store.put(&mut batch, Prefix::Assessments, uid.as_bytes(), &after);
             self.mappings.list_for_review(&mut batch, uid, &after);

@@ -11,6 +11,7 @@ mod mappings;
 mod published;
 mod publishing;
 mod record;
+mod remapping;
 mod review;
 mod standards;
 mod worker;

@@ -225,6 +225,6 @@ impl QualityReview {
             .take(PROMPTLY_MAPPED_MAX)
             .for_each(|uid| catalogue::mark_changed(&mut batch, &uid));
         let _writing = self.assessor.catalogue.lock();
-        self.assessor.submit_and_rescan(batch)
+        self.assessor.submit_and_remap(batch, texts)
     }
 }

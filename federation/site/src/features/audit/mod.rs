@@ -2,11 +2,13 @@
 //! the [lookup log](crate::features::history::LookupLog).
 
 mod accesses;
+mod disclosure_index;
 mod disclosures;
 mod event;
 mod export;
 mod search;
 mod subjects;
+mod unnamed;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -21,6 +23,7 @@ pub use disclosures::Disclosed;
 pub use event::{Action, Event};
 pub use search::{AuditFilter, AuditPage, AuditRecord};
 pub use subjects::Concerning;
+pub use unnamed::inferred_patient;
 
 use self::subjects::Subject;
 use crate::catalogue::Catalogue;

@@ -6,6 +6,7 @@
 //! - [`UnreadableRecords`] remembers records that their author wrote wrongly
 
 mod concealed;
+mod log_index;
 mod lookup_log;
 mod person;
 mod studies;
@@ -13,6 +14,7 @@ mod unreadable;
 
 use strum::{IntoStaticStr, VariantNames};
 
+pub(crate) use log_index::LogTerm;
 #[cfg(test)]
 pub(crate) use lookup_log::Head;
 pub use lookup_log::{ChainCheck, Lookup, LookupLog, LookupReport, Occasion};
