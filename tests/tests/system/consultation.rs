@@ -228,6 +228,7 @@ fn the_case_returns_to_a_restored_township(federation: &mut Federation, backup: 
     assert_eq!(Vec::from_iter(list(&case["critical"]).iter().map(|it| it["told"].is_string())), [true, false]);
     await_value("the attachment", || township.ask(&["consult", "show", id]), |it| it["attachments"][0]["here"] == true);
     await_value("an empty list", undelivered, |it| *it == json!([]));
+    township.run(&["restrictions", "confirm", "--reason", "none were made"]).success();
 }
 
 fn bad_requests_are_refused(federation: &Federation) {

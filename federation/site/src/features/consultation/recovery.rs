@@ -159,16 +159,16 @@ impl Consultations {
         let mut at = reports.iter().rfind(|it| it.version.is_some()).map_or(0, |it| it.position + 1);
         for (entry, is_verified) in returned.iter().zip(verified).filter(|(it, _)| it.event != Event::Withheld) {
             if let Some(known) = log.iter().position(|it| it.id == entry.id) {
-                // A report that overtook its log may be late only because of what was done after the restore.
-                let is_late = reports
-                    .iter()
-                    .any(|it| it.id == entry.id && it.status == ReportStatus::Late && it.author.site == *from);
-                let earlier =
-                    log[..known].iter().rposition(|it| it.logged <= entry.logged).map_or(at, |it| at.max(it + 1));
-                if is_late && earlier < known {
-                    log[known].logged = entry.logged.max(log[known].at);
+                // A step that overtook its log returns to its place, where a report may no longer be late.
+                let is_theirs = log[known].by.as_ref().is_some_and(|by| by.site == *from);
+                let logged = entry.logged.max(log[known].at);
+                let earlier = log[..known].iter().rposition(|it| it.logged <= logged).map_or(at, |it| at.max(it + 1));
+                if is_theirs && earlier < known {
+                    log[known].logged = logged;
                     log[earlier..=known].rotate_right(1);
-                    change.counted.remove(&entry.id);
+                    if reports.iter().any(|it| it.id == entry.id && it.status == ReportStatus::Late) {
+                        change.counted.remove(&entry.id);
+                    }
                     at = earlier + 1;
                 } else {
                     at = at.max(known + 1);
