@@ -107,10 +107,10 @@ async function identity() {
   await row('2.25.4').first().waitFor();
   await capture('identity-zh');
   await see('合并已撤销，该检查可能属于');
-  for (const study of ['2.25.1', '2.25.2']) {
-    await button('保留原归属', row(study)).click();
+  for (const position of [1, 0]) {
+    await button('保留原归属').nth(position).click();
     await confirm('已核对申请单');
-    await button('保留原归属', row(study)).waitFor({ state: 'hidden' });
+    await button('保留原归属').nth(position).waitFor({ state: 'hidden' });
   }
   await button('转至其他患者', row('2.25.4').first()).click();
   await page.getByRole('checkbox', { name: '平扫报告' }).check();

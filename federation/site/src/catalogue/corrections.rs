@@ -122,6 +122,7 @@ impl Catalogue {
         resends.iter().for_each(|item| holds::remove_resend(&mut batch, item));
         let what = match resends.len() {
             0 if was_corrected => "kept with its patient despite a correction that a restore has lost".to_owned(),
+            0 if !holds::unmerged(self.view(), study)?.is_empty() => "kept after an undone merge".to_owned(),
             0 => "kept with its patient although the PACS names another".to_owned(),
             count => format!("kept with its patient despite {count} resent objects"),
         };

@@ -151,6 +151,7 @@ const SENTENCES: Entry[] = [
   ['{word} is confirmed for {word}', '已确认 {1} 属于 {2}'],
   ['moved from {text} to {text}', '由 {1} 转至 {2}'],
   ['corrected from {text} to {text}', '由 {1} 更正为 {2}'],
+  ['kept after an undone merge', '撤销合并后经核对保留原归属'],
   ['kept with its patient although the PACS names another', 'PACS 中登记为其他患者，仍保留原归属'],
   ['kept with its patient despite {count} resent objects', '有 {1} 个文件以其他身份重发，仍保留原归属'],
   ['report kept with moved study {word}', '报告随检查 {1} 一并转移'],
