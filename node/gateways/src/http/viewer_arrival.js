@@ -1,6 +1,6 @@
 
 // Returns a function that covers the whole viewer and says why, or removes the cover if it gets no reason.
-window.tesseraCover = () => {
+function tesseraCover() {
   /** @type {Record<string, string[]>} */
   const reasons = {
     moved: ['该检查已改归其他患者，请勿用于本患者的诊疗。', 'The study has been moved to another patient. Do not use it for this one.'],
