@@ -111,7 +111,7 @@ states! {
     /// What needs attention.
     CaseAlert from site::Alert {
         CriticalEscalated, Critical, Corrected, StudyChanged, Overdue, Unassigned, Material, Cancelled, Report,
-        IdentityInDoubt, ReportWithdrawn
+        IdentityInDoubt, ReportWithdrawn, Undelivered, CriticalUndelivered
     }
     Duty from clinical::Duty { Write, Audit, Advise }
     ExpertTitle from clinical::Title { Trainee, Resident, Attending, AssociateChief, Chief }

@@ -99,7 +99,8 @@ impl Consultations {
             (
                 "seen",
                 (is_requester || own.is_some())
-                    && (!case.record.news.is_empty() || self.unreceived(caller, case).is_some()),
+                    && (case.record.news.keys().any(|it| !it.is_about_delivery())
+                        || self.unreceived(caller, case).is_some()),
             ),
         ];
         steps.into_iter().filter_map(|(name, is_open)| is_open.then_some(name)).collect()
@@ -151,7 +152,7 @@ impl Consultations {
     pub async fn act(&self, caller: &Caller, id: &str, step: Step) -> Result<Arc<Case>> {
         self.change(caller, id, (&step).into(), |case, change| {
             if matches!(step, Step::Seen) {
-                change.record.news.clear();
+                change.record.news.retain(|it, _| it.is_about_delivery());
                 return Ok(self.unreceived(caller, case).map(Event::Received));
             }
             if matches!(step, Step::ConfirmPatient) {

@@ -13,7 +13,7 @@ use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
 use super::wire::{Agreement, Digest, Entry, EntryId};
-use super::{Alert, CaseState, Identity};
+use super::{Alert, CaseState, Identity, authenticity};
 use crate::catalogue::copies::CopyId;
 use crate::features::disclosure::CaseClaim;
 use crate::features::validity::Validity;
@@ -40,7 +40,7 @@ pub(super) struct Record {
     pub withheld: BTreeMap<SiteId, u32>,
     /// The attachments that each site has asked for.
     pub wanted: BTreeSet<(SiteId, Digest)>,
-    /// How many entries the figures, the ledger and the notices have had.
+    /// The greatest length of the log. Only release 0.2 reads it.
     pub counted: u32,
     /// What nobody here has seen yet, and since when.
     pub news: BTreeMap<Alert, UnixMillis>,
@@ -217,6 +217,11 @@ impl CaseBook {
                 && case.state.assignment_of(&site, user).is_some_and(|it| it.has_access)
         };
         let Some(case) = self.get(id)?.filter(is_assigned) else { return Ok(None) };
+        let (lost, own) =
+            (authenticity::lost_steps(&self.store, &validity.ledger, &case)?, case.state.assignment_of(&site, user));
+        if own.is_some_and(|own| lost.iter().any(|step| authenticity::ends(step, own))) {
+            return Ok(None);
+        }
         let study = case.state.studies.iter().find(|it| it.reference() == Some(&request.study));
         Ok(study.map_or(Ok(false), |it| self.may_send(validity, &case, it))?.then(|| case.claim()))
     }

@@ -345,7 +345,7 @@ impl CaseState {
     fn apply_to_assignment(&mut self, entry: &Entry) -> Option<Effect> {
         let position = self.entries;
         match &entry.event {
-            Event::Assigned(offer) if self.is_open => {
+            Event::Assigned(offer) => {
                 self.vacancies.remove(&offer.seat);
                 self.assignments.push(Assignment {
                     id: entry.id,
@@ -358,6 +358,10 @@ impl CaseState {
                     obstacle: None,
                     ended: None,
                 });
+                // Only in a log that was merged after a restore. Its expert must be told, and may have replied.
+                if !self.is_open {
+                    self.close();
+                }
                 self.assignments.last()?.effect(CaseStep::Assigned)
             }
             Event::Accepted(id) => {

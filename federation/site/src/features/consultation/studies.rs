@@ -67,7 +67,7 @@ impl Consultations {
     }
 
     pub(super) fn cases_of(&self, uid: &str) -> Result<Vec<Arc<Case>>> {
-        self.book.watchers(uid)?.iter().filter_map(|(id, _)| self.book.get(id).transpose()).collect()
+        self.book.with_study(uid)
     }
 
     pub(crate) async fn run_studies(self: Arc<Self>) -> Result<()> {
@@ -109,7 +109,10 @@ impl Consultations {
         }
         for (id, patient) in &watchers {
             self.revalidate(id)?;
-            study.iter().filter(|it| it.patient == *patient).try_for_each(|it| self.pass_on(id, it))?;
+            study
+                .iter()
+                .filter(|it| it.patient == *patient)
+                .try_for_each(|it| self.pass_on(id, it).and(self.file_again(id)))?;
         }
         // A study that has moved to another patient is requested again.
         let unrequested =
@@ -119,6 +122,9 @@ impl Consultations {
             // A study that cannot be registered, as in a partition, stays open. So its own quiet period counts.
             if let remaining @ Some(_) = remaining(self.config.quiet_period_ms) {
                 return Ok(remaining);
+            }
+            if self.messages.may_return(tessera_consensus::UnixMillis(0)) {
+                return Ok(Some(SETTLE_MS));
             }
             self.request_hosted(study, entry)?;
         } else {

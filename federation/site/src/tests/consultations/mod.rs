@@ -4,6 +4,7 @@ mod access;
 mod corrections;
 mod grounds;
 mod reports;
+mod restores;
 mod routing;
 
 use std::sync::Arc;

@@ -7,11 +7,13 @@
 mod access;
 mod actions;
 mod assessed;
+mod backups;
 mod executor;
 mod fixtures;
 mod founding;
 mod node;
 mod ports;
+mod reconciling;
 mod transfers;
 
 use std::mem::take;

@@ -30,6 +30,8 @@ pub struct Network {
     pub(super) submitted: Mutex<Vec<Submission>>,
     /// Nodes that no other site reaches.
     pub cut_off: Mutex<BTreeSet<NodeId>>,
+    /// Nodes that refuse the topics which release 0.2 lacks, as it does.
+    pub old_release: Mutex<BTreeSet<NodeId>>,
     /// The next transfer stops after its first object, and ends with what arrives here; `None` lets it complete.
     pub paused_transfer: Mutex<Option<oneshot::Receiver<Option<RefusalCode>>>>,
     pub hurried: Mutex<BTreeSet<CopyId>>,
@@ -107,6 +109,14 @@ impl Peers for TestPeers {
     }
 
     fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply> {
+        if matches!(&request, SiteRequest::Deliver(it) if it.topic.0 > 3)
+            && lock(&self.network.old_release).contains(&node)
+        {
+            return Box::pin(future::ready(Ok(SiteReply::Refused {
+                code: RefusalCode::MALFORMED,
+                reasons: Vec::new(),
+            })));
+        }
         Box::pin(async move { Ok(self.network.reach_holder(node)?.answer(self.node, request).await) })
     }
 

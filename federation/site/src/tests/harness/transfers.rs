@@ -59,7 +59,8 @@ impl TestTransfers {
             Ruling::Allow(allowed) => allowed.manifest,
             Ruling::Deny { code, reasons } => return Err(refused(code, reasons)),
         };
-        let (disclosure, objects) = (DisclosureId::of(&holder, retrieval.as_bytes()), manifest.objects.len() as u32);
+        let nonce = other.disclosure.holder.disclosure_nonce(&request).expect("a working disk");
+        let (disclosure, objects) = (DisclosureId::of(&holder, &nonce), manifest.objects.len() as u32);
         other.disclosure.holder.watch(disclosure, &request).expect("a working disk");
         other.users.audit.record_disclosed(&request, objects);
         if !transfer.is_joining {
