@@ -40,7 +40,7 @@ DATA ?=
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
-	bench-wan bench-corrections test-upgrade package test-package test-git-install fuzz \
+	bench-wan bench-corrections bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
 	compilers rocksdb static-checks
 
@@ -137,10 +137,12 @@ test-release: release ## Check the release build: compatibility, the demo, and t
 		test_switches:: compatibility:: quick_start::
 	$(RELEASE) demo --once
 
-test-upgrade: ## Build release 8905e2b, upgrade a running federation of it node by node, and activate protocol 2
+test-upgrade: ## Build each release, upgrade a running federation of it node by node, and activate the newer protocols
 	@tests/bootstrap.sh test
 	$(CARGO_FRESH) build --locked --workspace --all-targets
 	released=$$(tests/build-released.sh 8905e2b); \
+	TESSERA_BIN=$$released $(CARGO_TARGET_DIR)/debug/examples/upgrade $(CARGO_TARGET_DIR)/debug/tessera
+	released=$$(tests/build-released.sh 35aa1ad); \
 	TESSERA_BIN=$$released $(CARGO_TARGET_DIR)/debug/examples/upgrade $(CARGO_TARGET_DIR)/debug/tessera
 
 compat-fixture: ## Build a release and rewrite its stored federation for the compatibility test (COMMIT=8905e2b or 35aa1ad)
@@ -181,6 +183,10 @@ bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-f
 	bench-recognition bench-consultation bench-backup bench-corrections: release
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
+
+bench-scale: release ## Start, memory and audit searches with 450,000 and 4.5 million studies (ARGS="--studies 450000"); the off-site copy
+	$(RELEASE) bench scale $(ARGS)
+	tests/bench-off-site.sh $(RELEASE)
 
 bench-access: release ## Policy decision, a history of 200 studies at 20 sites, and time until a policy is in force
 	@tests/bootstrap.sh test

@@ -17,11 +17,16 @@ mod identity;
 mod ledger;
 mod merges;
 mod node;
+mod off_site;
+mod partner;
 mod patients;
 mod quality;
 mod recognition;
 #[cfg(test)]
 mod reference;
+mod repair;
+mod restrictions;
+mod retention;
 mod tools;
 mod transfers;
 mod users;
@@ -42,10 +47,15 @@ pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, Pa
 pub use ledger::{Export, Promote, Protocol, Verify};
 pub use merges::{Merge, MergeDecision};
 pub use node::{Doctor, LogFormat, Node, Status};
+pub use off_site::{NamedCopy, OffSite};
+pub use partner::Partner;
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
 pub use quality::{PeerReview, Quality, Report};
 pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
+pub use repair::Repair;
+pub use restrictions::Restrictions;
+pub use retention::Retention;
 pub use tessera_member::arguments::{Dir, Found, Init, Invite, Join, Move, Recovery, Ticket};
 pub use tessera_tools::bench::Bench;
 pub use tessera_tools::demo::Demo;
@@ -118,6 +128,14 @@ pub enum Command {
     Backup(Backup),
     /// Restore a node from a backup, or check a backup
     Restore(Restore),
+    /// Show and check the continuous off-site copies, and print their recovery sheets
+    #[command(subcommand)]
+    OffSite(OffSite),
+    /// Heal a running node's damaged images from a backup or an off-site copy
+    Repair(Repair),
+    /// Check and confirm a restored node's restrictions
+    #[command(subcommand)]
+    Restrictions(Restrictions),
     /// Move a node to another disk or machine, keeping its seat in the core
     #[command(subcommand)]
     Move(Move),
@@ -149,6 +167,9 @@ pub enum Command {
     /// List the merges of patient IDs, or undo one
     #[command(subcommand)]
     Merge(Merge),
+    /// Place legal holds, and delete what is past its retention period
+    #[command(subcommand)]
+    Retention(Retention),
     /// List a patient's studies at all sites
     History(History),
     /// Show who looked up a patient at this node, and verify the lookup log
@@ -235,6 +256,9 @@ pub enum Command {
     /// Start a new epoch when the core can no longer certify
     #[command(subcommand)]
     Recovery(Recovery),
+    /// Store other hospitals' encrypted off-site copies
+    #[command(subcommand)]
+    Partner(Partner),
     /// Add the console and the viewer to a program that was installed without them
     InstallWeb(InstallWeb),
     /// Print a shell's completion script

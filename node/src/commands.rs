@@ -17,11 +17,16 @@ mod key_file;
 mod ledger;
 mod membership;
 mod merges;
+mod off_site;
+mod partner;
 mod phantom;
 mod policy;
 mod quality;
 mod quarantine;
 mod recognition;
+mod repair;
+mod restrictions;
+mod retention;
 mod transfers;
 mod users;
 
@@ -74,6 +79,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Demote(NodeNamed { dir, node }) => membership::change(&dir, MembershipCall::Demote { node }).await,
         Command::Export(options) => ledger::export(options).await,
         Command::Verify(options) => ledger::verify(options).await,
+        Command::Partner(command) => partner::run(command).await,
         Command::Recovery(command) => recovery::run(command).await,
         Command::Node(options) => run::run(options).await,
         Command::Config(dir) => {
@@ -88,8 +94,11 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,
         Command::RebuildArchive(dir) => tessera_member::databases::rebuild_archive(&dir),
+        Command::Repair(options) => repair::repair(options).await,
         Command::Backup(options) => backup::backup(options).await,
         Command::Restore(options) => backup::restore(options).await,
+        Command::Restrictions(command) => restrictions::run(command).await,
+        Command::OffSite(command) => off_site::run(command).await,
         Command::Move(command) => tessera_member::moving::run(command),
         Command::ProtectKeys(options) => key_file::run(&options),
         Command::User(command) => users::user(command).await,
@@ -102,6 +111,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Crosswalk(options) => crosswalk::run(options).await,
         Command::Identity(options) => identity::run(options).await,
         Command::Merge(command) => merges::run(command).await,
+        Command::Retention(command) => retention::run(command).await,
         Command::History(options) => history(options).await,
         Command::Lookups(options) => lookups(options).await,
         Command::Fetch(options) => transfers::fetch(options).await,
@@ -173,6 +183,7 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     say!("archive     {} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6);
     say!("copies      {} working copies from other sites", status.copies);
     say!("in progress {} studies being received, {} commands pending", status.receiving, status.outbox_pending);
+    status.off_site.iter().for_each(|it| say!("off-site    {}", off_site::summary(it)));
     status.harvests.iter().for_each(|it| say!("harvest     {}", harvest::summary(it)));
     status.lookup_budget.iter().for_each(|budget| say!("budget      {}", allowance::budget_text(budget)));
     for peer in &status.peers {
@@ -249,6 +260,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
             done.patient,
             done.as_of.as_deref().unwrap_or("never")
         ),
+        count if done.partial => say!("{}: PARTIAL HISTORY, at least {count} studies", done.patient),
         count => say!("{}: {count} studies, as of {}", done.patient, done.as_of.as_deref().unwrap_or("never")),
     }
     if done.names_disagree {
@@ -316,7 +328,8 @@ async fn lookups(options: cli::Lookups) -> anyhow::Result<()> {
     if done.more {
         say!("older lookups are not shown");
     }
-    let all = if done.warnings.is_empty() { "all" } else { "the log is INCOMPLETE; the" };
+    let intact = if names_patient { "the newest" } else { "all" };
+    let all = if done.warnings.is_empty() { intact } else { "the log is INCOMPLETE; the" };
     say!(
         "{all} {} lookups recorded at this node are unmodified; the ledger confirms the lookups of {} days",
         done.checked,

@@ -107,7 +107,8 @@ async fn start(home: Home) -> anyhow::Result<Running> {
         let (home, config, key) = (home.clone(), config.clone(), secrets.site.clone());
         tokio::task::spawn_blocking(move || {
             let engine: Arc<dyn Engine> = Arc::new(databases::open_archive(&home, &key)?);
-            Archive::open(engine, &home.pixels(), SiteKey::new(*key), config)
+            let remotes = tessera_member::tiers::direct_remotes(&home, &config, &key);
+            Archive::open_with_remotes(engine, &home.pixels(), SiteKey::new(*key), config, Some(remotes))
         })
         .await??
     };
@@ -167,10 +168,17 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     member.site.start();
     supervisor.spawn("report filing", &node.operations, operations::file_reports);
     supervisor.spawn("device addresses", &node.registry, tessera_services::devices::Registry::refresh_addresses);
+    supervisor.spawn("device replay", &node.registry, tessera_services::devices::Registry::follow_replays);
+    supervisor.spawn("restriction mirror", &member.restrictions, tessera_member::restrictions::Mirror::run);
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
+    supervisor.spawn("eviction", member, tessera_member::tiers::run);
+    supervisor.spawn("cold prefetch", archive, tessera_archive::cold::run_prefetches);
+    supervisor.spawn("off-site copy", member, tessera_member::off_site::run);
+    supervisor.spawn("disk use", &node.backup_jobs, tessera_member::backup::jobs::Jobs::run);
     supervisor.spawn("database purge", member, tessera_member::purging::run);
+    supervisor.spawn("partner storage", member, tessera_member::hosting::expire);
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
     supervisor.spawn("address announcement", member, tessera_member::addresses::publish);

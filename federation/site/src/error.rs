@@ -34,6 +34,7 @@ use crate::features::policy::PolicyError;
 use crate::features::recognition::RecognitionError;
 use crate::features::registration::RegistrationError;
 use crate::features::reports::ReportError;
+use crate::features::retention::RetentionError;
 use crate::features::sensitivity::SensitivityError;
 use crate::patient_keys::KeyError;
 use crate::ports::ImageError;
@@ -91,6 +92,8 @@ pub enum SiteError {
     Order(#[from] OrderError),
     #[error(transparent)]
     Report(#[from] ReportError),
+    #[error(transparent)]
+    Retention(#[from] RetentionError),
 }
 
 /// A value in a request is invalid.
@@ -177,6 +180,7 @@ impl SiteError {
             Self::Consultation(error) => error.into(),
             Self::Order(error) => error.into(),
             Self::Report(error) => error.into(),
+            Self::Retention(error) => error.into(),
         }
     }
 
@@ -207,6 +211,7 @@ impl SiteError {
             ConsultationError::VARIANTS,
             OrderError::VARIANTS,
             ReportError::VARIANTS,
+            RetentionError::VARIANTS,
         ]
         .concat()
     }

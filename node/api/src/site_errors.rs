@@ -24,6 +24,7 @@ use tessera_site::{InputError, SiteError, StorageError};
 use tessera_storage::engine::EngineError;
 
 use crate::{Error, Kind};
+use tessera_site::features::retention::RetentionError;
 
 impl From<SiteError> for Error {
     fn from(cause: SiteError) -> Self {
@@ -102,6 +103,7 @@ fn kind_of(error: &SiteError) -> Kind {
         | E::Encounter(EncounterError::NotFound)
         | E::Identity(IdentityError::RowNotFound | IdentityError::NotMerged | IdentityError::StudyNotFound(..))
         | E::PeerReview(PeerReviewError::NotFound)
+        | E::Retention(RetentionError::NotFound(..))
         | E::Film(FilmError::NotFound | FilmError::StudyNotFound | FilmError::UnknownId)
         | E::Recognition(RecognitionError::EvidenceNotFound | RecognitionError::PromptNotFound)
         | E::Sensitivity(SensitivityError::RuleNotFound(..) | SensitivityError::StudyNotFound(..)) => Kind::NotFound,

@@ -49,6 +49,8 @@ pub struct StatusDone {
     pub receiving: u64,
     pub quarantined: u64,
     pub copies: u64,
+    #[serde(default)]
+    pub off_site: Vec<crate::off_site::OffSiteStatus>,
     pub peers: Vec<PeerShown>,
     /// Through which others reach this node, where the operator named some.
     #[serde(default)]

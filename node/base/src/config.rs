@@ -14,10 +14,12 @@ mod consultation;
 mod hl7;
 pub mod keys;
 mod monitoring;
+mod off_site;
 mod oidc;
 mod portal;
 mod role_map;
 mod text;
+mod tiers;
 mod transfers;
 
 use std::net::{IpAddr, SocketAddr};
@@ -36,9 +38,11 @@ pub use self::cds::{CdsClientConfig, CdsConfig};
 pub use self::consultation::ConsultationConfig;
 pub use self::hl7::{Hl7Config, Hl7SenderConfig};
 pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
+pub use self::off_site::OffSiteConfig;
 pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
 pub use self::portal::PortalConfig;
 pub use self::role_map::RoleMap;
+pub use self::tiers::TiersConfig;
 pub use self::transfers::TransfersConfig;
 use tessera_dicom::charset::{CharacterSet, CharacterSets};
 
@@ -104,6 +108,12 @@ pub struct Config {
     pub portal: Option<PortalConfig>,
     /// Scheduled backups. The section is optional.
     pub backup: Option<BackupConfig>,
+    /// Continuous, encrypted copies of the images and databases in other places. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub off_site: Vec<OffSiteConfig>,
+    /// Moving old images from this disk to the off-site copies.
+    #[serde(default)]
+    pub tiers: TiersConfig,
     /// Access to the Prometheus metrics. The section is optional.
     pub monitoring: Option<MonitoringConfig>,
     /// Export of the audit trail as IHE ATNA syslog over TLS. The section is optional. The messages identify patients.
@@ -356,11 +366,21 @@ pub struct ArchiveConfig {
     /// Interval between compaction steps, in milliseconds (at least 100). Each step checks one pack file and returns
     /// the space of deleted objects to the file system.
     pub compaction_interval_ms: u64,
+    /// Days within which the damage check must read all local images once (at least 1).
+    pub scrub_days: u32,
+    /// The fastest that the damage check reads in order to finish in time (at least 1000000).
+    pub scrub_bytes_per_second_max: u64,
 }
 
 impl Default for ArchiveConfig {
     fn default() -> Self {
-        Self { quiet_period_ms: 30_000, free_bytes_min: 2 * 1024 * 1024 * 1024, compaction_interval_ms: 60_000 }
+        Self {
+            quiet_period_ms: 30_000,
+            free_bytes_min: 2 * 1024 * 1024 * 1024,
+            compaction_interval_ms: 60_000,
+            scrub_days: 30,
+            scrub_bytes_per_second_max: 100_000_000,
+        }
     }
 }
 
@@ -429,6 +449,8 @@ impl Config {
     pub fn validate(&self) -> Result<(), ConfigError> {
         let invalid = |key, why: &str| Err(ConfigError::Invalid { key, why: why.into() });
         self.backup.as_ref().map_or(Ok(()), BackupConfig::validate)?;
+        OffSiteConfig::validate_all(&self.off_site)?;
+        self.tiers.validate(&self.off_site)?;
         if self.site.is_empty() {
             return invalid("site", "at least one site is required");
         }
@@ -477,6 +499,12 @@ impl Config {
         }
         if !(100..=86_400_000).contains(&self.archive.quiet_period_ms) {
             return invalid("archive.quiet_period_ms", "must be between 100 (for trials) and 86400000 (one day)");
+        }
+        if self.archive.scrub_days == 0 {
+            return invalid("archive.scrub_days", "must be at least 1");
+        }
+        if self.archive.scrub_bytes_per_second_max < 1_000_000 {
+            return invalid("archive.scrub_bytes_per_second_max", "must be at least 1000000");
         }
         if self.archive.compaction_interval_ms < 100 {
             return invalid("archive.compaction_interval_ms", "must be at least 100");

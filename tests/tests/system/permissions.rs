@@ -16,7 +16,7 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 27] = [
+const API: [(&str, &str); 28] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (
@@ -44,11 +44,11 @@ const API: [(&str, &str); 27] = [
     ),
     (
         "administrator",
-        "GET /status, GET /members, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
+        "GET /status, GET /members, GET /deliveries, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
          POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
          GET /hl7/messages, GET /hl7/messages/{id}, DELETE /hl7/messages/{id}, POST /hl7/messages/{id}/retry, \
-         GET /hl7/orders, \
+         GET /hl7/orders, GET /restrictions, POST /restrictions/confirm, POST /reports/algorithms, \
          POST /recognition/imports, POST /consultations/roster, GET /consultations/hosting, PUT /consultations/hosting",
     ),
     (
@@ -60,7 +60,7 @@ const API: [(&str, &str); 27] = [
     (
         "administrator",
         "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, \
-         GET /harvests, POST /harvests, POST /harvests/changes",
+         GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs",
     ),
     (IMAGES, "GET /destinations, POST /sends, GET /sends/{study}"),
     (
@@ -73,6 +73,11 @@ const API: [(&str, &str); 27] = [
          POST /consent-credentials/{id}/unlock",
     ),
     ("regulator administrator", "GET /statistics"),
+    (
+        AUDIT,
+        "GET /legal-holds, POST /legal-holds, POST /legal-holds/{id}/release, GET /deletion-plans, POST /deletion-plans, \
+         GET /deletion-plans/{id}/items, POST /deletion-plans/{id}/approval, POST /deletion-plans/{id}/cancellation",
+    ),
     ("token *", "GET /recognition/catalogue, GET /consultations/settings, GET /consultations/experts"),
     ("physician radiologist token", "POST /recognition/checks, POST /reports, POST /reports/withdrawals"),
     (
@@ -183,12 +188,16 @@ fn a_storage_fault_is_not_reported_as_the_clients_mistake() {
     let mut node = Node::init(&scratch, ALLIANCE[A]);
     node.start();
     let client = Client::new_user(&node, "admin", &["--role", "administrator"]);
-    let obstacle = node.directory.join("sensitivity.new");
+    let obstacle = node.directory.join("restrictions.complete.new");
     std::fs::create_dir_all(obstacle.join("file")).expect("a writable directory");
     let rule = json!({"name": "hiv", "description": ["HIV"], "visibility": "hidden"});
     let reply = client.post("/api/v1/sensitivity-rules", &rule);
     assert_eq!(reply.status, 500, "{}", reply.text);
-    assert!(reply.text.contains("was not saved") && !reply.text.contains("sensitivity.new"), "{}", reply.text);
+    assert!(
+        reply.text.contains("was not saved") && !reply.text.contains("restrictions.complete.new"),
+        "{}",
+        reply.text
+    );
     let mistake =
         client.post("/api/v1/quarantine/decisions", &json!({"items": ["x"], "release": true, "reason": "checked"}));
     assert_eq!((mistake.status, mistake.code().as_str()), (422, "request.failed"));

@@ -13,6 +13,7 @@ use crate::features::messages::{Inbox, Messages};
 use crate::features::peer_review::PeerReview;
 use crate::features::recalls::{RecallNotices, Recalls};
 use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, StudyChanges};
+use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::Registrations;
 use crate::store::Prefix;
 
@@ -157,6 +158,7 @@ impl ExchangeServices {
             runtime: base.ports.runtime.clone(),
         });
         let writer = CaseWriter {
+            ledger: base.ledger.clone(),
             notices: Backlog::new(base.store.clone(), Prefix::Notices, false),
             filings: Backlog::new(base.store.clone(), Prefix::Filings, true),
             book: base.consultations.clone(),
@@ -195,13 +197,17 @@ impl ExchangeServices {
         let (origins, catalogue) = (disclosure.origins.clone(), base.catalogue.clone());
         let (store, clock) = (base.store.clone(), base.clock.clone());
         let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
+        let reconciliation = Reconciliation::new(base, &consultations, &peer_review, &recalls);
         let inbox = Inbox {
+            reconciliation: reconciliation.clone(),
             config: base.config.clone(),
             handlers: vec![
                 (Topic::PEER_REVIEW, peer_review.clone()),
                 (Topic::CONSULTATION, consultations.clone()),
                 (Topic::ATTACHMENT, consultations.clone()),
                 (Topic::RECALL, recall_notices.clone()),
+                (Topic::RESTORED, reconciliation.clone()),
+                (Topic::RETURNED, reconciliation),
             ],
             store: base.store.clone(),
             ledger: base.ledger.clone(),

@@ -55,6 +55,7 @@ impl FeedServices {
             identity: IdentityFeed { input, crosswalk: identity.crosswalk.clone(), merges: merges.clone(), audit },
             merges,
             follow_up: Arc::new(OrderFollowUp {
+                images: base.ports.images.clone(),
                 orders,
                 checks,
                 changes: recognition.changes.clone(),

@@ -4,6 +4,7 @@ mod access_wiring;
 mod clinical_wiring;
 mod feed_wiring;
 mod film_wiring;
+mod restriction_wiring;
 mod wiring;
 
 use std::sync::Arc;
@@ -36,8 +37,10 @@ use crate::features::orders::Orders;
 use crate::features::peer_review::PeerReview;
 use crate::features::recalls::Recalls;
 use crate::features::recognition::Alerts;
+use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
 use crate::features::reports::Reports;
+use crate::features::retention::Retention;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
 use crate::features::transfers::Queue;
@@ -92,6 +95,7 @@ pub struct Site {
     pub feeds: FeedServices,
     pub orders: Arc<Orders>,
     pub reports: Arc<Reports>,
+    pub retention: Arc<Retention>,
     pub transfer_queue: Arc<Queue>,
     pub activity: Arc<Activity>,
     pub history: Arc<History>,
@@ -119,6 +123,7 @@ impl Site {
         let quality = QualityServices::new(&base, &registrations, &users);
         let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);
         let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality)?;
+        users.audit.upgrade_views(&exchange.consultations.book)?;
         let activity = Arc::new(Activity::open(store.clone(), ledger.clone(), ports.runtime.clone())?);
         let history = Arc::new(History {
             classifier: base.classifier.clone(),
@@ -163,6 +168,7 @@ impl Site {
         ));
         Ok(Self {
             supervisor: Supervisor::new(ports.runtime.clone()),
+            retention: Retention::new(&exchange.consultations, &feeds.follow_up.orders),
             reports: Reports::new(&users.audit, &base.changes, &base.ports.images),
             base,
             identity,
@@ -192,6 +198,7 @@ impl Site {
         // Revocations depend on these two, so the node must not go on disclosing without them.
         supervisor.spawn_critical("outbox", self.submitter.clone().run());
         supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
+        supervisor.spawn("restriction journal", &self.restrictions(), crate::features::restrictions::Restrictions::run);
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
         supervisor.spawn("transfer queue", &self.transfer_queue, Queue::run);
         if self.base.ledger.is_observer() {
@@ -203,10 +210,13 @@ impl Site {
             supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
             supervisor.spawn("identity doubt", &self.identity.reconciler, Reconciler::watch_doubts);
+            supervisor.spawn("retention", &self.retention, Retention::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             let consultations = &self.exchange.consultations;
             consultations.queue.get_or_init(|| Arc::<Queue>::downgrade(&self.transfer_queue));
+            supervisor.spawn("reconciliation", &self.exchange.inbox.reconciliation, Reconciliation::run);
+            supervisor.spawn("consultation delivery", consultations, Consultations::run_deliveries);
             supervisor.spawn("consultation deadline", consultations, Consultations::run_deadlines);
             supervisor.spawn("consultation routing", consultations, Consultations::run_routing);
             supervisor.spawn("consultation access", consultations, Consultations::run_access);
@@ -218,6 +228,7 @@ impl Site {
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
         supervisor.spawn("identity scan", &self.identity.reconciler, Reconciler::run_scan);
         supervisor.spawn("resend hold", &self.identity.reconciler, Reconciler::watch_holds);
+        supervisor.spawn("audit index", &self.users.audit, crate::features::audit::Audit::run_indexing);
         supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
         supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
         supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);

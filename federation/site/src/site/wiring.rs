@@ -51,6 +51,8 @@ impl Base {
     pub(super) fn open(setup: &SiteSetup) -> Result<Self> {
         let (config, catalogue) = (Arc::new(setup.config.clone()), setup.catalogue.clone());
         let (store, ports) = (setup.store.clone(), setup.ports.clone());
+        store.open_journal(&ports.runtime)?;
+        catalogue.journal.get_or_init(|| store.clone());
         let clock =
             Arc::new(Clock { state: setup.clock.clone(), runtime: ports.runtime.clone(), store: store.clone() });
         let ledger = Arc::new(Ledger::new(setup.replica.clone(), setup.node, setup.role, setup.domain.clone()));

@@ -208,6 +208,60 @@ pub enum Prefix {
     RecallNotices = 154,
     /// A reporting system's messages, by study and patient.
     ReportFeed = 165,
+    /// Message ID: a message that its recipient has rejected.
+    RejectedMessages = 202,
+    /// Message ID: a recall that is sent again if its recipient is restored.
+    DeliveredRecalls = 203,
+    /// The sites that were asked after the latest restore.
+    AwaitedSites = 204,
+    /// Two sites: the request of a restored one that is being answered.
+    OwedAnswers = 205,
+    /// Two sites: the parts of a case's log that have come back so far.
+    ReturnedLogs = 206,
+    /// Case ID: the logs that a restored owner has replaced.
+    CaseBranches = 207,
+    /// Assignment ID: only the reviewer's site vouches for it.
+    UnconfirmedReviews = 208,
+    /// Disclosure ID: what the requester returns to a restored holder.
+    ReceivedDisclosures = 209,
+    /// Subject: its newest entry in the restriction journal.
+    Restrictions = 190,
+    /// Entry: itself, until it is in a file.
+    UnfiledRestrictions = 191,
+    /// Entry: itself, until it is queued for the ledger.
+    UnpublishedRestrictions = 192,
+    /// Subject: itself, until its replayed entry is in force.
+    UnappliedRestrictions = 193,
+    /// Subject: itself, until the command of its replayed entry is queued again.
+    UnsubmittedRestrictions = 194,
+    /// The latest restore, the number of the journal's files, and that older restrictions were journalled.
+    RestrictionState = 195,
+    /// How far the journal's copy in the ledger was read and written.
+    RestrictionLedger = 196,
+    /// Study UID: whose it was when release 0.2 showed it to an expert. Without a name: that these were stored.
+    ViewedPatients = 180,
+    /// Legal hold: itself, with its release.
+    LegalHolds = 181,
+    /// A study, a case or an evidence copy: when it was deleted.
+    Deletions = 182,
+    /// Deletion plan: itself, with its approvals and progress.
+    DeletionPlans = 183,
+    /// Deletion plan: what it lists.
+    PlannedItems = 184,
+    /// Identifier and whether as an inpatient: the time of the patient's last visit.
+    LastVisits = 185,
+    /// An index's prefix: how far it covers the records of earlier releases.
+    IndexProgress = 220,
+    /// Index of audit records by patient, user and site.
+    AuditIndex = 221,
+    /// Index of disclosures by patient, user and site.
+    DisclosureIndex = 222,
+    /// Index of crosswalk rows by identifier, and of the defective and merging ones.
+    CrosswalkIndex = 223,
+    /// Index of assessed studies by description and procedure code.
+    StudiesByText = 224,
+    /// A text whose mapping has changed: how far its studies were mapped again.
+    Remappings = 225,
 }
 
 impl Prefix {
@@ -217,6 +271,7 @@ impl Prefix {
         match self {
             Self::PatientKeys
             | Self::KeysEvaluated
+            | Self::RestrictionLedger
             | Self::KeysSpent
             | Self::Registrations
             | Self::Manifests
@@ -244,13 +299,38 @@ impl Prefix {
             | Self::AssessmentScan
             | Self::AcceptedRecords
             | Self::QueuedMessages
+            | Self::RejectedMessages
+            | Self::DeliveredRecalls
+            | Self::AwaitedSites
+            | Self::OwedAnswers
+            | Self::ReturnedLogs
+            | Self::CaseBranches
+            | Self::ReceivedDisclosures
             | Self::MessageBodies
             | Self::Transfers
             | Self::WatchedDisclosures
             | Self::CopyRecalls
             | Self::Withdrawals => true,
             Self::Crosswalk
+            | Self::Restrictions
+            | Self::UnfiledRestrictions
+            | Self::UnpublishedRestrictions
+            | Self::UnappliedRestrictions
+            | Self::UnsubmittedRestrictions
+            | Self::RestrictionState
             | Self::ReportFeed
+            | Self::ViewedPatients
+            | Self::LegalHolds
+            | Self::Deletions
+            | Self::DeletionPlans
+            | Self::PlannedItems
+            | Self::LastVisits
+            | Self::IndexProgress
+            | Self::AuditIndex
+            | Self::DisclosureIndex
+            | Self::CrosswalkIndex
+            | Self::StudiesByText
+            | Self::Remappings
             | Self::Clock
             | Self::Budgets
             | Self::Disclosures
@@ -286,6 +366,7 @@ impl Prefix {
             | Self::OpenAlerts
             | Self::ReceivedMessages
             | Self::Assignments
+            | Self::UnconfirmedReviews
             | Self::Consultations
             | Self::ActiveConsultations
             | Self::ConsultationLists

@@ -10,13 +10,17 @@ mod harvest;
 mod membership;
 mod merges;
 mod messages;
+mod partners;
 mod patients;
 mod reports;
+mod restrictions;
+mod retention;
 #[cfg(test)]
 mod retention_tests;
 mod review;
 mod statistics;
 mod status;
+mod storage;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -29,6 +33,7 @@ use tessera_archive::access::Access;
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_member::Member;
+use tessera_member::backup::jobs::Jobs;
 use tessera_site::Site;
 
 pub use self::context::{Context, operations};
@@ -55,6 +60,7 @@ pub struct Node {
     pub hl7: Arc<hl7::Gateway>,
     pub audit_export: Arc<audit_export::Progress>,
     pub films: Arc<Desk>,
+    pub backup_jobs: Arc<Jobs>,
 }
 
 impl Node {
@@ -73,6 +79,7 @@ impl Node {
             sends: Sends::new(site.clone(), archive.devices().clone(), registry.clone()),
             harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
+            backup_jobs: Jobs::open(member.clone()),
             films: Arc::new(Desk::new(config.portal.clone(), site.clone())),
             config,
             home,

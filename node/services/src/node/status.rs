@@ -62,6 +62,7 @@ impl Node {
             receiving,
             quarantined: totals.quarantined + totals.variants,
             copies: copies::complete(engine)?,
+            off_site: tessera_member::off_site::status(&self.member),
             peers: self.member.peers_shown()?,
             relays: self.member.relays_shown()?,
             carried: self.member.carried_shown(),
@@ -96,6 +97,9 @@ impl Node {
             full.map(|it| format!("{it}; the reserve is set by [archive] free_bytes_min. Reads continue")),
         );
         warnings.add("damage", self.archive.damage_sentences()?);
+        warnings.add("key-file", tessera_member::backup::keys::warning(&self.home, &self.member.secrets.site));
+        warnings.add("scrub", self.archive.scrub_warning());
+        warnings.add("tiers", self.archive.cold().warnings());
         warnings.add("core", self.member.seat_warning()?);
         warnings.add("core", self.member.voters.warnings(&self.member)?);
         warnings.add("records", operations.statistics_warning());
@@ -105,6 +109,7 @@ impl Node {
         warnings.add("access", operations.access_warnings()?);
         warnings.add("recognition", operations.recognition_warnings()?);
         warnings.add("consultation", operations.consultation_warnings());
+        warnings.add("delivery", operations.delivery_warnings()?);
         warnings.add("harvest", self.harvests.warnings()?);
         warnings.add("transfer", crate::transfers::warning(&self.site));
         warnings.add("portal", self.films.warning());
@@ -118,9 +123,13 @@ impl Node {
         warnings.add("address", self.member.address_warning()?);
         warnings.add("divergence", self.member.divergence_warnings());
         warnings.add("peer_fault", self.member.peer_fault_warnings()?);
+        warnings.add("restore_unconfirmed", self.unconfirmed_restore_warning());
+        warnings.add("restrictions_uncopied", self.uncopied_restrictions_warning()?);
         warnings.add("restore", operations.restore_warning()?);
         warnings.add("records", operations.unreadable_warning()?);
         warnings.add("backup", tessera_member::backup::schedule::warning(&self.home));
+        warnings.add("disk", tessera_member::hosting::warnings(&self.member));
+        warnings.add("off_site", tessera_member::off_site::warnings(&self.member));
         warnings.add("worker", operations.worker_warnings());
         warnings.add("audit_export", self.audit_export.warning(&self.member)?);
         Ok(warnings)

@@ -11,6 +11,7 @@ mod consent_desk;
 mod consultation;
 mod contracts;
 mod crosswalk;
+mod delivery;
 mod encounters;
 mod errors;
 mod history;

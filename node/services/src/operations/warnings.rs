@@ -61,7 +61,7 @@ impl Operations {
     pub fn identity_warning(&self) -> anyhow::Result<Option<String>> {
         let open = self.site.identity.review.open_reviews()?;
         let kinds = [
-            (open.resends, "studies resent under another patient ID"),
+            (open.resends, "studies resent under another patient ID or left by an undone merge"),
             (open.conflicts, "studies whose patient data conflict"),
             (open.invalid_identifiers, "crosswalk rows with invalid identifiers"),
         ];

@@ -33,6 +33,7 @@ fn a_federation_of_release_8905e2b_opens_and_answers_compatibly() {
     assert_compatible(&fixture.answers["stored"], &observation::resume(&mut federation, &fixture.inputs));
     wrong_links::are_repaired(&federation);
     activates_protocol_2(&federation);
+    activates_protocol_3(&federation, &[A, B]);
     federation.nodes.iter_mut().filter(|node| node.is_running()).for_each(|node| node.kill());
     assert!(!shows_a_name(&federation), "the migration left a name in clear");
     drop(federation);
@@ -57,6 +58,19 @@ fn activates_protocol_2(federation: &Federation) {
     federation.settle();
     a.run(&["policy", "show", "access-settings"]).success().says("encounter_access = false");
     a.run(&["policy", "set", "--encounter-access", "true"]).success().says("needs 1 more");
+    let states = federation.settle();
+    assert!(states.iter().all(|status| status["state_digest"] == states[A]["state_digest"]));
+}
+
+fn activates_protocol_3(federation: &Federation, quorum: &[usize]) {
+    let a = &federation.nodes[A];
+    a.run(&["sensitive", "add-rule", "新规则", "--description", "遗传", "--visibility", "hidden"]).success();
+    for approver in quorum {
+        assert_eq!(tessera_tests::entries_of(&federation.settle()[A], "journal entry"), 0);
+        assert_eq!(a.ask(&["members"])["protocol"], 2, "only the operators activate it");
+        federation.nodes[*approver].run(&["protocol", "3"]).success();
+    }
+    a.await_status("the earlier restrictions in the ledger", |it| tessera_tests::entries_of(it, "journal entry") > 0);
     let states = federation.settle();
     assert!(states.iter().all(|status| status["state_digest"] == states[A]["state_digest"]));
 }
@@ -98,6 +112,9 @@ fn a_federation_of_release_35aa1ad_and_its_backups_open_and_answer_compatibly() 
     assert_compatible_with_35aa1ad(scripted::PROSE, &fixture.answers["stored"], &stored);
     let restored = scripted::run(fixture.unpack(), "restore.txt");
     assert_compatible_with_35aa1ad(scripted::PROSE, &fixture.answers["restored"], &restored);
+    let mut federation = fixture.unpack_in_place();
+    federation.nodes.iter_mut().for_each(Node::start);
+    activates_protocol_3(&federation, &[A]);
 }
 
 #[test]

@@ -22,11 +22,19 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         // Evidence, which no correction changes.
         Disclosures | DisclosureGrounds | DisclosedPatients | PendingReceipts | SignedReceipts | Lookups | LookupHead
         | StudyAccesses | UnreviewedCases | ReviewedCases => &[],
+        ViewedPatients | LegalHolds | Deletions | DeletionPlans | PlannedItems | LastVisits => &[],
         // The facts that grounds are compared with.
         Grounds | Doubts | Registrations | Manifests | Crosswalk | Links | Consents | Codes | LocalRevocations
         | PendingConsents | Erasures | ConfirmedIdentifiers | FormerIdentifiers | SamePerson | IdentityReview
         | Withdrawals | Accounts | Tokens | ExternalAccounts | SensitivityRules | SensitivityOverrides | Encounters
         | Assessments | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
+        // Indexes, which only lead to other records.
+        IndexProgress | AuditIndex | DisclosureIndex | CrosswalkIndex | StudiesByText | Remappings => &[],
+        // The journal of those facts.
+        Restrictions | UnfiledRestrictions | UnpublishedRestrictions | UnappliedRestrictions | UnsubmittedRestrictions
+        | RestrictionState | RestrictionLedger => &[],
+        // Kept for reconciliation, and shown to nobody.
+        RejectedMessages | DeliveredRecalls | AwaitedSites | OwedAnswers | ReturnedLogs | CaseBranches | UnconfirmedReviews | ReceivedDisclosures => &[],
         // Keys, settings, counts, queues and progress, which open nothing to anybody.
         PatientKeys | Clock | Budgets | Voter | PendingRegistrations | MissingRegistrations | OwnEntryScan
         | Federation | RevocationTimes | Statistics | RejectedRegistrations | LinkRetries | PendingUnlinks
