@@ -497,18 +497,7 @@ impl Config {
         if !(Timing::DEFAULT_ROUND_TRIP_MS..=1_000).contains(&self.core.round_trip_ms) {
             return invalid("core.round_trip_ms", "must be between 100 and 1000");
         }
-        if !(100..=86_400_000).contains(&self.archive.quiet_period_ms) {
-            return invalid("archive.quiet_period_ms", "must be between 100 (for trials) and 86400000 (one day)");
-        }
-        if self.archive.scrub_days == 0 {
-            return invalid("archive.scrub_days", "must be at least 1");
-        }
-        if self.archive.scrub_bytes_per_second_max < 1_000_000 {
-            return invalid("archive.scrub_bytes_per_second_max", "must be at least 1000000");
-        }
-        if self.archive.compaction_interval_ms < 100 {
-            return invalid("archive.compaction_interval_ms", "must be at least 100");
-        }
+        self.validate_archive()?;
         if self.ledger.newest_entries < BUNDLE {
             return invalid("ledger.newest_entries", "must be at least 256");
         }
@@ -531,6 +520,23 @@ impl Config {
         self.cds.as_ref().map_or(Ok(()), |cds| cds.validate(self))?;
         self.hl7.as_ref().map_or(Ok(()), |hl7| hl7.validate(self))?;
         self.oidc.as_ref().map_or(Ok(()), |oidc| oidc.validate(self))
+    }
+
+    fn validate_archive(&self) -> Result<(), ConfigError> {
+        let invalid = |key, why: &str| Err(ConfigError::Invalid { key, why: why.into() });
+        if !(100..=86_400_000).contains(&self.archive.quiet_period_ms) {
+            return invalid("archive.quiet_period_ms", "must be between 100 (for trials) and 86400000 (one day)");
+        }
+        if self.archive.scrub_days == 0 {
+            return invalid("archive.scrub_days", "must be at least 1");
+        }
+        if self.archive.scrub_bytes_per_second_max < 1_000_000 {
+            return invalid("archive.scrub_bytes_per_second_max", "must be at least 1000000");
+        }
+        if self.archive.compaction_interval_ms < 100 {
+            return invalid("archive.compaction_interval_ms", "must be at least 100");
+        }
+        Ok(())
     }
 
     pub fn default_site(&self) -> &SiteConfig {

@@ -105,6 +105,16 @@ pub struct Site {
     pub supervisor: Arc<Supervisor>,
 }
 
+fn contracts(Base { config, commands, ledger, clock, ports, .. }: &Base) -> Arc<Contracts> {
+    Arc::new(Contracts {
+        config: config.clone(),
+        commands: commands.clone(),
+        ledger: ledger.clone(),
+        clock: clock.clone(),
+        runtime: ports.runtime.clone(),
+    })
+}
+
 impl Site {
     /// Constructs the services. Call [`Self::ledger_advanced`] once, and then [`Self::start`].
     pub fn open(setup: SiteSetup) -> Result<Self> {
@@ -143,13 +153,7 @@ impl Site {
         });
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
-        let contracts = Arc::new(Contracts {
-            config: config.clone(),
-            commands: commands.clone(),
-            ledger: ledger.clone(),
-            clock: clock.clone(),
-            runtime: ports.runtime.clone(),
-        });
+        let contracts = contracts(&base);
         let statistics =
             Arc::new(Statistics::open(store.clone(), ledger.clone(), setup.sealing, ports.runtime.clone())?);
         let mut handlers: Vec<Arc<dyn OutcomeHandler>> = vec![
