@@ -93,7 +93,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Bench(bench) => tessera_tools::bench::run(bench).await,
         Command::Status(options) => status(options).await,
         Command::Doctor(options) => doctor::run(options).await,
-        Command::RebuildArchive(dir) => tessera_member::databases::rebuild_archive(&dir),
+        Command::RebuildArchive(dir) => repair::rebuild_archive(&dir),
         Command::Repair(options) => repair::repair(options).await,
         Command::Backup(options) => backup::backup(options).await,
         Command::Restore(options) => backup::restore(options).await,

@@ -23,6 +23,8 @@ pub const AFTER_RESTORE: &str = "Disclosures, films and the registration of earl
 const COMPLETE: &str = "restrictions.complete";
 /// Exists from a restore or rebuild until the database has recorded it.
 const RESTORED: &str = "restored";
+/// Changes at each restore and rebuild.
+pub(crate) const GENERATION: &str = "archive/generation";
 /// How long a restriction's acknowledgement waits for the mirror, which may be on a share that hangs.
 const MIRROR_WAIT: Duration = Duration::from_secs(2);
 const MIRROR_INTERVAL: Duration = Duration::from_secs(5);
@@ -74,6 +76,7 @@ pub fn mark_restored(home: &Home) -> anyhow::Result<()> {
 
 /// The database is new, and the journal's files are the original ones.
 pub fn mark_rebuilt(home: &Home) -> anyhow::Result<()> {
+    replace(&home.root().join(GENERATION), tessera_base::time::now_ms().to_string().as_bytes(), 0o600)?;
     Ok(replace(&home.root().join(RESTORED), b"", 0o600)?)
 }
 

@@ -1,4 +1,4 @@
-//! `tessera repair`.
+//! `tessera repair` and `tessera rebuild-archive`.
 
 use anyhow::ensure;
 use tessera_api::client;
@@ -26,6 +26,11 @@ pub async fn repair(options: cli::Repair) -> anyhow::Result<()> {
     ensure!(done.sources > 0 || (is_healed && !is_named), "no backup could be opened: name one with --from");
     ensure!(is_healed, "{} packs are still damaged: try another backup, or send the studies again", done.damaged_packs);
     Ok(())
+}
+
+pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
+    tessera_member::databases::rebuild_archive(options)?;
+    tessera_member::off_site::record_rebuild(&Home::new(&options.dir))
 }
 
 fn print(done: &RepairDone) {

@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use tessera_tests::{A, ALLIANCE, Client, Node, Scratch, flip, small_objects, warns};
+use tessera_tests::{A, ALLIANCE, Client, Node, Scratch, flip, large_object, largest, small_objects, warns};
+
+use crate::off_site::{add_section, await_copy};
 
 const DAMAGED: &str = "disk is damaged";
 
@@ -70,6 +72,35 @@ fn backups_keep_the_last_good_copy_of_lost_images_and_repair_heals_them() {
     node.run(&["repair", "--from", &to]).success().says("Healed 1 objects");
     node.run(&["backup", "--to", &other]).success();
     node.run(&["restore", "--from", &other, "--drill"]).success();
+}
+
+#[test]
+fn images_that_a_rebuilt_database_never_saw_keep_their_last_backup_and_snapshot() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    let [nas, to] = ["nas", "backup"].map(|it| scratch.path().join(it).display().to_string());
+    add_section(&node, &format!("[[off_site]]\nname = 'nas'\ndirectory = '{nas}'\ninterval_ms = 200\n"));
+    node.start();
+    node.send(&[large_object(&scratch.path().join("large.dcm"), 1, 5, "P1", "SITEA")]);
+    let backup = ["backup", "--to", &to, "--keep", "1"];
+    let snapshots = || tessera_tests::files_below(&scratch.path().join("backup/snapshots")).len();
+    node.run(&backup).success();
+    await_copy(&node);
+    for loses_pack in [false, true] {
+        node.kill();
+        if loses_pack {
+            fs::remove_file(largest(&node.directory, ".pack").0).expect("lost");
+        }
+        fs::remove_dir_all(node.directory.join("archive/db")).expect("lost");
+        node.run(&["rebuild-archive"]).success();
+        node.start();
+        assert!(warns(&await_copy(&node), "preserves the snapshot"));
+        node.run(&backup).success();
+        assert_eq!(snapshots(), 1 + usize::from(loses_pack));
+    }
+    node.run(&backup).says("may hold images that the node lacks");
+    assert_eq!(snapshots(), 2);
+    node.run(&["restore", "--from", &to, "--backup", "2", "--drill"]).success().says("1 objects");
 }
 
 #[test]

@@ -20,7 +20,7 @@ use super::packs::{self, Checked, Earlier};
 use super::repository::{Passphrase, Repository};
 use super::snapshot::{Chunk, ChunkId, File, Snapshot};
 use super::source::{self, Checkpointing, SourceFile};
-use super::{keys, workers};
+use super::{keys, pruning, workers};
 use crate::founding::installed;
 
 const TAIL_BYTES: u64 = 64 * 1024;
@@ -97,8 +97,7 @@ pub fn run(
     let (name, files, bytes) = (repository.write_snapshot(&snapshot)?, snapshot.files.len(), snapshot.bytes());
     drop(snapshot);
     // Older backups may hold the last good copy of the keys.
-    let pruned = target.keep.filter(|_| key_problem.is_none()).map_or(Ok(0), |keep| repository.prune(keep));
-    let pruned = pruned.context("the backup is complete, but older ones could not be deleted");
+    let pruned = target.keep.filter(|_| key_problem.is_none()).map_or(Ok(0), |keep| pruning::prune(&repository, keep));
     let (prune_failure, pruned) = (pruned.as_ref().err().map(tessera_base::say::whole), pruned.unwrap_or(0));
     let (encrypted, problems) = (repository.is_encrypted(), key_problem.into_iter().chain(report.problems()).collect());
     Ok(Created { name, encrypted, files, bytes, written_bytes, pruned, prune_failure, evicted_bytes, problems })

@@ -11,6 +11,7 @@ pub mod journal;
 pub mod keys;
 pub mod manifest;
 pub(crate) mod packs;
+mod pruning;
 pub mod report;
 pub mod repository;
 pub mod restore;

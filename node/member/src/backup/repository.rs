@@ -344,16 +344,16 @@ impl Repository {
         Ok(name)
     }
 
-    /// Deletes all but the newest `keep` snapshots, and the chunks that none of those needs. Returns how many.
-    /// Deletes nothing if one of the newest is damaged.
-    pub fn prune(&self, keep: usize) -> anyhow::Result<usize> {
+    /// Deletes all but the newest `keep` snapshots and the `spared` ones, and the chunks that none of those needs.
+    /// Returns how many. Deletes nothing if one of the newest is damaged.
+    pub fn prune(&self, keep: usize, spared: &BTreeSet<String>) -> anyhow::Result<usize> {
         let names = self.snapshots()?;
         let (old, kept) = names.split_at(names.len().saturating_sub(keep));
-        let mut needed = BTreeSet::new();
-        for name in kept {
+        let (old, mut needed) = (Vec::from_iter(old.iter().filter(|name| !spared.contains(*name))), BTreeSet::new());
+        for name in kept.iter().chain(spared) {
             needed.extend(self.read_snapshot(name)?.files.iter().flat_map(|file| &file.chunks).map(|chunk| chunk.id));
         }
-        for name in old {
+        for name in &old {
             tessera_base::home::remove_if_there(&self.root.join(SNAPSHOTS).join(name))?;
         }
         for group in names_in(&self.root.join(CHUNKS))? {

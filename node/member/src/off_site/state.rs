@@ -119,6 +119,14 @@ pub fn record_restore(home: &Home, name: &str, snapshot: &str) -> anyhow::Result
     Folder::of(home, name).save(&State { heads: vec![snapshot.to_owned()], ..State::default() })
 }
 
+/// Has each copy preserve its newest snapshot, with the lost database and any pack that the new one never sees.
+pub fn record_rebuild(home: &Home) -> anyhow::Result<()> {
+    names_in(&home.root().join("off-site"))?.iter().try_for_each(|name| {
+        let folder = Folder::of(home, name);
+        folder.save(&State { heads: Vec::new(), ..folder.load() })
+    })
+}
+
 /// Has the worker read the whole copy back and replace what is damaged.
 pub fn request_check(home: &Home, name: &str) -> anyhow::Result<()> {
     Folder::of(home, name).write(CHECK_REQUEST, b"")
