@@ -12,6 +12,7 @@ impl Site {
             sensitivity: self.access.sensitivity.clone(),
             erasure: self.registration.erasure.clone(),
             recorder: self.consent.recorder.clone(),
+            encounters: self.base.encounters.clone(),
             merges: self.feeds.merges.clone(),
             audit: self.users.audit.clone(),
             commands: self.base.commands.clone(),

@@ -224,6 +224,8 @@ pub enum Prefix {
     UnconfirmedReviews = 208,
     /// Disclosure ID: what the requester returns to a restored holder.
     ReceivedDisclosures = 209,
+    /// Disclosure ID: the request, unsigned, as its requester returned it after a restore.
+    ReturnedDisclosures = 210,
     /// Subject: its newest entry in the restriction journal.
     Restrictions = 190,
     /// Entry: itself, until it is in a file.
@@ -306,6 +308,7 @@ impl Prefix {
             | Self::ReturnedLogs
             | Self::CaseBranches
             | Self::ReceivedDisclosures
+            | Self::ReturnedDisclosures
             | Self::MessageBodies
             | Self::Transfers
             | Self::WatchedDisclosures

@@ -20,6 +20,7 @@ const SENTENCES: Entry[] = [
   ['identity decisions', '身份核对记录'],
   ['legal holds', '封存列表'],
   ['deletion plan', '销毁清单'],
+  ['sent before the restore', '恢复备份前已发送（据调阅医院的记录补录）'],
   ['only the reports were sent', '仅调阅报告，未传输影像'],
   ['the link is not in force', '链接已失效'],
   ['the working copy cannot be shown', '调阅副本已不可查看'],

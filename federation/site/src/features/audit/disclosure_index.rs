@@ -6,11 +6,12 @@ use std::time::Duration;
 use serde::Serialize;
 use tessera_consensus::SiteId;
 use tessera_federation::DisclosureId;
-use tessera_federation::retrieve::wire::v1::{RetrievalRequest, SignedRequest};
+use tessera_federation::retrieve::wire::v1::{Challenge, RetrievalRequest, SignedRequest};
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::{Audit, Disclosed};
+use super::{Action, Audit, Disclosed};
+use crate::catalogue::{self, LocalPatient};
 use crate::retry::{Backoff, ROUND_PAUSE};
 use crate::store::{Entry, Index, NameHash, Prefix};
 use crate::{Caller, Result};
@@ -44,6 +45,36 @@ impl Audit {
         self.store.put(batch, Prefix::Disclosures, id.as_bytes(), signed);
         self.index_disclosure(batch, record, &signed.request, patient);
         Ok(())
+    }
+
+    /// Lists a disclosure again that a restore has lost, under the patient ID that its requester saw, if it saw one.
+    pub(crate) fn put_returned(&self, id: DisclosureId, request: &RetrievalRequest, seen_id: &str) -> Result<()> {
+        if self.store.get::<RetrievalRequest>(Prefix::ReturnedDisclosures, id.as_bytes())?.is_some() {
+            return Ok(());
+        }
+        // The challenge is lost. Here it only names the request's other records.
+        let challenge = Challenge::from_bytes(blake3::hash(id.as_bytes()).into());
+        let (request, mut batch) = (RetrievalRequest { challenge, ..request.clone() }, Batch::new());
+        let (site, uid) = (&request.study.site, request.study.study_uid.as_str());
+        let usual = self.config.sites.iter().find(|it| it.id == *site).map_or("", |it| it.issuer.as_str());
+        let patient = match catalogue::study(self.catalogue.view(), uid)? {
+            Some(study) if seen_id.is_empty() || seen_id == study.description.patient_id => self.of_study(&study),
+            Some(moved) => self.of_filed(site, uid, &LocalPatient::of(&moved.patient.issuer, seen_id))?,
+            None => self.of_filed(site, uid, &LocalPatient::of(usual, seen_id))?,
+        };
+        self.store.put(&mut batch, Prefix::ReturnedDisclosures, id.as_bytes(), &request);
+        self.index_disclosure(&mut batch, self.store.vault().name_hash(id.as_bytes()), &request, patient);
+        self.store.submit(batch)?;
+        self.submit_sent(&request, Action::Disclosed, "sent before the restore")
+    }
+
+    fn requests_at(&self, record: NameHash) -> Result<Vec<RetrievalRequest>> {
+        let (vault, engine) = (self.store.vault(), &**self.store.engine());
+        let signed: Vec<SignedRequest> = vault.by_name_hash(engine, Prefix::Disclosures, record)?;
+        match signed.is_empty() {
+            true => Ok(vault.by_name_hash(engine, Prefix::ReturnedDisclosures, record)?),
+            false => Ok(signed.into_iter().map(|it| it.request).collect()),
+        }
     }
 
     fn index_disclosure(
@@ -128,11 +159,9 @@ impl Audit {
             (None, None) => vec![Term::All],
         };
         while self.index_old_disclosures()? {}
-        let (vault, mut found) = (self.store.vault(), Vec::new());
+        let mut found = Vec::new();
         for entry in self.disclosure_index().entries(terms, 0) {
-            let stored: Vec<SignedRequest> =
-                vault.by_name_hash(&**self.store.engine(), Prefix::Disclosures, entry? as NameHash)?;
-            for SignedRequest { request, .. } in stored {
+            for request in self.requests_at(entry? as NameHash)? {
                 if !caller.may_see(request.study.site.as_str())
                     || user.as_ref().is_some_and(|it| *it != user_of(&request))
                 {

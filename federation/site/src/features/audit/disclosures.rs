@@ -25,7 +25,7 @@ pub struct Disclosed {
     pub requester: SiteId,
     pub user: UserAssertion,
     pub purpose: Purpose,
-    /// `None` for a disclosure by release 8905e2b.
+    /// `None` for a disclosure by release 8905e2b, and for one that came back after a restore.
     pub grounds: Option<Grounds>,
 }
 
@@ -73,7 +73,7 @@ impl Audit {
         Ok(())
     }
 
-    fn submit_sent(&self, request: &RetrievalRequest, action: Action, what: &str) -> Result<()> {
+    pub(super) fn submit_sent(&self, request: &RetrievalRequest, action: Action, what: &str) -> Result<()> {
         let (site, study) = (request.study.site.clone(), Some(request.study.study_uid.to_string()));
         let subject = Subject { site, study, identifiers: self.disclosed_patient(request)? };
         self.submit(&requester(request), action, subject, &format!("{what} for {}", request.purpose)).map(drop)

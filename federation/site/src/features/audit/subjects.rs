@@ -126,7 +126,7 @@ impl Audit {
         all
     }
 
-    fn of_filed(&self, site: &SiteId, uid: &str, patient: &LocalPatient) -> Result<Vec<Identifier>> {
+    pub(super) fn of_filed(&self, site: &SiteId, uid: &str, patient: &LocalPatient) -> Result<Vec<Identifier>> {
         let is_unmoved = |it: &StudyRecord| it.site == site.as_str() && it.patient == *patient;
         if let Some(study) = catalogue::study(self.catalogue.view(), uid)?.filter(is_unmoved) {
             return Ok(self.of_study(&study));

@@ -11,6 +11,7 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::EncounterError;
 use crate::clock::Clock;
+use crate::store::journal::wire::Kind;
 use crate::store::{Prefix, Store};
 use crate::{Caller, Result, lock};
 
@@ -160,9 +161,14 @@ impl EncounterBook {
         Ok((new, ticket))
     }
 
-    pub(super) fn remove(&self, id: &EncounterId) -> Result<Ticket> {
-        let mut index = lock(&self.index);
-        let ticket = self.store.remove(Prefix::Encounters, &id.0)?;
+    /// The routine end of a visit is no restriction: there are too many for a journal that is kept for ever.
+    pub(crate) fn remove(&self, id: &EncounterId, is_restriction: bool) -> Result<Ticket> {
+        let (mut index, mut batch) = (lock(&self.index), Batch::new());
+        if is_restriction {
+            self.store.restrict(&mut batch, Kind::ClosedEncounter, &id.0, id);
+        }
+        self.store.delete(&mut batch, Prefix::Encounters, &id.0);
+        let ticket = self.store.submit(batch)?;
         index.remove(id);
         Ok(ticket)
     }

@@ -124,7 +124,8 @@ impl Encounters {
 
     pub async fn close(&self, caller: &Caller, id: &str) -> Result<()> {
         let encounter = self.managed(caller, id)?;
-        self.remove(caller, &encounter, encounter.id.to_string()).await
+        let is_program = caller.is_confined && caller.role == tessera_policy::Role::Service;
+        self.remove(caller, &encounter, encounter.id.to_string(), !is_program).await
     }
 
     pub(crate) fn ids_under(&self, identifiers: &[Identifier]) -> BTreeSet<EncounterId> {
@@ -141,14 +142,20 @@ impl Encounters {
     ) -> Result<u32> {
         let mut count = 0;
         for encounter in self.book.list(Some(identifiers)).iter().filter(|it| !kept.contains(&it.id)) {
-            self.remove(caller, encounter, format!("{}: {why}", encounter.id)).await?;
+            self.remove(caller, encounter, format!("{}: {why}", encounter.id), true).await?;
             count += 1;
         }
         Ok(count)
     }
 
-    async fn remove(&self, caller: &Caller, encounter: &Encounter, detail: String) -> Result<()> {
-        let ticket = self.book.remove(&encounter.id)?;
+    pub(super) async fn remove(
+        &self,
+        caller: &Caller,
+        encounter: &Encounter,
+        detail: String,
+        is_restriction: bool,
+    ) -> Result<()> {
+        let ticket = self.book.remove(&encounter.id, is_restriction)?;
         let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
         self.audit.record_change(&recorder, Action::EncounterClosed, about(encounter), detail).await;
         self.store.durable(ticket).await

@@ -38,7 +38,7 @@ impl Encounters {
         for open in self.of_visit(program, visit)?.iter().filter(|it| it.opened_by == program.user) {
             is_notice_given |= open.notice.is_some();
             if open.clinician.to_lowercase() != clinician.to_lowercase() {
-                self.close(program, &open.id.to_string()).await?;
+                self.remove(program, open, open.id.to_string(), false).await?;
             }
         }
         let hours_max = self.policy.in_force(&program.site)?.settings.encounter_hours_max;
@@ -63,7 +63,7 @@ impl Encounters {
     pub async fn end_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
         self.book.note_visit(&visit.patient, visit.is_inpatient)?;
         for open in self.of_visit(program, visit)? {
-            self.close(program, &open.id.to_string()).await?;
+            self.remove(program, &open, open.id.to_string(), false).await?;
         }
         Ok(())
     }

@@ -181,6 +181,7 @@ impl Recalls {
             is_private: true,
         };
         if *id == DisclosureId::of(&holder.ledger.node(), &holder.derived_nonce(request)) {
+            self.audit.put_returned(*id, request, &short(&it.patient_id))?;
             let seen = LocalPatient { issuer: String::new(), patient_id: short(&it.patient_id) };
             let (grounds, (patient, class, versions)) =
                 (vec![Ground::Patient { study: uid.into(), patient: seen }], Default::default());

@@ -72,6 +72,7 @@ impl Restrictions {
                     .set_presence(&String::from_utf8_lossy(&entry.subject), presence, entry.at)
                     .map(drop)?)
             }
+            Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true).map(drop),
             Kind::ReplacedRecord => self.reopen(&entry.read::<String>()?, Batch::new()),
         }
     }

@@ -15,6 +15,7 @@ use crate::catalogue::quarantine::Justification;
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consent::Recorder;
+use crate::features::encounters::EncounterBook;
 use crate::features::film;
 use crate::features::identity::Merges;
 use crate::features::registration::Erasure;
@@ -37,6 +38,7 @@ pub struct Restrictions {
     pub(crate) sensitivity: Arc<Sensitivity>,
     pub(crate) erasure: Arc<Erasure>,
     pub(crate) recorder: Arc<Recorder>,
+    pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) merges: Arc<Merges>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) commands: Arc<Commands>,

@@ -39,6 +39,8 @@ pub(crate) enum Kind {
     Deleted,
     /// A record that was ended only so that its study could be registered again: the study's UID.
     ReplacedRecord,
+    /// The ID of an encounter that a person closed: the same.
+    ClosedEncounter,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -21,7 +21,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         Filings | ReportFeed => &[FiledReport],
         // Evidence, which no correction changes.
         Disclosures | DisclosureGrounds | DisclosedPatients | PendingReceipts | SignedReceipts | Lookups | LookupHead
-        | StudyAccesses | UnreviewedCases | ReviewedCases => &[],
+        | ReturnedDisclosures | StudyAccesses | UnreviewedCases | ReviewedCases => &[],
         ViewedPatients | LegalHolds | Deletions | DeletionPlans | PlannedItems | LastVisits => &[],
         // The facts that grounds are compared with.
         Grounds | Doubts | Registrations | Manifests | Crosswalk | Links | Consents | Codes | LocalRevocations

@@ -43,6 +43,8 @@ fn a_restored_holder_recalls_what_it_disclosed_after_its_backup() {
         scene.reconcile();
         scene.recall();
         assert_eq!(scene.notices(&doctor), [Cause::Moved]);
+        let (listed, _) = ok(scene[A].users.audit.disclosures(&scene[A].caller(), Some(PERSON.into())));
+        assert_eq!(Vec::from_iter(listed.iter().map(|it| it.user.user().as_str())), ["doctor"]);
         assert_eq!(scene.why_closed(B, &doctor, Purpose::Treatment), Some(Closed::Moved));
     }
 }

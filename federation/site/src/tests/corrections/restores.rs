@@ -15,6 +15,7 @@ use crate::features::accounts::AccountChange;
 use crate::features::break_glass::OpenCase;
 use crate::features::consent::RevokeConsent;
 use crate::features::disclosure::DisclosureError;
+use crate::features::encounters::OpenEncounter;
 use crate::features::identity::{IdentityAction, IdentityDecision};
 use crate::features::registration::EraseStudy;
 use crate::features::sensitivity::{Class, Rule};
@@ -229,6 +230,21 @@ fn a_link_that_the_backup_does_not_know_is_removed_with_its_row() {
     assert_eq!(scene.listed(), [EXAMINED]);
     scene.resume();
     assert!(scene.listed().is_empty());
+}
+
+#[test]
+fn a_closed_encounter_stays_closed_and_an_open_one_open() {
+    let mut scene = Scene::linked();
+    let doctor = scene.account(B, "doctor", Role::Physician, None);
+    let [closed, open] = ["V1", "V2"].map(|reference| {
+        let (patient, reference) = (PERSON.into(), reference.into());
+        let request = OpenEncounter { patient, clinician: None, is_notice_given: true, hours: None, reference };
+        ok(scene[B].access.encounters.open(&doctor, request)).id
+    });
+    let backup = scene.backup_of(B);
+    ok(scene[B].access.encounters.close(&doctor, &closed.to_string()));
+    scene.0.restore_from(B, &backup);
+    assert_eq!([closed, open].map(|id| scene[B].base.encounters.get(&id).is_some()), [false, true]);
 }
 
 #[test]
