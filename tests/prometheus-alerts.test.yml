@@ -53,6 +53,11 @@ tests:
       - {series: 'tessera_backup_failing{instance="good"}', values: 0x90}
       - {series: 'tessera_backup_last_success_timestamp_seconds{instance="bad"}', values: -172800x90}
       - {series: 'tessera_backup_last_success_timestamp_seconds{instance="good"}', values: -86400x90}
+      - {series: 'tessera_key_file_failing{instance="bad"}', values: 1x90}
+      - {series: 'tessera_key_file_failing{instance="good"}', values: 0x90}
+      - {series: 'tessera_off_site_unprotected_seconds{instance="bad"}', values: 901x90}
+      - {series: 'tessera_off_site_unprotected_seconds{instance="good"}', values: 900x90}
+      - {series: 'tessera_off_site_failing{instance="good"}', values: 0x90}
     promql_expr_test:
       - expr: count by (instance, alertname) (ALERTS{alertstate="firing"})
         eval_time: 90m
@@ -77,3 +82,5 @@ tests:
           - {labels: '{instance="bad",alertname="TesseraNeedsAttention"}', value: 1}
           - {labels: '{instance="bad",alertname="TesseraLookupBudgetLow"}', value: 1}
           - {labels: '{instance="bad",alertname="TesseraLookupsRefused"}', value: 1}
+          - {labels: '{instance="bad",alertname="TesseraKeyFileFailing"}', value: 1}
+          - {labels: '{instance="bad",alertname="TesseraOffSiteBehind"}', value: 1}

@@ -203,6 +203,7 @@ fn the_audit_trail_reaches_rsyslog_in_order_across_an_outage_a_refusal_and_a_cra
     let mut server = rsyslog(&folder, port, "node.example");
     let (at, node) = (folder.display(), &mut federation.nodes[0]);
     let files = format!("ca_file = '{at}/ca.pem'\ntls_certificate = '{at}/node.pem'\ntls_key = '{at}/node.key'");
+    add_config(node, &format!("[[off_site]]\nname = 'nas'\ndirectory = '{at}/nas'"));
     add_config(node, &format!("[audit_export]\naddress = '127.0.0.1:{port}'\n{files}"));
     node.kill();
     node.start();
