@@ -6,7 +6,6 @@
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 
 use tessera_archive::Archive;
 use tessera_base::config::Config;
@@ -182,10 +181,12 @@ impl World {
     pub async fn while_committing<T>(&self, operation: impl Future<Output = T>) -> T {
         let mut operation = pin!(operation);
         loop {
-            if let Poll::Ready(output) = futures::poll!(&mut operation) {
-                return output;
+            // The operation may hold the restriction journal's lock, for which the commit's sync waits.
+            tokio::select! {
+                biased;
+                output = &mut operation => return output,
+                () = self.commit() => {}
             }
-            self.commit().await;
             tokio::task::yield_now().await;
         }
     }
