@@ -170,7 +170,10 @@ fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on() 
         assert!(said.contains(&format!("delete the directory {}", folder.display())), "{said}");
         let is_named = |table: &PathBuf| said.contains(&*table.file_name().expect("a name").to_string_lossy());
         // RocksDB parses a table's properties before it verifies them, and that error names no table.
-        assert!(tables.iter().any(is_named) || said.contains("properties unsorted"), "none of the damaged files is named: {said}");
+        assert!(
+            tables.iter().any(is_named) || said.contains("properties unsorted"),
+            "none of the damaged files is named: {said}"
+        );
         the_others_go_on(&federation, seed);
 
         std::fs::remove_dir_all(&folder).expect("as the message says");

@@ -232,13 +232,20 @@ impl Links {
         })
     }
 
+    /// Films need no core, so a confirmed node waits only for a ledger that keeps its journal.
+    fn awaits_restrictions(&self) -> Result<bool> {
+        let ledger = &self.validity.ledger;
+        Ok(self.store.awaits_confirmation()
+            || (self.store.may_lack_restrictions()
+                && ledger.has_protocol_3()?
+                && tessera_consensus::kernel::nodes(ledger.state())?.len() > 1))
+    }
+
     /// A lock only stops further codes: otherwise whoever saw the QR code could end the patient's sessions.
     pub(super) fn in_force(&self, id: &str) -> Result<Link> {
         let link = self.get(id)?;
         match self.state(&link)? {
-            LinkState::Active | LinkState::Locked if self.store.awaits_confirmation() => {
-                Err(FilmError::Suspended.into())
-            }
+            LinkState::Active | LinkState::Locked if self.awaits_restrictions()? => Err(FilmError::Suspended.into()),
             LinkState::Active | LinkState::Locked => Ok(link),
             LinkState::Closed if self.may_reopen(&link)? => Err(FilmError::Suspended.into()),
             LinkState::Revoked | LinkState::Expired | LinkState::Closed => Err(FilmError::NotFound.into()),

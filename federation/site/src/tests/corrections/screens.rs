@@ -80,3 +80,18 @@ fn an_order_check_tells_that_a_report_was_withdrawn() {
     scene.replicate();
     assert_eq!(withdrawn(), [scene.check_order(B).candidates[0].study.record]);
 }
+
+#[test]
+fn a_film_waits_for_the_ledgers_restrictions_even_after_a_confirmation() {
+    let mut scene = Scene::new();
+    scene.activate_protocol_3();
+    let request = IssueFilm { study: EXAMINED.into(), days: None, sensitive_reason: None };
+    let film = ok(films::services(&scene).0.issue_film(&scene[A].caller(), request));
+    let backup = scene.backup_of(A);
+    scene.0.restore_from(A, &backup);
+    scene[A].confirm_restrictions();
+    let (_, portal) = films::services(&scene);
+    assert!(films::open(&portal, &film).is_err());
+    scene.journal(A);
+    assert!(films::open(&portal, &film).is_ok());
+}
