@@ -134,7 +134,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A key file is missing or has changed
-          description: Put it back before the node stops. `tessera status` names it.
+          description: Restore it before the node stops. `tessera status` names it.
       - alert: TesseraBackupStale
         expr: time() - tessera_backup_last_success_timestamp_seconds > 2 * 86400
         for: 1h
