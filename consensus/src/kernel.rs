@@ -28,7 +28,7 @@ use tessera_storage::engine::{EngineError, KeyBytes};
 use crate::ids::{Epoch, FederationId, Hash, Incarnation, Lane, LedgerIndex, NodeId, Sequence, Stream, UnixMillis};
 use crate::keys::{self, KeyError, PublicKey};
 use crate::state::Transaction;
-use crate::wire::v1::{Command, CommandBody, Genesis, Kind, Leaf, NodeKeys, Role, SignedJoin};
+use crate::wire::v1::{Command, CommandBody, Genesis, Kind, Leaf, NodeKeys, Role, SignedJoin, SiteDeclaration};
 use crate::wire::{DecodeError, encode, own, with_encoded};
 
 pub mod addresses;
@@ -39,6 +39,7 @@ pub mod gates;
 pub mod membership;
 pub mod quotas;
 pub mod rotation;
+pub mod sites;
 
 use erasure::Term;
 use quotas::Used;
@@ -91,6 +92,10 @@ impl Rejection {
     pub const NOT_KNOWN: Rejection = Rejection(9);
     /// It does not show that the node broke its word.
     pub const NO_EVIDENCE: Rejection = Rejection(10);
+    /// Another node represents the site.
+    pub const SITE_TAKEN: Rejection = Rejection(11);
+    /// The node would have too many sites or one twice, or a legal name is invalid.
+    pub const INVALID_SITES: Rejection = Rejection(12);
     /// The first number that belongs to the domain.
     pub const DOMAIN_FIRST: u16 = 256;
 }
@@ -138,12 +143,15 @@ pub struct NodeRecord {
     pub keys: NodeKeys,
     /// The newest last.
     pub earlier: Vec<EarlierKeys>,
+    /// Sites that its ticket does not name. They are not part of the released encoding: [`sites`] stores them after it.
+    #[serde(skip)]
+    pub added_sites: Vec<SiteDeclaration>,
 }
 
 impl NodeRecord {
     pub const fn new(join: SignedJoin) -> Self {
         let (role, keys, standing) = (join.join.role, join.join.keys, Standing::Active);
-        Self { join, role, standing, quota: 1, keys, earlier: Vec::new() }
+        Self { join, role, standing, quota: 1, keys, earlier: Vec::new(), added_sites: Vec::new() }
     }
 
     pub const fn is_active(&self) -> bool {
@@ -260,7 +268,7 @@ impl StateRead for Transaction<'_> {
         self.look(key, own)
     }
     fn origin(&self, id: &NodeId) -> Result<Option<Arc<NodeRecord>>, EngineError> {
-        self.decoded(&node_key(id), own)
+        self.decoded(&node_key(id), NodeRecord::from_stored)
     }
 }
 
@@ -275,7 +283,7 @@ impl StateRead for dyn tessera_storage::engine::View + '_ {
 
 /// The record of a node, active or not.
 pub fn node(state: &(impl StateRead + ?Sized), id: &NodeId) -> Result<Option<NodeRecord>, EngineError> {
-    state.value(&node_key(id))
+    Ok(state.read(&node_key(id))?.as_deref().map(NodeRecord::from_stored))
 }
 
 /// Nodes that a federation can have; a bound for listing them.
@@ -283,7 +291,7 @@ pub const NODES_MAX: usize = 100_000;
 
 /// All nodes in the order of their ids.
 pub fn nodes(state: &(impl StateRead + ?Sized)) -> Result<Vec<NodeRecord>, EngineError> {
-    Ok(state.read_prefix(&key(&[b"n"]), NODES_MAX)?.iter().map(|(_, value)| own(value)).collect())
+    Ok(state.read_prefix(&key(&[b"n"]), NODES_MAX)?.iter().map(|(_, value)| NodeRecord::from_stored(value)).collect())
 }
 
 /// The core of the present epoch. It signs as soon as the one before has certified the change ([`epochs`]).
@@ -339,7 +347,7 @@ pub fn found(genesis: &Genesis, domain: &dyn Domain, state: &mut Transaction<'_>
     for signed in &genesis.joins {
         let id = signed.node_id();
         let record = NodeRecord::new(signed.clone());
-        state.put(node_key(&id), encode(&record));
+        record.store(state);
         if record.role == Role::Core {
             let address = signed.join.core_address.clone().unwrap_or_default();
             let checkpoint_key = record.keys.checkpoint;

@@ -412,7 +412,7 @@ impl Walk<'_> {
         if let Some(sites) = self.authors.borrow().get(author) {
             return Ok(sites.contains(site));
         }
-        let declared = kernel::node(self.moment.view(), author)?.map(|node| node.join.join.sites).unwrap_or_default();
+        let declared = kernel::node(self.moment.view(), author)?.map(|node| node.into_sites()).unwrap_or_default();
         let sites: Vec<SiteId> = declared.into_iter().map(|declared| declared.id).collect();
         let speaks = sites.contains(site);
         self.authors.borrow_mut().insert(*author, sites);

@@ -571,11 +571,10 @@ fn not_active() -> Done {
 /// which of them something was written the ledger does not tell.
 pub fn may_change(state: &(impl StateRead + ?Sized), node: &NodeRecord, author: &NodeId) -> Result<bool, EngineError> {
     let Some(author) = tessera_consensus::kernel::node(state, author)? else { return Ok(false) };
-    let sites = &author.join.join.sites;
     let is_itself = author.join == node.join;
-    Ok(is_itself || !sites.is_empty() && sites.iter().all(|site| speaks_for(node, &site.id)))
+    Ok(is_itself || author.sites().next().is_some() && author.sites().all(|site| speaks_for(node, &site.id)))
 }
 
 fn speaks_for(node: &NodeRecord, site: &SiteId) -> bool {
-    node.join.join.sites.iter().any(|declared| declared.id == *site)
+    node.represents(site)
 }

@@ -207,6 +207,7 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("ledger retention", member, retention::run);
     supervisor.spawn("protocol announcement", member, membership::announce_protocol);
     supervisor.spawn("address announcement", member, tessera_member::addresses::publish);
+    supervisor.spawn("site proposal", member, tessera_member::sites::propose);
     supervisor.spawn("protocol activation", member, tessera_member::activation::run);
     supervisor.spawn("search index", archive, |archive| tessera_archive::query::build_index(archive).map(anyhow::Ok));
     supervisor.spawn("scrubbing", archive, |archive| scrubbing::scrub(archive).map(anyhow::Ok));

@@ -89,7 +89,7 @@ impl HolderView for Sight<'_> {
         if !record.is_active() && self.mutation != Some(Mutation::HearsStrangers) {
             return None;
         }
-        let mut sites: Vec<SiteId> = record.join.join.sites.into_iter().map(|site| site.id).collect();
+        let mut sites: Vec<SiteId> = record.sites().map(|site| site.id.clone()).collect();
         if self.mutation == Some(Mutation::ClaimsNotChecked) {
             sites.extend(self.founding.identities.iter().map(|identity| identity.site.clone()));
         }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::membership::NextCore;
-use super::{CoreRecord, CoreSeat, Outcome, Refusal, StateRead, core, encode, key, node, node_key, time};
+use super::{CoreRecord, CoreSeat, Outcome, Refusal, StateRead, core, encode, key, node, time};
 use crate::checkpoint::{Core, CoreMember, SignerName};
 use crate::ids::{Epoch, FederationId, LedgerIndex, LedgerSize, NodeId};
 use crate::keys::PublicKey;
@@ -127,7 +127,7 @@ fn install(
     for (id, role) in leave.chain(seats.iter().map(|seat| (seat.node, Role::Core))) {
         if let Some(mut record) = node(state, &id)?.filter(|record| record.role != role) {
             record.role = role;
-            state.put(node_key(&id), encode(&record));
+            record.store(state);
         }
     }
     state.put(key(&[b"c"]), encode(&CoreRecord { epoch, seats }));

@@ -20,14 +20,14 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::{
-    Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, epochs, gates, key, node, node_key, nodes, own,
-    rotation,
+    Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, epochs, gates, key, node, nodes, own, rotation,
+    sites,
 };
 use crate::checkpoint::{CORE_MEMBERS_MAX, threshold};
 use crate::ids::{Epoch, LedgerIndex, NodeId, SiteId};
 use crate::state::Transaction;
 use crate::wire::bounded::at_most;
-use crate::wire::v1::{ADDRESS_BYTES_MAX, PUBLIC_BYTES_MAX, Role, SignedJoin};
+use crate::wire::v1::{ADDRESS_BYTES_MAX, PUBLIC_BYTES_MAX, Role, SITES_PER_NODE_MAX, SignedJoin, SiteDeclaration};
 use crate::wire::{DecodeError, decode, encode};
 
 /// The version that stands first in a change.
@@ -59,6 +59,12 @@ pub enum Change {
     Protocol(u32),
     /// Others vote and sign from the next entry on. A node that lost its seat gets a new one in the same way.
     Core(NextCore),
+    /// A node also represents these sites ([`sites`]). Only that node can propose it.
+    AddSites {
+        node: NodeId,
+        #[serde(deserialize_with = "at_most::<_, _, SITES_PER_NODE_MAX>")]
+        sites: Vec<SiteDeclaration>,
+    },
 }
 
 /// The core that takes over.
@@ -144,6 +150,7 @@ impl Proposed {
 enum Subject {
     Standing(NodeId),
     Quota(NodeId),
+    Sites(NodeId),
     Protocol,
     Core,
 }
@@ -156,6 +163,7 @@ impl Change {
             Self::Quota { node, .. } => Subject::Quota(*node),
             Self::Protocol(_) => Subject::Protocol,
             Self::Core(_) => Subject::Core,
+            Self::AddSites { node, .. } => Subject::Sites(*node),
         }
     }
 
@@ -163,6 +171,7 @@ impl Change {
     pub fn obstacle(&self, state: &(impl StateRead + ?Sized)) -> Result<Option<Rejection>, EngineError> {
         let (of, leads_to) = match self {
             Self::Core(next) => return next.obstacle(state),
+            Self::AddSites { node: to, sites: new } => return sites::obstacle(state, to, new),
             Self::Quota { node: of, times } => {
                 return Ok(match node(state, of)? {
                     None => Some(Rejection::NO_SUCH_NODE),
@@ -201,18 +210,19 @@ impl Change {
     fn take_effect(&self, index: LedgerIndex, state: &mut Transaction<'_>) -> Result<(), EngineError> {
         let (of, standing) = match self {
             Self::Core(next) => return epochs::hand_over(next, index, state),
+            Self::AddSites { node: to, sites: new } => return sites::add(to, new, state),
             Self::Protocol(version) => {
                 gates::raise(*version, state);
                 return Ok(());
             }
             Self::Quota { node: of, times } => {
                 if let Some(record) = node(state, of)? {
-                    state.put(node_key(of), encode(&NodeRecord { quota: *times, ..record }));
+                    NodeRecord { quota: *times, ..record }.store(state);
                 }
                 return Ok(());
             }
             Self::Admit(join) => {
-                state.put(node_key(&join.node_id()), encode(&NodeRecord::new((**join).clone())));
+                NodeRecord::new((**join).clone()).store(state);
                 return Ok(());
             }
             Self::Suspend(of) => (of, Standing::Suspended),
@@ -220,7 +230,7 @@ impl Change {
             Self::Remove(of) => (of, Standing::Removed),
         };
         if let Some(record) = node(state, of)? {
-            state.put(node_key(of), encode(&NodeRecord { standing, ..record }));
+            NodeRecord { standing, ..record }.store(state);
         }
         Ok(())
     }
@@ -265,9 +275,7 @@ impl Proposal {
         let Change::Admit(join) = &self.proposed.change else { return Vec::new() };
         let of = |site: &SiteId| {
             // Who is suspended may be so for this very purpose.
-            let speaks = |node: &&NodeRecord| {
-                node.standing != Standing::Removed && node.join.join.sites.iter().any(|own| own.id == *site)
-            };
+            let speaks = |node: &&NodeRecord| node.standing != Standing::Removed && node.represents(site);
             nodes.iter().filter(speaks).map(|node| node.join.node_id()).collect::<Vec<_>>()
         };
         let has_approved = |node: &NodeId| self.approvals.iter().any(|(approved, _)| approved == node);
@@ -326,6 +334,10 @@ pub fn changed_at(state: &(impl StateRead + ?Sized)) -> Result<Option<LedgerInde
 pub(super) fn approve(entry: &Entry<'_>, state: &mut Transaction<'_>) -> Result<Verdict, EngineError> {
     let reject = |why| Ok(Verdict::Rejected(why));
     let Ok(proposed) = Proposed::from_bytes(&entry.body.public) else { return reject(Rejection::MALFORMED) };
+    // Earlier releases cannot decode it, and every replica must record the same rejection.
+    if matches!(proposed.change, Change::AddSites { .. }) && entry.protocol < sites::FIRST_PROTOCOL {
+        return reject(Rejection::MALFORMED);
+    }
     if state.contains(&settled_key(&proposed))? {
         return reject(Rejection::NO_CHANGE);
     }
@@ -335,6 +347,9 @@ pub(super) fn approve(entry: &Entry<'_>, state: &mut Transaction<'_>) -> Result<
     let new = Proposal { proposed: proposed.clone(), approvals: Vec::new() };
     let mut proposal: Proposal = match state.get(&new.place())? {
         Some(bytes) => own(&bytes),
+        None if matches!(proposed.change, Change::AddSites { node: to, .. } if to != entry.node) => {
+            return reject(Rejection::NO_CHANGE);
+        }
         None => {
             make_room(&entry.node, state)?;
             new

@@ -10,7 +10,7 @@
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::EngineError;
 
-use super::{Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, encode, key, node, node_key, nodes};
+use super::{Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, encode, key, node, nodes};
 use crate::ids::{FederationId, LedgerIndex, NodeId};
 use crate::keys::{Context, KeyError, PublicKey, Signature, SigningKey};
 use crate::state::Transaction;
@@ -139,7 +139,7 @@ pub(super) fn rotate(
     }
     record.earlier.push(EarlierKeys { keys: record.keys, until: entry.index });
     record.keys = next.keys;
-    state.put(node_key(&entry.node), encode(&record));
+    record.store(state);
     state.put(key(&[b"m"]), encode(&entry.index));
     Ok(Verdict::Applied)
 }

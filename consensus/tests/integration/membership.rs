@@ -11,16 +11,16 @@ use tessera_consensus::evidence::{Breach, Evidence};
 use tessera_consensus::kernel::addresses::{self, Addresses};
 use tessera_consensus::kernel::convictions::{Conviction, convictions};
 use tessera_consensus::kernel::gates::{Knows, protocol};
-use tessera_consensus::kernel::membership::{Change, Proposed, approved_at, changed_at, proposals};
+use tessera_consensus::kernel::membership::{Change, NextCore, NextSeat, Proposed, approved_at, changed_at, proposals};
 use tessera_consensus::kernel::rotation::{NextKeys, rotated_at};
 use tessera_consensus::kernel::{
     self, KIND_ADDRESSES, KIND_EVIDENCE, KIND_KEYS, KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Refusal, Rejection, Standing,
 };
 use tessera_consensus::replica::{CheckError, Replica, ReplicaError};
 use tessera_consensus::wire::v1::{
-    Batch, CommandBody, Kind, Role, SEALED_BYTES_MAX, SealedName, SignedJoin, Submission, VERSION,
+    Batch, CommandBody, Kind, Role, SEALED_BYTES_MAX, SealedName, SignedJoin, SiteDeclaration, Submission, VERSION,
 };
-use tessera_consensus::{Hash, Incarnation, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis};
+use tessera_consensus::{Epoch, Hash, Incarnation, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis};
 
 const APPLIED: Outcome = Outcome::Applied;
 const MEMBER: usize = 4;
@@ -451,4 +451,105 @@ fn a_node_changes_its_keys_itself_and_what_it_signed_before_stays_signed() {
     let other = scene.world.command(MEMBER, 0, b"another").command;
     let evidence = Evidence::Commands { a: earlier, b: other };
     assert_eq!(scene.write(core, KIND_EVIDENCE, evidence.to_bytes()), APPLIED);
+}
+
+fn site(id: &str) -> SiteDeclaration {
+    SiteDeclaration { id: id.parse().expect("a site"), legal_name: "T".into() }
+}
+
+impl Scene {
+    fn activate_protocol_3(&self) {
+        for node in &self.world.nodes[..=MEMBER] {
+            assert_eq!(self.write(node, KIND_KNOWS, Knows::new(3).to_bytes()), APPLIED);
+        }
+        self.agree(&Change::Protocol(2));
+        let early = self.addition(MEMBER, vec![site("town")]);
+        assert_eq!(self.approve(MEMBER, &early), rejected(Rejection::MALFORMED), "as release 0.2 rejects it");
+        self.agree(&Change::Protocol(3));
+    }
+
+    fn addition(&self, to: usize, sites: Vec<SiteDeclaration>) -> Change {
+        Change::AddSites { node: self.world.nodes[to].id(), sites }
+    }
+
+    fn added_sites(&self, of: usize) -> Vec<SiteDeclaration> {
+        kernel::node(self.replica.view(), &self.world.nodes[of].id()).expect("state").expect("a record").added_sites
+    }
+}
+
+#[test]
+fn an_added_site_needs_its_node_and_the_core_and_outlasts_other_changes() {
+    let scene = Scene::new();
+    scene.activate_protocol_3();
+    let (member, change) = (&scene.world.nodes[MEMBER], scene.addition(MEMBER, vec![site("town")]));
+    let bytes = proposed(&change).to_bytes();
+    assert!(bytes[17] == 7 && bytes.ends_with(b"\x01\x04town\x01T"), "{bytes:?}");
+    assert_eq!(scene.approve(0, &change), rejected(Rejection::NO_CHANGE), "the node has not asked for it");
+    for by in [MEMBER, 0, 1, 2] {
+        assert!(scene.added_sites(MEMBER).is_empty());
+        assert_eq!(scene.approve(by, &change), APPLIED);
+    }
+    assert_eq!((scene.added_sites(MEMBER), scene.open()), (vec![site("town")], 0));
+
+    scene.agree(&Change::Quota { node: member.id(), times: 2 });
+    scene.agree(&Change::Suspend(member.id()));
+    scene.agree(&Change::Resume(member.id()));
+    let (next, sealing) = (node(20, Role::Member, None), member.join.join.keys.sealing);
+    let keys = [&next.command, &next.checkpoint, &next.transport];
+    let keys = NextKeys::sign(scene.replica.federation(), &member.id(), sealing, keys);
+    assert_eq!(scene.write(member, KIND_KEYS, keys.to_bytes()), APPLIED);
+    assert_eq!(scene.added_sites(MEMBER), [site("town")]);
+
+    scene.agree(&scene.addition(0, vec![site("village")]));
+    let seats = kernel::core(scene.replica.view()).expect("state").seats.into_iter();
+    let staying = seats.filter(|seat| seat.node != scene.world.nodes[0].id());
+    let members = staying.map(|seat| NextSeat { node: seat.node, address: seat.address }).collect();
+    scene.agree(&Change::Core(NextCore { ends: Epoch(0), members }));
+    assert_eq!(scene.added_sites(0), [site("village")]);
+}
+
+#[test]
+fn an_added_site_belongs_to_one_node_until_that_is_removed() {
+    let scene = Scene::new();
+    scene.activate_protocol_3();
+    let [first, rival] = [MEMBER, 0].map(|to| scene.addition(to, vec![site("town")]));
+    for (by, change) in [(0, &rival), (1, &rival), (MEMBER, &first)] {
+        assert_eq!(scene.approve(by, change), APPLIED);
+    }
+    scene.agree(&first);
+    assert_eq!(scene.approve(2, &rival), rejected(Rejection::SITE_TAKEN));
+    let (newcomer, member) = (node(9, Role::Member, None), scene.world.nodes[MEMBER].id());
+    let ticket = anew(&newcomer, |join| join.sites.push(site("town")));
+    scene.agree(&Change::Admit(Box::new(ticket.clone())));
+    assert_eq!(kernel::node(scene.replica.view(), &ticket.node_id()).expect("state"), None);
+    scene.agree(&Change::Suspend(member));
+    assert_eq!(scene.approve(2, &rival), rejected(Rejection::SITE_TAKEN));
+    scene.agree(&Change::Remove(member));
+    assert_eq!(scene.approve(2, &rival), APPLIED);
+    assert_eq!(scene.added_sites(0), [site("town")]);
+    assert_eq!(scene.added_sites(MEMBER), [site("town")], "its records stay readable");
+}
+
+#[test]
+fn an_added_site_is_checked_before_anybody_approves() {
+    let scene = Scene::new();
+    scene.activate_protocol_3();
+    let named = |name: &str| vec![SiteDeclaration { legal_name: name.into(), ..site("town") }];
+    let many = |count: usize| Vec::from_iter((0..count).map(|number| site(&format!("town-{number}"))));
+    for (sites, why) in [
+        (Vec::new(), Rejection::NO_CHANGE),
+        (scene.world.nodes[0].join.join.sites.clone(), Rejection::NO_CHANGE),
+        (scene.world.nodes[1].join.join.sites.clone(), Rejection::SITE_TAKEN),
+        (vec![site("town"); 2], Rejection::INVALID_SITES),
+        (named(""), Rejection::INVALID_SITES),
+        (named("a\nb"), Rejection::INVALID_SITES),
+        (named(&"a".repeat(129)), Rejection::INVALID_SITES),
+        (many(64), Rejection::INVALID_SITES),
+        (many(65), Rejection::MALFORMED),
+    ] {
+        let change = scene.addition(0, sites);
+        assert_eq!(scene.approve(0, &change), rejected(why), "{change:?}");
+    }
+    scene.agree(&scene.addition(0, many(63)));
+    assert_eq!(scene.approve(0, &scene.addition(0, named("T"))), rejected(Rejection::INVALID_SITES));
 }

@@ -30,7 +30,7 @@ pub const DOCUMENT_CHANGED: Rejection = Rejection(265);
 pub const NO_PLACE_LEFT: Rejection = Rejection(u16::MAX);
 
 /// All numbers that the machine gives, and the writer's own, with what they mean in plain words.
-const SENTENCES: [(Rejection, &str); 21] = [
+const SENTENCES: [(Rejection, &str); 23] = [
     (Rejection::UNKNOWN_KIND, "the command kind is unknown in the ledger's protocol version"),
     (Rejection::MALFORMED, "the public part is malformed, or a required sealed body is missing"),
     (Rejection::NOT_ACTIVE, "the command kind is not active in this federation yet"),
@@ -50,6 +50,11 @@ const SENTENCES: [(Rejection, &str); 21] = [
         "a core node, or more than a tenth of the other nodes, does not support that protocol version yet",
     ),
     (Rejection::NO_EVIDENCE, "the evidence does not prove equivocation by the node"),
+    (Rejection::SITE_TAKEN, "another node already represents a site with that ID"),
+    (
+        Rejection::INVALID_SITES,
+        "a node can have at most 64 sites, each with its own ID and a legal name of 1 to 128 bytes on one line",
+    ),
     (TAG_TAKEN, "the tag is already in use; use the next one in the chain"),
     (PRESENCE_TAKEN, "the presence tag is already in use; use the next one"),
     (NO_SUCH_RECORD, "the referenced record is not in the ledger"),

@@ -152,7 +152,7 @@ fn verify_files(dir: &Path, witnesses_min: usize) -> anyhow::Result<()> {
 
 /// How many hospitals stand behind witnesses that count: one may have several nodes, and one of the core others beside that.
 fn hospitals_outside(core: &Core, view: &dyn View, witnesses: &[Witness]) -> anyhow::Result<usize> {
-    let sites = |node: &NodeRecord| node.join.join.sites.iter().map(|site| site.id.clone()).collect::<Vec<_>>();
+    let sites = |node: &NodeRecord| node.sites().map(|site| site.id.clone()).collect::<Vec<_>>();
     let mut of_core = BTreeSet::new();
     for member in core.members() {
         of_core.extend(kernel::node(view, &member.node)?.iter().flat_map(sites));
@@ -173,7 +173,7 @@ fn show(Witness { cosignature, node, verdict }: &Witness) {
     let name = cosignature.name();
     match (verdict, node) {
         (Ok(()), Some(node)) => {
-            let sites: Vec<&str> = node.join.join.sites.iter().map(|site| site.legal_name.as_str()).collect();
+            let sites: Vec<&str> = node.sites().map(|site| site.legal_name.as_str()).collect();
             let (time, id) = (rfc3339(cosignature.time().0), node.join.node_id());
             say!("Witness {name} signed this checkpoint at {time}: {}, node {id}", sites.join(", "));
         }

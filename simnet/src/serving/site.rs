@@ -52,7 +52,7 @@ impl HolderView for MutatedView<'_> {
             }
             Some(Mutation::HearsStrangers) => {
                 let record = kernel::node(self.driver.replica.view(), node).ok()??;
-                let sites = record.join.join.sites.into_iter().map(|site| site.id).collect();
+                let sites = record.sites().map(|site| site.id.clone()).collect();
                 Some(RequesterRecord { command_key: record.keys.command, sites })
             }
             _ => self.holder.requester(node),

@@ -1,28 +1,64 @@
 //! Two sites on one real node.
 
 use serde_json::json;
-use tessera_tests::{A, ALLIANCE, Client, Federation, Node, Scratch, objects, small_objects};
+use tessera_tests::{
+    A, ALLIANCE, B, Client, Federation, Node, Role, Scratch, Seat, dcmtk, entries_of, objects, small_objects, warns,
+};
 
 use crate::hl7::feed::{Feed, append_config};
 use crate::recognition::studies::text;
 
 const CLINIC: &str = "\n[[site]]\nid = 'clinic'\nlegal_name = 'Clinic'\nissuer = 'CLINIC'\nae_title = 'CLINIC'\n";
 
+fn restart_with(node: &mut Node, tables: &str) {
+    node.kill();
+    append_config(node, tables);
+    node.start();
+}
+
 #[test]
-fn a_site_is_a_member_from_the_first_start_and_a_later_one_is_told_the_next_step() {
+fn an_added_site_joins_a_lone_node_of_protocol_1_at_a_restart() {
     let scratch = Scratch::new();
     let mut node = Node::init(&scratch, ALLIANCE[A]);
-    append_config(&node, CLINIC);
+    std::fs::remove_file(node.directory.join("federation/activate-protocol")).expect("the founder's marker");
     node.start();
-    node.kill();
-    append_config(&node, "\n[[site]]\nid = 'late'\nlegal_name = 'Late'\nissuer = 'LATE'\n");
-    node.start();
-    let status = node.await_status("documents are active", |_| node.ask(&["members"])["protocol"] != 1);
-    for (site, warns) in [("clinic", false), ("late", true)] {
-        assert_eq!(tessera_tests::warns(&status, &format!("the site {site} is configured")), warns, "{status:#}");
-    }
-    let hosting = "consult hosting --site late --provider clinic --mode whole --responsible li";
-    node.run(&Vec::from_iter(hosting.split(' '))).says("Add a township");
+    let before = node.ask(&["members"]);
+    assert_eq!(before["protocol"], 1);
+    restart_with(&mut node, CLINIC);
+    node.await_status("the clinic is a member", |status| !warns(status, "the site clinic"));
+    let after = node.ask(&["members"]);
+    assert_eq!(after["members"][0]["sites"][1], "Clinic");
+    assert_eq!(after["members"][0]["node"], before["members"][0]["node"]);
+}
+
+#[test]
+fn an_added_site_waits_for_the_core_and_then_registers_its_studies() {
+    let mut federation = Federation::found(&[ALLIANCE[A], Seat { role: Role::Member, ..ALLIANCE[B] }], &[]);
+    let config = federation.nodes[B].directory.join("tessera.toml");
+    let old_config = std::fs::read(&config).expect("the configuration");
+    restart_with(&mut federation.nodes[B], CLINIC);
+    let (core, shared) = (&federation.nodes[A], &federation.nodes[B]);
+    let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 1, "CLINIC").remove(0);
+    let (port, file) = (shared.dicom.to_string(), sample.file.display().to_string());
+    dcmtk("storescu", &["-aec", "CLINIC", "127.0.0.1", &port, &file]).success();
+    let hosting = "consult hosting --site clinic --provider hospital-b --mode whole --responsible li";
+    shared.run(&Vec::from_iter(hosting.split(' '))).says("Add a township");
+
+    let status = shared.await_status("the clinic is proposed", |status| warns(status, "tessera approve"));
+    let members = core.ask(&["members"]);
+    let proposal = members["proposals"][0]["id"].as_str().expect("a proposal");
+    assert!(warns(&status, &format!("`tessera approve {proposal}`")), "{status:#}");
+    core.run(&["approve", proposal]).success();
+    core.await_status("the study is registered", |status| entries_of(status, "study") == 1);
+    assert!(!warns(&federation.settle()[B], "the site clinic"));
+    assert_eq!(shared.history(&format!("hospital:CLINIC/{}", sample.patient_id)).len(), 1);
+
+    // A backup from before the addition has this configuration.
+    std::fs::write(&config, old_config).expect("written");
+    restart_with(&mut federation.nodes[B], "\n[[site]]\nid = 'hospital-a'\nlegal_name = 'Twin'\nissuer = 'TWIN'\n");
+    federation.nodes[B].await_status("both mistakes are named", |status| {
+        warns(status, "clinic belongs to this node but is missing") && warns(status, "another node already represents")
+    });
 }
 
 #[test]
@@ -49,7 +85,7 @@ fn a_site_fetches_its_siblings_study_with_consent_and_has_every_page() {
     doctor.get(&format!("{study}/metadata?patient={patient}&purpose=treatment")).json();
     assert_eq!(doctor.get(&study).status, 200);
     assert!(doctor.get(&format!("/dicom-web/studies?StudyInstanceUID={}", sample.study)).text.contains(&sample.study));
-    node.await_status("the ledger has both receipts", |status| tessera_tests::entries_of(status, "receipt") == 2);
+    node.await_status("the ledger has both receipts", |status| entries_of(status, "receipt") == 2);
 
     for page in ["identity/issues", "quarantine", "hl7/messages", "storage", "contracts"] {
         assert_eq!(doctor.get(&format!("/api/v1/{page}")).status, 200, "{page}");

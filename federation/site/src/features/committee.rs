@@ -148,7 +148,7 @@ impl Committee {
         nodes.retain(|it| {
             it.is_active() && (it.role == Role::Observer || core.iter().any(|seat| seat.node == it.join.node_id()))
         });
-        Ok(nodes.into_iter().flat_map(|it| it.join.join.sites).map(|it| it.id).collect())
+        Ok(nodes.into_iter().flat_map(|it| it.into_sites()).map(|it| it.id).collect())
     }
 
     /// The site that gets a site's reports.

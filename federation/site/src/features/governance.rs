@@ -142,7 +142,7 @@ impl Documents {
     pub async fn propose(&self, subject: Subject, replaces: u32, text: &str, note: &str) -> Result<(Hash, Standing)> {
         self.require_writable()?;
         if let v2::Scope::Site(site) | v2::Scope::SiteApproved(site) = &subject.scope {
-            self.ledger.require_in_ticket(site)?;
+            self.ledger.require_own_site(site)?;
         }
         if note.chars().count() > NOTE_CHARS_MAX || note.trim().chars().any(char::is_control) {
             return Err(DocumentError::InvalidNote.into());

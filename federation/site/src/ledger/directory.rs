@@ -34,15 +34,14 @@ impl Ledger {
 
     /// The active node that represents a site.
     pub fn node_of(&self, site: &SiteId) -> Result<Option<NodeRecord>> {
-        let represents = |node: &NodeRecord| node.join.join.sites.iter().any(|declared| declared.id == *site);
-        Ok(kernel::nodes(self.state())?.into_iter().find(|node| node.is_active() && represents(node)))
+        Ok(kernel::nodes(self.state())?.into_iter().find(|node| node.is_active() && node.represents(site)))
     }
 
     /// The sites of all active nodes but observers, by ID.
     pub fn hospitals(&self) -> Result<Vec<SiteDeclaration>> {
         let nodes =
             kernel::nodes(self.state())?.into_iter().filter(|node| node.is_active() && node.role != Role::Observer);
-        let mut sites: Vec<SiteDeclaration> = nodes.flat_map(|node| node.join.join.sites).collect();
+        let mut sites: Vec<SiteDeclaration> = nodes.flat_map(NodeRecord::into_sites).collect();
         sites.sort_by(|one, other| one.id.cmp(&other.id));
         Ok(sites)
     }
@@ -55,24 +54,24 @@ impl Ledger {
         if self.knows_site(site)? { Ok(()) } else { Err(InputError::UnknownSite(site.clone()).into()) }
     }
 
-    /// Whether this node was admitted with a ticket that does not name the site.
-    pub fn ticket_omits(&self, site: &SiteId) -> Result<bool> {
+    /// Whether this node is a member, but the site is not one of its sites in the ledger.
+    pub(crate) fn omits_own_site(&self, site: &SiteId) -> Result<bool> {
         let own = kernel::node(self.state(), &self.node)?;
-        Ok(own.is_some_and(|record| record.join.join.sites.iter().all(|declared| declared.id != *site)))
+        Ok(own.is_some_and(|record| !record.represents(site)))
     }
 
-    pub(crate) fn require_in_ticket(&self, site: &SiteId) -> Result<()> {
-        if self.ticket_omits(site)? { Err(InputError::SiteNotMember(site.clone()).into()) } else { Ok(()) }
+    pub(crate) fn require_own_site(&self, site: &SiteId) -> Result<()> {
+        if self.omits_own_site(site)? { Err(InputError::SiteNotMember(site.clone()).into()) } else { Ok(()) }
     }
 
     /// The sites that a node represents, or represented.
     pub fn sites_of(&self, node: &NodeId) -> Result<Vec<SiteDeclaration>> {
-        Ok(kernel::node(self.state(), node)?.map(|record| record.join.join.sites).unwrap_or_default())
+        Ok(kernel::node(self.state(), node)?.map(NodeRecord::into_sites).unwrap_or_default())
     }
 
     /// A site's legal name, or its ID if that is unknown.
     pub fn site_name(&self, site: &SiteId) -> String {
-        let sites = self.node_of(site).ok().flatten().map(|node| node.join.join.sites).unwrap_or_default();
+        let sites = self.node_of(site).ok().flatten().map(NodeRecord::into_sites).unwrap_or_default();
         sites.into_iter().find(|declared| declared.id == *site).map_or_else(|| site.to_string(), |it| it.legal_name)
     }
 

@@ -1,4 +1,4 @@
-//! Sites that were configured after `init`. A node's ID covers its sites, so a ledger cannot add one to a node.
+//! Sites that were configured between `init` and the first start. Later ones are added by [`crate::sites`].
 
 use tessera_base::config::Config;
 use tessera_base::home::{Home, Secrets};

@@ -1,7 +1,8 @@
 //! Activates the present protocol version in a new federation, whose ledger always begins with protocol 1.
 //!
 //! Founding leaves a marker at each core node, and a node with the marker approves the activation by itself. A
-//! federation that an earlier release founded has no markers, so there the operators decide.
+//! federation that an earlier release founded has no markers, so there the operators decide. A node that works
+//! alone has one operator, who also decides by configuring a new site, which needs protocol 3.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -33,7 +34,8 @@ pub fn mark_if_founding(home: &Home, own: &SignedJoin, genesis: &Genesis) -> any
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     let marker = marker(&member.home);
     let is_ours = || std::fs::read_to_string(&marker).is_ok_and(|id| id == member.replica.federation().to_string());
-    if !is_ours() {
+    let adds_site = member.replica.genesis().joins.len() == 1 && !member.unlisted_sites()?.is_empty();
+    if !is_ours() && !adds_site {
         return Ok(());
     }
     member.ledger().caught_up().await;

@@ -14,7 +14,7 @@ use tessera_consensus::kernel::membership::{
     Change, NextCore, NextSeat, Proposal, Proposed, approved_at, changed_at, proposals,
 };
 use tessera_consensus::kernel::{self, CoreSeat, KIND_KNOWS, KIND_MEMBERSHIP, NodeRecord, Standing, gates};
-use tessera_consensus::wire::v1::{Role, SignedJoin};
+use tessera_consensus::wire::v1::{Role, SignedJoin, SiteDeclaration};
 use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
@@ -78,14 +78,17 @@ pub async fn announce_protocol(member: Arc<Member>) -> anyhow::Result<()> {
     }
 }
 
+fn site_list(sites: &[SiteDeclaration]) -> String {
+    sites.iter().map(|site| format!("{} [{}]", site.legal_name, site.id)).collect::<Vec<_>>().join(", ")
+}
+
 fn describe(join: &SignedJoin) -> String {
-    let sites: Vec<String> = join.join.sites.iter().map(|site| format!("{} [{}]", site.legal_name, site.id)).collect();
     format!(
         "{} (node {}) as {}, representing {}",
         join.join.name,
         join.node_id().short(),
         format!("{:?}", join.join.role).to_lowercase(),
-        sites.join(", ")
+        site_list(&join.join.sites)
     )
 }
 
@@ -119,7 +122,7 @@ impl Member {
                 node: record.join.node_id().to_string(),
                 role: record.role.into(),
                 standing: record.standing.into(),
-                sites: record.join.join.sites.iter().map(|site| site.legal_name.clone()).collect(),
+                sites: record.sites().map(|site| site.legal_name.clone()).collect(),
                 convicted: self.convicted_of(&record.join.node_id())?,
             })
         };
@@ -164,6 +167,9 @@ impl Member {
     fn change_in_words(&self, change: &Change) -> anyhow::Result<String> {
         Ok(match change {
             Change::Admit(join) => format!("admit {}", describe(join)),
+            Change::AddSites { node, sites } => {
+                format!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
+            }
             Change::Suspend(node) => format!("suspend {}", self.peer_name(node)),
             Change::Resume(node) => format!("resume {}", self.peer_name(node)),
             Change::Remove(node) => format!("remove {} permanently", self.peer_name(node)),
@@ -332,7 +338,7 @@ impl Member {
 }
 
 /// What an operator types: nobody can make another proposal that has the same.
-fn number(proposed: &Proposed) -> String {
+pub(super) fn number(proposed: &Proposed) -> String {
     let hash = Hash::blake3(&[b"tessera: a proposal's number", &proposed.to_bytes()]);
     data_encoding::HEXLOWER.encode(&hash.as_bytes()[..12])
 }

@@ -4,7 +4,7 @@
 //! - [`core`], [`seat`]: Raft and certification on a core node, and whether it is a voter
 //! - [`following`], [`retention`], [`audit`]: receiving, pruning and verifying the ledger
 //! - [`peers`], [`relays`], [`witnesses`]: the peer network
-//! - [`membership`], [`addresses`], [`rotation`], [`convictions`]: commands about the federation's nodes
+//! - [`membership`], [`addresses`], [`sites`], [`rotation`], [`convictions`]: commands about the federation's nodes
 //! - [`status`], [`voters`]: what the node shows of all this
 
 pub mod activation;
@@ -29,6 +29,7 @@ pub mod rotation;
 mod safety_tests;
 pub mod seat;
 mod site_setup;
+pub mod sites;
 pub mod status;
 pub mod voters;
 pub mod witnesses;

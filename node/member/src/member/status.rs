@@ -24,16 +24,6 @@ impl Member {
         Ok(self.network.fault_warnings().into_iter().chain(self.conviction_sentences()?).collect())
     }
 
-    pub fn site_warnings(&self) -> anyhow::Result<Vec<String>> {
-        let mut warnings = Vec::new();
-        for site in &self.config.site {
-            if self.ledger().ticket_omits(&site.id)? {
-                warnings.push(tessera_site::InputError::SiteNotMember(site.id.clone()).to_string());
-            }
-        }
-        Ok(warnings)
-    }
-
     pub fn seat_warning(&self) -> anyhow::Result<Option<String>> {
         if let Some(why) = self.seat_lost() {
             return Ok(Some(format!("this core node is no longer a voter ({why}): it neither votes nor signs")));
@@ -86,8 +76,8 @@ impl Member {
             Ok(PeerShown {
                 node: id.short(),
                 name: node.join.join.name.clone(),
-                sites: node.join.join.sites.iter().map(|site| site.legal_name.clone()).collect(),
-                site_ids: node.join.join.sites.iter().map(|site| site.id.to_string()).collect(),
+                sites: node.sites().map(|site| site.legal_name.clone()).collect(),
+                site_ids: node.sites().map(|site| site.id.to_string()).collect(),
                 addresses: self.peer_addresses(&node)?,
                 role: node.role.into(),
                 connected: id == self.node || connected.contains(&id),

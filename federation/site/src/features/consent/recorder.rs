@@ -71,6 +71,7 @@ impl Recorder {
         terms: ConsentTerms,
         prove: impl FnOnce(&ConsentId, &ConsentTerms) -> EvidenceProof,
     ) -> Result<ConsentId> {
+        self.ledger.require_own_site(author)?;
         let consent = ConsentId::from_bytes(self.runtime.random());
         let (proof, author, recorded_at) = (prove(&consent, &terms), author.clone(), self.clock.now());
         let details = ConsentDetails {

@@ -119,7 +119,7 @@ impl Consultations {
             return Err(ConsultationError::Incomplete(missing.to_vec()).into());
         }
         let study = study.ok_or_else(|| invalid("study", "this hospital has no study with this UID"))?;
-        self.ledger.require_in_ticket(&study.site.parse()?)?;
+        self.ledger.require_own_site(&study.site.parse()?)?;
         let (requester, mut grounds) = (self.person(caller, &study.site.parse()?)?, Vec::new());
         let mut request = self.request_for(&study, requester.clone(), &new)?;
         request.hosting = hosting.map(|it| it.provider.parse().map(|provider| (provider, it.mode))).transpose()?;

@@ -326,7 +326,7 @@ impl Holder {
 impl HolderView for Holder {
     fn requester(&self, node: &NodeId) -> Option<RequesterRecord> {
         let record = kernel::node(self.ledger.state(), node).ok()?.filter(NodeRecord::is_active)?;
-        let sites = record.join.join.sites.into_iter().map(|site| site.id).collect();
+        let sites = record.sites().map(|site| site.id.clone()).collect();
         Some(RequesterRecord { command_key: record.keys.command, sites })
     }
 

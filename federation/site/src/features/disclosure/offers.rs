@@ -89,7 +89,7 @@ impl Offers {
         let Some(node) = kernel::node(self.ledger.state(), &from)?.filter(is_hospital) else {
             return Ok(refused(RefusalCode::NOT_A_MEMBER));
         };
-        let is_theirs = node.join.join.sites.iter().any(|site| site.id == requester);
+        let is_theirs = node.represents(&requester);
         if !is_theirs || !self.config.is_own(&lookup.holder) || requester == lookup.holder {
             return Ok(refused(RefusalCode::WRONG_PARTY));
         }

@@ -188,7 +188,7 @@ impl History {
         let is_linked_by_other =
             under.and_then(|it| person.linked_by.get(it)).is_some_and(|by| by.iter().any(|it| *it != site));
         let holder = if is_linked_by_other { self.ledger.node_of(&site)? } else { None };
-        let siblings = holder.map(|it| it.join.join.sites).unwrap_or_default();
+        let siblings = holder.map(|it| it.into_sites()).unwrap_or_default();
         let named = |by: &SiteId| if siblings.iter().any(|it| it.id == *by) { site.clone() } else { by.clone() };
         let reached_by = under.and_then(|under| {
             Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.iter().map(named).collect() })

@@ -46,7 +46,7 @@ impl Inbox {
     fn apply(&self, from: NodeId, message: &Message) -> Result<Option<RefusalCode>> {
         let sender = kernel::node(self.ledger.state(), &from)?.filter(|it| it.is_active() && it.role != Role::Observer);
         let Some(sender) = sender else { return Ok(Some(RefusalCode::NOT_A_MEMBER)) };
-        if !sender.join.join.sites.iter().any(|site| site.id == message.from) || !self.config.is_own(&message.to) {
+        if !sender.represents(&message.from) || !self.config.is_own(&message.to) {
             return Ok(Some(RefusalCode::WRONG_PARTY));
         }
         let Some((_, handler)) = self.handlers.iter().find(|(topic, _)| *topic == message.topic) else {

@@ -133,7 +133,7 @@ impl Reconciliation {
         }
         let mut nodes = kernel::nodes(self.ledger.state())?;
         nodes.retain(|it| it.standing != Standing::Removed && it.role != Role::Observer);
-        for other in nodes.iter().flat_map(|it| &it.join.join.sites).filter(|it| !self.config.is_own(&it.id)) {
+        for other in nodes.iter().flat_map(|it| it.sites()).filter(|it| !self.config.is_own(&it.id)) {
             for parties in self.config.sites.iter().map(|own| (own.id.clone(), other.id.clone())) {
                 if !awaited.answered.contains(&parties) && awaited.open.insert(parties.clone()) {
                     self.put(&mut batch, &parties, &Body::Request(awaited.request))?;

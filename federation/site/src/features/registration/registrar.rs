@@ -133,6 +133,10 @@ impl Registrar {
         if self.store.may_lack_restrictions() {
             return Ok(());
         }
+        // Readers would take the record for a forgery until the site is added.
+        if self.awaits_site(&study)? {
+            return Ok(());
+        }
         // Only here, so that withdrawing and concealing an old study never wait.
         let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
         let priority = if is_awaited { Priority::Live } else { self.keys.priority_of(&study) };
@@ -146,6 +150,10 @@ impl Registrar {
         }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
+    }
+
+    pub(super) fn awaits_site(&self, study: &StudyRecord) -> Result<bool> {
+        study.site.parse::<SiteId>().map_or(Ok(false), |site| self.ledger.omits_own_site(&site))
     }
 
     async fn target(

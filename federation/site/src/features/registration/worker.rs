@@ -157,8 +157,9 @@ impl Registrar {
 
     async fn attempt(&self, study: StudyRecord, attempts: &mut Attempts) -> Result<()> {
         let uid = study.description.study.clone();
-        let mut may_be_deferred =
-            self.store.may_lack_restrictions() || self.keys.priority_of(&study) == Priority::Backfill;
+        let mut may_be_deferred = self.store.may_lack_restrictions()
+            || self.keys.priority_of(&study) == Priority::Backfill
+            || self.awaits_site(&study)?;
         match self.register(study).await {
             Ok(()) => {}
             Err(SiteError::Keys(KeyError::BackfillPaused { allowed, resets_at })) => {

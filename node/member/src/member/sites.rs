@@ -1,0 +1,116 @@
+//! Proposes the configured sites that the ledger does not list for this node, and says what they wait for.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tessera_consensus::SiteId;
+use tessera_consensus::kernel::membership::{Change, Proposed, proposals};
+use tessera_consensus::kernel::{self, KIND_MEMBERSHIP, NodeRecord, Rejection, gates, sites};
+use tessera_consensus::wire::v1::{Role, SiteDeclaration};
+use tessera_federation::machine::rejections;
+
+use super::membership::number;
+use crate::member::Member;
+
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
+/// The configured sites that are not members yet.
+#[derive(Default)]
+struct NewSites {
+    /// They share one proposal, because a node may have only a few open.
+    eligible: Vec<SiteDeclaration>,
+    blocked: Vec<(SiteId, Rejection)>,
+}
+
+/// Keeps a proposal open for as long as a site can be added. A node that is the whole core thereby also approves it.
+pub async fn propose(member: Arc<Member>) -> anyhow::Result<()> {
+    member.ledger().caught_up().await;
+    let mut queued = Vec::new();
+    loop {
+        let grew = member.ledger().on_growth();
+        // In this order, so that a proposal which takes effect in between is not made again.
+        let (open, sites) = (member.site_proposals()?, member.new_sites()?.eligible);
+        let change = Change::AddSites { node: member.node, sites: sites.clone() };
+        if sites.is_empty() || open.iter().any(|open| open.change == change) {
+            queued.clear();
+        } else if queued != sites && member.role != Role::Observer {
+            if let Err(error) = member.enqueue(KIND_MEMBERSHIP, Proposed::new(rand::random(), change).to_bytes()) {
+                tracing::warn!(%error, "failed to propose this node's new sites; will retry");
+                tokio::time::sleep(RETRY_PAUSE).await;
+                continue;
+            }
+            queued = sites;
+        }
+        grew.await;
+    }
+}
+
+impl Member {
+    /// Empty unless this node is an active member.
+    pub(super) fn unlisted_sites(&self) -> anyhow::Result<Vec<SiteDeclaration>> {
+        let own = kernel::node(self.replica.view(), &self.node)?.filter(NodeRecord::is_active);
+        let unlisted = self.config.site.iter().filter(|site| own.as_ref().is_some_and(|own| !own.represents(&site.id)));
+        Ok(unlisted.map(|site| SiteDeclaration { id: site.id.clone(), legal_name: site.legal_name.clone() }).collect())
+    }
+
+    /// A site that cannot be added holds up no other.
+    fn new_sites(&self) -> anyhow::Result<NewSites> {
+        let mut new = NewSites::default();
+        for site in self.unlisted_sites()? {
+            new.eligible.push(site);
+            if let Some(why) = sites::obstacle(self.replica.view(), &self.node, &new.eligible)? {
+                new.blocked.extend(new.eligible.pop().map(|site| (site.id, why)));
+            }
+        }
+        Ok(new)
+    }
+
+    /// The open proposals to add sites to this node, while one is missing.
+    fn site_proposals(&self) -> anyhow::Result<Vec<Proposed>> {
+        if self.unlisted_sites()?.is_empty() {
+            return Ok(Vec::new());
+        }
+        let open = proposals(self.replica.view())?.into_iter().map(|open| open.proposed);
+        Ok(open.filter(|open| matches!(open.change, Change::AddSites { node, .. } if node == self.node)).collect())
+    }
+
+    pub fn site_warnings(&self) -> anyhow::Result<Vec<String>> {
+        let NewSites { eligible, blocked } = self.new_sites()?;
+        let change = Change::AddSites { node: self.node, sites: eligible.clone() };
+        let proposal = self.site_proposals()?.iter().find(|open| open.change == change).map(number);
+        let next = gates::protocol(self.replica.view())? + 1;
+        let warning = |site: &SiteId, obstacle: Option<Rejection>| match (obstacle, &proposal) {
+            _ if self.role == Role::Observer => {
+                format!("the site {site} cannot be added to an observer: run `tessera join --anew --observer`")
+            }
+            (Some(Rejection::NOT_ACTIVE), _) => format!(
+                "the site {site} is not a member yet: the core's operators must first run `tessera protocol {next}`"
+            ),
+            (Some(why), _) => format!("the site {site} in tessera.toml cannot be added: {}", rejections::sentence(why)),
+            (None, Some(id)) => {
+                format!("the site {site} is not a member yet: the core's operators must run `tessera approve {id}`")
+            }
+            (None, None) => format!("the site {site} is not a member yet: its proposal is being submitted to the core"),
+        };
+        let mut warnings = self.unconfigured_site_warnings()?;
+        warnings.extend(eligible.iter().map(|site| warning(&site.id, None)));
+        warnings.extend(blocked.iter().map(|(site, why)| warning(site, Some(*why))));
+        Ok(warnings)
+    }
+
+    /// Added sites that nobody serves, as after restoring a configuration from before the addition.
+    fn unconfigured_site_warnings(&self) -> anyhow::Result<Vec<String>> {
+        let (state, mut warnings) = (self.replica.view(), Vec::new());
+        let added = kernel::node(state, &self.node)?.map(|own| own.added_sites).unwrap_or_default();
+        for site in added.iter().map(|site| &site.id).filter(|id| self.config.site.iter().all(|own| own.id != **id)) {
+            let serves =
+                |node: &NodeRecord| node.is_active() && node.represents(site) && node.join.node_id() != self.node;
+            if !kernel::nodes(state)?.iter().any(serves) {
+                warnings.push(format!(
+                    "the site {site} belongs to this node but is missing from tessera.toml: add it again and restart"
+                ));
+            }
+        }
+        Ok(warnings)
+    }
+}
