@@ -163,10 +163,27 @@ fn a_revocation_outdates_reports_whose_images_were_never_fetched() {
         let (consent, doctor, it) = (world.grant(A, &patient(1)), world[B].physician(), &world[B].disclosure);
         let guard = ready(it.retrieval.lock_for_reports(&doctor, STUDY));
         let read = ok(it.retrieval.fetch_reports(&doctor, &request(STUDY, Purpose::Treatment), &guard));
-        let stamp = it.copies.stamp(&doctor, STUDY, OnScreen::Reports(&read.copy, read.disclosure)).unwrap();
+        let given = OnScreen::Reports(&read.copy, read.disclosure, read.seen);
+        let stamp = it.copies.stamp(&doctor, STUDY, given).unwrap();
         assert_eq!(it.copies.why_outdated(&doctor, STUDY, &stamp).unwrap(), None);
         assert_eq!(closed(&world, &doctor, Purpose::Treatment), [Some(Closed::Expired); 2]);
         world.revoke(desk, consent, None).unwrap();
-        assert_eq!(it.copies.why_outdated(&doctor, STUDY, &stamp).unwrap(), Some(Closed::Revoked(consent)));
+        for stamp in [stamp, it.copies.stamp(&doctor, STUDY, given).unwrap()] {
+            assert_eq!(it.copies.why_outdated(&doctor, STUDY, &stamp).unwrap(), Some(Closed::Revoked(consent)));
+        }
+    }
+}
+
+#[test]
+fn a_revocation_during_their_transfer_withholds_the_reports() {
+    for desk in [A, B] {
+        let world = World::with_study();
+        let (consent, doctor, it) = (world.grant(A, &patient(1)), world[B].physician(), &world[B].disclosure);
+        let (guard, request) =
+            (ready(it.retrieval.lock_for_reports(&doctor, STUDY)), request(STUDY, Purpose::Treatment));
+        let (fetch, ending) = paused(&world, it.retrieval.fetch_reports(&doctor, &request, &guard));
+        world.revoke(desk, consent, None).unwrap();
+        ending.send(None).unwrap();
+        assert_eq!(error_code(ready(fetch)), Some("disclosure.access_ended"));
     }
 }

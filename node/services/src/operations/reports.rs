@@ -227,12 +227,13 @@ impl Operations {
         if guard.is_joining() {
             self.await_arriving_reports(study).await?;
         }
-        let (copy, disclosure) = match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
-            Ok(fetched) => (fetched.copy, fetched.disclosure),
-            failed => self.audited(&caller, &request, failed).await.map(|it| (it.copy, it.disclosure))?,
-        };
+        let (copy, disclosure, seen) =
+            match self.site.disclosure.retrieval.fetch_reports(&caller, &request, &guard).await {
+                Ok(fetched) => (fetched.copy, fetched.disclosure, fetched.seen),
+                failed => self.audited(&caller, &request, failed).await.map(|it| (it.copy, it.disclosure, it.seen))?,
+            };
         let stamp =
-            self.answer(self.site.disclosure.copies.stamp(&caller, study, OnScreen::Reports(&copy, disclosure)))?;
+            self.answer(self.site.disclosure.copies.stamp(&caller, study, OnScreen::Reports(&copy, disclosure, seen)))?;
         let (about, detail) = (
             Concerning::Reports(copy.clone(), request.patient),
             format!("{study} from {} for {}", copy.holder, request.purpose),

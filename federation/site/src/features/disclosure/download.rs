@@ -117,8 +117,12 @@ impl Download<'_> {
         let fetched = self.fetched(self.transfer(wanted, Arc::new(drop)).await).await?;
         // The page that shows them must learn of a revocation, even if the images are never fetched.
         if let Entitlement::Patient(person, _) = self.entitlement {
-            self.retrieval.copies.origins.name_patient(&fetched.copy, &person.identifiers)?;
-            self.retrieval.copies.validity.add_keys(&fetched.copy, &person.keys)?;
+            let copies = &self.retrieval.copies;
+            copies.origins.name_patient(&fetched.copy, &person.identifiers)?;
+            copies.validity.add_keys(&fetched.copy, &person.keys)?;
+            if let Some(why) = copies.closed_by_patient(self.caller, &fetched.copy, self.uid(), fetched.seen)? {
+                return Err(DisclosureError::AccessEnded(why).into());
+            }
         }
         Ok(fetched)
     }
@@ -143,7 +147,8 @@ impl Download<'_> {
         let mut is_open = joined.is_some();
         let fetched = match joined.zip(self.stored()?.filter(|it| it.state == CopyState::Complete)) {
             Some((disclosure, CopyRecord { id: copy, study, .. })) => {
-                Fetched { copy, disclosure, objects: study.objects, bytes: study.bytes, resumed_bytes: study.bytes }
+                let (bytes, seen) = (study.bytes, self.intent.seen.size.0);
+                Fetched { copy, disclosure, objects: study.objects, bytes, resumed_bytes: bytes, seen }
             }
             None => {
                 let ended = self.transfer_and_open(&mut is_open).await?;
@@ -303,7 +308,14 @@ impl Download<'_> {
             return Err(DisclosureError::Incomplete { holder: copy.holder, missing, received: held }.into());
         }
         let bytes = received_bytes + reused_bytes;
-        Ok(Fetched { copy, disclosure, objects: held, bytes, resumed_bytes: reused_bytes })
+        Ok(Fetched {
+            copy,
+            disclosure,
+            objects: held,
+            bytes,
+            resumed_bytes: reused_bytes,
+            seen: self.intent.seen.size.0,
+        })
     }
 
     /// Also reports a holder that is at fault.

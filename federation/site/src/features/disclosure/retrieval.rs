@@ -51,6 +51,8 @@ pub struct Fetched {
     pub bytes: u64,
     /// Bytes that an earlier attempt had already brought.
     pub resumed_bytes: u64,
+    /// The size of the certified ledger before the holder was asked. Any later revocation ends the access.
+    pub seen: u64,
 }
 
 pub struct Retrieval {

@@ -22,8 +22,8 @@ pub enum OnScreen<'a> {
     /// An own study, as this patient's.
     Own(&'a LocalPatient),
     Copy(&'a CopyId),
-    /// Another site's reports without their images.
-    Reports(&'a CopyId, DisclosureId),
+    /// Another site's reports without their images, and the size of the certified ledger before their transfer.
+    Reports(&'a CopyId, DisclosureId, u64),
 }
 
 /// Personal data is in keyed hashes.
@@ -43,7 +43,6 @@ struct OwnFacts {
 enum Shown {
     Own(OwnFacts),
     Copy(CopyId),
-    /// With the size of the certified ledger at the time.
     Reports(CopyId, DisclosureId, u64),
 }
 
@@ -86,9 +85,7 @@ impl WorkingCopies {
                 Shown::Own(OwnFacts { patient, ..self.own_facts(study)?.unwrap_or_default() })
             }
             OnScreen::Copy(copy) => Shown::Copy(copy.clone()),
-            OnScreen::Reports(copy, disclosure) => {
-                Shown::Reports(copy.clone(), disclosure, self.validity.ledger.replica().certified_size().0)
-            }
+            OnScreen::Reports(copy, disclosure, seen) => Shown::Reports(copy.clone(), disclosure, seen),
         };
         let mac = self.stamp_hash(study, &(&caller.site, &shown));
         Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { shown, mac })))
@@ -124,10 +121,21 @@ impl WorkingCopies {
                 if recalled.is_some() || !self.validity.has_keys(&copy.id)? {
                     return Ok(recalled);
                 }
-                let why = self.validity.closed_by_ledger(Some(&caller.site), &copy.id, study, seen)?;
-                Ok(why.filter(|it| matches!(it, Closed::Revoked(_) | Closed::Denied(_))))
+                self.closed_by_patient(caller, &copy.id, study, seen)
             }
         }
+    }
+
+    /// A revocation or opt-out since the certified size `seen`.
+    pub(crate) fn closed_by_patient(
+        &self,
+        caller: &Caller,
+        copy: &CopyId,
+        study: &str,
+        seen: u64,
+    ) -> Result<Option<Closed>> {
+        let why = self.validity.closed_by_ledger(Some(&caller.site), copy, study, seen)?;
+        Ok(why.filter(|it| matches!(it, Closed::Revoked(_) | Closed::Denied(_))))
     }
 
     fn own_facts(&self, uid: &str) -> Result<Option<OwnFacts>> {

@@ -58,7 +58,7 @@ fn a_revocation_outdates_the_reports_that_came_ahead_of_the_images() {
     let (consent, doctor) = (scene.agree(), scene[B].physician());
     scene.fetch(&doctor, PERSON).unwrap();
     let (copies, copy) = (&scene[B].disclosure.copies, scene.copy(B));
-    let given = OnScreen::Reports(&copy.id, copy.authorisations[0].disclosure);
+    let given = OnScreen::Reports(&copy.id, copy.authorisations[0].disclosure, copy.authorisations[0].seen);
     let stamp = copies.stamp(&doctor, EXAMINED, given).unwrap();
     assert_eq!(copies.why_outdated(&doctor, EXAMINED, &stamp).unwrap(), None);
     scene.revoke(A, consent, None).unwrap();
