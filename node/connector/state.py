@@ -21,6 +21,7 @@ SCHEMA = """
 PRAGMA synchronous = FULL;
 PRAGMA secure_delete = ON;
 CREATE TABLE IF NOT EXISTS positions (kind TEXT PRIMARY KEY, view TEXT, start TEXT, position TEXT);
+CREATE TABLE IF NOT EXISTS sweeps (kind TEXT PRIMARY KEY, reached TEXT);
 CREATE TABLE IF NOT EXISTS records (
     kind TEXT, key TEXT, digest TEXT, changed TEXT, copies INTEGER, unsent TEXT,
     error TEXT, attempts INTEGER DEFAULT 0, due REAL DEFAULT 0, PRIMARY KEY (kind, key));
@@ -57,17 +58,37 @@ class State:
         since = (position - min(behind, position - start)).replace(microsecond=0)
         with self.db:
             self.scan(view, views.read(self.settings, view, since, with_undated=is_rescan))
-            query = "SELECT key, digest, fields, count(*), max(changed) FROM scan GROUP BY key"
-            for key, digest, fields, copies, _ in self.db.execute(query):
-                self.queue(view, key, digest, json.loads(fields), copies, is_rescan)
             # A mistyped year must not carry the position past the rows to come.
             query = "SELECT max(changed) FROM scan WHERE changed <= ?"
             latest = max(self.db.execute(query, [str(datetime.now())]).fetchone()[0] or "", str(position))
             self.db.execute("UPDATE positions SET position = ? WHERE kind = ?", [latest, view.kind])
-            self.db.execute("DELETE FROM scan")
-            if is_rescan:
-                query = "DELETE FROM records WHERE kind = ? AND unsent IS NULL AND changed != '' AND changed < ?"
-                self.db.execute(query, [view.kind, str(since.date())])
+            self.queue_scanned(view, is_rescan)
+
+    def sweep(self, view: View) -> None:
+        """Reads one period that is too old for a rescan: the next older one, and after the oldest the newest again."""
+        start, position = self.position(view)
+        if position - start <= self.settings.rescan:
+            return
+        until = position - self.settings.rescan
+        found = self.db.execute("SELECT reached FROM sweeps WHERE kind = ?", [view.kind]).fetchone()
+        if found and start < (reached := datetime.fromisoformat(found[0])) < until:
+            until = reached
+        since = until - min(self.settings.rescan, until - start)
+        # Moved first, so that a period which cannot be read does not hide the older ones.
+        with self.db:
+            self.db.execute("REPLACE INTO sweeps VALUES (?, ?)", [view.kind, str(since)])
+        with self.db:
+            self.scan(view, views.read(self.settings, view, since, with_undated=False, until=until))
+            # An old row must not undo a newer one with its key, and a new mapping must not send years of rows again.
+            query = "DELETE FROM scan WHERE changed <= (SELECT changed FROM records WHERE kind = ? AND key = scan.key)"
+            self.db.execute(query, [view.kind])
+            self.queue_scanned(view, is_rescan=True)
+
+    def queue_scanned(self, view: View, is_rescan: bool) -> None:
+        query = "SELECT key, digest, fields, count(*), max(changed) FROM scan GROUP BY key"
+        for key, digest, fields, copies, _ in self.db.execute(query):
+            self.queue(view, key, digest, json.loads(fields), copies, is_rescan)
+        self.db.execute("DELETE FROM scan")
 
     def scan(self, view: View, rows: Iterable[Row]) -> None:
         for row in rows:

@@ -85,6 +85,7 @@ def run(settings: Settings, is_once: bool) -> bool:
                 state.poll(view, is_rescan)
                 if is_rescan:
                     rescans[view.kind] = time.monotonic() + RESCAN_SECONDS
+                    state.sweep(view)
             except Problem as problem:
                 log(problem)
                 is_good = False

@@ -42,7 +42,9 @@ def text_of(value: object, encoding: str) -> str:
     return str(value).replace("\0", "").strip()
 
 
-def read(settings: Settings, view: View, since: datetime, with_undated: bool) -> Iterator[Row]:
+def read(
+    settings: Settings, view: View, since: datetime, with_undated: bool, until: datetime | None = None
+) -> Iterator[Row]:
     """Each call connects anew, so it sees no old snapshot and survives the database's restart."""
     try:
         import pyodbc  # type: ignore[import-not-found]
@@ -52,6 +54,7 @@ def read(settings: Settings, view: View, since: datetime, with_undated: bool) ->
     columns = ", ".join(f"{column} AS c{index}" for index, column in enumerate(view.columns.values()))
     changed = view.columns["changed"]
     query = f"SELECT {columns} FROM {view.name} WHERE {changed} >= ?"
+    query += f" AND {changed} <= ?" if until else ""
     query += f" OR {changed} IS NULL" if with_undated else ""
     try:
         with closing(pyodbc.connect(settings.connection, autocommit=True, readonly=True, timeout=LOGIN_SECONDS)) as db:
@@ -63,7 +66,7 @@ def read(settings: Settings, view: View, since: datetime, with_undated: bool) ->
                 db.setdecoding(kind, encoding=codec, ctype=form)
             if settings.encoding:
                 db.setencoding(encoding=settings.encoding, ctype=pyodbc.SQL_CHAR)
-            cursor = db.execute(query, since.replace(microsecond=0))
+            cursor = db.execute(query, [bound.replace(microsecond=0) for bound in (since, until) if bound])
             if cursor.description[0][1] not in (date, datetime):
                 raise Problem(
                     f"{view.name}: {changed} is not a timestamp; convert it with CAST",

@@ -7,6 +7,7 @@ import sys
 import tempfile
 import threading
 import unittest
+from datetime import date, timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -76,6 +77,19 @@ class Cases(unittest.TestCase):
         self.db.execute("UPDATE 检查申请 SET 状态 = '已作废', 修改时间 = now() WHERE 申请单号 = 'future'")
         self.assertGreater(self.sends(["future"])[0]["changed"], before["changed"])
         self.sends([])
+
+    def test_commits_later_than_the_rescan(self):
+        self.file.write_text(self.text.replace("[orders]", f"[orders]\nstart = {date.today() - timedelta(days=25)}"))
+        self.order("new", status="已作废")
+        self.order("old", "current_date - 18")
+        self.sends(["new", "old"])
+        # That run has swept days 7 to 14.
+        for number, days in [("a", 10), ("b", 17), ("c", 23), ("new", 17), ("before the start", 27)]:
+            self.order(number, f"current_date - {days}")
+        for expected in "bca":
+            self.sends([expected])
+        self.db.execute("UPDATE 检查申请 SET 状态 = '已作废', 修改时间 = current_date - 16 WHERE 申请单号 = 'old'")
+        self.assertEqual(self.sends(["old"])[0]["status"], "cancelled")
 
     def test_refused_rows_block_nothing(self):
         Node.statuses = {"a": 422}
