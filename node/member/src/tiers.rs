@@ -1,5 +1,7 @@
 //! Evicts old packs whose off-site copies have been read back, and keeps sampling those copies afterwards.
 
+mod redaction;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::PathBuf;
@@ -75,6 +77,8 @@ struct Evictor {
     last_pack: u64,
     /// When and why packs could not be evicted.
     failed: BTreeMap<u64, (Instant, String)>,
+    /// When and why packs could not be redacted.
+    unredacted: BTreeMap<u64, (Instant, String)>,
 }
 
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
@@ -83,8 +87,15 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     let repositories = Repositories::new(&member.config, Box::new(opener));
     member.archive.cold().set_remotes(repositories.clone());
     let mut pause = Duration::from_millis(member.config.archive.compaction_interval_ms);
-    let mut evictor =
-        Evictor { member, repositories, interval: pause, sampled_at: None, last_pack: 0, failed: BTreeMap::new() };
+    let mut evictor = Evictor {
+        member,
+        repositories,
+        interval: pause,
+        sampled_at: None,
+        last_pack: 0,
+        failed: BTreeMap::new(),
+        unredacted: BTreeMap::new(),
+    };
     loop {
         tokio::time::sleep(pause).await;
         (pause, evictor) = tokio::task::spawn_blocking(move || (evictor.step(), evictor)).await?;
@@ -95,10 +106,13 @@ impl Evictor {
     /// Returns the pause before the next step.
     fn step(&mut self) -> Duration {
         let outcome = self.sample().and_then(|()| self.evict_one());
-        let failure = self.failed.first_key_value().map(|(pack, (_, why))| format!("pack {pack}: {why}"));
+        let redacted = self.redact_one();
+        let [failure, unredacted] = [&self.failed, &self.unredacted]
+            .map(|packs| packs.first_key_value().map(|(pack, (_, why))| format!("pack {pack}: {why}")));
         let cold = self.member.archive.cold();
         cold.set_eviction_failure(outcome.as_ref().err().map(say::whole).or(failure));
-        if outcome.unwrap_or(false) {
+        cold.set_redaction_failure(redacted.as_ref().err().map(say::whole).or(unredacted));
+        if outcome.unwrap_or(false) || redacted.unwrap_or(false) {
             return Duration::ZERO;
         }
         cold.retry_failures();

@@ -132,10 +132,19 @@ impl PixelStore {
         if self.check_removable(pack)? != stub.bytes {
             return Err(StoreError::PackInUse { pack });
         }
-        let mut batch = Batch::new();
+        let (mut batch, mut records) = (Batch::new(), Vec::new());
+        self.for_each_record(pack, |record| {
+            records.push((record.header, record.place));
+            Ok(())
+        })?;
         index::put_watermark(&mut batch, pack, stub.bytes);
         index::put_stub(&mut batch, stub);
-        Ok(wait_durable(engine, engine.submit(batch)?)?)
+        let ticket = {
+            let _changing = self.core.changing_index();
+            records.iter().try_for_each(|(header, place)| self.core.put_evicted(&mut batch, header, *place))?;
+            engine.submit(batch)?
+        };
+        Ok(wait_durable(engine, ticket)?)
     }
 }
 

@@ -12,6 +12,7 @@
 //! 'g' pack 8, offset 8        -> end 8: a gap, bytes before the watermark that no start could read yet
 //! 's'                         -> highest receipt number in use 8
 //! 'd', 'c'                    -> see `damages`
+//! 'r', 'x'                    -> see `redaction`
 //! ```
 //! Numbers in keys are big-endian, so that they sort; values are little-endian.
 //!
@@ -27,6 +28,7 @@ use crate::pixels::cold::Stub;
 use crate::pixels::error::DamageKind;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::record::{Header, Place, ReceiptId, RecordKind};
+use crate::pixels::redaction;
 
 /// The engine's table that the pixel store owns; open the engine with it.
 pub const OBJECTS: Table = "objects";
@@ -131,13 +133,16 @@ pub(crate) fn entry(view: &dyn View, hash: &ObjectHash) -> Result<Option<Entry>,
 
 /// Entries that change together; later records see the changes of earlier ones.
 #[derive(Default)]
-pub(crate) struct IndexChanges(BTreeMap<ObjectHash, Entry>);
+pub(crate) struct IndexChanges {
+    entries: BTreeMap<ObjectHash, Entry>,
+    redactions: Vec<Vec<u8>>,
+}
 
 impl IndexChanges {
     /// Takes in what a record at `place` means. The newest statement about a hash wins, and of two copies of one
     /// record the one in the newer place.
     pub(crate) fn add(&mut self, view: &dyn View, header: &Header, place: Place) -> Result<(), EngineError> {
-        let known = match self.0.get(&header.hash) {
+        let known = match self.entries.get(&header.hash) {
             Some(entry) => Some(*entry),
             None => entry(view, &header.hash)?,
         };
@@ -156,13 +161,19 @@ impl IndexChanges {
             RecordKind::Receipt => return Ok(()),
         };
         if is_newest {
-            self.0.insert(header.hash, entry);
+            self.entries.insert(header.hash, entry);
+            if header.kind == RecordKind::Tombstone {
+                self.redactions.extend(redaction::queue_keys(view, header)?);
+            }
         }
         Ok(())
     }
 
     pub(crate) fn put(self, batch: &mut Batch) {
-        for (hash, entry) in self.0 {
+        for key in self.redactions {
+            batch.put(OBJECTS, key, Vec::<u8>::new());
+        }
+        for (hash, entry) in self.entries {
             put_entry(batch, &hash, entry);
         }
     }

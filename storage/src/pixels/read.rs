@@ -84,6 +84,15 @@ impl OpenRecord {
         Ok(buffer)
     }
 
+    pub(crate) fn is_evicted(&self) -> bool {
+        matches!(*self.file, PackFile::Copy(_))
+    }
+
+    /// Whether an evicted record was zeroed after its deletion. The cold tier verifies its bytes, so this is no damage.
+    pub(crate) fn is_redacted(&self) -> Result<bool, StoreError> {
+        Ok(self.read_at(HEADER_BYTES as u64, TAG_BYTES as u64, DamageKind::Body)? == [0_u8; TAG_BYTES])
+    }
+
     pub(crate) fn envelope(&self) -> Result<Vec<u8>, StoreError> {
         let sealed =
             self.read_at(self.header.envelope_offset(), self.header.sealed_envelope_bytes(), DamageKind::Envelope)?;

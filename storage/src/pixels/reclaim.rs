@@ -173,7 +173,7 @@ impl PixelStore {
         Ok(can_move)
     }
 
-    fn for_each_record(
+    pub(crate) fn for_each_record(
         &self,
         pack: u64,
         mut visit: impl FnMut(OpenRecord) -> Result<(), StoreError>,

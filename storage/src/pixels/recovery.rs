@@ -298,6 +298,15 @@ impl<'a> Scan<'a> {
     fn take_in(&mut self, record: &OpenRecord, verify: bool) -> Result<(), StoreError> {
         let header = &record.header;
         self.core.skip_receipt(header.receipt);
+        if record.is_evicted() {
+            let mut batch = Batch::new();
+            self.core.put_evicted(&mut batch, header, record.place)?;
+            index::put_highest_receipt(&mut batch, self.core.highest_receipt());
+            self.core.engine.submit(batch)?;
+            if record.is_redacted()? {
+                return Ok(());
+            }
+        }
         if verify {
             record.verify()?;
         }

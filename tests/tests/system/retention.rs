@@ -17,7 +17,7 @@ fn has_large_pack(node: &Node) -> bool {
     files_below(&node.directory).iter().any(|it| it.metadata().is_ok_and(|it| it.len() > u64::from(FRAMES) << 21))
 }
 
-fn approve(node: &Node, plan: &str, user: &str, password: &str) -> tessera_tests::Outcome {
+pub fn approve(node: &Node, plan: &str, user: &str, password: &str) -> tessera_tests::Outcome {
     let mut command = Command::new("sh");
     command.args(["-c", r#"printf '%s\n' "$0" | "$@""#, password]).arg(tessera_program());
     command.args(["retention", "approve", plan, "--user", user, "--dir"]).arg(&node.directory);

@@ -11,6 +11,7 @@ use tessera_tests::{
 use crate::hl7::CHEST_CT;
 use crate::hl7::feed::{Feed, append_config, order, visit};
 use crate::repair::retrieve;
+use crate::retention::approve;
 
 const EVICT: &str = "evict_after_days = 0\ncache_bytes = 25000000";
 const UNAVAILABLE: &str = "temporarily unavailable";
@@ -95,6 +96,49 @@ fn packs_leave_once_two_copies_are_verified_and_survive_kills_a_restore_and_a_re
     node.run(&["rebuild-archive"]).success();
     node.start();
     assert_readable(&node, &scratch, "rebuilt", &samples);
+}
+
+#[test]
+fn a_deleted_study_leaves_both_copies_and_an_older_backup_reads_the_other_study() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.configure(&[("compaction_interval_ms", "100")]);
+    node.replace_section("tiers", EVICT);
+    let copies = ["one", "two"].map(|name| {
+        let folder = scratch.folder(name);
+        append_config(&node, &format!("\n[[off_site]]\nname = '{name}'\ndirectory = {folder:?}\ninterval_ms = 200\n"));
+        folder
+    });
+    node.start();
+    let samples = [(1, "P1"), (2, "P2")]
+        .map(|(seed, id)| large_object(&scratch.path().join(format!("{id}.dcm")), seed, 5, id, "SITEA"));
+    let old = samples[0].file.display().to_string();
+    dcmtk("dcmodify", &["-nb", "-i", "StudyDate=19950607", "-i", "PatientBirthDate=19500203", &old]).success();
+    node.send(&samples);
+    await_eviction(&node);
+    let backup = scratch.path().join("backup").display().to_string();
+    node.run(&["backup", "--to", &backup]).success();
+    let full_chunks = || {
+        let stored = copies.iter().flat_map(|copy| files_below(copy));
+        stored.filter(|file| file.metadata().is_ok_and(|it| it.len() > 4 << 20)).count()
+    };
+    assert_eq!(full_chunks(), 8);
+
+    let plan = wait_until("the study to be due", WORK_DEADLINE, || {
+        Some(node.ask(&["retention", "preview", "--reason", "保存期满"])).filter(|plan| plan["items"] == 1)
+    });
+    for (name, role) in [("root", "administrator"), ("officer", "privacy-officer")] {
+        let added = node.run(&["user", "add", name, "--role", role]).success().stdout;
+        let password = added.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
+        approve(&node, plan["id"].as_str().expect("an ID"), name, password).success();
+    }
+    node.await_status("the redaction", |_| full_chunks() == 4);
+
+    node.kill();
+    fs::remove_dir_all(&node.directory).expect("destroyed");
+    node.run(&["restore", "--from", &backup]).success();
+    node.start();
+    assert_readable(&node, &scratch, "restored", &samples[1..]);
 }
 
 #[test]

@@ -67,6 +67,10 @@ impl ChunkCache {
         Ok(())
     }
 
+    pub(super) fn discard(&self, id: &[u8; 32]) {
+        self.remove(&mut locked(&self.state), id);
+    }
+
     fn remove(&self, state: &mut State, id: &[u8; 32]) {
         state.bytes -= state.chunks.remove(id).map_or(0, |(_, bytes)| bytes);
         drop(fs::remove_file(self.path(id)));

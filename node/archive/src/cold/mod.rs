@@ -73,6 +73,7 @@ pub struct Cold {
     /// Each copy's last failure, until that chunk has been read.
     failures: Mutex<BTreeMap<String, Failure>>,
     eviction_failure: Mutex<Option<String>>,
+    redaction_failure: Mutex<Option<String>>,
     /// The UIDs of the studies to prefetch.
     wanted: Mutex<VecDeque<String>>,
     wake: Notify,
@@ -87,6 +88,7 @@ impl Cold {
             downloads: Default::default(),
             failures: Mutex::default(),
             eviction_failure: Mutex::default(),
+            redaction_failure: Mutex::default(),
             wanted: Mutex::default(),
             wake: Notify::new(),
         })
@@ -100,17 +102,31 @@ impl Cold {
         *locked(&self.eviction_failure) = why;
     }
 
+    pub fn set_redaction_failure(&self, why: Option<String>) {
+        *locked(&self.redaction_failure) = why;
+    }
+
+    pub fn uncache(&self, id: &[u8; 32]) {
+        self.cache.discard(id);
+    }
+
     pub fn cached_bytes(&self) -> u64 {
         self.cache.bytes()
     }
 
-    pub fn warnings(&self) -> Vec<String> {
+    fn read_warnings(&self) -> Vec<String> {
         let failures = locked(&self.failures);
         let reads = failures.iter().map(|(name, Failure { why, .. })| {
             format!("evicted images cannot be read from the off-site copy {name}: {why}")
         });
+        reads.collect()
+    }
+
+    pub fn warnings(&self) -> Vec<String> {
         let eviction = locked(&self.eviction_failure).as_ref().map(|why| format!("old images are not evicted: {why}"));
-        reads.chain(eviction).collect()
+        let redaction =
+            locked(&self.redaction_failure).as_ref().map(|why| format!("deleted images are still off site: {why}"));
+        self.read_warnings().into_iter().chain(eviction).chain(redaction).collect()
     }
 
     /// Downloads a chunk without the cache, and records the outcome for [`Self::warnings`].
@@ -178,7 +194,7 @@ impl ColdTier for Cold {
             let (rest, at) = (&mut out[done..], offset + done as u64);
             let cached = copies.iter().find_map(|copy| self.read_cached(copy, rest, at));
             let count = cached.or_else(|| copies.iter().find_map(|copy| self.read_remote(copy, rest, at)));
-            done += count.ok_or_else(|| self.warnings().join("; "))?;
+            done += count.ok_or_else(|| self.read_warnings().join("; "))?;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! backup therefore harms no earlier one, and the next backup reuses the chunks that it wrote.
 
 mod off_site;
+mod redaction;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -292,10 +293,17 @@ impl Repository {
 
     /// Reads and verifies a chunk. The error names its file.
     pub fn read_chunk(&self, chunk: &Chunk, content: &mut Vec<u8>) -> anyhow::Result<()> {
-        let name = self.chunk_name(&chunk.id);
-        *content = self.get(&name)?;
-        ensure!(self.verify(&chunk.id, content), Damaged(self.root.join(name), "does not match its checksum"));
+        *content = match self.get_verified(&self.chunk_name(&chunk.id), &chunk.id) {
+            Err(error) if self.is_off_site && error.is::<Damaged>() => self.read_redacted(chunk)?.ok_or(error)?,
+            read => read?,
+        };
         Ok(())
+    }
+
+    fn get_verified(&self, name: &str, id: &ChunkId) -> anyhow::Result<Vec<u8>> {
+        let mut content = self.get(name)?;
+        ensure!(self.verify(id, &mut content), Damaged(self.root.join(name), "does not match its checksum"));
+        Ok(content)
     }
 
     /// Stores a value under a name, preceded by its ID.

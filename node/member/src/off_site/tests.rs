@@ -352,3 +352,34 @@ fn a_drill_finds_that_an_evicted_pack_is_absent() {
     repository.delete_chunk(&pack.chunks[0].id).expect("deleted");
     assert!(sample().is_err_and(|error| error.to_string().contains("evicted image pack 1")));
 }
+
+#[test]
+fn a_redaction_that_breaks_at_any_request_loses_nothing_of_an_older_snapshot() {
+    for fails_at in 1..=6 {
+        let bench = Bench::new();
+        let (target, repository) = (bench.target(), bench.repository());
+        bench.append(1, 20_000);
+        bench.copier(&target).round(1).expect("a round");
+        let chunk = repository.newest_pack(1).expect("read").expect("a pack").chunks[0];
+        let read = || bench.restored(&bench.newest()).remove(&pack_path(1)).expect("a pack");
+        let stored = || {
+            let mut files = files_below(bench.remote.path());
+            files.retain(|name, _| name.contains(&hex::encode(chunk.id)));
+            Vec::from_iter(files.values().map(Vec::len))
+        };
+        for ranges in [[10..20, 5000..6000], [30..40, 4000..20_000]] {
+            let (before, mut after) = (read(), read());
+            ranges.iter().for_each(|range| after[range.clone()].fill(0));
+            bench.link.fails_at.store(bench.link.requests.load(Relaxed) + fails_at, Relaxed);
+            assert!(repository.redact(&chunk, &ranges).is_err() || fails_at == 6);
+            bench.link.fails_at.store(0, Relaxed);
+            assert!(read() == before || read() == after);
+            repository.redact(&chunk, &ranges).expect("redacted");
+            assert!(read() == after && stored().len() == 1);
+        }
+        assert_eq!(stored(), [4096 + 16]);
+        assert_eq!(check(&repository, &target.folder, Sample::ALL).expect("checked"), 0);
+        repository.delete_chunk(&chunk.id).expect("deleted");
+        assert!(stored().is_empty());
+    }
+}

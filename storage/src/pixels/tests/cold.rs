@@ -94,6 +94,43 @@ fn an_outage_is_neither_damage_nor_absence() {
 }
 
 #[test]
+fn only_a_deleted_object_is_redacted_and_a_rebuild_skips_it() {
+    let (deleted, kept) = (sample(0, 1000), sample(1, 1000));
+    for steps in ["evict delete", "delete evict", "evict resend delete", "evict delete resend delete"] {
+        let (directory, remote, engine) = (TempDir::new().unwrap(), TempDir::new().unwrap(), new_engine());
+        let path = remote.path().join("1");
+        let (store, stub) = filled(directory.path(), &engine, &path);
+        for step in steps.split(' ') {
+            match step {
+                "evict" => store.evict(&stub).unwrap(),
+                "delete" => store.settled(store.forget_and_wait(&ObjectHash::of(&deleted), b"").unwrap().id),
+                _ => {
+                    store.settled(store.store_and_wait(&deleted, b"").unwrap().id);
+                    let redaction = store.redaction(1).unwrap().unwrap();
+                    assert!(redaction.ranges.is_empty(), "an older backup reads it there");
+                    store.redacted(redaction).unwrap();
+                }
+            }
+        }
+        drop(store);
+        // With the index, and without it.
+        for engine in [engine, new_engine()] {
+            let store = open(directory.path(), &engine).unwrap();
+            assert_eq!(store.packs_to_redact().unwrap(), [1], "{steps}");
+            let (redaction, mut pack) = (store.redaction(1).unwrap().unwrap(), fs::read(&path).unwrap());
+            // What follows the first record's header: its body, and the tags of body and envelope.
+            assert_eq!(redaction.ranges.first(), Some(&(144..1176)));
+            redaction.ranges.iter().for_each(|it| pack[it.start as usize..it.end as usize].fill(0));
+            fs::write(&path, pack).unwrap();
+            store.redacted(redaction).unwrap();
+            assert!(store.packs_to_redact().unwrap().is_empty());
+            assert!(store.read(&ObjectHash::of(&kept)).unwrap() == kept);
+            assert_no_damage(&store);
+        }
+    }
+}
+
+#[test]
 fn the_stub_format_is_frozen() {
     let stored = Stub { pack: 2, bytes: 3, locator: vec![4] }.encode();
     let body = b"TSRcold1\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04";

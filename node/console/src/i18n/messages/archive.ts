@@ -9,6 +9,7 @@ export const ARCHIVE = {
   'archive.reason': ['the reason', '原因'],
   'archive.evicted_images_cannot_read': ['evicted images cannot be read from the off-site copy {word}: {phrase}', '无法从异地副本 {1} 读取已迁出的影像：{2}'],
   'archive.old_images_not_evicted': ['old images are not evicted: {phrase}', '旧影像未能迁出：{1}'],
+  'archive.deleted_images_still_off_site': ['deleted images are still off site: {phrase}', '已销毁的影像尚未从异地副本中清除：{1}'],
   'archive.off_site_copies_not': ['the off-site copies are not open', '异地副本尚未打开'],
   'archive.by_assumption': ['by assumption', '推测'],
   'archive.declared_read_as_by': ["declared {text}, read as {text} by the sender's setting", '声明为 {1}，按发送方设置以 {2} 读取'],

@@ -54,6 +54,7 @@ impl Repository {
     }
 
     pub(crate) fn delete_chunk(&self, id: &ChunkId) -> anyhow::Result<()> {
+        self.versions(id)?.iter().try_for_each(|name| self.store.delete(name))?;
         self.store.delete(&self.chunk_name(id))
     }
 
