@@ -207,6 +207,7 @@ fn a_township_ct_comes_back_as_a_signed_and_corrected_report() {
 
     let draft = json!({"text": {"findings": FINDINGS, "impression": "", "advice": ""}, "revision": 0});
     let saved = resident.client.send("PUT", &format!("{CASES}/{id}/draft"), Some(&draft)).json();
+    // The start also sends the regulator the tally of critical findings.
     for node in [COUNTY, TOWNSHIP] {
         federation.nodes[node].kill();
         federation.nodes[node].start();

@@ -1,17 +1,20 @@
 //! A regulator's counts of disclosures, break-glass cases and consultations, from the public parts of certified entries.
+//! Critical findings come from the tallies that hospitals seal to it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::kernel::{self, Outcome};
 use tessera_consensus::wire::v1::{CommandBody, Leaf};
-use tessera_consensus::{LedgerIndex, LedgerSize, SiteId, UnixMillis};
+use tessera_consensus::{LedgerIndex, LedgerSize, NodeId, SiteId, UnixMillis};
+use tessera_federation::blind::SealingKey;
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, BreakGlassPublic, DisclosurePublic};
 use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseStepPublic, DisclosureBasisPublic};
 
-use crate::features::consultation::{Figures, Group, count_step};
+use crate::features::consultation::{Figures, Findings, Group, Tally, count_step, open_tally};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
@@ -22,6 +25,7 @@ const SAVE_INTERVAL_ENTRIES: u64 = 10_000;
 /// Later groups are not counted, so that no member can exhaust a regulator's memory with invented times.
 const GROUPS_MAX: usize = 250_000;
 const TOTALS: &[u8] = b"activity and consultations";
+const TALLIES: &[u8] = b"tallies";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Flow {
@@ -53,6 +57,9 @@ pub struct ActivityTotals {
     pub disclosures: BTreeMap<DisclosureGroup, u64>,
     pub break_glass: BTreeMap<Flow, CaseCounts>,
     pub consultations: Figures,
+    /// The highest counts that each node has reported. Stored apart, because the format of this record is frozen.
+    #[serde(skip)]
+    tallies: BTreeMap<(Group, NodeId), Findings>,
 }
 
 /// What one entry adds.
@@ -63,6 +70,7 @@ enum Counted {
     Case(Flow),
     Review(Flow, bool),
     Consultation(Group, CaseStep),
+    Tally(NodeId, Tally),
 }
 
 fn flow(time: UnixMillis, holder: SiteId, requester: SiteId) -> Flow {
@@ -92,6 +100,11 @@ impl ActivityTotals {
             }
             Counted::Case(flow) => slot(&mut self.break_glass, flow)?.cases += 1,
             Counted::Consultation(group, step) => count_step(slot(&mut self.consultations, group)?, step),
+            Counted::Tally(node, rows) => {
+                for (group, findings) in rows {
+                    slot(&mut self.tallies, (group, node))?.merge(findings, u64::max);
+                }
+            }
             Counted::Review(flow, is_justified) => {
                 let counts = slot(&mut self.break_glass, flow)?;
                 counts.reviewed += 1;
@@ -100,24 +113,45 @@ impl ActivityTotals {
         }
         Some(())
     }
+
+    fn with_findings(mut self) -> Self {
+        let mut sums = BTreeMap::<Group, Findings>::new();
+        for ((group, _), findings) in std::mem::take(&mut self.tallies) {
+            sums.entry(group).or_default().merge(findings, u64::saturating_add);
+        }
+        for (group, mut sum) in sums {
+            let counts = self.consultations.entry(group).or_default();
+            // A tally includes the findings that release 0.2 published as steps.
+            sum.merge(Findings::of(counts), u64::max);
+            (counts.critical, counts.critical_told, counts.critical_in_time) = (sum.raised, sum.told, sum.in_time);
+        }
+        self
+    }
 }
 
 pub struct Activity {
     store: Arc<Store>,
     ledger: Arc<Ledger>,
+    sealing: Arc<SealingKey>,
     runtime: Arc<dyn Runtime>,
     totals: Mutex<ActivityTotals>,
 }
 
 impl Activity {
-    pub(crate) fn open(store: Arc<Store>, ledger: Arc<Ledger>, runtime: Arc<dyn Runtime>) -> Result<Self> {
-        let totals = Mutex::new(store.get(Prefix::Statistics, TOTALS)?.unwrap_or_default());
-        Ok(Self { store, ledger, runtime, totals })
+    pub(crate) fn open(
+        store: Arc<Store>,
+        ledger: Arc<Ledger>,
+        sealing: Arc<SealingKey>,
+        runtime: Arc<dyn Runtime>,
+    ) -> Result<Self> {
+        let mut totals: ActivityTotals = store.get(Prefix::Statistics, TOTALS)?.unwrap_or_default();
+        totals.tallies = store.get(Prefix::Statistics, TALLIES)?.unwrap_or_default();
+        Ok(Self { store, ledger, sealing, runtime, totals: Mutex::new(totals) })
     }
 
     /// Empty on every node but an observer.
     pub fn totals(&self) -> ActivityTotals {
-        lock(&self.totals).clone()
+        lock(&self.totals).clone().with_findings()
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
@@ -145,6 +179,8 @@ impl Activity {
             }
             totals.counted = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
             if from.0 / SAVE_INTERVAL_ENTRIES < totals.counted.0 / SAVE_INTERVAL_ENTRIES {
+                // First, because a tally may be counted again but must not be skipped.
+                self.store.write(Prefix::Statistics, TALLIES, &totals.tallies)?;
                 self.store.write(Prefix::Statistics, TOTALS, &*totals)?;
             }
         }
@@ -153,6 +189,12 @@ impl Activity {
 
     fn read(&self, index: LedgerIndex, body: &CommandBody) -> Result<Option<Counted>> {
         let (state, public) = (self.ledger.state(), &body.public);
+        if let Some(mut rows) = open_tally(&self.sealing, body) {
+            let sites = self.ledger.sites_of(&body.stream.node)?;
+            rows.retain(|(group, _)| group.expert.is_none() && sites.iter().any(|it| it.id == group.requester));
+            let is_applied = kernel::outcome(state, index)? == Outcome::Applied;
+            return Ok(is_applied.then_some(Counted::Tally(body.stream.node, rows)));
+        }
         let is_counted =
             [v1::DISCLOSURE, v1::BREAK_GLASS, v2::DISCLOSURE_BASIS, v2::BREAK_GLASS_REVIEW, v2::CONSULTATION_STEP]
                 .contains(&body.kind);

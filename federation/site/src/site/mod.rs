@@ -136,7 +136,8 @@ impl Site {
         let access = AccessServices::new(&base, &identity, &disclosure, &users);
         let quality = QualityServices::new(&base, &registrations, &users);
         let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);
-        let activity = Arc::new(Activity::open(store.clone(), ledger.clone(), ports.runtime.clone())?);
+        let activity =
+            Arc::new(Activity::open(store.clone(), ledger.clone(), setup.sealing.clone(), ports.runtime.clone())?);
         let history = Arc::new(History {
             classifier: base.classifier.clone(),
             encounters: base.encounters.clone(),
@@ -242,6 +243,7 @@ impl Site {
             supervisor.spawn("consultation delivery", consultations, Consultations::run_deliveries);
             supervisor.spawn("consultation deadline", consultations, Consultations::run_deadlines);
             supervisor.spawn("consultation routing", consultations, Consultations::run_routing);
+            supervisor.spawn("consultation tally", consultations, Consultations::run_tallies);
             supervisor.spawn("consultation access", consultations, Consultations::run_access);
             supervisor.spawn("peer review access", &self.exchange.peer_review, PeerReview::run_access);
             supervisor.spawn("consultation prefetch", consultations, Consultations::run_prefetch);

@@ -44,7 +44,7 @@ pub enum Prefix {
     PendingConsents = 22,
     /// Consent: the deadline that the patient was given for its revocation.
     RevocationTimes = 23,
-    /// An observer's totals, and how far the ledger was counted.
+    /// An observer's totals, and how far the ledger was counted. At a hospital, the tallies that it has sent.
     Statistics = 24,
     /// Sequence number: a record of the lookup log.
     Lookups = 25,

@@ -1,4 +1,4 @@
-//! What the ledger records of a consultation. Nothing here identifies a patient or a user, or says what was found.
+//! What the ledger records of a consultation. It names no patient or user, but its times can link a case to a patient.
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{Hash, SiteId, UnixMillis};
@@ -36,6 +36,7 @@ pub enum CaseStep {
     Reopened,
     Cancelled,
     StudyChanged,
+    /// Only release 0.2 writes this step and the next two to the ledger.
     CriticalRaised,
     CriticalEscalated,
     /// Not the first if a telephone call that was made in time is entered after a late acknowledgement.

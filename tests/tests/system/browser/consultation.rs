@@ -82,7 +82,7 @@ fn write_setup(federation: &Federation) -> PathBuf {
 
 #[test]
 fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
-    let federation = Federation::found(&SEATS, &[]);
+    let mut federation = Federation::found(&SEATS, &[]);
     prepare(&federation);
     let setup = write_setup(&federation);
     let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), PathBuf::from);
@@ -95,9 +95,14 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
     for name in ["figuresBefore", "nobodyEligible", "reading", "audit"] {
         walk(name);
     }
-    wait_until("the regulator to count the correction", WORK_DEADLINE, || {
+    // A start sends the tally of critical findings, which is otherwise due the next day.
+    federation.nodes[TOWNSHIP].kill();
+    federation.nodes[TOWNSHIP].start();
+    federation.settle();
+    wait_until("the regulator to count the correction and the finding", WORK_DEADLINE, || {
         let statistics = federation.nodes[OBSERVER].ask(&["consult", "statistics"]);
-        statistics["rows"].as_array()?.iter().any(|counts| counts["corrected"] == 1).then_some(())
+        let rows = statistics["rows"].as_array()?;
+        ["corrected", "critical_in_time"].into_iter().all(|name| rows.iter().any(|it| it[name] == 1)).then_some(())
     });
     for name in ["figuresAfter", "panel", "administration"] {
         walk(name);

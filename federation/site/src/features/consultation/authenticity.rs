@@ -14,7 +14,7 @@ use tessera_federation::wire::v2::{CaseStep, CaseStepPublic};
 use tessera_federation::{ConsultationId, machine};
 
 use super::wire::{Entry, EntryId, Event, Request};
-use super::{Assignment, Case, Remark};
+use super::{Assignment, Case, CaseState, Remark};
 use crate::Result;
 use crate::ledger::Ledger;
 use crate::store::Store;
@@ -24,9 +24,20 @@ fn keyed_id(store: &Store, case: ConsultationId, before: Option<&blake3::Hasher>
     store.vault().name_hash(&encode(&("consultation entry", case, before, at, logged, by, event)))
 }
 
+/// Whether an entry says that a critical finding was told, after the site that raised it has left the case.
+fn answers_former_party(log: &[Entry], entry: &Entry) -> bool {
+    let (Event::Acknowledged { finding, .. } | Event::Phoned { finding, .. }) = &entry.event else { return false };
+    let Some(state) = CaseState::of(log.iter(), |_, _, _| {}) else { return false };
+    let has_left =
+        |site: &SiteId| state.assignments.iter().all(|it| it.offer.expert.site != *site || it.ended.is_some());
+    state.critical.iter().any(|it| it.id == *finding && has_left(&it.by.site))
+}
+
 /// The ID for the owner's next entry.
 pub(super) fn next_id(store: &Store, case: ConsultationId, log: &[Entry], entry: &Entry) -> EntryId {
-    let stands_alone = Remark::of(entry).is_some() || matches!(entry.event, Event::StudyChanged { .. });
+    let stands_alone = Remark::of(entry).is_some()
+        || matches!(entry.event, Event::StudyChanged { .. })
+        || answers_former_party(log, entry);
     let alone = stands_alone.then(|| keyed_id(store, case, None, entry));
     alone.filter(|id| log.iter().all(|it| it.id != *id)).unwrap_or_else(|| {
         let mut before = blake3::Hasher::new();

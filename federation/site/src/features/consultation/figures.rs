@@ -1,4 +1,5 @@
-//! Running totals of consultations. A hospital counts its own cases' entries, and a regulator the ledger's steps.
+//! Running totals of consultations. A hospital counts its own cases' entries, and a regulator the ledger's steps and
+//! tallies.
 
 use std::collections::BTreeMap;
 

@@ -9,6 +9,7 @@
 //! 1. A seat of a case has at most one open assignment.
 //! 2. A change of a case, its messages, its ledger commands and its figures are one write.
 //! 3. The owner's access rules allow a site before anything of the case is sent there.
+//! 4. A critical finding causes no ledger entry.
 
 mod actions;
 mod alarm;
@@ -47,6 +48,7 @@ mod state;
 mod stored;
 mod studies;
 mod taking;
+mod tally;
 mod templates;
 mod undelivered;
 pub mod wire;
@@ -80,6 +82,7 @@ pub use remarks::{Identity, Remark};
 pub use reports::{Submission, Warning, derived_uid, report_uids};
 pub use request::{NewCase, NewMaterial};
 pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
+pub(crate) use tally::{Findings, Tally, open_tally};
 pub use templates::Template;
 pub use writer::CaseWriter;
 pub(crate) use writer::message_parts;

@@ -226,6 +226,13 @@ impl CaseWriter {
                 let expert = expert.filter(|it| !it.is_pool()).map(|it| it.user.clone());
                 steps.extend(Group::of(&public).map(|group| (Group { expert, ..group }, public.step)));
             }
+            // Regulators learn of these from the daily tally.
+            if matches!(
+                public.step,
+                CaseStep::CriticalRaised | CaseStep::CriticalEscalated | CaseStep::CriticalTold { .. }
+            ) {
+                continue;
+            }
             let draft = || CommandContext::None.draft(Lane::Bulk, v2::CONSULTATION_STEP, public.to_bytes(), None);
             // A step that returns after a restore is usually in the ledger already.
             let recorded = || {

@@ -5,6 +5,7 @@ mod alarms;
 mod corrections;
 mod editor;
 mod grounds;
+mod linkability;
 mod marks;
 mod pool;
 mod quality;

@@ -1,0 +1,188 @@
+//! Reports the counts of critical findings to regulators, without showing other members that there were any.
+//!
+//! A case can be linked to its patient by time, so a finding must cause no ledger entry, not even a sealed or a delayed
+//! one. Instead, a node that has requested a consultation seals its running totals to each regulator when it starts and
+//! once a day. Neither the time nor the size of that entry depends on the findings.
+//!
+//! A tally changes no replicated state, so it is the payload of a no-op command, which every protocol accepts.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::kernel::KIND_NOTHING;
+use tessera_consensus::wire::v1::CommandBody;
+use tessera_consensus::wire::{decode, encode};
+use tessera_consensus::{Lane, NodeId, UnixMillis};
+use tessera_federation::blind::envelope::Envelope;
+use tessera_federation::blind::{SealingKey, open_sealed, seal_to};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{HpkeSealed, REGULATORS_MAX};
+use tessera_storage::engine::Batch;
+
+use super::{Consultations, Counts, Group};
+use crate::retry::{Round, retry_on_error};
+use crate::store::Prefix;
+use crate::submission::CommandContext;
+use crate::{DAY_MS, Result};
+
+/// Begins the command's payload.
+const LABEL: &[u8] = b"tessera/tally/1\0";
+/// Every tally is padded to this size. Rows that do not fit wait for the next one.
+const TALLY_BYTES: usize = 1_000;
+const RETRY_PAUSE: Duration = Duration::from_secs(600);
+const SENT: &[u8] = b"sent-tallies";
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Findings {
+    pub raised: u64,
+    pub told: u64,
+    pub in_time: u64,
+}
+
+/// Running totals, in groups without an expert.
+pub(crate) type Tally = Vec<(Group, Findings)>;
+/// What each row said when it was last sent.
+type Sent = BTreeMap<Group, (Findings, UnixMillis)>;
+
+impl Findings {
+    pub const fn of(counts: &Counts) -> Self {
+        Self { raised: counts.critical, told: counts.critical_told, in_time: counts.critical_in_time }
+    }
+
+    pub fn merge(&mut self, other: Self, combine: fn(u64, u64) -> u64) {
+        self.raised = combine(self.raised, other.raised);
+        self.told = combine(self.told, other.told);
+        self.in_time = combine(self.in_time, other.in_time);
+    }
+}
+
+/// The rows that fit, changed ones first. The others are repeated in turn, for a regulator that has missed them.
+fn select(mut rows: Tally, sent: &Sent) -> Tally {
+    rows.retain(|(_, findings)| *findings != Findings::default());
+    rows.sort_by_cached_key(|(group, findings)| {
+        let last = sent.get(group);
+        (last.is_some_and(|it| it.0 == *findings), last.map(|it| it.1), Reverse(group.month))
+    });
+    // The length and the number of rows take up to two bytes each.
+    let mut bytes = 4;
+    let fitting = rows.into_iter().take_while(|row| {
+        bytes += encode(row).len();
+        bytes <= TALLY_BYTES
+    });
+    fitting.collect()
+}
+
+fn pad(rows: &Tally) -> Vec<u8> {
+    let encoded = encode(rows);
+    let mut padded = (encoded.len() as u16).to_be_bytes().to_vec();
+    padded.extend(encoded);
+    padded.resize(TALLY_BYTES, 0);
+    padded
+}
+
+fn unpad(padded: &[u8]) -> Option<Tally> {
+    let (length, rest) = padded.split_first_chunk::<2>()?;
+    decode("tally", rest.get(..usize::from(u16::from_be_bytes(*length)))?, TALLY_BYTES).ok()
+}
+
+fn binding(author: &NodeId) -> Vec<u8> {
+    [LABEL, encode(author).as_slice()].concat()
+}
+
+/// The tally that a command seals to this key, if it is one.
+pub(crate) fn open_tally(sealing: &SealingKey, body: &CommandBody) -> Option<Tally> {
+    let payload = body.public.strip_prefix(LABEL).filter(|_| body.kind == KIND_NOTHING)?;
+    let sealed = HpkeSealed::from_bytes(payload).ok()?;
+    let padded = open_sealed(sealing, Envelope::Statistics, &binding(&body.stream.node), &sealed).ok()?;
+    unpad(&padded)
+}
+
+impl Consultations {
+    /// Looks at the date with each certificate. No change of a case may cause a tally.
+    pub(crate) async fn run_tallies(self: Arc<Self>) -> Result<()> {
+        self.ledger.caught_up().await;
+        let mut sent_on = None;
+        loop {
+            let (advanced, today) = (self.ledger.on_advance(), Some(self.clock.now().0 / DAY_MS));
+            if sent_on == today {
+                advanced.await;
+            } else if retry_on_error(self.send_tally(), "tallies")? == Round::Done {
+                sent_on = today;
+            } else {
+                self.runtime.sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    pub(crate) fn send_tally(&self) -> Result<()> {
+        let mut totals = BTreeMap::<Group, Findings>::new();
+        self.store.vault().for_each(
+            &**self.store.engine(),
+            Prefix::ConsultationCounts,
+            |_, row: (Group, Counts)| {
+                let (group, counts) = row;
+                if self.config.is_own(&group.requester) {
+                    let total = totals.entry(Group { expert: None, ..group }).or_default();
+                    total.merge(Findings::of(&counts), u64::saturating_add);
+                }
+            },
+        )?;
+        // Any request makes a group, and requests are public.
+        if totals.is_empty() {
+            return Ok(());
+        }
+        let mut sent: Sent = self.store.get(Prefix::Statistics, SENT)?.unwrap_or_default();
+        let rows = select(Vec::from_iter(totals), &sent);
+        let (padded, bound_to, mut rng) = (pad(&rows), binding(&self.ledger.node()), self.runtime.rng());
+        let drafts = self.ledger.regulators()?.into_iter().filter_map(|regulator| {
+            let sealed = seal_to(&regulator, Envelope::Statistics, &bound_to, &padded, &mut rng).ok()?;
+            let payload = [LABEL, sealed.to_bytes().as_slice()].concat();
+            Some(CommandContext::None.draft(Lane::Bulk, KIND_NOTHING, payload, None))
+        });
+        let drafts = Vec::from_iter(drafts.take(REGULATORS_MAX));
+        if drafts.is_empty() {
+            return Ok(());
+        }
+        let (now, mut batch) = (self.clock.now(), Batch::new());
+        sent.extend(rows.into_iter().map(|(group, findings)| (group, (findings, now))));
+        self.store.put(&mut batch, Prefix::Statistics, SENT, &sent);
+        self.writer.commands.enqueue(drafts, batch).map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tessera_clinical::consultation::Service;
+
+    use super::*;
+
+    fn row(month: u32) -> (Group, Findings) {
+        let (requester, provider) = ("township".parse().unwrap(), Some("county".parse().unwrap()));
+        let group = Group { month, requester, provider, service: Service::Hosted, expert: None };
+        (group, Findings { raised: 3, told: 2, in_time: 1 })
+    }
+
+    #[test]
+    fn the_format_is_frozen() {
+        assert!(
+            pad(&vec![row(202_605)])
+                .starts_with(b"\0\x1a\x01\xed\xae\x0c\x08township\x01\x06county\x02\0\x03\x02\x01\0")
+        );
+    }
+
+    #[test]
+    fn rows_that_do_not_fit_take_turns_and_a_changed_one_goes_first() {
+        let (mut rows, mut sent) = (Vec::from_iter((2001..=2100).map(|year| row(year * 100 + 1))), Sent::new());
+        for day in 0..6 {
+            rows[50].1.raised += 1;
+            let received = unpad(&pad(&select(rows.clone(), &sent))).unwrap();
+            assert_eq!(received.len(), 39);
+            assert!(day < 3 || received[0] == rows[50]);
+            sent.extend(received.into_iter().map(|(group, findings)| (group, (findings, UnixMillis(day)))));
+        }
+        assert_eq!(sent.values().filter(|it| it.1 >= UnixMillis(3)).count(), rows.len());
+    }
+}
