@@ -86,6 +86,8 @@ pub struct Booking {
     pub procedure: String,
     pub state: BookingState,
     pub prompt: Option<BookingPrompt>,
+    /// A study without this accession number has arrived, which may or may not be this examination.
+    pub has_unmatched_study: bool,
     pub registered: String,
     /// The present values, from which a correction starts. Dates are YYYYMMDD.
     pub form: NewBooking,

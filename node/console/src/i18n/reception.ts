@@ -24,6 +24,8 @@ export const RECEPTION_TEXT = {
   bookingBack: ['Back to the list', '返回登记列表'],
   bookingList: ['Recent registrations', '近期登记'],
   bookingFilter: ['Filter by name or number', '按姓名或号码筛选'],
+  bookingUnmatched: ['Images could not be matched', '有图像未能对应登记'],
+  bookingUnmatchedHelp: ['If they are this examination, add the history to their case, then cancel this registration.', '如确为本项检查，请先在会诊中补充病史，再撤销本条登记。'],
   bookingMore: ['Older registrations are not shown.', '较早的登记未显示。'],
   sitePhoneHelp: ['New cases use this number unless they name another. Text messages need a mobile number.', '申请时未另填电话的，均使用此号码。如需接收短信，请填写值班手机号。'],
   sitePhoneMissing: ["This hospital's administrator has set no default number.", '管理员尚未设置本院的默认号码。'],

@@ -21,7 +21,7 @@ fn parsed(form: NewBooking) -> Result<site::NewBooking> {
     })
 }
 
-fn shown(site::Booking { order, contacts, resident_id, prompted }: site::Booking) -> Booking {
+fn shown(site::Booking { order, contacts, resident_id, prompted, has_unmatched_study }: site::Booking) -> Booking {
     let details = order.details.clone();
     Booking {
         accession: details.accession,
@@ -30,6 +30,7 @@ fn shown(site::Booking { order, contacts, resident_id, prompted }: site::Booking
         procedure: details.procedure_text,
         state: order.state.into(),
         prompt: prompted.map(Into::into),
+        has_unmatched_study,
         registered: rfc3339(order.placed.0),
         form: NewBooking {
             patient: order.patient.reveal_command_form(),

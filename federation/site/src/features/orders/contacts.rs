@@ -82,6 +82,10 @@ impl Orders {
                 return Ok(Referral { urgency: order.urgency(), physician, phone });
             }
         }
-        Ok(Referral { urgency: Urgency::Routine, physician: String::new(), phone: of_site })
+        let Some(order) = self.possible_registration(study)? else {
+            return Ok(Referral { urgency: Urgency::Routine, physician: String::new(), phone: of_site });
+        };
+        let phone = self.contacts_of(&order)?.map(|it| it.phone).filter(|it| !it.is_empty()).unwrap_or(of_site);
+        Ok(Referral { urgency: order.urgency(), physician: String::new(), phone })
     }
 }

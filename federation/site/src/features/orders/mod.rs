@@ -18,6 +18,7 @@ mod reception;
 mod service;
 mod studies;
 mod unmerge;
+mod unnumbered;
 
 use strum::{IntoStaticStr, VariantNames};
 

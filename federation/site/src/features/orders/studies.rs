@@ -10,6 +10,7 @@ use tessera_policy::Identifier;
 
 use super::accessions::has_accession;
 use super::service::is_open;
+use super::unnumbered::UNMATCHED;
 use super::{Order, OrderError, OrderState, Orders};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, summary};
@@ -62,13 +63,13 @@ pub(super) fn narrow<T>(items: &mut Vec<T>, is_wanted: impl Fn(&T) -> bool) {
     }
 }
 
-fn day_of(study: &StudyRecord) -> Option<Day> {
+pub(super) fn day_of(study: &StudyRecord) -> Option<Day> {
     Day::parse(&study.description.study_date)
 }
 
 impl Orders {
     /// The site's own studies of a patient, under this ID and under those that were merged with it.
-    fn studies_of(&self, site: &SiteId, aliases: &[Identifier]) -> Result<Vec<StudyRecord>> {
+    pub(super) fn studies_of(&self, site: &SiteId, aliases: &[Identifier]) -> Result<Vec<StudyRecord>> {
         let mut studies = self.input.identities.studies_under(aliases)?;
         studies.retain(|study| study.site == site.as_str());
         Ok(studies)
@@ -152,15 +153,26 @@ impl Orders {
         orders.iter().try_for_each(|order| self.close_if_performed(order, Some(study)))
     }
 
-    pub(super) fn matching_study(&self, study: &StudyRecord) -> Result<Vec<Arc<Order>>> {
+    /// The orders of a study's patient at its site, without the cancelled ones.
+    pub(super) fn of_same_patient(&self, study: &StudyRecord) -> Result<Vec<Arc<Order>>> {
         let mut all = self.book.of_patient(&self.input.aliases(&self.input.identities.resolve(study)?.local)?);
         all.retain(|it| it.site.as_str() == study.site && it.state != OrderState::Cancelled);
+        Ok(all)
+    }
+
+    /// The orders that a study fulfils. It does not wait for the sweep to match a registration.
+    pub(super) fn matching_study(&self, study: &StudyRecord) -> Result<Vec<Arc<Order>>> {
+        self.of_same_patient(study)?.iter().try_for_each(|it| self.match_unnumbered(it))?;
+        let all = self.of_same_patient(study)?;
         Ok(all.iter().filter(|it| fulfils(study, it, &all)).cloned().collect())
     }
 
-    /// The clinical history in the orders that a study fulfils, one a line.
+    /// The clinical history in the orders that a study fulfils, one a line; or a note that its order is uncertain.
     pub(crate) fn reasons_for(&self, study: &StudyRecord) -> Result<String> {
         let orders = self.matching_study(study)?;
+        if orders.is_empty() && self.possible_registration(study)?.is_some() {
+            return Ok(UNMATCHED.into());
+        }
         let reasons = orders.iter().map(|it| it.details.reason.as_str());
         let mut reasons = Vec::from_iter(reasons.filter(|it| !it.is_empty()));
         reasons.sort_unstable();
@@ -183,6 +195,7 @@ impl Orders {
     fn sweep(&self) -> Result<()> {
         for order in self.book.all(is_open) {
             retry_on_error(self.review_grounds(&order), "the grounds of an order")?;
+            retry_on_error(self.match_unnumbered(&order), "the closing of an order")?;
             retry_on_error(self.close_if_performed(&order, None), "the closing of an order")?;
         }
         self.book.delete_expired()
@@ -205,7 +218,7 @@ impl Orders {
     }
 }
 
-fn has_modality(study: &StudyRecord, order: &Order) -> bool {
+pub(super) fn has_modality(study: &StudyRecord, order: &Order) -> bool {
     !order.details.modality.is_empty() && study.modalities.iter().any(|it| order.details.suits(it))
 }
 

@@ -156,3 +156,40 @@ fn a_patients_telephone_number_follows_its_order() {
     world.restore_from(A, &backup);
     check(&world, own, "a restore");
 }
+
+#[test]
+fn a_study_with_only_the_patient_id_keeps_its_urgency_and_takes_only_a_certain_history() {
+    type Typed = fn(&mut Description);
+    const NOTE: &str = "【未能对应检查登记】";
+    // A second, routine registration; the image; and the urgency, history, open and flagged registrations.
+    let table: [(&str, Typed, Urgency, &str, [usize; 2]); 5] = [
+        ("MR-KNEE-L", |_| {}, Urgency::Emergency, "咳嗽 两周", [1, 0]),
+        ("CT-HEAD", |_| {}, Urgency::Emergency, NOTE, [2, 2]),
+        ("MR-KNEE-L", |it| it.accession = "7".into(), Urgency::Emergency, NOTE, [2, 1]),
+        ("MR-KNEE-L", |it| it.study_date = "20260526".into(), Urgency::Routine, "", [2, 0]),
+        ("MR-KNEE-L", |it| it.patient_id = "P41".into(), Urgency::Routine, "", [2, 0]),
+    ];
+    for (row, (second, edit, urgency, history, counts)) in table.into_iter().enumerate() {
+        let alliance = Alliance::new();
+        let node = &alliance[CLINIC];
+        add_doctor(node);
+        let text = "[[hosting]]\nprovider = 'hospital-b'\nmode = 'whole'\nresponsible = 'doctor'";
+        alliance.propose(CLINIC, PolicyDocument::Hosting, text).map(drop).unwrap();
+        let booking = book(node, None, |it| it.urgency = Some(Urgency::Emergency)).unwrap();
+        book(node, None, |it| it.item = second.into()).unwrap();
+        alliance.pass(1);
+        let mut image = Description { study: "1.2.77".into(), ..image_for(&booking) };
+        edit(&mut image);
+        node.store_at(node.site_id().as_str(), image, alliance.now().0);
+        alliance.pass(1);
+        alliance.register(CLINIC);
+        alliance.pass(1);
+        let case = alliance.at(CLINIC).book.with_study("1.2.77").unwrap().remove(0);
+        let request = &case.state.request;
+        let heading = request.material.text.split_inclusive('】').next().unwrap_or_default();
+        assert_eq!((request.urgency, heading), (urgency, history), "row {row}");
+        let listed = ok(node.feeds.reception.list(&node.physician())).0;
+        let flagged = listed.iter().filter(|it| it.has_unmatched_study).count();
+        assert_eq!([node.orders.open_count(), flagged], counts, "row {row}");
+    }
+}

@@ -42,7 +42,12 @@ export function BookingList({ onAnother, onOpen, onChanged }: Props) {
         <p className="muted small">{formatDate(date)} · {accession}</p>
       </>
     )],
-    ['state', row => <>{term('orderState', row.state)} {row.prompt && <span className="tag caution">{term('bookingPrompt', row.prompt)}</span>}</>],
+    ['state', row => (
+      <>
+        {term('orderState', row.state)} {row.prompt && <span className="tag caution">{term('bookingPrompt', row.prompt)}</span>}
+        {row.has_unmatched_study && <><span className="tag alarm">{t('bookingUnmatched')}</span><p className="small">{t('bookingUnmatchedHelp')}</p></>}
+      </>
+    )],
     ['actions', row => (
       <div className="row">
         <Button size="small" type={row.prompt === 'undecided' ? 'primary' : 'default'} onClick={() => onOpen(row)}>{t('bookingOpen')}</Button>

@@ -31,7 +31,7 @@ const DAYS_AHEAD_MAX: i32 = 90;
 const LISTED_MAX: usize = 500;
 const NUMBER_ATTEMPTS_MAX: usize = 32;
 const PREFETCH_MAX: u8 = 3;
-const CODING_SCHEME: &str = "99TESSERA";
+pub(super) const CODING_SCHEME: &str = "99TESSERA";
 
 #[derive(Clone, Default)]
 pub struct NewBooking {
@@ -62,6 +62,8 @@ pub struct Booking {
     pub contacts: Contacts,
     pub resident_id: Option<Identifier>,
     pub prompted: Option<Prompted>,
+    /// A study without this accession number has arrived, which may or may not be this examination.
+    pub has_unmatched_study: bool,
 }
 
 pub struct Reception {
@@ -112,7 +114,14 @@ impl Reception {
             Some(decision) if decision.reason.is_none() => Prompted::Accepted,
             Some(_) => Prompted::Repeated,
         });
-        Ok(Some(Booking { resident_id: self.resident_id(&order.patient)?, order, contacts, prompted }))
+        let has_unmatched_study = self.orders.has_unmatched_study(&order)?;
+        Ok(Some(Booking {
+            resident_id: self.resident_id(&order.patient)?,
+            order,
+            contacts,
+            prompted,
+            has_unmatched_study,
+        }))
     }
 
     fn find(&self, caller: &Caller, accession: &str) -> Result<Booking> {
