@@ -183,7 +183,12 @@ impl IdentityReview {
                 Err(IdentityError::NothingToCorrect.into())
             }
             IdentityAction::Correct { study, attributes } => {
-                self.correct(&self.own_study(&study)?, None, attributes.checked()?, justification, progress)
+                let (study, attributes, mut batch) = (self.own_study(&study)?, attributes.checked()?, Batch::new());
+                // First, since even a moment of doubt ends the study's readings.
+                if self.identities.accept_respelling(&mut batch, &study, &attributes)? {
+                    self.store.submit(batch)?;
+                }
+                self.correct(&study, None, attributes, justification, progress)
             }
             IdentityAction::Move { study, patient_id, issuer, attributes } => {
                 let study = self.own_study(&study)?;

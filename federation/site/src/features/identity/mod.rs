@@ -24,6 +24,7 @@ mod lookalikes;
 mod merges;
 mod reconcile;
 mod resolve;
+mod respelling;
 mod review;
 mod rows;
 mod separation;

@@ -10,8 +10,10 @@ use super::{HEADER, MINUTE_MS, report};
 use crate::Caller;
 use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, Description};
-use crate::features::consultation::{Alert, Appraisal, Consultations, Draft, Step, Submission, report_uids};
-use crate::features::identity::PatientRecord;
+use crate::features::consultation::{
+    Alert, Appraisal, Consultations, Draft, NewMaterial, Step, Submission, report_uids,
+};
+use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::orders::{Booking, Contacts, NewBooking, StatedPatient};
 use crate::features::policy::{self, PolicyDocument};
 use crate::features::registration::EraseStudy;
@@ -310,5 +312,34 @@ fn every_event_does_to_the_records_of_a_reading_what_the_manual_states() {
             ("Working copy of a second site on the node", word(siblings_copy_outlasts(event))),
         ];
         assert_eq!(Vec::from_iter(lines[2..].iter().map(|row| (row[0], row[column]))), found, "{event}");
+    }
+}
+
+#[test]
+fn a_respelt_name_leaves_the_reader_the_case_and_its_prior_and_another_patient_does_not() {
+    for (name, moves, is_kept) in [("王方", false, true), ("李娜", false, false), ("王方", true, false)] {
+        let room = Room::new();
+        let (id, service, node) = (room.take(), room.service(), &room.world[A]);
+        let main = room.study(&id);
+        let prior = room.bookings.iter().map(|it| it.order.study_uid.clone()).find(|it| *it != main).unwrap();
+        ok(service.supplement(&room.doctor, &id, NewMaterial { priors: vec![prior.clone()], ..Default::default() }));
+        assert_eq!(room.save(&id, "a", 0), None);
+        for study in [main.clone(), prior.clone()] {
+            let attributes = Attributes { name: Some(name.into()), ..Attributes::default() };
+            let action = match moves {
+                true => IdentityAction::Move { study, patient_id: "P41".into(), issuer: None, attributes },
+                false => IdentityAction::Correct { study, attributes },
+            };
+            let decision = IdentityDecision { action, reason: "a typing error".into() };
+            ok(node.identity.review.decide(&node.caller(), decision, Arc::new(drop)));
+            room.world.settle_cases();
+            (0..3).for_each(|_| room.pass(1));
+        }
+        let opens = [&main, &prior].map(|uid| ready(service.fetch(&room.reader, &id, uid, Arc::new(drop))).is_ok());
+        assert_eq!(opens, [is_kept; 2], "{name}, {moves}");
+        if is_kept {
+            assert_eq!(service.find(&room.reader, &id).unwrap().state.patient.name, name);
+            assert_eq!(room.save(&id, "b", 1), None);
+        }
     }
 }
