@@ -51,4 +51,6 @@ pub struct RestrictionStatus {
     pub has_copy: bool,
     /// The accession numbers, or else UIDs, of the studies whose corrected report must be sent again.
     pub lost_reports: Vec<String>,
+    /// The numbers of the cases whose dispute must be recorded again, or their IDs if the case is lost too.
+    pub lost_disputes: Vec<String>,
 }

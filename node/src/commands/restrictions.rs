@@ -55,6 +55,12 @@ fn print(status: &RestrictionStatus) {
         say!("The corrected report of {study} is lost, and the earlier one is withheld.");
         say!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
     }
+    for case in &status.lost_disputes {
+        say!(
+            "The dispute in case {case} is lost. Its legal hold is in force, and covers all of the patient's studies."
+        );
+        say!("Have a clinician record it again. If the case is lost too, request and report it again first.");
+    }
     if status.awaits_confirmation {
         say!("Restrictions made after {} may be missing.", status.known_until.as_deref().unwrap_or("the backup"));
         say!("Repeat them, or read them from the old directory with `tessera restrictions import`.");

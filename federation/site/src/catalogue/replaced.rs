@@ -18,6 +18,13 @@ pub(crate) struct Replacement {
     pub by: String,
 }
 
+impl Replacement {
+    /// In the restriction journal.
+    pub fn subject(&self) -> String {
+        format!("{}/{}", self.study, self.report)
+    }
+}
+
 fn key(study: &str, report: &str) -> Vec<u8> {
     [b"X", study.as_bytes(), b"\x02", report.as_bytes()].concat()
 }
@@ -49,7 +56,7 @@ impl Catalogue {
             return Ok(());
         }
         keys::store(&mut batch, key, it);
-        self.restrict(&mut batch, Kind::ReplacedReport, &format!("{}/{}", it.study, it.report), it);
+        self.restrict(&mut batch, Kind::ReplacedReport, &it.subject(), it);
         // The last revision is no longer disclosed, so the next does not wait for the quiet period.
         let study = queries::study(self.view(), &it.study)?;
         if let Some(mut study) = study.filter(|it| matches!(it.phase, Phase::Receiving { revision: 1.. })) {

@@ -89,6 +89,10 @@ export const STORAGE_TEXT = {
     'The corrected reports of these studies were lost in the restore, and the earlier ones are withheld. Have their signers correct them again, or the RIS resend those that came from it.',
     '以下检查的更正报告在恢复时丢失，原报告已停用。在本系统签发的，请签发医师重新更正并签发；来自 RIS 的，请从 RIS 重新发送。',
   ],
+  restoreLostDisputes: [
+    "The disputes in these cases were lost in the restore; their patients' studies cannot be deleted. Have a clinician record them again. If a case is lost too, request and report it again first.",
+    '以下会诊的争议记录在恢复时丢失，相关患者的检查仍不会被删除。请医师重新登记争议；会诊记录也已丢失的，请先重新申请并签发报告。',
+  ],
   restoreConfirmedEarly: [
     'Images for other hospitals and registration wait until the ledger is read, and cloud films may too.',
     '尚未读完联盟账本，向外院提供影像和检查登记仍暂停，云胶片也可能暂不可用。',

@@ -48,6 +48,8 @@ impl RestrictionApi for Context {
         let has_copy = tokio::task::spawn_blocking(move || node.are_restrictions_copied()).await??;
         let catalogue = self.site().base.catalogue.clone();
         let lost = tokio::task::spawn_blocking(move || catalogue.lost_reports()).await??.into_iter();
+        let (retention, caller) = (self.site().retention.clone(), self.caller.clone());
+        let disputes = tokio::task::spawn_blocking(move || retention.lost_disputes(&caller)).await??;
         let restore = self.site().base.store.restored();
         Ok(RestrictionStatus {
             awaits_confirmation: restore.is_some_and(|it| it.is_waiting),
@@ -57,6 +59,7 @@ impl RestrictionApi for Context {
             awaits_ledger: restore.is_some_and(|it| it.awaits_ledger),
             damaged_files: self.site().restrictions().damaged_files() as u64,
             has_copy,
+            lost_disputes: disputes.into_iter().collect(),
             lost_reports: lost
                 .filter(|it| self.may_name(&it.study))
                 .map(|it| if it.accession.is_empty() { it.study } else { it.accession })

@@ -49,7 +49,7 @@ impl Entry {
         Some((appraisal, self.by.as_ref()?, comment))
     }
 
-    pub(super) fn is_dispute(&self) -> bool {
+    pub(crate) fn is_dispute(&self) -> bool {
         matches!(self.appraisal(), Some((Appraisal::Dispute, ..)))
     }
 }

@@ -183,9 +183,11 @@ impl Consultations {
         let (uid, mut events) = (case.state.study().uid.as_str(), Vec::new());
         for version in case.state.reports.iter().filter(|it| !it.is_withdrawn).filter_map(|it| it.version) {
             let retired = retired::get(self.catalogue.view(), uid, &report_uids(case.id(), version).1)?;
-            events.extend(
-                retired.filter(|it| it.why == Retirement::Withdrawn).map(|_| Remark::ReportWithdrawn(version).event()),
-            );
+            let is_withdrawn = match retired {
+                Some(it) => it.why == Retirement::Withdrawn,
+                None => self.is_barred(case, version)?,
+            };
+            events.extend(is_withdrawn.then(|| Remark::ReportWithdrawn(version).event()));
         }
         Ok(events)
     }

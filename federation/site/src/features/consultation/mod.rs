@@ -46,6 +46,7 @@ mod siblings;
 mod state;
 mod stored;
 mod studies;
+mod superseded;
 mod taking;
 mod templates;
 mod undelivered;

@@ -253,6 +253,7 @@ impl CaseWriter {
         let report = state.reports.iter().find(|it| it.id == entry.id);
         if let Some(version) = report.filter(|it| record.is_own && it.signer.is_some()).and_then(|it| it.version) {
             self.filings.put(batch, &Filing { case: record.id, version });
+            self.journal_correction(batch, record.id, state, version);
         }
         if self.store.restored().is_some_and(|it| !state.is_open && it.at.since(entry.logged) > RETURNED_NEWS_MS) {
             return;

@@ -178,13 +178,31 @@ impl Retention {
         Ok(all)
     }
 
-    /// The first of these holds that covers something.
+    /// The number of a hold's case if a restore has lost its dispute, or its ID if the whole case is lost.
+    fn lost_case(&self, hold: &Hold) -> Result<Option<String>> {
+        let (Target::Case(id), Some(_)) = (&hold.target, self.store.restored()) else { return Ok(None) };
+        let case = id.parse().ok().map(|id| self.cases.get(&id)).transpose()?.flatten();
+        let Some(case) = case else { return Ok(Some(id.clone())) };
+        Ok((hold.is_for_dispute() && !case.entries().any(|it| it.is_dispute())).then(|| case.number()))
+    }
+
+    /// The cases whose dispute a restore has lost, while its hold is in force. It may block.
+    pub fn lost_disputes(&self, caller: &Caller) -> Result<BTreeSet<String>> {
+        let holds = self.stored::<Hold>(Prefix::LegalHolds)?;
+        let own = holds.iter().filter(|it| it.is_for_dispute() && caller.may_see(it.site.as_str()));
+        own.filter_map(|it| self.lost_case(it).transpose()).collect()
+    }
+
+    /// The first of these holds that covers something. A lost case's studies are unknown, so its hold covers the patient.
     pub(super) fn covering<'a>(&self, holds: &'a [Hold], ties: &Ties) -> Result<Option<&'a Hold>> {
         let person = self.person(ties.patients.iter().cloned())?;
         for hold in holds {
             let covers = match &hold.target {
                 Target::Study(uid) => ties.studies.contains(uid),
-                Target::Case(id) => ties.cases.contains(id),
+                Target::Case(id) => {
+                    ties.cases.contains(id)
+                        || (!hold.identifiers.is_disjoint(&person) && self.lost_case(hold)?.is_some())
+                }
                 Target::Patient(typed) => {
                     // Text that has become ambiguous since must not let a case go.
                     let is_typed =

@@ -6,11 +6,11 @@ use tessera_clinical::consultation::Service;
 use tessera_policy::Role;
 
 use super::{HEADER, new_case, report};
-use crate::Caller;
 use crate::features::consultation::{Alert, Appraisal, Step, Submission};
 use crate::features::policy::{Draft, PolicyDocument};
 use crate::tests::harness::{A, B, EXAMINED, World, error_code, examined, ok, patient, ready};
 use crate::tests::shared_node::{can_view, county, doctor_at};
+use crate::{Caller, catalogue};
 
 /// The case, its requester, and its expert, who has fetched the study.
 fn assigned(world: &World) -> (String, Caller, Caller) {
@@ -108,6 +108,41 @@ fn a_reading_site_exports_only_the_priors_that_were_disclosed_to_it() {
         for (user, copies) in readers.iter().zip(expected).chain([(&doctor, 1)]) {
             assert_eq!(ok(service.dispute_evidence(user, &id)).copies.len(), copies, "{fetches_prior:?}");
             assert_eq!(ok(service.evidence_copies(user, &id)).len(), copies, "{fetches_prior:?}");
+        }
+    }
+}
+
+#[test]
+fn a_restore_neither_revives_a_corrected_report_nor_frees_a_disputed_study() {
+    for has_case in [true, false] {
+        let mut world = county();
+        let early = (!has_case).then(|| world.backup_of(A));
+        let ((id, doctor, expert), service) = (assigned(&world), &world[A].exchange.consultations);
+        let written = Submission { is_confirmed: true, ..report("右肺上叶结节。") };
+        assert!(ok(service.submit(&expert, &id, written.clone())).0);
+        let backup = early.unwrap_or_else(|| world.backup_of(A));
+        let correction = Submission { reason: "笔误".into(), ..written };
+        assert!(ok(service.submit(&expert, &id, correction.clone())).0);
+        let number = ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明")).number();
+        ok(world[A].retention.hold_disputes());
+        world.journal(A);
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+
+        let (node, service) = (&world[A], &world[A].exchange.consultations);
+        let lost = |site: &str| Vec::from_iter(node.retention.lost_disputes(&doctor_at(&world, site)).unwrap());
+        assert_eq!(lost("township"), [if has_case { number } else { id.clone() }]);
+        assert!(lost("village").is_empty());
+        assert_eq!(node.base.catalogue.lost_reports().unwrap().len(), 1);
+        let study = catalogue::study(node.base.catalogue.view(), EXAMINED).unwrap().unwrap();
+        assert!(node.retention.needs_images(&study).unwrap());
+        if has_case {
+            let is_withdrawn = || ok(service.read(&doctor, &id)).state.signed().unwrap().is_withdrawn;
+            assert!(is_withdrawn());
+            assert!(ok(service.submit(&expert, &id, correction)).0);
+            ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明"));
+            assert!(!is_withdrawn() && lost("township").is_empty());
         }
     }
 }

@@ -12,7 +12,12 @@ export function RestoreWait() {
   const { t } = useText();
   const { data, refetch } = usePolled('restrictions', () => call(api.GET('/restrictions', BACKGROUND)));
   if (!data) return null;
-  const lost = !!data.lost_reports.length && <Notice type="error" title={t('restoreLostReports')} lines={data.lost_reports} />;
+  const lost = (
+    <>
+      {!!data.lost_reports.length && <Notice type="error" title={t('restoreLostReports')} lines={data.lost_reports} />}
+      {!!data.lost_disputes.length && <Notice type="error" title={t('restoreLostDisputes')} lines={data.lost_disputes} />}
+    </>
+  );
   if (!data.awaits_confirmation) return <>{data.awaits_ledger && <Notice type="warning" title={t('restoreConfirmedEarly')} />}{lost}</>;
   const lines = [
     t('restoreEffect'),

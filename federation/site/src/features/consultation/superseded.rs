@@ -1,0 +1,38 @@
+//! Keeps a corrected report from being current again after a restore, where no other node can return the correction.
+
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::{Case, CaseState, CaseWriter, Consultations, report_uids};
+use crate::Result;
+use crate::catalogue::renditions::pdf_uid;
+use crate::catalogue::replaced::Replacement;
+use crate::catalogue::retired;
+use crate::store::journal::wire::Kind;
+
+impl CaseWriter {
+    fn is_signed_here(&self, state: &CaseState, version: u32) -> bool {
+        state.version(version).and_then(|it| it.signer.as_ref()).is_some_and(|it| self.config.is_own(&it.site))
+    }
+
+    /// Journals what a version replaces in the write that signs it. The catalogue does so only after the filing.
+    pub(super) fn journal_correction(&self, batch: &mut Batch, case: ConsultationId, state: &CaseState, version: u32) {
+        let signed = state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
+        let earlier = signed.filter(|it| *it < version).max().filter(|_| self.is_signed_here(state, version));
+        let Some((_, earlier)) = earlier.map(|it| report_uids(case, it)) else { return };
+        for report in [pdf_uid(&earlier), earlier] {
+            let it = Replacement { study: state.study().uid.to_string(), report, by: report_uids(case, version).1 };
+            self.store.restrict(batch, Kind::ReplacedReport, it.subject().as_bytes(), &it);
+        }
+    }
+}
+
+impl Consultations {
+    /// Whether the journal bars the filing of a case's newest report, which the backup's study does not have.
+    pub(super) fn is_barred(&self, case: &Case, version: u32) -> Result<bool> {
+        let (state, sop) = (&case.state, report_uids(case.id(), version).1);
+        Ok(state.signed().is_some_and(|it| it.version == Some(version))
+            && self.writer.is_signed_here(state, version)
+            && retired::is_barred(self.catalogue.view(), state.study().uid.as_str(), &sop)?)
+    }
+}
