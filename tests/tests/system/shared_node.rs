@@ -118,3 +118,25 @@ fn a_site_neither_sees_nor_changes_what_its_sibling_must_review() {
         }
     }
 }
+
+#[test]
+fn the_status_counts_only_the_consultations_of_the_users_site() {
+    let scratch = Scratch::new();
+    let node = Node::init(&scratch, ALLIANCE[A]);
+    append_config(&node, CLINIC);
+    let federation = Federation::of(scratch, vec![node], &[]);
+    let node = &federation.nodes[A];
+    let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 1, "SITEA").remove(0);
+    node.send(&[&sample.file]);
+    federation.settle();
+    node.await_status("documents are active", |_| node.ask(&["members"])["protocol"] != 1);
+    let users = ["hospital-a", "clinic"]
+        .map(|site| Client::new_user(node, site, &["--role", "physician,administrator", "--site", site]));
+    let case = json!({
+        "study": sample.study, "service": "hosted", "question": "请阅片", "history": "咳嗽", "agreement": "verbal",
+    });
+    users[0].post("/api/v1/consultations", &case).json();
+    let warning = "1 consultations have no expert";
+    node.await_status("the operator is warned", |status| tessera_tests::warns(status, warning));
+    assert_eq!(users.map(|it| tessera_tests::warns(&it.get("/api/v1/status").json(), warning)), [true, false]);
+}

@@ -7,8 +7,10 @@ use tessera_policy::Role;
 
 use super::{HEADER, new_case, report};
 use crate::features::consultation::{Alert, Appraisal, Step, Submission};
+use crate::features::identity::PatientRecord;
 use crate::features::policy::{Draft, PolicyDocument};
-use crate::tests::harness::{A, B, EXAMINED, World, error_code, examined, ok, patient, ready};
+use crate::features::registration::EraseStudy;
+use crate::tests::harness::{A, B, EXAMINED, World, error_code, examined, ok, patient, ready, site_id};
 use crate::tests::shared_node::{can_view, county, doctor_at};
 use crate::{Caller, catalogue};
 
@@ -71,6 +73,40 @@ fn an_opt_out_ends_a_siblings_reading() {
     assert!(!can_view(&world, &expert));
 }
 
+/// Something happens to the township's patient, to these studies, or to the node.
+fn happen(world: &mut World, event: &str, studies: &[&str]) {
+    let operator = Caller { site: site_id("township"), ..world[A].caller() };
+    match event {
+        "merge" => {
+            let survivor = PatientRecord { issuer: "TRIAL".into(), patient_id: "P41".into(), ..Default::default() };
+            let outcome = ok(world[A].feeds.identity.merge(&operator, (&survivor, &[]), (Some("1"), &[])));
+            assert!(outcome.refused.is_empty());
+        }
+        "undone merge" => {
+            let retired = patient(1).reveal_command_form();
+            world.while_committing(world[A].feeds.merges.undo(&operator, &retired, "two persons")).unwrap();
+        }
+        "erasure" => {
+            for study in studies {
+                let request = EraseStudy { study: study.to_string(), reason: "asked".into() };
+                ok(world[A].registration.erasure.erase(&operator, request));
+            }
+        }
+        "restore" => {
+            let backup = world.backup_of(A);
+            world.restore_from(A, &backup);
+            world.journal(A);
+            world[A].confirm_restrictions();
+        }
+        _ => {
+            world.restart(A);
+        }
+    }
+    world.commit_times(2);
+    world.publish(A);
+    world.settle_cases();
+}
+
 #[test]
 fn a_reading_site_exports_only_the_priors_that_were_disclosed_to_it() {
     const PRIOR: &str = "1.2.88";
@@ -103,11 +139,13 @@ fn a_reading_site_exports_only_the_priors_that_were_disclosed_to_it() {
         // A correction keeps every copy that the node has.
         assert!(ok(service.submit(&readers[1], &id, Submission { reason: "笔误".into(), ..written })).0);
         ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明"));
-        world.restart(A);
-        let service = &world[A].exchange.consultations;
-        for (user, copies) in readers.iter().zip(expected).chain([(&doctor, 1)]) {
-            assert_eq!(ok(service.dispute_evidence(user, &id)).copies.len(), copies, "{fetches_prior:?}");
-            assert_eq!(ok(service.evidence_copies(user, &id)).len(), copies, "{fetches_prior:?}");
+        for event in ["restart", "merge", "undone merge", "erasure", "restore"] {
+            happen(&mut world, event, &[EXAMINED, PRIOR]);
+            let service = &world[A].exchange.consultations;
+            for (user, copies) in readers.iter().zip(expected).chain([(&doctor, 1)]) {
+                assert_eq!(ok(service.dispute_evidence(user, &id)).copies.len(), copies, "{fetches_prior:?}, {event}");
+                assert_eq!(ok(service.evidence_copies(user, &id)).len(), copies, "{fetches_prior:?}, {event}");
+            }
         }
     }
 }
