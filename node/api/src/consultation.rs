@@ -325,6 +325,9 @@ pub struct CaseSummary {
     pub number: Option<String>,
     pub state: CaseState,
     pub service: CaseService,
+    /// The hospital reads its own study, although the service is `hosted`.
+    #[serde(default)]
+    pub in_house: bool,
     pub urgency: Urgency,
     pub specialty: String,
     pub requester: Participant,

@@ -188,7 +188,8 @@ fn print_summary(it: &CaseSummary) {
         format!("  [{}]", Vec::from_iter(it.alerts.iter().map(<&str>::from)).join(", "))
     };
     say!("{}  {} {} {} {}{alerts}", it.id, it.patient_id, it.patient_name, it.modality, it.description);
-    say!("    {} service, {} urgency, due {}: {}{expert}", it.service, it.urgency, it.due, it.state);
+    let service = if it.in_house { "own reading".to_owned() } else { format!("{} service", it.service) };
+    say!("    {service}, {} urgency, due {}: {}{expert}", it.urgency, it.due, it.state);
 }
 
 fn print_list(list: &CaseList) {

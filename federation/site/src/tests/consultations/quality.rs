@@ -116,4 +116,5 @@ fn a_hospitals_own_reading_counts_and_costs_nothing() {
     assert_eq!(alliance.appraise("local", &id, Rating(5)), Some("consultation.not_allowed"));
     assert_eq!(alliance.outcome_sums(CLINIC), [1, 1, 0, 0, 0, 0, 0]);
     assert!(service.statement(&reader, case.state.request.month).unwrap().is_empty());
+    assert!(case.state.request.is_in_house() && service.figures(&reader).unwrap().is_empty());
 }

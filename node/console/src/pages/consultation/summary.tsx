@@ -13,7 +13,7 @@ const ALERT_TONES: Record<string, string> = { report: 'good', cancelled: 'plain'
 export const patientOf = (it: Summary) => formatName(it.patient_name) || it.patient_id || '—';
 export const studyOf = (it: { modality: string; description: string }) => `${it.modality} ${it.description}`.trim();
 /** The node records a hospital's own reading as hosted by itself. */
-export const isOwnReading = (it: Summary) => it.service === 'hosted' && it.expert?.site === it.requester.site;
+export const isOwnReading = (it: Summary) => !!it.in_house;
 
 /** Says that a case's study is now another patient's, if it is. */
 export function useMove() {

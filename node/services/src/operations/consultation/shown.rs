@@ -151,6 +151,7 @@ impl Operations {
             number: Some(case.number()),
             state: state.phase().into(),
             service: request.service.into(),
+            in_house: request.is_in_house(),
             urgency: request.urgency.into(),
             specialty: request.specialty.clone(),
             requester: self.participant(&request.requester),
