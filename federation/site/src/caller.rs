@@ -29,6 +29,11 @@ impl Caller {
         Self::operator(site, "", Role::Service)
     }
 
+    /// The caller on behalf of one of the node's sites, whose audit trail then records the action.
+    pub(crate) fn acting_for(&self, site: &SiteId) -> Self {
+        Self { site: site.clone(), ..self.clone() }
+    }
+
     /// Whether the caller may see what belongs to this one of the node's sites.
     pub fn may_see(&self, site: &str) -> bool {
         !self.is_confined || self.site.as_str() == site

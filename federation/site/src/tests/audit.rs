@@ -166,3 +166,16 @@ fn a_patient_id_like_a_placeholder_has_a_trail_and_its_empty_history_has_a_reaso
     (0..3).for_each(|_| world.register(A));
     assert_eq!(node.history_of(&identifier(id), "li").studies.len(), 1);
 }
+
+#[test]
+fn the_operators_changes_of_an_account_are_in_the_trail_of_its_site() {
+    let world = World::with_sites_at_a(&["hospital-a", "township"]);
+    let node = &world[A];
+    node.new_user_at("township", "li", tessera_policy::Role::Physician);
+    ok(node.users.accounts.set_department(&node.caller(), "li", "内科"));
+    for (site, expected) in [("township", 2), ("hospital-a", 0)] {
+        let mut events = found(node, &user(node, "officer", site), &AuditFilter::default());
+        events.retain(|it| matches!(it.1, Action::AccountAdded | Action::AccountChanged));
+        assert_eq!(events.len(), expected, "{site}");
+    }
+}

@@ -19,16 +19,18 @@ impl Accounts {
 
     pub async fn set_department(&self, caller: &Caller, user: &str, department: &str) -> Result<()> {
         let (key, department) = (key_of(user), department.trim().to_owned());
-        if self.get(&key)?.is_none_or(|it| !caller.may_see(it.site.as_str())) {
+        let Some(account) = self.get(&key)?.filter(|it| caller.may_see(it.site.as_str())) else {
             return Err(AccountError::NotFound(key).into());
-        }
+        };
         if department.chars().count() > DISPLAY_NAME_CHARS_MAX || department.chars().any(char::is_control) {
             return Err(AccountError::InvalidDisplayName.into());
         }
         let ticket = self.store.write(Prefix::Departments, key.as_bytes(), &department)?;
         self.store.durable(ticket).await?;
         let detail = format!("department of {key} set to {}", if department.is_empty() { "-" } else { &department });
-        self.audit.record_change(caller, Action::AccountChanged, Concerning::Nobody, detail).await;
+        self.audit
+            .record_change(&caller.acting_for(&account.site), Action::AccountChanged, Concerning::Nobody, detail)
+            .await;
         Ok(())
     }
 }

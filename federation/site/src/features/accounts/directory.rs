@@ -193,7 +193,9 @@ impl Accounts {
         };
         self.note_existence();
         let detail = format!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
-        self.audit.record_change(caller, Action::AccountAdded, Concerning::Nobody, detail).await;
+        self.audit
+            .record_change(&caller.acting_for(&stored.site), Action::AccountAdded, Concerning::Nobody, detail)
+            .await;
         self.store.durable(ticket).await?;
         Ok(self.account(stored))
     }
@@ -236,7 +238,9 @@ impl Accounts {
         if has_new_password || change.unlock {
             lock(&self.lockout).clear(&key);
         }
-        self.audit.record_change(caller, Action::AccountChanged, Concerning::Nobody, detail).await;
+        self.audit
+            .record_change(&caller.acting_for(&changed.site), Action::AccountChanged, Concerning::Nobody, detail)
+            .await;
         Ok(self.account(changed))
     }
 

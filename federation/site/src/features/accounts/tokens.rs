@@ -110,7 +110,10 @@ impl Tokens {
         };
         let detail = format!("{} ({}) at {}: roles {}", token.name, token.id(), token.site, role_list(&token.roles));
         let detail = if may_launch { format!("launch token {detail}") } else { detail };
-        self.accounts.audit.record_change(caller, Action::TokenCreated, Concerning::Nobody, detail).await;
+        self.accounts
+            .audit
+            .record_change(&caller.acting_for(&token.site), Action::TokenCreated, Concerning::Nobody, detail)
+            .await;
         self.store.durable(ticket).await.map(|()| (token, secret))
     }
 
@@ -132,7 +135,10 @@ impl Tokens {
         self.store.delete(&mut batch, Prefix::LaunchTokens, &token.hash);
         let ticket = self.store.submit(batch)?;
         let detail = format!("{} ({})", token.name, token.id());
-        self.accounts.audit.record_change(caller, Action::TokenRevoked, Concerning::Nobody, detail).await;
+        self.accounts
+            .audit
+            .record_change(&caller.acting_for(&token.site), Action::TokenRevoked, Concerning::Nobody, detail)
+            .await;
         self.store.durable(ticket).await.map(|()| token.clone())
     }
 
