@@ -8,7 +8,7 @@ use pinyin::ToPinyinMulti;
 use tessera_policy::Demographics;
 use tessera_storage::engine::Batch;
 
-use super::conflicts::Statement;
+use super::conflicts::{Group, Statement};
 use super::{Attributes, Identities};
 use crate::Result;
 use crate::catalogue::{Description, StudyRecord, summary};
@@ -47,7 +47,10 @@ impl Identities {
         }
         let local = self.resolve(study)?.local;
         let statement = |said: Demographics| Statement { local: local.clone(), said };
-        let mut others = self.group_of(study, &local)?.statements;
+        let Group { studies, statements: mut others, .. } = self.group_of(study, &local)?;
+        // The correction replaces what the study itself states.
+        others.retain(|it| it.local != local);
+        others.extend(studies.into_iter().filter(|it| it.0.description.study != was.study).flat_map(|it| it.1));
         others.extend(self.rows.of(&local)?.iter().map(|row| statement(row.parsed.demographics().clone())));
         let (old, new, mut is_needed) = (statement(old), statement(new), false);
         for other in others {
