@@ -47,6 +47,7 @@ mod siblings;
 mod state;
 mod stored;
 mod studies;
+mod superseded;
 mod taking;
 mod tally;
 mod templates;

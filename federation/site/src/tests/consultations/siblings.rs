@@ -6,11 +6,13 @@ use tessera_clinical::consultation::Service;
 use tessera_policy::Role;
 
 use super::{HEADER, new_case, report};
-use crate::Caller;
 use crate::features::consultation::{Alert, Appraisal, Step, Submission};
+use crate::features::identity::PatientRecord;
 use crate::features::policy::{Draft, PolicyDocument};
-use crate::tests::harness::{A, B, EXAMINED, World, error_code, examined, ok, patient, ready};
+use crate::features::registration::EraseStudy;
+use crate::tests::harness::{A, B, EXAMINED, World, error_code, examined, ok, patient, ready, site_id};
 use crate::tests::shared_node::{can_view, county, doctor_at};
+use crate::{Caller, catalogue};
 
 /// The case, its requester, and its expert, who has fetched the study.
 fn assigned(world: &World) -> (String, Caller, Caller) {
@@ -71,6 +73,40 @@ fn an_opt_out_ends_a_siblings_reading() {
     assert!(!can_view(&world, &expert));
 }
 
+/// Something happens to the township's patient, to these studies, or to the node.
+fn happen(world: &mut World, event: &str, studies: &[&str]) {
+    let operator = Caller { site: site_id("township"), ..world[A].caller() };
+    match event {
+        "merge" => {
+            let survivor = PatientRecord { issuer: "TRIAL".into(), patient_id: "P41".into(), ..Default::default() };
+            let outcome = ok(world[A].feeds.identity.merge(&operator, (&survivor, &[]), (Some("1"), &[])));
+            assert!(outcome.refused.is_empty());
+        }
+        "undone merge" => {
+            let retired = patient(1).reveal_command_form();
+            world.while_committing(world[A].feeds.merges.undo(&operator, &retired, "two persons")).unwrap();
+        }
+        "erasure" => {
+            for study in studies {
+                let request = EraseStudy { study: study.to_string(), reason: "asked".into() };
+                ok(world[A].registration.erasure.erase(&operator, request));
+            }
+        }
+        "restore" => {
+            let backup = world.backup_of(A);
+            world.restore_from(A, &backup);
+            world.journal(A);
+            world[A].confirm_restrictions();
+        }
+        _ => {
+            world.restart(A);
+        }
+    }
+    world.commit_times(2);
+    world.publish(A);
+    world.settle_cases();
+}
+
 #[test]
 fn a_reading_site_exports_only_the_priors_that_were_disclosed_to_it() {
     const PRIOR: &str = "1.2.88";
@@ -103,11 +139,48 @@ fn a_reading_site_exports_only_the_priors_that_were_disclosed_to_it() {
         // A correction keeps every copy that the node has.
         assert!(ok(service.submit(&readers[1], &id, Submission { reason: "笔误".into(), ..written })).0);
         ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明"));
-        world.restart(A);
-        let service = &world[A].exchange.consultations;
-        for (user, copies) in readers.iter().zip(expected).chain([(&doctor, 1)]) {
-            assert_eq!(ok(service.dispute_evidence(user, &id)).copies.len(), copies, "{fetches_prior:?}");
-            assert_eq!(ok(service.evidence_copies(user, &id)).len(), copies, "{fetches_prior:?}");
+        for event in ["restart", "merge", "undone merge", "erasure", "restore"] {
+            happen(&mut world, event, &[EXAMINED, PRIOR]);
+            let service = &world[A].exchange.consultations;
+            for (user, copies) in readers.iter().zip(expected).chain([(&doctor, 1)]) {
+                assert_eq!(ok(service.dispute_evidence(user, &id)).copies.len(), copies, "{fetches_prior:?}, {event}");
+                assert_eq!(ok(service.evidence_copies(user, &id)).len(), copies, "{fetches_prior:?}, {event}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_restore_neither_revives_a_corrected_report_nor_frees_a_disputed_study() {
+    for has_case in [true, false] {
+        let mut world = county();
+        let early = (!has_case).then(|| world.backup_of(A));
+        let ((id, doctor, expert), service) = (assigned(&world), &world[A].exchange.consultations);
+        let written = Submission { is_confirmed: true, ..report("右肺上叶结节。") };
+        assert!(ok(service.submit(&expert, &id, written.clone())).0);
+        let backup = early.unwrap_or_else(|| world.backup_of(A));
+        let correction = Submission { reason: "笔误".into(), ..written };
+        assert!(ok(service.submit(&expert, &id, correction.clone())).0);
+        let number = ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明")).number();
+        ok(world[A].retention.hold_disputes());
+        world.journal(A);
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+
+        let (node, service) = (&world[A], &world[A].exchange.consultations);
+        let lost = |site: &str| Vec::from_iter(node.retention.lost_disputes(&doctor_at(&world, site)).unwrap());
+        assert_eq!(lost("township"), [if has_case { number } else { id.clone() }]);
+        assert!(lost("village").is_empty());
+        assert_eq!(node.base.catalogue.lost_reports().unwrap().len(), 1);
+        let study = catalogue::study(node.base.catalogue.view(), EXAMINED).unwrap().unwrap();
+        assert!(node.retention.needs_images(&study).unwrap());
+        if has_case {
+            let is_withdrawn = || ok(service.read(&doctor, &id)).state.signed().unwrap().is_withdrawn;
+            assert!(is_withdrawn());
+            assert!(ok(service.submit(&expert, &id, correction)).0);
+            ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明"));
+            assert!(!is_withdrawn() && lost("township").is_empty());
         }
     }
 }
