@@ -29,6 +29,10 @@ operations! {
         #[http(Post "/films/{id}/reissue", Films)]
         async fn reissue_film(id: String) -> IssuedLink;
 
+        /// Make the patient's printout: the report that is current now, with the film's QR code and access code.
+        #[http(Post "/films/{id}/printout", Films)]
+        async fn film_printout(id: String, body: FilmSecrets) -> FilmPrintout;
+
         /// Revoke a film, or one of its expert links. Running sessions and downloads end.
         #[http(Post "/films/{id}/revoke", Films)]
         async fn revoke_film(id: String) -> PortalLink;
@@ -183,7 +187,21 @@ pub struct IssuedLink {
     pub study_date: String,
     pub description: String,
     pub accession: String,
-    /// The patient's printout in base64: the study's signed report as a PDF, with this QR code and access code.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub report_pdf: Option<String>,
+    /// The study has a signed report for the patient's printout.
+    #[serde(default)]
+    pub has_printout: bool,
+}
+
+/// As they were issued. The node does not store them.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FilmSecrets {
+    pub url: String,
+    pub code: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct FilmPrintout {
+    /// In base64.
+    pub pdf: String,
 }

@@ -67,7 +67,7 @@ impl Desk {
             study_date,
             description,
             accession,
-            report_pdf: None,
+            has_printout: false,
         })
     }
 }

@@ -230,12 +230,14 @@ fn a_township_ct_comes_back_as_a_signed_and_corrected_report() {
         let fetch = expert.client.post(&format!("{CASES}/{id}/fetches"), &json!({"study": STUDY.uid}));
         assert_eq!(fetch.code(), "consultation.not_allowed");
     }
+    let handout = document::Handout::issue(&federation.nodes[TOWNSHIP], "film-desk");
     senior.submit(id, CORRECTED, REASON);
     other_programs_read_the_report(&federation, id);
-    document::only_the_patients_pdf_opens_the_film(&federation, id);
+    document::only_the_patients_pdf_opens_the_film(&federation, id, &handout);
     the_readings_are_counted(&federation);
     quality::a_waiver_a_dispute_and_the_report_arrive(&federation, &senior, id);
     the_case_returns_to_a_restored_township(&mut federation, &backup, &senior, id);
+    document::a_withdrawn_report_is_not_printed(&federation.nodes[TOWNSHIP], id);
     nothing_clinical_is_stored_elsewhere(&mut federation, id);
 }
 

@@ -80,7 +80,8 @@ const API: [(&str, &str); 32] = [
     (IMAGES, "GET /destinations, POST /sends, GET /sends/{study}, GET /laboratory/studies/{study}"),
     (
         "radiologist technologist registrar token",
-        "GET /portal, GET /films, POST /films, POST /films/{id}/revoke, POST /films/{id}/unlock, POST /films/{id}/reissue",
+        "GET /portal, GET /films, POST /films, POST /films/{id}/revoke, POST /films/{id}/unlock, POST /films/{id}/reissue, \
+         POST /films/{id}/printout",
     ),
     (
         "registrar",

@@ -54,7 +54,12 @@ fn a_film_that_has_ended_opens_nothing_and_ends_its_sessions() {
         let film = issue(&desk, &world[A].caller(), None).unwrap();
         let (visit, _) = open(&portal, &film).unwrap();
         let (_, expert) = ok(portal.create_expert_link(&visit));
+        let prints = |code: &str| {
+            desk.printable(&world[A].caller(), &film.status.link.id, film.token.clone(), code.into()).is_ok()
+        };
+        assert_eq!([prints(&film.code), prints("0"), prints(&format!("{} 另注", film.code))], [true, false, false]);
         end(&world, &desk, &film.status.link.id);
+        assert!(!prints(&film.code));
         assert_eq!(desk.films(&world[A].caller(), STUDY).unwrap().pop().unwrap().state, expected);
         assert_eq!(error_code(open(&portal, &film)), Some("portal.not_found"));
         assert_eq!(error_code(ready(portal.open_expert_link(&expert, "", FROM))), Some("portal.not_found"));

@@ -170,8 +170,6 @@ export const CONSULTATION_TEXT = {
   reportNumber: ['No. {number}', '编号 {number}'],
   reportPdf: ['PDF report', 'PDF 报告'],
   patientPrintout: ['Patient’s copy', '患者联'],
-  printoutOutdated: ['The report has changed. Choose Done and then Reissue, to print the present one.', '报告已有变动，此份不能再打印。请点击“完成”，再点击“补发”，打印最新报告。'],
-  printoutExpired: ['The report may have changed by now. Choose Done and then Reissue, and print at once.', '发放已超过一分钟，无法确认报告是否有更正。请点击“完成”，再点击“补发”后立即打印。'],
   printoutBlocked: ['The browser has blocked the window. Allow pop-ups for this site.', '浏览器拦截了打印窗口，请允许本站弹出窗口后重试。'],
   patientPrintoutPdf: ['Print the report with the QR code', '打印带二维码的报告'],
   reportFiled: ['Filed with the study.', '已随检查归档。'],

@@ -3,7 +3,10 @@
 use data_encoding::BASE64;
 use qrcode::{Color, QrCode};
 use tessera_api::Result;
-use tessera_api::film::{FilmApi, IdentityCheck, IssuedLink, NewConsentCredential, NewFilm, PortalLink, PortalStatus};
+use tessera_api::film::{
+    FilmApi, FilmPrintout, FilmSecrets, IdentityCheck, IssuedLink, NewConsentCredential, NewFilm, PortalLink,
+    PortalStatus,
+};
 use tessera_api::patient_request::PatientRequest;
 use tessera_site::Caller;
 use tessera_site::features::film::{self, IssueCredential, IssueFilm, Issued, LinkKind};
@@ -27,6 +30,18 @@ impl FilmApi for Context {
 
     async fn reissue_film(&self, id: String) -> Result<IssuedLink> {
         self.slip(self.desk().reissue(&self.issuer(), &id).await).await
+    }
+
+    async fn film_printout(&self, id: String, FilmSecrets { url, code }: FilmSecrets) -> Result<FilmPrintout> {
+        let token = film::Token::from(url.split_once("#f=").unwrap_or_default().1.to_owned());
+        let issued = self.operations.answer(self.desk().printable(&self.issuer(), &id, token, code))?;
+        let expires_ms = issued.status.link.expires_ms;
+        let slip = self.node.films.slip(issued)?;
+        let picture = QrCode::new(&slip.url).map_err(|error| anyhow::anyhow!("{error}"))?;
+        let modules = picture.to_colors().into_iter().map(|it| it == Color::Dark).collect();
+        let film = FilmCode { modules, access_code: slip.code, expires_ms };
+        let pdf = self.operations.patient_printout(&slip.link.study.unwrap_or_default(), film).await?;
+        Ok(FilmPrintout { pdf: BASE64.encode(&pdf) })
     }
 
     async fn issue_credential(&self, new: NewConsentCredential) -> Result<IssuedLink> {
@@ -90,16 +105,10 @@ impl Context {
     }
 
     async fn slip(&self, issued: tessera_site::Result<Issued>) -> Result<IssuedLink> {
-        let issued = self.operations.answer(issued)?;
-        let expires_ms = issued.status.link.expires_ms;
-        let mut slip = self.node.films.slip(issued)?;
-        let Some((study, code)) = slip.link.study.clone().zip(QrCode::new(&slip.url).ok()) else { return Ok(slip) };
-        let modules = code.to_colors().into_iter().map(|it| it == Color::Dark).collect();
-        let film = FilmCode { modules, access_code: slip.code.clone(), expires_ms };
-        // The secrets cannot be shown again, so the sheet is returned in any case.
-        match self.operations.patient_printout(&study, film).await {
-            Ok(pdf) => slip.report_pdf = pdf.map(|it| BASE64.encode(&it)),
-            Err(error) => tracing::error!(%error, "failed to make the patient's printout"),
+        let mut slip = self.node.films.slip(self.operations.answer(issued)?)?;
+        if let Some(study) = &slip.link.study {
+            // The secrets cannot be shown again, so a failure is left for the printing to report.
+            slip.has_printout = !matches!(self.operations.printable_report(study).await, Ok(None));
         }
         Ok(slip)
     }

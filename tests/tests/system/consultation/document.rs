@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use serde_json::json;
-use tessera_tests::{Client, Federation, Node, free_port, run};
+use serde_json::{Value, json};
+use tessera_tests::{Client, Federation, Node, Reply, free_port, run};
 
 use super::{CASES, CORRECTED, CRITICAL, Expert, REASON, STUDY, TOWNSHIP};
 use crate::recognition::studies::{file, list, text};
@@ -30,7 +30,36 @@ fn read(source: &str, path: &str) -> String {
     run(command).success().stdout.split_whitespace().collect()
 }
 
-pub fn only_the_patients_pdf_opens_the_film(federation: &Federation, id: &str) {
+/// A film in the hands of a registrar, who cannot read reports.
+pub struct Handout {
+    registrar: Client,
+    film: Value,
+}
+
+impl Handout {
+    pub fn issue(node: &Node, user: &str) -> Self {
+        let registrar = Client::new_user(node, user, &["--role", "registrar"]);
+        let film = registrar.post("/api/v1/films", &json!({"study": STUDY.uid})).json();
+        assert_eq!(film["has_printout"], true);
+        Self { registrar, film }
+    }
+
+    fn print(&self) -> Reply {
+        let path = format!("/api/v1/films/{}/printout", text(&self.film["link"]["id"]));
+        self.registrar.post(&path, &json!({"url": self.film["url"], "code": self.film["code"]}))
+    }
+}
+
+pub fn a_withdrawn_report_is_not_printed(node: &Node, id: &str) {
+    let (handout, case) = (Handout::issue(node, "late-desk"), node.ask(&["consult", "show", id]));
+    node.run(&["report", "withdraw", "--study", STUDY.uid, text(&case["reports"][2]["filed"]), "--reason", "写错"])
+        .success();
+    let refusal = handout.print().body;
+    assert!(refusal.contains("no current report"), "{refusal}");
+}
+
+/// The film was issued before the correction.
+pub fn only_the_patients_pdf_opens_the_film(federation: &Federation, id: &str, handout: &Handout) {
     let desk = Client::new_user(&federation.nodes[TOWNSHIP], "printer", &["--role", "radiologist"]);
     let download = |client: &Client, path: String| {
         let (mut client, to) = (client.clone(), file(federation, "download.pdf", ""));
@@ -38,7 +67,7 @@ pub fn only_the_patients_pdf_opens_the_film(federation: &Federation, id: &str) {
         assert_eq!(client.get(&path).status, 200, "{path}");
         read("cat", &to)
     };
-    let film = desk.post("/api/v1/films", &json!({"study": STUDY.uid})).json();
+    let film = &handout.film;
     let (portal, token) = text(&film["url"]).split_once("#f=").expect("a token");
     let patient = Client::at(format!("{portal}api/"));
     let cookie = patient.post("session", &json!({"token": token, "code": film["code"]})).set_cookie;
@@ -51,7 +80,7 @@ pub fn only_the_patients_pdf_opens_the_film(federation: &Federation, id: &str) {
     for (pdf, is_patients) in [
         (download(&desk, format!("{CASES}/{id}/reports/3/pdf")), false),
         (download(&patient, format!("studies/{}/reports/{}", STUDY.uid, text(&filed[0]["uid"]))), false),
-        (read("base64 -d", &file(federation, "printout", text(&film["report_pdf"]))), true),
+        (read("base64 -d", &file(federation, "printout", text(&handout.print().json()["pdf"]))), true),
     ] {
         for part in [text(&case["summary"]["number"]), "岁", CRITICAL, CORRECTED, REASON, CAPTION, "测试副主任"] {
             assert!(pdf.contains(part), "{part}: {pdf}");

@@ -147,12 +147,29 @@ impl Desk {
         self.issue_for_study(caller, Draft { site, subject, days, note, replaced: vec![id] }).await
     }
 
-    async fn issue_for_study(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
-        let is_sensitive = matches!(&draft.subject, Subject::Film { accepted, .. } if *accepted != Class::default());
+    /// The film whose secrets the caller wants printed. It must be in force, and one that the caller could issue.
+    pub fn printable(&self, caller: &Caller, id: &str, token: Token, code: String) -> Result<Issued> {
+        let link = self.managed(caller, id, Some(LinkKind::Film))?;
+        let study = Some(self.study_to_issue(caller, &link.subject)?);
+        // The digest ignores all but the digits, and the rest would be printed too.
+        let is_plain = code.replacen(' ', "", 1).bytes().all(|it| it.is_ascii_digit());
+        if !(is_plain && link.token.is(&token.digest()) && link.code.is(&token.code_digest(&code))) {
+            return Err(FilmError::UnknownId.into());
+        }
+        let link = self.links.in_force(&link.id)?;
+        Ok(Issued { hospital: self.links.hospital(&link), status: self.status(link)?, token, code, study })
+    }
+
+    fn study_to_issue(&self, caller: &Caller, film: &Subject) -> Result<Description> {
+        let is_sensitive = matches!(film, Subject::Film { accepted, .. } if *accepted != Class::default());
         if is_sensitive && !is_registrar(caller) {
             return Err(FilmError::Forbidden.into());
         }
-        let study = self.links.study(&draft.subject)?.ok_or(FilmError::StudyUnavailable)?.description;
+        Ok(self.links.study(film)?.ok_or(FilmError::StudyUnavailable)?.description)
+    }
+
+    async fn issue_for_study(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
+        let study = self.study_to_issue(caller, &draft.subject)?;
         Ok(Issued { study: Some(study), ..self.issue(caller, draft).await? })
     }
 

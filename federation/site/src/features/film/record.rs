@@ -83,6 +83,12 @@ impl Digest {
     }
 }
 
+impl From<String> for Token {
+    fn from(text: String) -> Self {
+        Self(text)
+    }
+}
+
 impl Token {
     pub(super) fn new(link: &str, runtime: &dyn Runtime) -> Self {
         Self(format!("{link}.{}", BASE64URL_NOPAD.encode(&runtime.random::<16>())))

@@ -62,6 +62,7 @@ export const CLINICAL = {
   'clinical.table_lists_no_expert': ['the table lists no expert; to take one off duty, set the capacity to 0', '表中没有专家；如需停诊，请将其容量设为 0'],
   'clinical.whole_or_half': ['whole or half', '全托管或半托管'],
   'clinical.mode_must_whole_or': ['mode must be whole or half', '请选择全托管或半托管'],
+  'clinical.no_report_to_print': ['there is no current report to print; it was withdrawn or is not filed yet', '当前没有可打印的报告：报告已撤回，或尚未归档'],
   'clinical.consultation_no_signed_report': ['the consultation has no signed report yet', '会诊报告尚未签发'],
   'clinical.version_not_filed_here': ['this version is not filed here, or was withdrawn; the requesting site files the signed ones', '该版本未在本院归档或已撤回，已签发的报告由申请医院归档'],
   'clinical.stars_range': ['give 1 to 5 stars', '请评 1 至 5 星'],

@@ -37,7 +37,7 @@ export function Sheet({ issued, patient = '', onDone }: Props): ReactNode {
         <p><strong>{t(isFilm ? 'filmKeep' : 'credentialKeep')}</strong> {t('sheetHelp')}</p>
       </section>
       <div className="row">
-        {issued.report_pdf && issued.link.study && <Printout study={issued.link.study} base64={issued.report_pdf} />}
+        {issued.has_printout && <Printout of={issued} />}
         <Button type="primary" onClick={() => window.print()}>{t('print')}</Button>
         <Button onClick={onDone}>{t('done')}</Button>
       </div>

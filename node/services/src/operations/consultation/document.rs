@@ -91,8 +91,19 @@ impl Operations {
         Ok((name, self.document(&case, issued, case.is_requested_by(&caller), None).await?))
     }
 
-    /// The newest signed report that a study's film shows, with the film's secrets. It is never stored.
-    pub(crate) async fn patient_printout(&self, study: &str, film: FilmCode) -> Result<Option<Vec<u8>>> {
+    /// The study's present report with the film's secrets. It is never stored.
+    pub(crate) async fn patient_printout(&self, study: &str, film: FilmCode) -> Result<Vec<u8>> {
+        let Some((case, version)) = self.printable_report(study).await? else {
+            return Err(Error::refused("there is no current report to print; it was withdrawn or is not filed yet"));
+        };
+        let (audit, caller) = (&self.site.users.audit, self.caller());
+        let (issued, detail) = (self.issued(&case, version)?, format!("consultation {}", case.id()));
+        self.answer(audit.record_access(&caller, Action::ConsultationRead, case.subject(), detail).await)?;
+        self.document(&case, issued, true, Some(film)).await
+    }
+
+    /// The case and version of the newest signed report that a study's film shows.
+    pub(crate) async fn printable_report(&self, study: &str) -> Result<Option<(Case, u32)>> {
         let mut cases = self.answer(self.consultations().book.with_study(study))?;
         if cases.is_empty() {
             return Ok(None);
@@ -107,10 +118,7 @@ impl Operations {
             // After a move, the case still names the first patient.
             let stands = self.answer(self.consultations().study_of(&case))?.is_some();
             if stands && shown.iter().any(|it| it.description.sop_instance == sop) {
-                let (audit, caller) = (&self.site.users.audit, self.caller());
-                let (issued, detail) = (self.issued(&case, version)?, format!("consultation {}", case.id()));
-                self.answer(audit.record_access(&caller, Action::ConsultationRead, case.subject(), detail).await)?;
-                return self.document(&case, issued, true, Some(film)).await.map(Some);
+                return Ok(Some((case, version)));
             }
         }
         Ok(None)
