@@ -10,7 +10,7 @@ const resolveDir = fileURLToPath(new URL('../../node/console/src/pages/consultat
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
 const [bundle] = createRequire(join(cache, 'console/'))('esbuild')
   .buildSync({ stdin: { contents: "export * from './wording';", resolveDir }, bundle: true, format: 'esm', write: false }).outputFiles;
-const { compare, editsIn, fieldsOf, fill, merge, outdatedLines, withMeasured } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
+const { compare, fieldsOf, fill, merge, outdatedLines, withMeasured } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
 
 const SIGNS = { same: '=', removed: '-', added: '+' };
 const LONG = '未见异常。'.repeat(1000);
@@ -33,14 +33,6 @@ for (const [template, fields, filled] of [
 ]) {
   assert.deepEqual(Object.fromEntries(fieldsOf(template)), fields);
   assert.equal(fill(template, new Map([['侧', '右']])), filled);
-}
-
-for (const [comment, edits] of [
-  ['建议改为：随访', [undefined, undefined, undefined]],
-  ['请改\n诊断意见改为：结节。\n考虑肺癌\n审核测量：3.0 mm', [undefined, '结节。\n考虑肺癌', undefined]],
-  ['请改\n影像所见改为：结节。\n建议改为：', ['结节。', undefined, '']],
-]) {
-  assert.deepEqual(Object.values(editsIn(comment)), edits);
 }
 
 const [OLD, NEW, OTHER] = ['序列 1 第 3 幅：35.0 mm。', '序列 1 第 3 幅：72.1 mm。', '序列 1 第 4 幅：2.1 mm。'];

@@ -523,6 +523,17 @@ pub struct CaseEvent {
     /// who was called and when; for a changed study, its UID.
     pub detail: Option<String>,
     pub key_image: Option<KeyImage>,
+    /// For `returned`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edits: Option<ReportEdits>,
+}
+
+/// The new text of each section that an auditor edited. An empty one was deleted.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct ReportEdits {
+    pub findings: Option<String>,
+    pub impression: Option<String>,
+    pub advice: Option<String>,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]

@@ -157,6 +157,10 @@ fn checked(field: &'static str, text: &str, chars_max: usize) -> crate::Result<S
     }
 }
 
+/// Separates the parts of an entry's text. Earlier releases show a line break, and no user can write it, since
+/// `checked` removes carriage returns.
+pub const PART_SEPARATOR: &str = "\r\n";
+
 fn required(field: &'static str, text: &str, chars_max: usize) -> crate::Result<String> {
     let text = checked(field, text, chars_max)?;
     if text.is_empty() { Err(ConsultationError::Incomplete(vec![field]).into()) } else { Ok(text) }

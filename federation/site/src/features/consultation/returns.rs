@@ -2,6 +2,7 @@
 //!
 //! Release 0.2 cannot decode new events. A return is therefore a declined audit whose reason begins with a mark, which is
 //! part of the wire format. An owner of that release shows the comment, and asks another auditor.
+//! The comment, each edited section and each measurement are separate parts of that reason.
 
 use tessera_clinical::consultation::Duty;
 use tessera_clinical::consultation::routing::Obstacle;
@@ -10,13 +11,22 @@ use super::candidates::Seat;
 use super::reports::checked_text;
 use super::wire::{Event, Offer, Person};
 use super::writer::Change;
-use super::{Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, MINUTE_MS, required};
+use super::{
+    Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, MINUTE_MS, PART_SEPARATOR, required,
+};
 use crate::{Caller, Result};
 
 const MARK: &str = "【退回修改】";
 const COMMENT_CHARS_MAX: usize = 2_000;
+const EDIT_HEADINGS: [&str; 3] = ["影像所见改为：", "诊断意见改为：", "建议改为："];
 
 impl CaseState {
+    /// The findings, impression and advice, each if the auditor edited it. `None` unless the event returns a report.
+    pub fn return_edits(&self, event: &Event) -> Option<[Option<String>; 3]> {
+        let parts = self.return_comment(event)?.split(PART_SEPARATOR).skip(1);
+        Some(EDIT_HEADINGS.map(|heading| parts.clone().find_map(|it| it.strip_prefix(heading)).map(str::to_owned)))
+    }
+
     /// The auditor's comment, if the event returns a report.
     pub fn return_comment<'a>(&self, event: &'a Event) -> Option<&'a str> {
         let Event::Declined { assignment, obstacle: None, reason } = event else { return None };
@@ -70,17 +80,14 @@ impl Consultations {
         let mut lines = vec![format!("{MARK}{}", required("comment", comment, COMMENT_CHARS_MAX)?)];
         if let Some(draft) = self.draft(caller, case)? {
             let (old, new) = (&written.report.text, checked_text(&draft.text)?);
-            let sections = [
-                ("影像所见", &old.findings, &new.findings),
-                ("诊断意见", &old.impression, &new.impression),
-                ("建议", &old.advice, &new.advice),
-            ];
-            let edited = sections.into_iter().filter(|(_, old, new)| old != new);
-            lines.extend(edited.map(|(name, _, new)| format!("{name}改为：{new}")));
+            let sections =
+                [(&old.findings, &new.findings), (&old.impression, &new.impression), (&old.advice, &new.advice)];
+            let edited = EDIT_HEADINGS.into_iter().zip(sections).filter(|(_, (old, new))| old != new);
+            lines.extend(edited.map(|(heading, (_, new))| format!("{heading}{new}")));
             self.delete_draft(&mut change.batch, caller, case);
         }
         lines.extend(self.return_marks(caller, case, change)?);
-        Ok(Event::Declined { assignment: own.id, obstacle: None, reason: lines.join("\n") })
+        Ok(Event::Declined { assignment: own.id, obstacle: None, reason: lines.join(PART_SEPARATOR) })
     }
 
     /// The offer to the expert whose turn it is, however busy. `None` if there is none, or they are not available.

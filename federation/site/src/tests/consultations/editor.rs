@@ -59,13 +59,15 @@ fn a_returned_report_goes_to_its_author_and_back_to_the_same_auditor() {
     alliance.read("resident", &id);
     assert_eq!(send_back(&alliance, "auditor", &id, " "), Some("consultation.incomplete"));
     save(&alliance, "auditor", &id, "实性结节。", 0).unwrap();
-    assert_eq!(send_back(&alliance, "auditor", &id, "请测量"), None);
+    assert_eq!(send_back(&alliance, "auditor", &id, "请测量\r\n建议改为：随访"), None);
     alliance.world.restart(CLINIC);
     alliance.commit_times(2);
     assert_eq!(alliance.assignments(&id), ["resident done", "auditor returned", "resident offered"]);
     let seen = alliance.seen_by("resident", &id);
     let comment = seen.entries().find_map(|it| seen.state.return_comment(&it.event));
-    assert_eq!(comment, Some("请测量\n诊断意见改为：实性结节。"));
+    assert_eq!(comment, Some("请测量\n建议改为：随访\r\n诊断意见改为：实性结节。"));
+    let edits = seen.entries().find_map(|it| seen.state.return_edits(&it.event));
+    assert_eq!(edits, Some([None, Some("实性结节。".to_owned()), None]), "a comment is never taken for an edit");
 
     alliance.read("resident", &id);
     let (service, caller) = alliance.user("auditor");

@@ -98,7 +98,7 @@ fn after_a_return_the_auditor_starts_from_the_writers_new_marks() {
     alliance.act("auditor", &id, Step::Return { comment: "请重测".into() }).unwrap();
     let seen = alliance.seen_by("resident", &id);
     let comment = seen.entries().find_map(|it| seen.state.return_comment(&it.event));
-    assert_eq!(comment, Some("请重测\n审核测量：15 mm"));
+    assert_eq!(comment, Some("请重测\r\n审核测量：15 mm"));
     assert_eq!(save(&alliance, "resident", &id, length("a", CHEST, "14 mm")), None);
     alliance.read("resident", &id);
     assert_eq!(texts(&alliance, "auditor", &id), ["14 mm", "8 mm", ""]);

@@ -8,7 +8,7 @@ import { Loaded } from '../../components/feedback';
 import { useText } from '../../i18n';
 import { type Draft, storedDraft, type Text } from './draft';
 import { SECTIONS } from './reports';
-import { compare, editsIn, merge } from './wording';
+import { compare, merge } from './wording';
 
 const TAGS = { same: 'span', removed: 'del', added: 'ins' } as const;
 
@@ -53,9 +53,9 @@ export function lastReturn({ timeline, reports, summary: { own } }: Case) {
   const event = timeline.filter(it => it.kind === 'returned' || it.kind === 'reopened').at(-1);
   if (event?.kind !== 'returned' || !isOpenAssignment(own)) return undefined;
   const later = timeline.slice(timeline.indexOf(event)).filter(it => it.kind === 'reported' && it.detail === 'preliminary');
-  const [returned, edited] = [reports.filter(it => it.status === 'preliminary').at(-1 - later.length), editsIn(event.text)];
-  const sections = SECTIONS.filter(([name]) => own.duty !== 'advise' && edited[name] !== undefined);
-  return { event, edits: sections.map(([name, label]) => ({ name, label, before: returned?.text[name] ?? '', after: edited[name]! })) };
+  const [returned, edited] = [reports.filter(it => it.status === 'preliminary').at(-1 - later.length), event.edits];
+  const sections = SECTIONS.filter(([name]) => own.duty !== 'advise' && edited?.[name] != null);
+  return { event, edits: sections.map(([name, label]) => ({ name, label, before: returned?.text[name] ?? '', after: edited?.[name] ?? '' })) };
 }
 
 /** Shown while the report is revised and audited again. */

@@ -59,13 +59,6 @@ export function fieldsOf(text: string) {
 
 export const fill = (text: string, values: Map<string, string>) => text.replace(FIELD, (_, field: string) => values.get(parse(field).name)?.trim() || BLANK);
 
-/** The sections that an auditor edited, as returns.rs appends them to the comment. */
-export function editsIn(comment: string) {
-  const [, findings, impression, advice] =
-    /(?:\n影像所见改为：(.*?))?(?:\n诊断意见改为：(.*?))?(?:\n建议改为：(.*?))?(?:\n审核测量(?:（既往检查）)?：.*)?$/s.exec(comment)!;
-  return { findings, impression, advice };
-}
-
 /** The place and the rest of a line from `measuredInImage` or `measuredInVolume`. */
 const MEASURED = /^(.*?(?:序列 \d* (?:第 \d* 幅|重建图像)：|Series \d*, (?:image \d*|reconstructed): ))(.*)$/;
 const ONLY_VALUES = /^(?:[-\d.,，。×°² ]|[mc]m|px|HU|SUV|面积|平均|area|mean)+$/;

@@ -3,7 +3,7 @@
 use tessera_api::Result;
 use tessera_api::consultation::{
     CaseAssignment, CaseAttachment, CaseEvent, CaseEventKind as Kind, CaseReport, CaseSummary, Consultation,
-    ConsultedStudy, CriticalAlert, Exclusion, HeldReading, KeyImage, MovedStudy, Participant, ReportDraft,
+    ConsultedStudy, CriticalAlert, Exclusion, HeldReading, KeyImage, MovedStudy, Participant, ReportDraft, ReportEdits,
     RoutingChoice, Vacancy,
 };
 use tessera_archive::reports::consultation_report_uids;
@@ -11,7 +11,7 @@ use tessera_base::time::rfc3339;
 use tessera_clinical::consultation::routing::Obstacle;
 use tessera_consensus::UnixMillis;
 use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, StudyChange};
-use tessera_site::features::consultation::{Case, CaseState, IssuedReport, Remark};
+use tessera_site::features::consultation::{Case, CaseState, IssuedReport, PART_SEPARATOR, Remark};
 use tessera_site::{Caller, catalogue};
 
 use super::super::Operations;
@@ -201,7 +201,12 @@ impl Operations {
             kind,
             time: time(entry.at),
             by: entry.by.as_ref().filter(|_| !is_automatic).map(|it| self.participant(it)),
-            text: text.into(),
+            text: text.replace(PART_SEPARATOR, "\n"),
+            edits: state.return_edits(&entry.event).map(|[findings, impression, advice]| ReportEdits {
+                findings,
+                impression,
+                advice,
+            }),
             assignment: (1..)
                 .zip(&state.assignments)
                 .find_map(|(number, it)| (Some(it.id) == assignment).then_some(number)),
