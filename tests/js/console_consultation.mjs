@@ -316,7 +316,8 @@ async function audit() {
 
   await openCase(doctor, '新报告');
   await see(region(doctor, '会诊过程记录'), '报告已查收');
-  await see(region(doctor, '讨论'), /【关键图像.*mm/);
+  await see(region(doctor, '讨论'), /【关键图像.*mm$/);
+  assert.equal(await region(doctor, '讨论').getByText('【关键图像').count(), 1);
   await outputs(doctor);
   await correction(senior, doctor);
 }

@@ -22,6 +22,10 @@ export async function measure(page) {
   await button(viewer(page), 'Add to the report').click();
   for (const text of ['Key image 1', 'Measurements saved', 'Draft saved']) await see(page, text);
   assert.match(await field(page, 'Findings').inputValue(), /Series 1, image \d: [\d.]+ mm/);
+  const marks = await page.evaluate(async () => (await fetch(`/api/v1/consultations/${window.location.hash.split('/')[2]}/marks`)).json());
+  const [[from, to]] = marks.find(it => it.drawing).lines;
+  const isCentred = [(from[0] + to[0]) / 2, from[1], to[1]].every(it => Math.abs(it - 500) < 50);
+  assert(isCentred && from[0] < to[0], `the PDF's line runs from ${from} to ${to}`);
   await button(page, /^Compare with/).click();
   await panes(page).nth(1).waitFor();
   await drawn(page);

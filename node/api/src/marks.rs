@@ -33,6 +33,11 @@ pub struct ReadingMark {
     pub text: String,
     /// What the viewer needs to draw a measurement again, in at most 48 KiB. A key image has none.
     pub drawing: Option<String>,
+    /// What the PDF draws on a key image: lines of at most 2,000 points in all. A point is `[x, y]`, in thousandths of
+    /// the image's width and height from its top left corner.
+    #[serde(default)]
+    #[schema(value_type = Vec<Vec<Vec<i32>>>)]
+    pub lines: Vec<Vec<[i16; 2]>>,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]

@@ -34,6 +34,8 @@ pub struct Signed {
     pub findings: String,
     pub impression: String,
     pub advice: String,
+    /// The critical findings, one a line.
+    pub critical: String,
     pub panel: Vec<String>,
     pub correction_reason: String,
     /// Series UID and SOP instance UID of the report that this one replaces, in the same study.
@@ -157,6 +159,7 @@ pub(super) fn predecessors(out: &mut Elements, study_uid: &str, replaced: &[[&st
 fn content(report: &Signed) -> Vec<Elements> {
     let sections = [
         ("更正说明", "55107-7", COMMENT, &report.correction_reason),
+        ("危急值记录", "73568-8", COMMENT, &report.critical),
         ("病史", "11329-0", ("11329-0", "LN"), &report.history),
         ("会诊目的", "55115-0", ("55115-0", "LN"), &report.question),
         ("影像所见", "59776-5", ("121071", "DCM"), &report.findings),

@@ -25,6 +25,19 @@ function tesseraEllipse(centre, a, b) {
   });
 }
 
+/** @type {Record<string, (points: number[][], normal: number[]) => number[][]>} A shape's outline from its handles, by tool. */
+const TESSERA_OUTLINES = {
+  RectangleROI: ([a, b, c, d]) => [a, b, d, c],
+  EllipticalROI([bottom, top, left]) {
+    const centre = bottom.map((it, axis) => (it + top[axis]) / 2);
+    return tesseraEllipse(centre, tesseraVector(centre, top), tesseraVector(centre, left));
+  },
+  CircleROI([centre, rim], [i, j, k]) {
+    const [x, y, z] = tesseraVector(centre, rim);
+    return tesseraEllipse(centre, [x, y, z], [y * k - z * j, z * i - x * k, x * j - y * i]);
+  },
+};
+
 /** The voxels whose centres a flat polygon encloses. @param {number[][]} outline In voxels. @param {number[]} dimensions */
 function* tesseraEnclosed(outline, dimensions) {
   const [normal, [first]] = [tesseraNormal(outline), outline];
@@ -109,15 +122,7 @@ function tesseraCorrectArea(tools, name, outlineOf = points => points) {
 function tesseraCorrectMeasurements(tools) {
   const imageOf = tools.BaseTool.prototype.getTargetImageData;
   tools.BaseTool.prototype.getTargetImageData = (/** @type {string} */ target) => tesseraCalibrated(imageOf(target));
-  tesseraCorrectArea(tools, 'RectangleROITool', ([a, b, c, d]) => [a, b, d, c]);
-  tesseraCorrectArea(tools, 'EllipticalROITool', ([bottom, top, left]) => {
-    const centre = bottom.map((it, axis) => (it + top[axis]) / 2);
-    return tesseraEllipse(centre, tesseraVector(centre, top), tesseraVector(centre, left));
-  });
-  tesseraCorrectArea(tools, 'CircleROITool', ([centre, rim], [i, j, k]) => {
-    const [x, y, z] = tesseraVector(centre, rim);
-    return tesseraEllipse(centre, [x, y, z], [y * k - z * j, z * i - x * k, x * j - y * i]);
-  });
+  for (const [name, outlineOf] of Object.entries(TESSERA_OUTLINES)) tesseraCorrectArea(tools, `${name}Tool`, outlineOf);
   tesseraCorrectArea(tools, 'PlanarFreehandROITool');
   for (const name of ['SplineROITool', 'LivewireContourTool']) {
     tesseraCorrectArea(tools, name);

@@ -38,6 +38,34 @@ function tesseraDrawing({ metadata, data }) {
   return JSON.stringify({ metadata, data }, plain).replaceAll(window.location.origin, '{origin}');
 }
 
+/** An annotation's lines in patient coordinates. @param {any} annotation @param {number[]} normal @returns {number[][][]} */
+function tesseraStrokes({ metadata: { toolName }, data: { contour, handles } }, normal) {
+  const CORNERS_MAX = 64;
+  const { points = [], arrowFirst = true } = handles ?? {};
+  /** @type {number[][] | undefined} */
+  const outline = contour?.polyline ?? TESSERA_OUTLINES[toolName]?.(points, normal);
+  if (outline?.length) {
+    const step = Math.ceil(outline.length / CORNERS_MAX);
+    return [[...outline.filter((_, at) => at % step === 0), outline[contour?.closed === false ? outline.length - 1 : 0]]];
+  }
+  if (toolName === 'ArrowAnnotate') return [points, arrowFirst ? points.slice(0, 1) : points.slice(-1)];
+  return ['Bidirectional', 'CobbAngle'].includes(toolName) ? [points.slice(0, 2), points.slice(2)] : [points];
+}
+
+/** Those lines in thousandths of the image, for the PDF. They are known only while it is shown. @param {any} ohif @param {any} annotation */
+function tesseraLines(ohif, annotation) {
+  const COORDINATE_MAX = 32_000;
+  const { referencedImageId, volumeId } = annotation.metadata;
+  if (volumeId || !referencedImageId) return undefined;
+  const shows = (/** @type {any} */ it) => it.viewport.getCornerstoneImage?.()?.imageId === referencedImageId;
+  const image = ohif.cornerstone.getEnabledElements().find(shows)?.viewport.getImageData();
+  if (!image) return undefined;
+  /** An index names its pixel's centre. @param {number[]} point */
+  const place = point => [0, 1].map(axis => Math.round((1000 * (image.imageData.worldToIndex(point)[axis] + 0.5)) / image.dimensions[axis]));
+  const lines = tesseraStrokes(annotation, image.direction.slice(6)).map(line => line.map(place));
+  return lines.filter(line => line.flat().every(it => Math.abs(it) <= COORDINATE_MAX));
+}
+
 /** Draws a saved measurement, if its series is loaded. @param {any} ohif @param {any} mark */
 function tesseraRestore(ohif, { id, image, drawing }) {
   if (!ohif.services.displaySetService.getDisplaySetsForSeries(image.series_uid)?.length) return undefined;
@@ -52,7 +80,7 @@ function tesseraRestore(ohif, { id, image, drawing }) {
 
 /**
  * Saves what was drawn, changed or deleted in the viewer, and draws what was saved.
- * @param {any} ohif @param {any} marks @param {Map<string, { drawing: string, text: string }>} drawn As last compared.
+ * @param {any} ohif @param {any} marks @param {Map<string, { drawing: string, text: string, hasLines: boolean }>} drawn As last compared.
  */
 function tesseraExchangeMarks(ohif, marks, drawn) {
   const LABEL_CHARS_MAX = 100;
@@ -73,14 +101,17 @@ function tesseraExchangeMarks(ohif, marks, drawn) {
     const text = `${[...(data.label ?? '')].slice(0, LABEL_CHARS_MAX).join('')} ${measured}`.trim();
     // A restored measurement has no value until its image is shown, and keeps the saved one.
     const awaitsValue = !measured && metadata.toolName !== 'ArrowAnnotate' && !!before?.text;
-    if (awaitsValue || (before?.drawing === drawing && before.text === text)) continue;
+    const isSame = before?.drawing === drawing && before.text === text;
+    if (awaitsValue || (isSame && before?.hasLines)) continue;
+    const lines = tesseraLines(ohif, annotation) ?? (before?.hasLines && before.drawing === drawing ? saved.get(id)?.lines : undefined);
+    if (isSame && !lines) continue;
     const series = () => displaySetService.getDisplaySetsForSeries(measurement.referenceSeriesUID)[0];
     const { image, frame } = saved.get(id) ?? tesseraPlace(metadata.referencedImageId ?? series()?.instances[0].imageId);
-    if (marks.save({ id, image, frame: metadata.volumeId ? 0 : frame, text, drawing })) drawn.set(id, { drawing, text });
+    if (marks.save({ id, image, frame: metadata.volumeId ? 0 : frame, text, drawing, lines })) drawn.set(id, { drawing, text, hasLines: !!lines });
   }
   for (const mark of saved.values()) {
     const annotation = mark.drawing && !drawn.has(mark.id) && tesseraRestore(ohif, mark);
-    if (annotation) drawn.set(mark.id, { drawing: tesseraDrawing(annotation), text: mark.text });
+    if (annotation) drawn.set(mark.id, { drawing: tesseraDrawing(annotation), text: mark.text, hasLines: !!mark.lines?.length });
   }
 }
 

@@ -112,6 +112,7 @@ impl Issued {
             findings: self.findings.clone(),
             impression: self.impression.clone(),
             advice: self.advice.clone(),
+            critical: self.critical_lines(),
             panel: self.panel.iter().map(Signer::describe).collect(),
             correction_reason: self.correction_reason.clone(),
             predecessor,
@@ -156,10 +157,14 @@ impl Issued {
             .collect()
     }
 
+    fn critical_lines(&self) -> String {
+        let raised = self.critical.iter().map(|(text, at_ms)| format!("{} {text}", self.minute_at(*at_ms)));
+        Vec::from_iter(raised).join("\n")
+    }
+
     /// Heading and text of the sections that are not blank.
     fn sections(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let raised = self.critical.iter().map(|(text, at_ms)| format!("{} {text}", self.minute_at(*at_ms)));
-        let critical = Vec::from_iter(raised).join("\n");
+        let critical = self.critical_lines();
         let all = [
             ("更正说明", &self.correction_reason),
             (CRITICAL, &critical),

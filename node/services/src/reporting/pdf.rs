@@ -50,8 +50,7 @@ impl Issued {
             let figures = key_images.into_iter().map(|it| Figure { caption: plain(&it.caption), ..it });
             blocks.extend([Block::Text(Style::Heading, "关键图像".into()), Block::Figures(figures.collect())]);
         }
-        blocks.push(self.closing());
-        blocks.extend(film.map(|it| self.film(it)));
+        blocks.push(self.closing(film));
         let marks = String::from_iter(self.notices().iter().map(|it| format!("【{}】", it.heading)));
         let name = self.patient_display_name();
         let footer = format!("编号 {} · 第 {} 版{marks} · {name} {}", self.number, self.version, self.patient_id);
@@ -72,12 +71,13 @@ impl Issued {
         blocks
     }
 
-    fn closing(&self) -> Block {
+    fn closing(&self, film: Option<FilmCode>) -> Block {
         let (mut blocks, mut lines) = (vec![Block::Rule], self.signatures());
         lines.push(("报告时间", self.local_minute()));
         blocks.extend(lines.chunks(2).map(|row| Block::Columns(row.iter().map(labelled).collect())));
         blocks.push(Block::Text(Style::Small, self.advice_note().into()));
-        Block::Together(blocks)
+        blocks.extend(film.map(|it| self.film(it)));
+        Block::Closing(blocks)
     }
 
     fn film(&self, FilmCode { modules, access_code, expires_ms }: FilmCode) -> Block {

@@ -19,7 +19,7 @@ pub fn mark_key_image(expert: &Expert, id: &str) {
     let images = expert.client.get(&format!("/dicom-web/studies/{}/metadata", STUDY.uid)).json();
     let [series, instance] = ["0020000E", "00080018"].map(|tag| &images[0][tag]["Value"][0]);
     let image = json!({"study_uid": STUDY.uid, "series_uid": series, "sop_instance_uid": instance});
-    let mark = json!({"id": "1", "image": image, "frame": 1, "text": CAPTION});
+    let mark = json!({"id": "1", "image": image, "frame": 1, "text": CAPTION, "lines": [[[100, 200], [800, 600]]]});
     expert.client.post(&format!("{CASES}/{id}/marks"), &json!({"save": mark})).json();
 }
 
@@ -75,6 +75,8 @@ pub fn only_the_patients_pdf_opens_the_film(federation: &Federation, id: &str, h
     let shown = patient.get(&format!("studies/{}", STUDY.uid)).json();
     let filed = Vec::from_iter(list(&shown["reports"]).iter().filter(|it| it["format"] == "pdf"));
     assert_eq!(filed.len(), 1, "only the correction: {shown:#}");
+    let written = list(&shown["reports"]).iter().find(|it| it["format"] == "text").expect("the text");
+    assert!(text(&written["text"]).contains(CRITICAL), "{shown:#}");
 
     let case = desk.get(&format!("{CASES}/{id}")).json();
     for (pdf, is_patients) in [

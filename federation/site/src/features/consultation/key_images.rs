@@ -1,14 +1,15 @@
 //! The key images of a report.
 //!
 //! A report's format is frozen, so each key image is a note that its author's node writes just before the report. Earlier
-//! releases show it in the discussion. The note's heading is part of the wire format.
+//! releases show it in the discussion. The note's heading and its lines are part of the wire format.
 
 use serde::{Deserialize, Serialize};
 
 use super::wire::{Entry, Event, KeyImage, Source};
-use super::{Case, IssuedReport};
+use super::{Case, IssuedReport, PART_SEPARATOR};
 
 pub(super) const KEY_IMAGES_MAX: usize = 6;
+const LINES_HEADING: &str = "标注线坐标：";
 
 /// An image as its reader saw it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,12 +21,33 @@ pub struct SeenImage {
     pub window: Option<(i32, i32)>,
     /// What was measured in it.
     pub text: String,
+    /// The measurements' lines, in thousandths of the image's width and height from its top left corner.
+    pub lines: Vec<Vec<[i16; 2]>>,
+}
+
+fn write_lines(lines: &[Vec<[i16; 2]>]) -> String {
+    let lines = lines.iter().map(|line| Vec::from_iter(line.iter().map(|[x, y]| format!("{x},{y}"))).join(" "));
+    format!("{LINES_HEADING}{}", Vec::from_iter(lines).join(";"))
+}
+
+fn read_lines(text: &str) -> Option<Vec<Vec<[i16; 2]>>> {
+    let point = |text: &str| -> Option<[i16; 2]> {
+        let (x, y) = text.split_once(',')?;
+        Some([x.parse().ok()?, y.parse().ok()?])
+    };
+    text.strip_prefix(LINES_HEADING)?
+        .split(';')
+        .map(|line| line.split_whitespace().map(point).collect::<Option<Vec<_>>>())
+        .collect()
 }
 
 impl SeenImage {
     pub(super) fn event(&self) -> Event {
         let window = self.window.map(|(width, centre)| format!(" 窗宽{width} 窗位{centre}")).unwrap_or_default();
-        let text = format!("【关键图像 第{}帧{window}】{}", self.frame, self.text);
+        let mut text = format!("【关键图像 第{}帧{window}】{}", self.frame, self.text);
+        if !self.lines.is_empty() {
+            text = [text, write_lines(&self.lines)].join(PART_SEPARATOR);
+        }
         Event::Note { text, key_image: Some(self.image.clone()) }
     }
 
@@ -35,11 +57,26 @@ impl SeenImage {
         let (frame, window) = heading.split_once('帧')?;
         let window = window.strip_prefix(" 窗宽").and_then(|it| it.split_once(" 窗位"));
         let window = window.and_then(|(width, centre)| width.parse().ok().zip(centre.parse().ok()));
-        Some(Self { image: image.clone(), frame: frame.parse().ok()?, window, text: text.into() })
+        let (text, lines) = text.split_once(PART_SEPARATOR).unwrap_or((text, ""));
+        let lines = read_lines(lines).unwrap_or_default();
+        Some(Self { image: image.clone(), frame: frame.parse().ok()?, window, text: text.into(), lines })
     }
 }
 
 impl Case {
+    /// The entries without the key images that a later version of the report has taken over unchanged.
+    pub fn timeline(&self) -> Vec<&Entry> {
+        let (mut entries, mut images) = (Vec::new(), Vec::<SeenImage>::new());
+        for entry in self.entries() {
+            let image = SeenImage::of(entry);
+            if image.as_ref().is_none_or(|it| !images.contains(it)) {
+                entries.push(entry);
+                images.extend(image);
+            }
+        }
+        entries
+    }
+
     /// The key images that were submitted with a report. There are none once the study has left the case.
     pub fn submitted_images(&self, report: &IssuedReport) -> Vec<SeenImage> {
         let (study, mut images) = (self.state.study(), Vec::new());

@@ -18,6 +18,7 @@ use crate::{Caller, Result};
 const MARKS_MAX: usize = 100;
 const ID_CHARS_MAX: usize = 100;
 const TEXT_CHARS_MAX: usize = 200;
+const POINTS_MAX: usize = 2_000;
 const DRAWING_BYTES_MAX: usize = 48 * 1024;
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,8 +39,9 @@ fn key_images(marks: &[Mark]) -> Vec<SeenImage> {
     let captioned = |key: &Mark| {
         let same =
             marks.iter().map(|it| &it.seen).filter(|it| it.image == key.seen.image && it.frame == key.seen.frame);
+        let lines = same.clone().flat_map(|it| it.lines.clone()).collect();
         let texts = Vec::from_iter(same.map(|it| it.text.as_str()).filter(|it| !it.is_empty()));
-        SeenImage { text: texts.join("；"), ..key.seen.clone() }
+        SeenImage { text: texts.join("；"), lines, ..key.seen.clone() }
     };
     marks.iter().filter(|it| it.drawing.is_none()).map(captioned).collect()
 }
@@ -60,7 +62,9 @@ fn checked_mark(case: &Case, mut mark: Mark) -> Result<Mark> {
     if mark.drawing.is_none() && (mark.seen.image.study != case.state.study().uid || mark.seen.frame == 0) {
         return Err(invalid("mark", "a key image must be an original image of the study to report on"));
     }
-    if mark.drawing.as_ref().is_some_and(|it| it.len() > DRAWING_BYTES_MAX) {
+    mark.seen.lines.retain(|it| !it.is_empty());
+    let points: usize = mark.seen.lines.iter().map(Vec::len).sum();
+    if points > POINTS_MAX || mark.drawing.as_ref().is_some_and(|it| it.len() > DRAWING_BYTES_MAX) {
         return Err(invalid("mark", "the outline has too many points to be saved"));
     }
     mark.id = required("id", &mark.id, ID_CHARS_MAX)?;
@@ -86,7 +90,7 @@ impl Consultations {
         self.steps_open_to(caller, case).iter().any(|it| matches!(*it, "report" | "correct"))
     }
 
-    /// Drawings stay at the node where they were made. Elsewhere, a key image has only their text.
+    /// Drawings stay at the node where they were made. Elsewhere, a key image has only their text and lines.
     fn inherited_marks(&self, case: &Case) -> Result<Vec<Mark>> {
         let Some(newest) = case.state.reports.iter().rfind(|it| it.version.is_some()) else { return Ok(Vec::new()) };
         let images = case.submitted_images(newest);

@@ -10,14 +10,22 @@ fn key_image(id: &str, study: &str, frame: u32) -> Mark {
     let image = KeyImage { study, series, instance };
     Mark {
         id: id.into(),
-        seen: SeenImage { image, frame, window: Some((1500, -600)), text: String::new() },
+        seen: SeenImage { image, frame, window: Some((1500, -600)), text: String::new(), lines: Vec::new() },
         drawing: None,
     }
 }
 
+fn lines() -> Vec<Vec<[i16; 2]>> {
+    vec![vec![[-5, 200], [300, 400]], vec![[7, 8]]]
+}
+
 pub(super) fn length(id: &str, study: &str, text: &str) -> Mark {
     let plain = key_image(id, study, 1);
-    Mark { id: plain.id, seen: SeenImage { text: text.into(), ..plain.seen }, drawing: Some("{}".into()) }
+    Mark {
+        id: plain.id,
+        seen: SeenImage { text: text.into(), lines: lines(), ..plain.seen },
+        drawing: Some("{}".into()),
+    }
 }
 
 fn save(alliance: &Alliance, user: &str, id: &str, mark: Mark) -> Option<&'static str> {
@@ -86,6 +94,9 @@ fn key_images_reach_an_auditor_elsewhere_who_corrects_with_the_images_for_no_fee
     alliance.act("chest", &id, Step::Reopen { reason: "笔误".into() }).unwrap();
     alliance.read("chest", &id);
     assert_eq!(reported(&alliance, &id), [KEY_IMAGE; 3]);
+    let case = alliance.seen_by("doctor", &id);
+    assert_eq!(case.submitted_images(case.state.signed().unwrap())[0].lines, lines());
+    assert_eq!(case.entries().count() - case.timeline().len(), 2, "the key image is shown once");
     assert_eq!(alliance.seen_by("doctor", &id).state.assignments.last().unwrap().offer.fee_fen, 0);
 }
 

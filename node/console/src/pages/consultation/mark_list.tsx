@@ -26,9 +26,9 @@ export function useAddToReport(of: Case, marks: Marks) {
     const findings = withMeasured(draft.state.text.findings, lines, marks.all.map(it => it.text));
     if (findings !== draft.state.text.findings) draft.edit({ findings });
     if (study.prior || !frame) return marks.tell('markNotKeyImage');
-    // A new measurement replaces the caption that came from another node.
-    const text = (!lines.length && here.find(it => !it.drawing)?.text) || '';
-    marks.save({ ...place, id: `${image.sop_instance_uid}/${frame}`, text });
+    // A new measurement replaces the caption and the lines that came from another node.
+    const kept = lines.length ? undefined : here.find(it => !it.drawing);
+    marks.save({ ...place, id: `${image.sop_instance_uid}/${frame}`, text: kept?.text ?? '', lines: kept?.lines ?? [] });
   };
 }
 

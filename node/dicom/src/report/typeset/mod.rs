@@ -46,6 +46,8 @@ pub struct Figure {
     /// Without it, the caption says that the picture is missing.
     pub jpeg: Option<Vec<u8>>,
     pub caption: String,
+    /// Drawn over the picture, in thousandths of its width and height from the top left. A lone point is a cross.
+    pub lines: Vec<Vec<[i16; 2]>>,
 }
 
 pub enum Block {
@@ -58,8 +60,8 @@ pub enum Block {
         modules: Vec<bool>,
         text: String,
     },
-    /// On one page, if they fit.
-    Together(Vec<Block>),
+    /// On one page with the line or the pictures before them, if they fit.
+    Closing(Vec<Block>),
 }
 
 struct Objects(Vec<Vec<u8>>);
@@ -109,7 +111,7 @@ fn stacked<'a>(rows: impl Iterator<Item = &'a Row>, mut top: f32) -> String {
 pub fn typeset(fonts: &[Vec<u8>], blocks: &[Block], footer: &str) -> Result<Vec<u8>, TypesetError> {
     let objects = Objects(vec![b"<</Type/Catalog/Pages 2 0 R/Lang(zh-CN)>>".to_vec(), Vec::new()]);
     let mut setter = Setter { fonts: Fonts::new(fonts)?, objects, images: String::new() };
-    let mut rows = Vec::from_iter(blocks.iter().flat_map(|it| setter.rows(it)));
+    let mut rows = setter.all_rows(blocks);
     if setter.fonts.has_substituted {
         rows.extend(setter.text(Style::Small, SUBSTITUTION_NOTE));
     }

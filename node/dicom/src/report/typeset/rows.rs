@@ -84,8 +84,39 @@ fn together(rows: impl IntoIterator<Item = Row>) -> Vec<Row> {
     tied(rows).into_iter().chain([Row::default()]).collect()
 }
 
+/// Strokes lines on a picture whose top left corner is the origin. Yellow on black also shows in a grey print.
+pub(super) fn overlay(lines: &[Vec<[i16; 2]>], across: f32, down: f32) -> String {
+    let mut path = String::new();
+    for line in lines {
+        for (at, [x, y]) in line.iter().enumerate() {
+            let (x, y) = (f32::from(*x) * across / 1000.0, f32::from(*y) * -down / 1000.0);
+            path += &format!("{x:.2} {y:.2} {} ", if at == 0 { 'm' } else { 'l' });
+            if line.len() == 1 {
+                for (right, up) in [(-1.5_f32, 0.0_f32), (1.5, 0.0), (0.0, 0.0), (0.0, -1.5), (0.0, 1.5)] {
+                    path += &format!("{:.2} {:.2} l ", x + right, y + up);
+                }
+            }
+        }
+    }
+    if path.is_empty() {
+        return path;
+    }
+    format!("0 -{down:.2} {across:.2} {down:.2} re W n 1 J 1 j 1 w {path}S 1 1 0 RG 0.5 w {path}S ")
+}
+
 impl Setter<'_> {
-    pub fn rows(&mut self, block: &Block) -> Vec<Row> {
+    pub fn all_rows(&mut self, blocks: &[Block]) -> Vec<Row> {
+        let mut rows = Vec::<Row>::new();
+        for block in blocks {
+            if let (Block::Closing(_), Some(last)) = (block, rows.last_mut()) {
+                last.is_tied = true;
+            }
+            rows.extend(self.rows(block));
+        }
+        rows
+    }
+
+    fn rows(&mut self, block: &Block) -> Vec<Row> {
         match block {
             Block::Text(Style::Heading, text) => tied([space(5.0)].into_iter().chain(self.text(Style::Heading, text))),
             Block::Text(style, text) => self.text(*style, text),
@@ -93,7 +124,7 @@ impl Setter<'_> {
             Block::Rule => vec![Row { drawing: format!("0.6 w 0 -5 m {WIDTH} -5 l S\n"), ..space(10.0) }],
             Block::Figures(all) => all.chunks(FIGURES_ACROSS).flat_map(|it| self.figures(it)).collect(),
             Block::Code { modules, text } => self.code(modules, text),
-            Block::Together(blocks) => together(blocks.iter().flat_map(|it| self.rows(it))),
+            Block::Closing(blocks) => together(self.all_rows(blocks)),
         }
     }
 
@@ -144,6 +175,7 @@ impl Setter<'_> {
             let [across, down] = [it.width, it.height].map(|side| side as f32 * scale);
             self.images += &format!("/I{image} {image} 0 R");
             row.drawing += &format!("q {across:.2} 0 0 {down:.2} {left:.2} -{down:.2} cm /I{image} Do Q\n");
+            row.drawing += &format!("q 1 0 0 1 {left:.2} 0 cm {}Q\n", overlay(&figure.lines, across, down));
             row.height = row.height.max(down);
             captions.push(figure.caption.clone());
         }
@@ -155,9 +187,12 @@ impl Setter<'_> {
         let square = |at: usize| format!("{} {} 1 1 re\n", QUIET_ZONE + at % side, QUIET_ZONE + at / side);
         let squares = String::from_iter((0..modules.len()).filter(|at| modules[*at]).map(square));
         let scale = CODE_SIDE / (side + 2 * QUIET_ZONE) as f32;
-        let mut rows = vec![Row { drawing: format!("q {scale} 0 0 -{scale} 0 0 cm {squares}f Q\n"), ..space(GAP) }];
-        rows.extend(self.lines(Style::Body, text, CODE_SIDE + GAP, WIDTH - CODE_SIDE - GAP));
-        let height: f32 = rows.iter().map(|it| it.height).sum();
-        together(rows.into_iter().chain([space((CODE_SIDE - height).max(0.0))]))
+        // One row, so that no page break cuts through the code.
+        let mut row = Row { drawing: format!("q {scale} 0 0 -{scale} 0 0 cm {squares}f Q\n"), ..space(GAP) };
+        for line in self.lines(Style::Body, text, CODE_SIDE + GAP, WIDTH - CODE_SIDE - GAP) {
+            row.drawing += &format!("q 1 0 0 1 0 -{:.2} cm {}Q\n", row.height, line.drawing);
+            row.height += line.height;
+        }
+        together([Row { height: row.height.max(CODE_SIDE), ..row }])
     }
 }

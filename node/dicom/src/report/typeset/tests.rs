@@ -49,3 +49,25 @@ fn a_document_needs_a_font_and_embeds_only_a_subset() {
     let file = typeset(&installed(), &blocks, "").expect("a document");
     assert!(file.len() < 30_000 && String::from_utf8_lossy(&file).contains("/FontFile2"));
 }
+
+#[test]
+fn the_code_shares_its_page_with_the_signers_and_the_end_of_the_text() {
+    let files = installed();
+    let fonts = Fonts::new(&files).expect("a font");
+    let mut setter = Setter { fonts, objects: Objects(Vec::new()), images: String::new() };
+    for count in 30..50 {
+        let code = Block::Code { modules: vec![true], text: "访问码".into() };
+        let closing = Block::Closing(vec![Block::Text(Style::Body, "医师".into()), code]);
+        let rows = setter.all_rows(&[Block::Text(Style::Body, "结节\n".repeat(count)), closing]);
+        let last = paginate(&rows).pop().expect("a page");
+        assert!(last.iter().filter(|it| !it.drawing.is_empty()).count() >= 3, "{count} lines");
+    }
+}
+
+#[test]
+fn lines_are_scaled_and_clipped_to_their_picture() {
+    let drawing = rows::overlay(&[vec![[250, 100], [1200, 500]]], 200.0, 100.0);
+    assert!(drawing.starts_with("0 -100.00 200.00 100.00 re W n"), "{drawing}");
+    assert!(drawing.contains("50.00 -10.00 m 240.00 -50.00 l S"), "{drawing}");
+    assert_eq!(rows::overlay(&[Vec::new()], 200.0, 100.0), "");
+}

@@ -43,7 +43,7 @@ fn render(archive: &Archive, object: &ObjectRecord, seen: &SeenImage) -> anyhow:
 fn figure(archive: &Archive, study: Option<&str>, number: usize, seen: &SeenImage) -> Result<Figure> {
     let object = catalogue::object(archive.catalogue().view(), seen.image.instance.as_str())?;
     let Some(object) = object.filter(|it| Some(it.description.study.as_str()) == study) else {
-        return Ok(Figure { jpeg: None, caption: format!("图{number}\n{}", seen.text) });
+        return Ok(Figure { jpeg: None, lines: Vec::new(), caption: format!("图{number}\n{}", seen.text) });
     };
     let jpeg = render(archive, &object, seen)
         .inspect_err(|error| tracing::warn!(error = say::whole(error), "failed to render a key image"));
@@ -56,7 +56,7 @@ fn figure(archive: &Archive, study: Option<&str>, number: usize, seen: &SeenImag
     };
     let it = &object.description;
     let caption = format!("图{number}（序列{}，图像{}）\n{}", it.series_number, it.instance_number, seen.text);
-    Ok(Figure { jpeg, caption })
+    Ok(Figure { jpeg, caption, lines: seen.lines.clone() })
 }
 
 impl Operations {

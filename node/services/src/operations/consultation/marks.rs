@@ -10,7 +10,11 @@ use crate::operations::Operations;
 
 fn parse_mark(it: ReadingMark) -> Result<Mark> {
     let (image, window) = (parse_key_image(&it.image)?, it.window_width.zip(it.window_centre));
-    Ok(Mark { id: it.id, seen: SeenImage { image, frame: it.frame, window, text: it.text }, drawing: it.drawing })
+    Ok(Mark {
+        id: it.id,
+        seen: SeenImage { image, frame: it.frame, window, text: it.text, lines: it.lines },
+        drawing: it.drawing,
+    })
 }
 
 fn shown(Mark { id, seen, drawing }: Mark) -> ReadingMark {
@@ -20,7 +24,16 @@ fn shown(Mark { id, seen, drawing }: Mark) -> ReadingMark {
         series_uid: seen.image.series.to_string(),
         sop_instance_uid: seen.image.instance.to_string(),
     };
-    ReadingMark { id, image, frame: seen.frame, window_width, window_centre, text: seen.text, drawing }
+    ReadingMark {
+        id,
+        image,
+        frame: seen.frame,
+        window_width,
+        window_centre,
+        text: seen.text,
+        drawing,
+        lines: seen.lines,
+    }
 }
 
 impl ReadingMarkApi for Operations {

@@ -89,6 +89,10 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
         Event::Reopened { reason, .. } => (Kind::Reopened, reason, None, None),
         Event::Cancelled { reason } => (Kind::Cancelled, reason, None, None),
         Event::Note { .. } if entry.result().is_some() => return None,
+        // The second part has the coordinates of the image's lines.
+        Event::Note { text, key_image: Some(_) } => {
+            (Kind::Note, text.split(PART_SEPARATOR).next().unwrap_or_default(), None, None)
+        }
         Event::Note { text, .. } => (Kind::Note, text, None, None),
         Event::StudyChanged { change, study, .. } => {
             let kind = match change {
@@ -281,7 +285,7 @@ impl Operations {
                 .collect(),
             reports: state.reports.iter().map(|it| self.case_report(case, it)).collect::<Result<_>>()?,
             critical: critical.collect(),
-            timeline: case.entries().filter_map(|it| self.case_event(state, it)).collect(),
+            timeline: case.timeline().into_iter().filter_map(|it| self.case_event(state, it)).collect(),
             draft: self
                 .answer(service.draft(caller, case))?
                 .map(|it| ReportDraft { text: it.text.into(), revision: it.revision }),
