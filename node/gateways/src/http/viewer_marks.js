@@ -57,11 +57,13 @@ function tesseraLines(ohif, annotation) {
   const COORDINATE_MAX = 32_000;
   const { referencedImageId, volumeId } = annotation.metadata;
   if (volumeId || !referencedImageId) return undefined;
-  const shows = (/** @type {any} */ it) => it.viewport.getCornerstoneImage?.()?.imageId === referencedImageId;
+  const shows = (/** @type {any} */ it) => it?.viewport.getCornerstoneImage?.()?.imageId === referencedImageId;
   const image = ohif.cornerstone.getEnabledElements().find(shows)?.viewport.getImageData();
   if (!image) return undefined;
-  /** An index names its pixel's centre. @param {number[]} point */
-  const place = point => [0, 1].map(axis => Math.round((1000 * (image.imageData.worldToIndex(point)[axis] + 0.5)) / image.dimensions[axis]));
+  // An index names its pixel's centre, but without a graphics card its corner.
+  const offset = ohif.cornerstone.getShouldUseCPURendering() ? 0 : 0.5;
+  /** @param {number[]} point */
+  const place = point => [0, 1].map(axis => Math.round((1000 * (image.imageData.worldToIndex(point)[axis] + offset)) / image.dimensions[axis]));
   const lines = tesseraStrokes(annotation, image.direction.slice(6)).map(line => line.map(place));
   return lines.filter(line => line.flat().every(it => Math.abs(it) <= COORDINATE_MAX));
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tessera_tests::{Client, Federation, Node, Reply, free_port, run};
 
 use super::{CASES, CORRECTED, CRITICAL, Expert, REASON, STUDY, TOWNSHIP};
-use crate::recognition::studies::{file, list, text};
+use crate::recognition::studies::{await_value, file, list, text};
 
 const CAPTION: &str = "肺动脉内径三厘米";
 
@@ -54,8 +54,7 @@ pub fn a_withdrawn_report_is_not_printed(node: &Node, id: &str) {
     let (handout, case) = (Handout::issue(node, "late-desk"), node.ask(&["consult", "show", id]));
     node.run(&["report", "withdraw", "--study", STUDY.uid, text(&case["reports"][2]["filed"]), "--reason", "写错"])
         .success();
-    let refusal = handout.print().body;
-    assert!(refusal.contains("no current report"), "{refusal}");
+    await_value("the refusal", || json!(handout.print().text), |it| text(it).contains("no current report"));
 }
 
 /// The film was issued before the correction.

@@ -1,5 +1,7 @@
 //! Makes a report's PDF with its key images: for the study, for a download, and for the patient.
 
+use std::sync::Arc;
+
 use tessera_api::{Error, Result};
 use tessera_archive::Archive;
 use tessera_archive::reports::consultation_report_uids;
@@ -103,7 +105,7 @@ impl Operations {
     }
 
     /// The case and version of the newest signed report that a study's film shows.
-    pub(crate) async fn printable_report(&self, study: &str) -> Result<Option<(Case, u32)>> {
+    pub(crate) async fn printable_report(&self, study: &str) -> Result<Option<(Arc<Case>, u32)>> {
         let mut cases = self.answer(self.consultations().book.with_study(study))?;
         if cases.is_empty() {
             return Ok(None);
