@@ -29,6 +29,7 @@ export async function measure(page) {
   await button(page, /^Compare with/).click();
   await panes(page).nth(1).waitFor();
   await drawn(page);
+  assert.equal(await panes(page).count(), 2, 'the study and its prior stand side by side');
   await page.reload();
   await drawn(page);
 }

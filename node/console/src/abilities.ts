@@ -1,5 +1,6 @@
 // What the signed-in user may do. This only selects controls; the node checks every request.
 import type { Schema } from './api/client';
+import type { TextKey } from './i18n';
 import { useSession } from './session/state';
 
 const TREATING_ROLES = ['physician', 'radiologist'];
@@ -10,4 +11,11 @@ export function useAbilities() {
   /** An encounter can name this user as its clinician. */
   const isTreating = may('encounters') && user.roles.some(role => TREATING_ROLES.includes(role));
   return { may, isTreating };
+}
+
+/** Says where a setting is made. A shared node's Set-up page has no portal, backups or HIS. */
+export function useSetupHint(unshared: TextKey): TextKey {
+  const { is_shared, is_host } = useSession();
+  if (!is_shared) return unshared;
+  return is_host ? 'setupAskOperator' : 'setupAskHost';
 }

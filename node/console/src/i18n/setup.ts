@@ -11,6 +11,8 @@ export const SETUP_TEXT = {
   setupRepeatPassword: ['Repeat the password', '再次输入密码'],
   setupFurtherRoles: ['Further roles', '兼任角色'],
   setupRolesHelp: ['A registrar can load patient IDs and upload images. You can change this later.', '导入患者号对照表、上传影像需要登记员角色，以后可以修改。'],
+  setupAskHost: ['Ask the hospital that hosts this server to set it up.', '请联系服务器所在的牵头医院开通。'],
+  setupAskOperator: ["Ask this server's operator to set it up.", '请联系本服务器的运维人员开通。'],
   setupShared: [
     'Several hospitals share this server, so its operator sets it up. They need no contract with each other. Add devices and accounts on their own pages.',
     '本服务器由多家医院共用，服务器设置由运维人员负责，这些医院之间无需签订协议。本院的设备和账号请在相应页面添加。',

@@ -25,10 +25,8 @@ export const STORAGE_TEXT = {
   backupDirectory: ['Directory', '备份目录'],
   lastBackup: ['Last successful backup', '最近一次成功备份'],
   keptBackups: ['Backups kept: {count}', '现存备份 {count} 份'],
-  backupsUnscheduled: [
-    'No backup is scheduled. Choose a directory on the Set-up page.',
-    '尚未设置定时备份。请在“开通向导”中设置备份目录。',
-  ],
+  backupsUnscheduled: ['No backup is scheduled.', '尚未设置定时备份。'],
+  backupsUnscheduledHelp: ['Choose a directory on the Set-up page.', '请在“开通向导”中设置备份目录。'],
   noBackups: ['The directory holds no backup. Check that its disk is mounted.', '备份目录中没有备份，请检查备份磁盘是否已挂载。'],
   backupFailed: [
     'The last backup failed or is incomplete. Check the backup disk, and the damaged studies below.',

@@ -67,3 +67,16 @@ function tesseraShortcuts() {
   }, REFRESH_MS);
 }
 tesseraShortcuts();
+
+// A comparison starts side by side. OHIF would take its first layout, of four panes, and an address cannot name another.
+Object.defineProperty(window, 'services', {
+  configurable: true,
+  set(value) {
+    const SIDE_BY_SIDE = 1;
+    Object.defineProperty(window, 'services', { value, writable: true });
+    const service = value.hangingProtocolService;
+    const indexOf = service.getStageIndex.bind(service);
+    service.getStageIndex = (/** @type {string} */ id, /** @type {any} */ options) =>
+      id === '@ohif/hpCompare' ? (options.stageIndex ?? SIDE_BY_SIDE) : indexOf(id, options);
+  },
+});

@@ -2,6 +2,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { Descriptions, Input, Select } from 'antd';
 import { useState } from 'react';
+import { useSetupHint } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { Loaded, Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
@@ -16,6 +17,7 @@ const shown = ({ name, value }: Schema['Hl7Value']) =>
 
 export function Sample() {
   const { t } = useText();
+  const hint = useSetupHint('hl7NoSendersHelp');
   const query = useQuery({ queryKey: ['hl7-senders'], queryFn: () => call(api.GET('/hl7/senders')) });
   const [preview, setPreview] = useState<Schema['Hl7Preview']>();
   const action = async (body: Schema['Hl7Sample']) => setPreview(await call(api.POST('/hl7/preview', { body })));
@@ -23,7 +25,7 @@ export function Sample() {
     <div className="stack">
       <p className="muted">{t('hl7SampleHelp')}</p>
       <Loaded query={query}>
-        {senders => !senders.length ? <Notice type="info" title={t('hl7NoSenders')} /> : (
+        {senders => !senders.length ? <Notice type="info" title={t('hl7NoSenders')} lines={[t(hint)]} /> : (
           <ActionForm<Schema['Hl7Sample']> submit="hl7Try" initial={{ sender: senders[0]?.number }} action={action} onChange={() => setPreview(undefined)}>
             <Field name="sender" label="sender" required><Select options={senders.map(option)} /></Field>
             <Field name="text" label="hl7Message" required><Input.TextArea rows={8} spellCheck={false} /></Field>

@@ -2,6 +2,7 @@
 import { useMutation, useQuery, type UseQueryResult } from '@tanstack/react-query';
 import { Button, Popconfirm } from 'antd';
 import type { ReactNode } from 'react';
+import { useSetupHint } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { Person } from '../../components/people';
@@ -17,7 +18,8 @@ export const usePortal = (): UseQueryResult<Schema['PortalStatus']> => useQuery(
 
 export function PortalNote(): ReactNode {
   const { t } = useText();
-  return <Loaded query={usePortal()}>{({ enabled }) => !enabled && <Notice type="warning" title={t('portalOff')} lines={[t('portalOffHelp')]} />}</Loaded>;
+  const hint = useSetupHint('portalOffHelp');
+  return <Loaded query={usePortal()}>{({ enabled }) => !enabled && <Notice type="warning" title={t('portalOff')} lines={[t(hint)]} />}</Loaded>;
 }
 
 interface Props {

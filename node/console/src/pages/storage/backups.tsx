@@ -2,6 +2,7 @@
 import { useMutation } from '@tanstack/react-query';
 import { Badge, Button, Card, Descriptions } from 'antd';
 import { Fragment } from 'react';
+import { useSetupHint } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { Failure, Notice } from '../../components/feedback';
 import { DataTable } from '../../components/table';
@@ -11,6 +12,7 @@ import { type TextKey, useText } from '../../i18n';
 
 export function Backups({ overview: { backups, jobs }, onStarted }: { overview: Schema['StorageOverview']; onStarted: () => unknown }) {
   const { t } = useText();
+  const hint = useSetupHint('backupsUnscheduledHelp');
   const start = useMutation({
     mutationFn: (kind: Schema['BackupJobKind']) => call(api.POST('/storage/jobs', { body: { kind } })),
     onSuccess: onStarted,
@@ -25,7 +27,7 @@ export function Backups({ overview: { backups, jobs }, onStarted }: { overview: 
   return (
     <>
       <h2>{t('backups')}</h2>
-      {!backups.is_scheduled && <Notice type="warning" title={t('backupsUnscheduled')} />}
+      {!backups.is_scheduled && <Notice type="warning" title={t('backupsUnscheduled')} lines={[t(hint)]} />}
       {backups.failure && <Notice type="error" title={t('backupFailed')} lines={[backups.failure]} />}
       {backups.last_success && !backups.kept.length && <Notice type="error" title={t('noBackups')} />}
       <Card>
