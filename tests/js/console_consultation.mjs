@@ -24,6 +24,7 @@ const LABORATORY = '白细胞 11.2';
 const FINDINGS = '右侧胸腔见大量气体，右肺压缩约 70%。';
 const IMPRESSION = '右侧气胸。';
 const ADVICE = '建议立即行胸腔闭式引流。';
+const TEMPLATE = '{侧别:左|右}侧气胸，{侧别}肺压缩{比例}%。';
 const DRAFTS = '**/consultations/*/draft';
 
 const signIn = (name, locale) => driver.signIn(accounts.find(it => it.name === name), locale);
@@ -133,7 +134,11 @@ async function ownTemplate(resident) {
   await button(resident, 'Templates').click();
   await button(resident, 'New template from this report').click();
   await field(resident, 'Template name').fill('我的气胸');
-  await field(dialog(resident), 'Findings').fill('{侧别:左|右}侧气胸，{侧别}肺压缩{比例}%。');
+  await field(dialog(resident), 'Findings').fill(TEMPLATE);
+  await button(resident, 'Save').click();
+  await button(dialog(resident), 'Edit').click();
+  await field(resident, 'Template name').waitFor();
+  assert.equal(await field(dialog(resident), 'Findings').inputValue(), TEMPLATE);
   await button(resident, 'Save').click();
   await button(dialog(resident), 'Edit').waitFor();
   await closeDialog(resident);
@@ -141,6 +146,14 @@ async function ownTemplate(resident) {
   await choose(resident, '侧别', '右');
   await button(resident, 'Insert').click();
   assert.equal(await field(resident, 'Findings').inputValue(), `${measured}\n右侧气胸，右肺压缩___%。`);
+
+  // Fields that are filled in but not yet inserted outlast leaving the case.
+  await button(resident, '我的气胸').click();
+  await choose(resident, '侧别', '左');
+  await go(resident, 'Worklist');
+  await openCase(resident, 'Being read');
+  await hideImages(resident);
+  assert.match(await field(resident, 'Findings').inputValue(), /左侧气胸，左肺压缩___%。$/);
 }
 
 /** Typing outlasts a failed save, a live update, another page and a reload. */
@@ -322,16 +335,25 @@ async function audit() {
   await correction(senior, doctor);
 }
 
-async function panel() {
-  const [resident, senior, doctor] = [await signIn('resident', EN), await signIn('senior', EN), await signIn('doctor', ZH)];
+async function panelRequest() {
+  const doctor = await signIn('doctor', ZH);
   await beginRequest(doctor);
   await fillRequest(doctor, '公益诊断');
+  await choose(doctor, '既往检查', '胸部CT体检');
+  await field(doctor, '危急值联系电话').click();
   for (const name of ['测试副主任', '测试住院医']) {
     await choose(doctor, '指定专家', name);
     await field(doctor, '会诊目的').click();
   }
   await button(doctor, '提交申请').click();
-  await link(doctor, '查看会诊').click();
+  await link(doctor, '查看会诊').waitFor();
+}
+
+/** The prior has been erased since the request. */
+async function panel() {
+  const [resident, senior, doctor] = [await signIn('resident', EN), await signIn('senior', EN), await signIn('doctor', ZH)];
+  await go(doctor, '会诊申请');
+  await openCase(doctor, '公益诊断');
   for (const expert of [resident, senior]) {
     await go(expert, 'Worklist');
     await openCase(expert, 'Public welfare');
@@ -342,7 +364,9 @@ async function panel() {
   await see(resident, 'Draft saved');
   await field(senior, 'Findings').fill(FINDINGS);
   await field(senior, 'Impression').fill(IMPRESSION);
+  await see(senior, 'Study withdrawn');
   await button(senior, 'Sign and issue').click();
+  await see(dialog(senior), /The prior .* was withdrawn/);
   await see(dialog(senior), "the panel's opinions have not arrived");
   await submit(senior, 'It is correct: submit');
   await see(resident, 'You can no longer submit a report');
@@ -416,6 +440,6 @@ async function doubt() {
   await captureBoth(doctor, 'doubt');
 }
 
-const walks = { figuresBefore, nobodyEligible, reading, audit, figuresAfter, panel, administration, doubt };
+const walks = { figuresBefore, nobodyEligible, reading, audit, figuresAfter, panelRequest, panel, administration, doubt };
 assert(Object.hasOwn(walks, chosen), `the walks are: ${Object.keys(walks).join(', ')}`);
 await driver.run([walks[chosen]]);

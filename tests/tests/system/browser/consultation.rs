@@ -99,7 +99,11 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
         let statistics = federation.nodes[OBSERVER].ask(&["consult", "statistics"]);
         statistics["rows"].as_array()?.iter().any(|counts| counts["corrected"] == 1).then_some(())
     });
-    for name in ["figuresAfter", "panel", "administration"] {
+    for name in ["figuresAfter", "panelRequest"] {
+        walk(name);
+    }
+    federation.nodes[TOWNSHIP].run(&["erase", STUDIES[1][0], "--reason", "registered by mistake"]).success();
+    for name in ["panel", "administration"] {
         walk(name);
     }
 
