@@ -64,19 +64,6 @@ impl SeenImage {
 }
 
 impl Case {
-    /// The entries without the key images that a later version of the report has taken over unchanged.
-    pub fn timeline(&self) -> Vec<&Entry> {
-        let (mut entries, mut images) = (Vec::new(), Vec::<SeenImage>::new());
-        for entry in self.entries() {
-            let image = SeenImage::of(entry);
-            if image.as_ref().is_none_or(|it| !images.contains(it)) {
-                entries.push(entry);
-                images.extend(image);
-            }
-        }
-        entries
-    }
-
     /// The key images that were submitted with a report. There are none once the study has left the case.
     pub fn submitted_images(&self, report: &IssuedReport) -> Vec<SeenImage> {
         let (study, mut images) = (self.state.study(), Vec::new());

@@ -15,12 +15,15 @@ import { studyOf, usePersonName } from './summary';
 type Values = Schema['KeyImage'] & { text?: string; hasImage?: boolean };
 
 const SPOKEN = ['note', 'material-requested'];
+const contentOf = (it: Schema['CaseEvent']) => `${it.key_image?.sop_instance_uid} ${it.text}`;
 
 export function Discussion({ of, show }: { of: Case; show: Show }) {
   const { t, term } = useText();
   const [nameOf, isViewable, take] = [usePersonName(), useIsViewable(of), useStep(of.summary.id)];
   const [sent, setSent] = useState(0);
-  const notes = of.timeline.filter(it => SPOKEN.includes(it.kind));
+  // Each version of the report logs its key images again.
+  const notes = of.timeline.filter(it => SPOKEN.includes(it.kind))
+    .filter((it, at, all) => !it.key_image || all.findIndex(other => contentOf(other) === contentOf(it)) === at);
 
   async function send({ text = '', hasImage, ...image }: Values) {
     await take({ action: 'note', text, key_image: hasImage ? image : undefined });

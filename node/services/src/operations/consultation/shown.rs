@@ -285,7 +285,7 @@ impl Operations {
                 .collect(),
             reports: state.reports.iter().map(|it| self.case_report(case, it)).collect::<Result<_>>()?,
             critical: critical.collect(),
-            timeline: case.timeline().into_iter().filter_map(|it| self.case_event(state, it)).collect(),
+            timeline: case.entries().filter_map(|it| self.case_event(state, it)).collect(),
             draft: self
                 .answer(service.draft(caller, case))?
                 .map(|it| ReportDraft { text: it.text.into(), revision: it.revision }),
