@@ -104,7 +104,11 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
         let rows = statistics["rows"].as_array()?;
         ["corrected", "critical_in_time"].into_iter().all(|name| rows.iter().any(|it| it[name] == 1)).then_some(())
     });
-    for name in ["figuresAfter", "panel", "administration"] {
+    for name in ["figuresAfter", "panelRequest"] {
+        walk(name);
+    }
+    federation.nodes[TOWNSHIP].run(&["erase", STUDIES[1][0], "--reason", "registered by mistake"]).success();
+    for name in ["panel", "administration"] {
         walk(name);
     }
 

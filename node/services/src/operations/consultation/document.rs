@@ -1,5 +1,7 @@
 //! Makes a report's PDF with its key images: for the study, for a download, and for the patient.
 
+use std::sync::Arc;
+
 use tessera_api::{Error, Result};
 use tessera_archive::Archive;
 use tessera_archive::reports::consultation_report_uids;
@@ -43,7 +45,7 @@ fn render(archive: &Archive, object: &ObjectRecord, seen: &SeenImage) -> anyhow:
 fn figure(archive: &Archive, study: Option<&str>, number: usize, seen: &SeenImage) -> Result<Figure> {
     let object = catalogue::object(archive.catalogue().view(), seen.image.instance.as_str())?;
     let Some(object) = object.filter(|it| Some(it.description.study.as_str()) == study) else {
-        return Ok(Figure { jpeg: None, caption: format!("图{number}\n{}", seen.text) });
+        return Ok(Figure { jpeg: None, lines: Vec::new(), caption: format!("图{number}\n{}", seen.text) });
     };
     let jpeg = render(archive, &object, seen)
         .inspect_err(|error| tracing::warn!(error = say::whole(error), "failed to render a key image"));
@@ -56,7 +58,7 @@ fn figure(archive: &Archive, study: Option<&str>, number: usize, seen: &SeenImag
     };
     let it = &object.description;
     let caption = format!("图{number}（序列{}，图像{}）\n{}", it.series_number, it.instance_number, seen.text);
-    Ok(Figure { jpeg, caption })
+    Ok(Figure { jpeg, caption, lines: seen.lines.clone() })
 }
 
 impl Operations {
@@ -91,8 +93,19 @@ impl Operations {
         Ok((name, self.document(&case, issued, case.is_requested_by(&caller), None).await?))
     }
 
-    /// The newest signed report that a study's film shows, with the film's secrets. It is never stored.
-    pub(crate) async fn patient_printout(&self, study: &str, film: FilmCode) -> Result<Option<Vec<u8>>> {
+    /// The study's present report with the film's secrets. It is never stored.
+    pub(crate) async fn patient_printout(&self, study: &str, film: FilmCode) -> Result<Vec<u8>> {
+        let Some((case, version)) = self.printable_report(study).await? else {
+            return Err(Error::refused("there is no current report to print; it was withdrawn or is not filed yet"));
+        };
+        let (audit, caller) = (&self.site.users.audit, self.caller());
+        let (issued, detail) = (self.issued(&case, version)?, format!("consultation {}", case.id()));
+        self.answer(audit.record_access(&caller, Action::ConsultationRead, case.subject(), detail).await)?;
+        self.document(&case, issued, true, Some(film)).await
+    }
+
+    /// The case and version of the newest signed report that a study's film shows.
+    pub(crate) async fn printable_report(&self, study: &str) -> Result<Option<(Arc<Case>, u32)>> {
         let mut cases = self.answer(self.consultations().book.with_study(study))?;
         if cases.is_empty() {
             return Ok(None);
@@ -107,10 +120,7 @@ impl Operations {
             // After a move, the case still names the first patient.
             let stands = self.answer(self.consultations().study_of(&case))?.is_some();
             if stands && shown.iter().any(|it| it.description.sop_instance == sop) {
-                let (audit, caller) = (&self.site.users.audit, self.caller());
-                let (issued, detail) = (self.issued(&case, version)?, format!("consultation {}", case.id()));
-                self.answer(audit.record_access(&caller, Action::ConsultationRead, case.subject(), detail).await)?;
-                return self.document(&case, issued, true, Some(film)).await.map(Some);
+                return Ok(Some((case, version)));
             }
         }
         Ok(None)
