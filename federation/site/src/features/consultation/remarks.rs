@@ -12,6 +12,7 @@ const DOUBT: &str = "【患者身份待核实】本检查的患者信息与申�
 const CONFIRMED: &str = "【送出时患者身份待核实】经医师确认患者后送出，未附既往检查。确认医师：";
 const RESOLVED: &str = "【患者身份已核实】申请医院已核实本检查属于该患者。";
 const MOVED: &str = "【检查已改归其他患者】本检查及其危急值不属于该患者。";
+const LOST: &str = "【报告版本缺失】系统曾从备份恢复，丢失且已作废的报告版本号不再使用。最后一个作废版本：";
 const WITHDRAWN: &str = "【报告已撤回】请勿再作为诊疗依据。报告版本：";
 
 /// Whether the study to report on is known to be the patient's.
@@ -35,6 +36,8 @@ pub enum Remark<'a> {
     Moved,
     /// This version.
     ReportWithdrawn(u32),
+    /// A restore lost the versions up to this one, so the next report has a higher number.
+    VersionsLost(u32),
 }
 
 impl<'a> Remark<'a> {
@@ -45,6 +48,9 @@ impl<'a> Remark<'a> {
             Event::Note { text, .. } if text == DOUBT => Some(Self::Doubt),
             Event::Note { text, .. } if text == RESOLVED => Some(Self::Resolved),
             Event::Note { text, .. } if text == MOVED => Some(Self::Moved),
+            Event::Note { text, .. } if text.starts_with(LOST) => {
+                text.strip_prefix(LOST)?.parse().ok().map(Self::VersionsLost)
+            }
             Event::Note { text, .. } => text.strip_prefix(WITHDRAWN)?.parse().ok().map(Self::ReportWithdrawn),
             _ => None,
         }
@@ -57,6 +63,7 @@ impl<'a> Remark<'a> {
             Self::Resolved => note(RESOLVED.into()),
             Self::Moved => note(MOVED.into()),
             Self::ReportWithdrawn(version) => note(format!("{WITHDRAWN}{version}")),
+            Self::VersionsLost(version) => note(format!("{LOST}{version}")),
             // As further history, it is printed on the report.
             Self::Confirmed(by) => {
                 Event::Supplemented(Material { text: format!("{CONFIRMED}{by}"), ..Material::default() }, UnixMillis(0))

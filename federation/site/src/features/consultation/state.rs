@@ -132,6 +132,8 @@ pub struct CaseState {
     pub due: UnixMillis,
     /// The newest version that the requester has seen.
     pub received: u32,
+    /// The highest version number that is used, even by a report that a restore has lost.
+    pub(super) last_version: u32,
     pub(super) round: u32,
     reopened_for: String,
     pub(super) reopened_by: Option<Person>,
@@ -194,6 +196,7 @@ impl CaseState {
             began: first.at,
             due: request.due,
             received: 0,
+            last_version: 0,
             round: 0,
             reopened_for: String::new(),
             reopened_by: None,
@@ -303,6 +306,7 @@ impl CaseState {
         }
         match remark {
             Remark::Moved => {}
+            Remark::VersionsLost(version) => self.last_version = self.last_version.max(version),
             Remark::Doubt => self.identity = Identity::InDoubt,
             Remark::Confirmed(_) => self.identity = Identity::Confirmed,
             Remark::Resolved => self.identity = Identity::Undoubted,
@@ -490,11 +494,11 @@ impl CaseState {
         };
         let is_signed = matches!(status, ReportStatus::Final | ReportStatus::Corrected);
         let is_revision = self.has_handled(&offer.expert, Duty::Write);
-        let versions = self.reports.iter().filter(|it| it.version.is_some()).count() as u32;
+        let version = (is_signed || status == ReportStatus::Preliminary).then_some(self.last_version.saturating_add(1));
         let has_no_reason = status == ReportStatus::Corrected && report.reason.is_empty();
         self.reports.push(IssuedReport {
             id: entry.id,
-            version: (is_signed || status == ReportStatus::Preliminary).then_some(versions + 1),
+            version,
             status,
             report: Report {
                 reason: if has_no_reason { &self.reopened_for } else { &report.reason }.clone(),
@@ -507,6 +511,7 @@ impl CaseState {
             round: self.round,
             position: self.entries,
         });
+        self.last_version = version.unwrap_or(self.last_version);
         if is_reading {
             self.assignments[at].state = AssignmentState::Done;
         }

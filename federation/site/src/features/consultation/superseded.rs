@@ -3,12 +3,16 @@
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
-use super::{Case, CaseState, CaseWriter, Consultations, report_uids};
+use super::writer::Change;
+use super::{Case, CaseState, CaseWriter, Consultations, Remark, report_uids};
 use crate::Result;
 use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::replaced::Replacement;
 use crate::catalogue::retired;
 use crate::store::journal::wire::Kind;
+
+/// How far to look for the next barred version. Preliminary reports leave gaps, because they are not journalled.
+const VERSION_GAP_MAX: u32 = 16;
 
 impl CaseWriter {
     fn is_signed_here(&self, state: &CaseState, version: u32) -> bool {
@@ -28,6 +32,22 @@ impl CaseWriter {
 }
 
 impl Consultations {
+    /// Numbers the next report after the lost ones that were replaced or withdrawn, whose UIDs can never be filed.
+    pub(super) fn skip_lost_versions(&self, case: &Case, change: &mut Change) -> Result<()> {
+        if !case.is_own() || self.store.restored().is_none() {
+            return Ok(());
+        }
+        let (study, known) = (case.state.study().uid.as_str(), case.state.last_version);
+        let (mut version, mut lost) = (known, known);
+        while version < lost.saturating_add(VERSION_GAP_MAX) {
+            version += 1;
+            if retired::is_barred(self.catalogue.view(), study, &report_uids(case.id(), version).1)? {
+                lost = version;
+            }
+        }
+        if lost == known { Ok(()) } else { self.writer.append(change, None, Remark::VersionsLost(lost).event()) }
+    }
+
     /// Whether the journal bars the filing of a case's newest report, which the backup's study does not have.
     pub(super) fn is_barred(&self, case: &Case, version: u32) -> Result<bool> {
         let (state, sop) = (&case.state, report_uids(case.id(), version).1);

@@ -6,7 +6,7 @@ use tessera_clinical::consultation::Service;
 use tessera_policy::Role;
 
 use super::{HEADER, new_case, report};
-use crate::features::consultation::{Alert, Appraisal, Step, Submission};
+use crate::features::consultation::{Alert, Appraisal, Step, Submission, report_uids};
 use crate::features::identity::PatientRecord;
 use crate::features::policy::{Draft, PolicyDocument};
 use crate::features::registration::EraseStudy;
@@ -181,6 +181,39 @@ fn a_restore_neither_revives_a_corrected_report_nor_frees_a_disputed_study() {
             assert!(ok(service.submit(&expert, &id, correction)).0);
             ok(service.appraise(&doctor, &id, Appraisal::Dispute, "说明"));
             assert!(!is_withdrawn() && lost("township").is_empty());
+        }
+    }
+}
+
+#[test]
+fn a_report_signed_after_a_restore_skips_the_numbers_of_lost_replaced_ones() {
+    for backed_up in [0, 1] {
+        let mut world = county();
+        let (id, doctor, expert) = assigned(&world);
+        let sign = |world: &World| {
+            let written = Submission { is_confirmed: true, reason: "笔误".into(), ..report("右肺上叶结节。") };
+            assert!(ok(world[A].exchange.consultations.submit(&expert, &id, written)).0);
+        };
+        (0..backed_up).for_each(|_| sign(&world));
+        let backup = world.backup_of(A);
+        (backed_up..4).for_each(|_| sign(&world));
+        world.journal(A);
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+
+        for version in [4, 5] {
+            sign(&world);
+            let service = &world[A].exchange.consultations;
+            for caller in [&doctor, &expert] {
+                let case = ok(service.read(caller, &id));
+                assert_eq!(case.state.signed().map(|it| (it.version, it.is_withdrawn)), Some((Some(version), false)));
+            }
+            assert!(service.writer.filings.all().unwrap().iter().any(|it| it.version == version));
+            let (_, sop) = report_uids(id.parse().unwrap(), version);
+            for uid in [catalogue::renditions::pdf_uid(&sop), sop] {
+                assert!(!catalogue::retired::is_barred(world[A].base.catalogue.view(), EXAMINED, &uid).unwrap());
+            }
         }
     }
 }

@@ -52,6 +52,10 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
             Remark::Doubt => (Kind::IdentityInDoubt, "", None, None),
             Remark::Confirmed(by) => (Kind::PatientConfirmed, "", None, Some(by.into())),
             Remark::Moved => return None,
+            Remark::VersionsLost(_) => {
+                let Event::Note { text, .. } = &entry.event else { return None };
+                (Kind::Note, text.as_str(), None, None)
+            }
             Remark::Resolved => (Kind::IdentityResolved, "", None, None),
             Remark::ReportWithdrawn(version) => (Kind::ReportWithdrawn, "", None, Some(version.to_string())),
         });
