@@ -128,13 +128,22 @@ impl Reconciliation {
         let Some(restore) = self.store.restored() else { return Ok(()) };
         let new = || Awaited { restore: restore.at, request: self.runtime.random(), ..Awaited::default() };
         let mut awaited = self.messages.awaited()?.unwrap_or_else(new);
-        if std::mem::replace(&mut awaited.has_asked_all, self.ledger.progress().caught_up) {
-            return Ok(());
+        let (is_caught_up, mut askers) = (self.ledger.progress().caught_up, self.config.site_ids());
+        if awaited.has_asked_all {
+            // The restored configuration may have lacked a site that is back now.
+            let admitted = self.ledger.sites_of(&self.ledger.node())?;
+            askers.retain(|own| admitted.iter().any(|it| it.id == *own));
+            askers.retain(|own| awaited.open.iter().chain(&awaited.answered).all(|it| it.0 != *own));
+            if askers.is_empty() || !is_caught_up {
+                return Ok(());
+            }
         }
+        awaited.has_asked_all = is_caught_up;
         let mut nodes = kernel::nodes(self.ledger.state())?;
         nodes.retain(|it| it.standing != Standing::Removed && it.role != Role::Observer);
+        nodes.retain(|it| it.join.node_id() != self.ledger.node());
         for other in nodes.iter().flat_map(|it| it.sites()).filter(|it| !self.config.is_own(&it.id)) {
-            for parties in self.config.sites.iter().map(|own| (own.id.clone(), other.id.clone())) {
+            for parties in askers.iter().map(|own| (own.clone(), other.id.clone())) {
                 if !awaited.answered.contains(&parties) && awaited.open.insert(parties.clone()) {
                     self.put(&mut batch, &parties, &Body::Request(awaited.request))?;
                 }

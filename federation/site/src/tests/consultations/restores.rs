@@ -9,7 +9,7 @@ use crate::features::consultation::{File, NewCase, NoticeKind, Phase, Step, Subm
 use crate::features::messages::Failure;
 use crate::features::reconciliation::wire::Body;
 use crate::lock;
-use crate::tests::harness::{B, C, CLINIC, ok};
+use crate::tests::harness::{B, C, CLINIC, ok, site_id};
 
 fn critical() -> Step {
     Step::Critical { code: String::new(), text: "主动脉夹层".into() }
@@ -222,4 +222,23 @@ fn a_party_cannot_invent_a_case_or_an_assignment_or_hide_a_cancellation() {
     alliance.pass(1);
     assert_eq!(alliance.assignments(&id), ["chest closed"]);
     assert_eq!(alliance.seen_by("doctor", &id).state.phase(), Phase::Cancelled);
+}
+
+#[test]
+fn a_site_that_the_restored_configuration_lacked_gets_its_cases_once_it_is_back() {
+    let mut alliance = Alliance::new();
+    let (backup, site) = (alliance[CLINIC].host.disk.image(), alliance[CLINIC].site_id());
+    let id = alliance.accepted(CHEST);
+    alliance.sign("chest", &id, "未见异常。");
+    alliance.world.roll_back(CLINIC, &backup);
+    alliance.world.restart_with(CLINIC, |host| host.config.sites[0].id = site_id("another"));
+    alliance.commit_times(2);
+    alliance[CLINIC].exchange.inbox.reconciliation.ask().unwrap();
+    let awaited = alliance[CLINIC].exchange.messages.awaited().unwrap().unwrap();
+    assert!(awaited.has_asked_all && awaited.open.iter().all(|(own, other)| *own != site && *other != site));
+
+    alliance.world.restart_with(CLINIC, |host| host.config.sites[0].id = site);
+    alliance.commit_times(2);
+    alliance.reconcile();
+    assert_eq!(alliance.seen_by("doctor", &id).state.phase(), Phase::Reported);
 }
