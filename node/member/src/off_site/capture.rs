@@ -5,11 +5,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use tessera_archive::cold::RemoteCopy;
 use tessera_consensus::kernel;
 use tessera_storage::pixels::{Inventory, SiteKey};
 
 use super::packs::modified_ns;
 use crate::backup::journal::JOURNAL;
+use crate::backup::snapshot::ChunkId;
 use crate::backup::source::{self, PACKS, SourceFile};
 use crate::member::{Member, epochs};
 
@@ -32,6 +34,8 @@ pub(super) trait Source {
     /// Where the synced part of the growing pack ends. What follows may yet be cut off.
     fn durable_end(&self) -> Place;
     fn absence(&self, pack: u64) -> anyhow::Result<Absence>;
+    /// The chunks, in any copy, from which the node reads a pack. Empty unless it is evicted.
+    fn evicted_chunks(&self, pack: u64) -> anyhow::Result<Vec<ChunkId>>;
     /// Verifies the records that overlap `ranges`, and returns the damage to those that are still needed.
     fn flaws(&self, pack: u64, ranges: &[Range<u64>]) -> anyhow::Result<Vec<Range<u64>>>;
     /// Everything but the packs, in the order that [`source`] explains.
@@ -80,6 +84,14 @@ impl Source for Member {
             (_, true) => Absence::Lost,
             _ => Absence::Unneeded,
         })
+    }
+
+    fn evicted_chunks(&self, pack: u64) -> anyhow::Result<Vec<ChunkId>> {
+        if self.absence(pack)? != Absence::Evicted {
+            return Ok(Vec::new());
+        }
+        let stub = self.archive.pixels().stub(pack)?.context("its stub is missing")?;
+        Ok(RemoteCopy::of_locator(&stub.locator)?.into_iter().flat_map(|it| it.chunks).map(|(id, _)| id).collect())
     }
 
     fn flaws(&self, pack: u64, ranges: &[Range<u64>]) -> anyhow::Result<Vec<Range<u64>>> {

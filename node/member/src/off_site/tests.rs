@@ -24,6 +24,7 @@ use super::upload::Target;
 use super::writer::Writer;
 use crate::backup::manifest::pack_path;
 use crate::backup::repository::Repository;
+use crate::backup::snapshot::ChunkId;
 use crate::backup::source::{self, PACKS};
 use crate::backup::store::{Directory, Store};
 
@@ -74,6 +75,7 @@ struct Bench {
     link: Arc<Link>,
     growing: Mutex<Place>,
     absent: Mutex<BTreeMap<u64, Absence>>,
+    stubs: Mutex<BTreeMap<u64, Vec<ChunkId>>>,
     flaws: Mutex<Vec<Range<u64>>>,
 }
 
@@ -84,6 +86,10 @@ impl Source for Bench {
 
     fn absence(&self, pack: u64) -> anyhow::Result<Absence> {
         Ok(locked(&self.absent).get(&pack).copied().unwrap_or(Absence::Unneeded))
+    }
+
+    fn evicted_chunks(&self, pack: u64) -> anyhow::Result<Vec<ChunkId>> {
+        Ok(locked(&self.stubs).get(&pack).cloned().unwrap_or_default())
     }
 
     fn flaws(&self, _: u64, _: &[Range<u64>]) -> anyhow::Result<Vec<Range<u64>>> {
@@ -107,7 +113,16 @@ impl Bench {
         let [local, remote] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
         fs::create_dir_all(local.path().join(PACKS)).expect("created");
         let ((link, absent, flaws), growing) = (Default::default(), Mutex::new(Place { pack: 0, offset: 0 }));
-        Self { home: Home::new(local.path()), remote, _local: local, link, growing, absent, flaws }
+        Self {
+            home: Home::new(local.path()),
+            remote,
+            _local: local,
+            link,
+            growing,
+            absent,
+            stubs: Mutex::default(),
+            flaws,
+        }
     }
 
     fn config(&self) -> OffSiteConfig {
@@ -381,5 +396,34 @@ fn a_redaction_that_breaks_at_any_request_loses_nothing_of_an_older_snapshot() {
         assert_eq!(check(&repository, &target.folder, Sample::ALL).expect("checked"), 0);
         repository.delete_chunk(&chunk.id).expect("deleted");
         assert!(stored().is_empty());
+    }
+}
+
+#[test]
+fn thinning_keeps_only_those_chunks_of_an_evicted_pack_that_its_stub_names() {
+    for has_entry in [true, false] {
+        let bench = Bench::new();
+        let (target, repository) = (bench.target(), bench.repository());
+        let mut copier = bench.copier(&target);
+        let newest = || repository.newest_pack(1).expect("read").expect("a pack").chunks[0];
+        (1..=2).for_each(|pack| bench.append(pack, 100));
+        copier.round(1).expect("a round");
+        let superseded = newest();
+        super::resend(&bench.home, "a", 1, &superseded);
+        copier.round(2).expect("a round");
+        let named = newest();
+        locked(&bench.stubs).insert(1, vec![named.id]);
+        bench.remove(1, Absence::Evicted);
+        if !has_entry {
+            copier.writer.set_pack(1, None).expect("dropped");
+        }
+        for day in 1..=25 {
+            bench.append(2, 1);
+            copier.round(day * DAY_MS).expect("a round");
+        }
+        let stored = || [superseded, named].map(|it| repository.read_chunk(&it, &mut Vec::new()).is_ok());
+        assert_eq!(stored(), [true, true]);
+        bench.thin();
+        assert_eq!(stored(), [false, true]);
     }
 }

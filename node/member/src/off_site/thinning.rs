@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::capture::{Absence, Source};
+use super::capture::Source;
 use crate::backup::manifest::{self, Chunks, Entry, Manifest, Shelf};
 use crate::backup::repository::{Repository, SNAPSHOTS, unless_damaged};
 use crate::backup::snapshot::{Chunk, ChunkId};
@@ -48,12 +48,20 @@ pub(super) fn thin(
     for (number, pages) in std::mem::take(&mut dead.shelves) {
         let kept = live.shelves.remove(&number).unwrap_or_default();
         if pages.iter().any(|page| !kept.contains(page)) {
+            let mut packs = BTreeSet::<u64>::new();
             for page in pages.iter().filter(|page| !kept.contains(page)) {
-                let mut shelf: Shelf = unless_damaged(repository.read_page(page))?.unwrap_or_default();
-                // The node reads an evicted pack by its chunks' IDs, even if damage has cost the snapshots its entry.
-                shelf.retain(|pack, _| source.absence(*pack).is_ok_and(|it| it != Absence::Evicted));
+                let shelf: Shelf = unless_damaged(repository.read_page(page))?.unwrap_or_default();
+                packs.extend(shelf.keys());
                 dead.add_shelf(shelf);
                 dead.ids.insert(page.id);
+            }
+            // The node reads an evicted pack by its chunks' IDs, even if damage has cost the snapshots its entry.
+            // Its other chunks must go, because no redaction reaches them.
+            for pack in packs {
+                match source.evicted_chunks(pack) {
+                    Ok(ids) => live.ids.extend(ids),
+                    Err(_) => drop(dead.files.remove(&manifest::pack_path(pack))),
+                }
             }
             kept.iter().try_for_each(|page| repository.read_page(page).map(|shelf| live.add_shelf(shelf)))?;
         }
