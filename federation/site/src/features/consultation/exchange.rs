@@ -149,8 +149,13 @@ impl Consultations {
         {
             return Ok(false);
         }
-        let checked = self.checked_step(state, from, entry, self.clock.now())?;
-        Ok(checked.map(|entry| change.record.log.push(entry)).is_some())
+        let Some(entry) = self.checked_step(state, from, entry, self.clock.now())? else { return Ok(false) };
+        // A report from before the restore may be the lost one itself.
+        if matches!(entry.event, Event::Reported(_)) && self.store.restored().is_some_and(|it| it.at < entry.at) {
+            self.skip_lost_versions(state, change)?;
+        }
+        change.record.log.push(entry);
+        Ok(true)
     }
 
     /// A step as the owner logs it at the time `now`; `None` unless it is that expert's to take.

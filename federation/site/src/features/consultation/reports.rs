@@ -149,7 +149,7 @@ impl Consultations {
                 kept.extend(copy.map(|it| (study.uid.to_string(), it)));
             }
             self.keep_evidence(&caller.site, case, change, kept)?;
-            self.skip_lost_versions(case, change)?;
+            self.skip_lost_versions(&case.state, change)?;
             self.submit_marks(caller, case, change)?;
             // A correction without a new reading rests on the same images as the report.
             let read = corrected.map_or_else(|| case.state.study().content(), |it| it.report.read);

@@ -33,15 +33,15 @@ impl CaseWriter {
 
 impl Consultations {
     /// Numbers the next report after the lost ones that were replaced or withdrawn, whose UIDs can never be filed.
-    pub(super) fn skip_lost_versions(&self, case: &Case, change: &mut Change) -> Result<()> {
-        if !case.is_own() || self.store.restored().is_none() {
+    pub(super) fn skip_lost_versions(&self, state: &CaseState, change: &mut Change) -> Result<()> {
+        if !change.record.is_own || self.store.restored().is_none() {
             return Ok(());
         }
-        let (study, known) = (case.state.study().uid.as_str(), case.state.last_version);
+        let (study, known) = (state.study().uid.as_str(), state.last_version);
         let (mut version, mut lost) = (known, known);
         while version < lost.saturating_add(VERSION_GAP_MAX) {
             version += 1;
-            if retired::is_barred(self.catalogue.view(), study, &report_uids(case.id(), version).1)? {
+            if retired::is_barred(self.catalogue.view(), study, &report_uids(change.record.id, version).1)? {
                 lost = version;
             }
         }
