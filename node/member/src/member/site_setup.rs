@@ -32,7 +32,7 @@ pub fn open(
     let (archive, node) = (&transfers.archive, transfers.identity.node);
     let key = secrets.command.clone();
     let outbox = Outbox::open(archive.engine().clone(), replica.federation(), node, key, rand::random())?;
-    Ok(Site::open(SiteSetup {
+    let site = Site::open(SiteSetup {
         config: site_config(archive.config()),
         node,
         role,
@@ -52,7 +52,11 @@ pub fn open(
             transfers: transfers.clone(),
         },
         outcome_handler: None,
-    })?)
+    })?;
+    if let Some(interval_ms) = archive.config().consultation.as_ref().and_then(|it| it.tally_interval_ms) {
+        site.exchange.consultations.tally_interval_ms.get_or_init(|| interval_ms);
+    }
+    Ok(site)
 }
 
 fn site_config(config: &Config) -> SiteConfig {

@@ -1,5 +1,6 @@
 //! The demo's steps on consultations, and the study that is left for the visitor to send.
 
+use std::io::Write;
 use std::path::Path;
 use std::time::Instant;
 
@@ -11,6 +12,7 @@ use tessera_api::consultation::{
     ReportText, SubmissionOutcome,
 };
 use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
+use tessera_base::home::Home;
 
 use super::account::{Account, Session};
 use super::agreements;
@@ -35,6 +37,16 @@ const SENIOR: usize = 1;
 const FINDINGS: &str = "右肺上叶见一实性结节，直径约 6 mm，边缘光整。";
 const IMPRESSION: &str = "右肺上叶实性小结节。（示例报告）";
 const ADVICE: &str = "建议 6 至 12 个月后复查胸部CT。";
+
+/// Lets the visitor see a critical finding at the regulator without waiting a day. Call it before the nodes start.
+pub fn shorten_tally_interval(federation: &Federation) -> anyhow::Result<()> {
+    for node in [A, B, C] {
+        let mut config =
+            std::fs::File::options().append(true).open(Home::new(&federation.members[node].dir).config())?;
+        writeln!(config, "\n[consultation]\ntally_interval_ms = 15000")?;
+    }
+    Ok(())
+}
 
 /// Returns the experts' accounts.
 pub async fn tell(federation: &mut Federation, root: &Path, steps: &mut Steps) -> anyhow::Result<Vec<Account>> {

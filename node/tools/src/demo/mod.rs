@@ -100,6 +100,7 @@ async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>, onc
         federation.exchange_tickets(root, &[]).await?;
         if !once {
             film::enable_portal(federation)?;
+            consultation::shorten_tally_interval(federation)?;
         }
         federation.start_all().await?;
         let experts = story::tell(federation, root, data).await?;

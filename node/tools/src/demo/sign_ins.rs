@@ -79,7 +79,8 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     println!(" 12. As resident at hospital-a, accept the case, raise a critical finding, and write the report.");
     println!(" 13. As senior at hospital-a, audit and sign it. A difficult case goes to chief at hospital-b instead.");
     println!(" 14. As doctor at hospital-c, acknowledge the finding and print the report.");
-    println!(" 15. As regulator, see the turnaround, and export the settlement.");
+    println!(" 15. As regulator, see the turnaround and the critical finding, and export the settlement.");
+    println!("     The finding may take a minute to be counted. Outside the demo, hospitals report findings daily.");
     super::film::print_samples(federation, &patient).await?;
     super::county::print_steps();
     Ok(())

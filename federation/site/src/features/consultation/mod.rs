@@ -172,6 +172,8 @@ pub struct Consultations {
     pub laboratory: Arc<Laboratory>,
     /// Takes the prefetches. [`Site::start`](crate::Site::start) sets the site's own queue, unless another was set.
     pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
+    /// The time between tallies of critical findings; a day unless it is set before the site starts.
+    pub tally_interval_ms: OnceLock<u64>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) messages: Arc<Messages>,

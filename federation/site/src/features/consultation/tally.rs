@@ -32,6 +32,7 @@ use crate::{DAY_MS, Result};
 const LABEL: &[u8] = b"tessera/tally/1\0";
 /// Every tally is padded to this size. Rows that do not fit wait for the next one.
 const TALLY_BYTES: usize = 1_000;
+const INTERVAL_MS_MIN: u64 = 1_000;
 const RETRY_PAUSE: Duration = Duration::from_secs(600);
 const SENT: &[u8] = b"sent-tallies";
 
@@ -101,16 +102,17 @@ pub(crate) fn open_tally(sealing: &SealingKey, body: &CommandBody) -> Option<Tal
 }
 
 impl Consultations {
-    /// Looks at the date with each certificate. No change of a case may cause a tally.
+    /// Looks at the time with each certificate. No change of a case may cause a tally.
     pub(crate) async fn run_tallies(self: Arc<Self>) -> Result<()> {
         self.ledger.caught_up().await;
-        let mut sent_on = None;
+        let interval_ms = self.tally_interval_ms.get().copied().unwrap_or(DAY_MS).max(INTERVAL_MS_MIN);
+        let mut sent_in = None;
         loop {
-            let (advanced, today) = (self.ledger.on_advance(), Some(self.clock.now().0 / DAY_MS));
-            if sent_on == today {
+            let (advanced, period) = (self.ledger.on_advance(), Some(self.clock.now().0 / interval_ms));
+            if sent_in == period {
                 advanced.await;
             } else if retry_on_error(self.send_tally(), "tallies")? == Round::Done {
-                sent_on = today;
+                sent_in = period;
             } else {
                 self.runtime.sleep(RETRY_PAUSE).await;
             }

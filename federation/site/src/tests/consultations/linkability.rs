@@ -159,3 +159,16 @@ fn peer_review_and_break_glass_add_no_record_under_the_patients_key() {
     assert!(written.iter().all(|it| it.command.body.sealed.is_none()));
     assert_eq!(records(), before);
 }
+
+#[test]
+fn a_short_interval_brings_a_finding_to_the_regulator_on_the_same_day() {
+    let alliance = Alliance::new();
+    let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
+    alliance.at(CLINIC).tally_interval_ms.set(MINUTE_MS).unwrap();
+    let worker = alliance[CLINIC].exchange.consultations.clone().run_tallies();
+    alliance[CLINIC].base.ports.runtime.spawn(Box::pin(async move { worker.await.unwrap() }));
+    assert_eq!(counted(&alliance), (0, 0));
+    raise(&alliance, &id);
+    alliance.pass(2);
+    assert_eq!(counted(&alliance), (1, 0));
+}
