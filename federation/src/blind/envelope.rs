@@ -33,6 +33,8 @@ pub enum Envelope {
     Statistics,
     /// A share of the index key for a core node.
     OprfShare,
+    /// One holder's share of a dealing.
+    KeyShare,
 }
 
 impl Envelope {
@@ -40,6 +42,7 @@ impl Envelope {
         match self {
             Self::Statistics => b"tessera/v1/statistics",
             Self::OprfShare => b"tessera/v1/oprf-share",
+            Self::KeyShare => b"tessera/v3/key-share",
         }
     }
 }

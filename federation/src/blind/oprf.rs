@@ -4,8 +4,7 @@
 //! checks the proof against the public key of the founding and unblinds. The evaluator learns how many inputs were asked
 //! for which year, not which. The input is the identifier's canonical bytes.
 //!
-//! [`Evaluator`] is shaped for *t* of *n*: answers are collected by evaluator until the threshold is reached. In
-//! version 1 the threshold is 1 and each core node holds the whole keys, so any one core node could enumerate.
+//! Each core node holds the founding's keys whole, so any one of them could enumerate. [`super::sharing`] replaces them.
 
 use std::fmt;
 
@@ -55,7 +54,7 @@ pub struct KeyAsk {
 }
 
 impl KeyAsk {
-    fn input(&self) -> Zeroizing<Vec<u8>> {
+    pub(super) fn input(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(self.identifier.canonical_bytes())
     }
 }
@@ -78,7 +77,7 @@ pub fn asks(identifier: &Identifier, founding_year: u16, this_year: u16) -> Vec<
 pub struct Blinding {
     /// By year, ascending; within a year as they were asked.
     asks: Vec<KeyAsk>,
-    clients: Vec<VoprfClient<Ristretto255>>,
+    pub(super) clients: Vec<VoprfClient<Ristretto255>>,
 }
 
 /// Blinds up to [`BLIND_BATCH_MAX`] asks into one request.
@@ -239,7 +238,7 @@ impl Evaluator for OprfKeys {
     }
 }
 
-fn evaluate_year(
+pub(super) fn evaluate_year(
     key: &VoprfServer<Ristretto255>,
     elements: &[[u8; 32]],
     begin: usize,

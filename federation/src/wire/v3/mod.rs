@@ -1,10 +1,14 @@
 //! The formats that protocol 3 adds. Under earlier protocols the machine rejects its kinds as unknown.
 
+mod index_keys;
 mod journal;
 mod storage;
 
 use tessera_consensus::wire::v1::Kind;
 
+pub use index_keys::{
+    Commitment, Dealing, KeyBackupPublic, KeyConfirmationPublic, KeyDealingPublic, PartialEvaluation,
+};
 pub use journal::{JOURNAL_SEALED_BYTES_MAX, JournalEntryPublic};
 pub use storage::{
     LISTED_MAX, OBJECT_BYTES_MAX, PIECE_BYTES_MAX, Piece, StorageRefusal, StorageReply, StorageRequest, is_object_name,
