@@ -16,7 +16,7 @@
 //! State keys (under [`KERNEL`]): `n` node, `a` change of the membership that waits for approvals, `d` one that took effect, `m` the
 //! newest of them, or of a node's keys, `i` newest incarnation, `s` stream, `c` core, `e` how an epoch ended, `v` protocol version, `w` the newest
 //! that a node knows, `t` time of the newest entry, `x` what became of an entry that did not take effect, `b` who broke its
-//! word, `z` an entry whose sealed body is erased. The domain's keys lie under [`DOMAIN`].
+//! word, `z` an entry whose sealed body is erased, `K` the approval of shared keys. The domain's keys lie under [`DOMAIN`].
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -33,6 +33,7 @@ use crate::wire::{DecodeError, encode, own, with_encoded};
 
 pub mod addresses;
 pub mod convictions;
+pub mod custody;
 pub mod epochs;
 pub mod erasure;
 pub mod gates;
@@ -86,6 +87,10 @@ impl Rejection {
     pub const TAKEN: Rejection = Rejection(6);
     /// It concerns a core node.
     pub const CORE_NODE: Rejection = Rejection(7);
+    /// Shared keys need protocol 3 and a core of three.
+    pub const CANNOT_SHARE: Rejection = Rejection(13);
+    /// Too few other nodes hold a share of some key.
+    pub const KEY_HOLDER: Rejection = Rejection(14);
     /// A node can't be in the core: it may only read, is not active, is named twice, or its name or key would not do.
     pub const NO_CORE_NODE: Rejection = Rejection(8);
     /// The software of too many nodes does not know that protocol version.

@@ -31,6 +31,7 @@
 
 pub mod contracts;
 pub mod documents;
+pub mod index_keys;
 pub mod journal;
 mod protocol2;
 pub mod recognition;
@@ -274,8 +275,12 @@ pub fn counts(state: &(impl StateRead + ?Sized)) -> Result<Vec<(Kind, u64)>, Eng
 pub struct Machine;
 
 impl Domain for Machine {
-    fn found(&self, parameters: &[u8], _: &mut Transaction<'_>) -> Result<(), DecodeError> {
-        v1::DomainGenesis::from_bytes(parameters).map(drop)
+    fn found(&self, parameters: &[u8], state: &mut Transaction<'_>) -> Result<(), DecodeError> {
+        let genesis = v1::DomainGenesis::from_bytes(parameters)?;
+        if !genesis.has_keys() {
+            index_keys::found(genesis.founding_year, state);
+        }
+        Ok(())
     }
 
     fn apply(&self, entry: &Entry<'_>, state: &mut Transaction<'_>) -> Result<Verdict, EngineError> {
@@ -315,6 +320,9 @@ impl Step<'_, '_, '_> {
         let kind = self.entry.body.kind;
         if kind == v3::JOURNAL_ENTRY {
             return self.journal_entry();
+        }
+        if v3::INDEX_KEY_KINDS.contains(&kind) {
+            return self.index_key_entry(kind);
         }
         if v1::kind_name(kind).is_none() {
             return self.apply_protocol_2(kind);

@@ -25,6 +25,7 @@ use super::{
 };
 use crate::checkpoint::{CORE_MEMBERS_MAX, threshold};
 use crate::ids::{Epoch, LedgerIndex, NodeId, SiteId};
+use crate::kernel::custody;
 use crate::state::Transaction;
 use crate::wire::bounded::at_most;
 use crate::wire::v1::{ADDRESS_BYTES_MAX, PUBLIC_BYTES_MAX, Role, SITES_PER_NODE_MAX, SignedJoin, SiteDeclaration};
@@ -65,6 +66,8 @@ pub enum Change {
         #[serde(deserialize_with = "at_most::<_, _, SITES_PER_NODE_MAX>")]
         sites: Vec<SiteDeclaration>,
     },
+    /// The core holds the domain's future keys in shares ([`custody`]). It cannot be undone.
+    ShareKeys,
 }
 
 /// The core that takes over.
@@ -148,6 +151,7 @@ impl Proposed {
 /// What a change is about.
 #[derive(PartialEq, Eq)]
 enum Subject {
+    Keys,
     Standing(NodeId),
     Quota(NodeId),
     Sites(NodeId),
@@ -158,6 +162,7 @@ enum Subject {
 impl Change {
     fn subject(&self) -> Subject {
         match self {
+            Self::ShareKeys => Subject::Keys,
             Self::Admit(join) => Subject::Standing(join.node_id()),
             Self::Suspend(node) | Self::Resume(node) | Self::Remove(node) => Subject::Standing(*node),
             Self::Quota { node, .. } => Subject::Quota(*node),
@@ -194,6 +199,7 @@ impl Change {
                     None => None,
                 });
             }
+            Self::ShareKeys => return custody::obstacle(state),
             Self::Suspend(of) => (of, Standing::Suspended),
             Self::Resume(of) => (of, Standing::Active),
             Self::Remove(of) => (of, Standing::Removed),
@@ -201,6 +207,8 @@ impl Change {
         let Some(known) = node(state, of)? else { return Ok(Some(Rejection::NO_SUCH_NODE)) };
         Ok(if core(state)?.seats.iter().any(|seat| seat.node == *of) {
             Some(Rejection::CORE_NODE)
+        } else if leads_to != Standing::Active && custody::is_needed(state, of)? {
+            Some(Rejection::KEY_HOLDER)
         } else {
             (known.standing == Standing::Removed || known.standing == leads_to).then_some(Rejection::NO_CHANGE)
         })
@@ -213,6 +221,10 @@ impl Change {
             Self::AddSites { node: to, sites: new } => return sites::add(to, new, state),
             Self::Protocol(version) => {
                 gates::raise(*version, state);
+                return Ok(());
+            }
+            Self::ShareKeys => {
+                custody::approve(state);
                 return Ok(());
             }
             Self::Quota { node: of, times } => {
@@ -335,7 +347,8 @@ pub(super) fn approve(entry: &Entry<'_>, state: &mut Transaction<'_>) -> Result<
     let reject = |why| Ok(Verdict::Rejected(why));
     let Ok(proposed) = Proposed::from_bytes(&entry.body.public) else { return reject(Rejection::MALFORMED) };
     // Earlier releases cannot decode it, and every replica must record the same rejection.
-    if matches!(proposed.change, Change::AddSites { .. }) && entry.protocol < sites::FIRST_PROTOCOL {
+    if matches!(proposed.change, Change::AddSites { .. } | Change::ShareKeys) && entry.protocol < sites::FIRST_PROTOCOL
+    {
         return reject(Rejection::MALFORMED);
     }
     if state.contains(&settled_key(&proposed))? {

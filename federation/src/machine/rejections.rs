@@ -30,7 +30,7 @@ pub const DOCUMENT_CHANGED: Rejection = Rejection(265);
 pub const NO_PLACE_LEFT: Rejection = Rejection(u16::MAX);
 
 /// All numbers that the machine gives, and the writer's own, with what they mean in plain words.
-const SENTENCES: [(Rejection, &str); 23] = [
+const SENTENCES: &[(Rejection, &str)] = &[
     (Rejection::UNKNOWN_KIND, "the command kind is unknown in the ledger's protocol version"),
     (Rejection::MALFORMED, "the public part is malformed, or a required sealed body is missing"),
     (Rejection::NOT_ACTIVE, "the command kind is not active in this federation yet"),
@@ -41,6 +41,8 @@ const SENTENCES: [(Rejection, &str); 23] = [
     ),
     (Rejection::TAKEN, "another node in the federation already has that name or one of those keys"),
     (Rejection::CORE_NODE, "this concerns a core node; change the core first"),
+    (Rejection::CANNOT_SHARE, "shared index keys need protocol 3 and at least three core nodes"),
+    (Rejection::KEY_HOLDER, "the index keys still depend on this node's shares; wait until the core has reshared them"),
     (
         Rejection::NO_CORE_NODE,
         "a proposed core node is not eligible: it is an observer, is suspended, or is listed twice",

@@ -8,6 +8,7 @@ use tessera_consensus::wire::encode;
 use tessera_federation::machine::rejections::ID_TAKEN;
 use tessera_federation::machine::{applied_at, count, journal};
 use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{BlindAnswer, EvaluatedYear};
 use tessera_federation::wire::v3::*;
 
 use crate::protocol2::Ledger;
@@ -33,6 +34,16 @@ fn a_journal_entry_is_unknown_under_protocols_1_and_2() {
     for ledger in [Ledger::founded(), Ledger::activated()] {
         for public in [entry(1, b"sealed"), b"garbage".to_vec()] {
             assert_eq!(ledger.apply(B, JOURNAL_ENTRY, public), Err(Rejection::UNKNOWN_KIND));
+        }
+    }
+}
+
+#[test]
+fn shared_keys_are_unknown_until_a_core_of_three_approves_them_under_protocol_3() {
+    for (ledger, why) in [(Ledger::activated(), Rejection::MALFORMED), (activated(), Rejection::CANNOT_SHARE)] {
+        assert_eq!(ledger.apply(CORE, KIND_MEMBERSHIP, Proposed::new([9; 16], Change::ShareKeys).to_bytes()), Err(why));
+        for kind in INDEX_KEY_KINDS {
+            assert_eq!(ledger.apply(CORE, kind, vec![3, 1]), Err(Rejection::UNKNOWN_KIND));
         }
     }
 }
@@ -82,6 +93,23 @@ fn golden_bytes() {
     check(StorageRequest::Get { name: name(), offset: 7 }, &[b"\x01\x03a/b\x07"]);
     check(StorageRequest::List { folder: "a".into(), after: name() }, &[b"\x02\x01a\x03a/b"]);
     check(StorageRequest::Delete { name: name() }, &[b"\x03\x03a/b"]);
+    assert_eq!(INDEX_KEY_KINDS.map(|kind| kind.0), [282, 283, 284]);
+    let (id, commitment) = (Hash::blake3(&[]), Commitment(vec![[4; 32]]));
+    let dealing = Dealing { commitment: commitment.clone(), proof: vec![8], shares: vec![None] };
+    check(
+        KeyDealingPublic { version: VERSION, year: 2030, round: id, dealing },
+        &[&[3, 0xEE, 0x0F], &encode(&id), &[1], &[4; 32], &[1, 8, 1, 0]],
+    );
+    check(
+        KeyConfirmationPublic { version: VERSION, year: 2030, verdicts: vec![(id, true)] },
+        &[&[3, 0xEE, 0x0F, 1], &encode(&id), &[1]],
+    );
+    check(KeyBackupPublic { version: VERSION, has_backup: true }, &[&[3, 1]]);
+    let evaluated = EvaluatedYear { elements: vec![[5; 32]], proof: [[6; 32]; 2] };
+    check(
+        BlindAnswer::Partial(vec![PartialEvaluation { year: 2030, commitment, position: 2, evaluated }]),
+        &[&[2, 1, 0xEE, 0x0F, 1], &[4; 32], &[2, 1], &[5; 32], &[6; 64]],
+    );
     check(StorageReply::Done, &[&[0]]);
     check(StorageReply::Continue, &[&[1]]);
     check(StorageReply::Piece(piece()), &[b"\x02\x03\x01\x02xy"]);

@@ -240,7 +240,7 @@ impl Federation {
                 match site.base.ports.peers.evaluate(core.node, request).await? {
                     BlindAnswer::Evaluated(_) => guesses += u64::from(batch),
                     BlindAnswer::Refused(BlindRefusal::OverBudget { .. }) => batch /= 2,
-                    BlindAnswer::Refused(other) => {
+                    other => {
                         return Err(format!("{} was refused: {other:?}", node.short()).into());
                     }
                 }

@@ -4,8 +4,10 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
+use tessera_consensus::wire::bounded::at_most;
 
 use super::{algorithms, check_version};
+use crate::wire::v3::PartialEvaluation;
 use crate::wire::{DecodeError, Format};
 
 /// Elements of one request: a person's identifiers times the years that are asked for.
@@ -108,16 +110,19 @@ pub enum BlindRefusal {
 pub enum BlindAnswer {
     Evaluated(BlindReply),
     Refused(BlindRefusal),
+    /// For years with a shared key (protocol 3): those of the request of which the evaluator has a share.
+    Partial(#[serde(deserialize_with = "at_most::<_, _, BLIND_BATCH_MAX>")] Vec<PartialEvaluation>),
 }
 
 impl Format for BlindAnswer {
     const WHAT: &'static str = "blind answer";
-    const BYTES_MAX: usize = 1 + BlindReply::BYTES_MAX;
+    /// A partial evaluation adds its year, commitment and position.
+    const BYTES_MAX: usize = 1 + BlindReply::BYTES_MAX + BLIND_BATCH_MAX * 104;
 
     fn validate(&self) -> Result<(), DecodeError> {
         match self {
             Self::Evaluated(reply) => reply.validate(),
-            Self::Refused(_) => Ok(()),
+            Self::Refused(_) | Self::Partial(_) => Ok(()),
         }
     }
 }

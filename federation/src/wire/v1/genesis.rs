@@ -44,12 +44,19 @@ impl Default for OprfBudget {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OprfParameters {
     pub suite: OprfSuite,
-    /// Answers that a key needs. Version 1 knows 1: each core node holds the whole key.
+    /// 1: each core node holds the keys whole. 2: the genesis has no keys, and the core generates them in shares.
     pub threshold: u8,
     /// What proofs are checked against: the key of the founding year, and those of the years after it. They are
     /// independent of one another, so that a year's can be destroyed when its records have expired.
     pub public_keys: Vec<[u8; 32]>,
     pub budget: OprfBudget,
+}
+
+impl OprfParameters {
+    /// For a federation whose core generates all its keys jointly.
+    pub const fn shared(budget: OprfBudget) -> Self {
+        Self { suite: OprfSuite::Ristretto255Sha512, threshold: 2, public_keys: Vec::new(), budget }
+    }
 }
 
 /// A core node's shares of the keys, 32 bytes a year in the order of [`OprfParameters::public_keys`], sealed to its
@@ -85,6 +92,11 @@ pub struct DomainGenesis {
 }
 
 impl DomainGenesis {
+    /// Whether the founder made index keys.
+    pub fn has_keys(&self) -> bool {
+        self.oprf != OprfParameters::shared(self.oprf.budget) || !self.oprf_shares.is_empty()
+    }
+
     /// The public key of the index for a year.
     pub fn index_key(&self, year: u16) -> Option<&[u8; 32]> {
         self.oprf.public_keys.get(usize::from(year.checked_sub(self.founding_year)?))
@@ -97,13 +109,13 @@ impl Format for DomainGenesis {
 
     fn validate(&self) -> Result<(), DecodeError> {
         check_version(Self::WHAT, self.version)?;
-        if self.oprf.threshold != 1 {
+        if self.has_keys() && self.oprf.threshold != 1 {
             return Self::invalid("a threshold above 1 needs a newer version of this program");
         }
-        if self.oprf.public_keys.len() != INDEX_YEARS {
+        if self.has_keys() && self.oprf.public_keys.len() != INDEX_YEARS {
             return Self::invalid("there must be index keys for 32 years");
         }
-        if self.oprf_shares.is_empty() || self.oprf_shares.len() > SHARES_MAX {
+        if self.has_keys() && !(1..=SHARES_MAX).contains(&self.oprf_shares.len()) {
             return Self::invalid("there must be 1 to 16 shares of the index key");
         }
         if !self.oprf_shares.is_sorted_by(|a, b| a.node < b.node) {

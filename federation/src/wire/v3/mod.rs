@@ -21,8 +21,20 @@ pub const VERSION: u8 = 3;
 
 /// An entry of its author's restriction journal.
 pub const JOURNAL_ENTRY: Kind = Kind(281);
+/// A node's contribution to generating or resharing a year's index key.
+pub const KEY_DEALING: Kind = Kind(282);
+/// A holder's verdicts on the shares that it was dealt.
+pub const KEY_CONFIRMATION: Kind = Kind(283);
+/// Whether a holder has a backup.
+pub const KEY_BACKUP: Kind = Kind(284);
+pub const INDEX_KEY_KINDS: [Kind; 3] = [KEY_DEALING, KEY_CONFIRMATION, KEY_BACKUP];
 
-pub const KINDS: &[(Kind, &str)] = &[(JOURNAL_ENTRY, "journal entry")];
+pub const KINDS: &[(Kind, &str)] = &[
+    (JOURNAL_ENTRY, "journal entry"),
+    (KEY_DEALING, "key dealing"),
+    (KEY_CONFIRMATION, "key confirmation"),
+    (KEY_BACKUP, "key backup"),
+];
 
 /// The name of a kind of any protocol up to this one.
 pub fn kind_name(kind: Kind) -> Option<&'static str> {

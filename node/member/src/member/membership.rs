@@ -170,6 +170,7 @@ impl Member {
             Change::AddSites { node, sites } => {
                 format!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
             }
+            Change::ShareKeys => "protect the index keys of future years".into(),
             Change::Suspend(node) => format!("suspend {}", self.peer_name(node)),
             Change::Resume(node) => format!("resume {}", self.peer_name(node)),
             Change::Remove(node) => format!("remove {} permanently", self.peer_name(node)),
