@@ -448,7 +448,7 @@ fn browser_takes_hostile_texts_as_text_and_says_when_nobody_can_be_looked_up() {
         .iter()
         .find(|notice| notice["text"].as_str().is_some_and(|text| text.contains("cannot look up a patient")));
     let notice = notice.unwrap_or_else(|| panic!("the page does not say that it can't look anybody up: {notices:#?}"));
-    assert!(notice["text"].as_str().is_some_and(|text| text.contains("no core node answered")), "{notice}");
+    assert!(notice["text"].as_str().is_some_and(|text| text.contains("too few core nodes answered")), "{notice}");
     let words = stranger["text"].as_str().expect("text");
     assert!(!words.contains("No studies found under this identifier") && !words.contains("nothing found"), "{words}");
     assert_eq!(rows(known, "Studies for")[0]["Hospital"], "测试医院 (hospital-d)");

@@ -151,7 +151,7 @@ fn without_any_core_node_a_new_patients_study_is_in_a_partial_history_and_opens(
     member.run(&history).success().says("PARTIAL HISTORY").says(&study.study);
     assert_eq!(member.ask(&history)["partial"], true);
     assert_eq!(by_dicomweb(member, study)[0], "200");
-    member.run(&["history", "--id", "hospital:SITED/STRANGER7"]).exits_with(1).says("no core node answered");
+    member.run(&["history", "--id", "hospital:SITED/STRANGER7"]).exits_with(1).says("too few core nodes answered");
 
     federation.nodes[A].start();
     federation.settle();

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
 use event_listener::{Event, EventListener};
-use tessera_consensus::kernel::{gates, membership};
+use tessera_consensus::kernel::{self, gates, membership};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::{Leaf, Role};
 use tessera_consensus::{LedgerIndex, LedgerSize, NodeId, UnixMillis};
@@ -156,6 +156,11 @@ impl Ledger {
     /// The time of the newest certificate.
     pub fn certified_at(&self) -> Option<UnixMillis> {
         self.replica.certificate().map(|certificate| certificate.time())
+    }
+
+    /// The time of the newest entry or certificate.
+    pub fn known_until(&self) -> Result<UnixMillis> {
+        Ok(kernel::time(self.state())?.max(self.certified_at().unwrap_or(UnixMillis(0))))
     }
 
     /// The newest certified checkpoint, as a retrieval states it.

@@ -1,14 +1,16 @@
 //! A core node's side of the blind index: it evaluates blinded identifiers for members, within their daily budgets, and
-//! passes the blinding keys on to new core nodes.
+//! passes the founding's keys on to new core nodes.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{NodeId, kernel};
-use tessera_federation::blind::{BlindError, Evaluated, Evaluator, OverBudget, OwnShare, SealingKey};
-use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, HpkeSealed};
+use tessera_federation::blind::{BlindError, Evaluated, Evaluator, KeyShare, OverBudget, OwnShare, SealingKey};
+use tessera_federation::machine::index_keys;
+use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, BlindYear, HpkeSealed};
 use tessera_storage::engine::Ticket;
 
 use super::{Allowances, KeyError};
@@ -28,12 +30,20 @@ pub struct KeyEvaluator {
     peers: Arc<dyn Peers>,
     runtime: Arc<dyn Runtime>,
     sealing: Arc<SealingKey>,
-    /// Set on a node that is or was in the core.
+    /// The founding's keys, on a node that is or was in the core.
     share: OnceLock<OwnShare>,
+    /// This node's shares of protected years, as last decrypted from the ledger.
+    opened: Mutex<BTreeMap<u16, KeyShare>>,
     allowances: Arc<Allowances>,
     /// Held while a node's count is read and written back.
     charging: Mutex<()>,
     refusals: AtomicU64,
+}
+
+/// What a request is evaluated with.
+enum Keys<'a> {
+    Whole(&'a OwnShare),
+    Shares(Vec<(&'a BlindYear, KeyShare)>),
 }
 
 impl KeyEvaluator {
@@ -54,9 +64,9 @@ impl KeyEvaluator {
             OwnShare::open(domain, &node, &sealing, sealed).inspect_err(warn).ok()
         });
         let share = received.or_else(|| OwnShare::of_founding(domain, &node, &sealing).ok());
-        let (charging, refusals) = Default::default();
+        let (opened, charging, refusals) = Default::default();
         let share = share.map_or_else(OnceLock::new, OnceLock::from);
-        Ok(Self { store, ledger, clock, peers, runtime, sealing, share, allowances, charging, refusals })
+        Ok(Self { store, ledger, clock, peers, runtime, sealing, share, opened, allowances, charging, refusals })
     }
 
     /// The requests that this core node has refused as over their node's budget since the process started.
@@ -80,9 +90,31 @@ impl KeyEvaluator {
         Ok(holders)
     }
 
+    /// `None` if this node has nothing to answer with. The founding's keys never serve a protected year.
+    fn keys_for<'a>(&'a self, request: &'a BlindRequest) -> Result<Option<Keys<'a>>> {
+        let protected_from = index_keys::protected_from(self.ledger.state())?;
+        if protected_from.is_none_or(|first| request.years.iter().all(|asked| asked.year < first)) {
+            return Ok(self.share.get().map(Keys::Whole));
+        }
+        let mut shares = Vec::new();
+        for asked in &request.years {
+            shares.extend(self.share_of(asked.year)?.map(|share| (asked, share)));
+        }
+        Ok((!shares.is_empty()).then_some(Keys::Shares(shares)))
+    }
+
+    fn share_of(&self, year: u16) -> Result<Option<KeyShare>> {
+        let Some(sharing) = index_keys::sharing(self.ledger.state(), year)? else { return Ok(None) };
+        let mut opened = lock(&self.opened);
+        let current = opened.remove(&year).filter(|share| *share.commitment() == sharing.commitment);
+        let share = current.or_else(|| sharing.open(&self.ledger.node(), &self.sealing));
+        opened.extend(share.clone().map(|share| (year, share)));
+        Ok(share)
+    }
+
     /// Evaluates a request. The charge to the budget is durable before the answer, so a crash gives nothing back.
     pub async fn evaluate(&self, asking: NodeId, request: &BlindRequest) -> Result<BlindAnswer> {
-        let Some(share) = self.share.get() else { return Ok(BlindAnswer::Refused(BlindRefusal::NoShare)) };
+        let Some(keys) = self.keys_for(request)? else { return Ok(BlindAnswer::Refused(BlindRefusal::NoShare)) };
         // Only a node that may write records may find out where a patient's records are.
         let may_ask = |node: kernel::NodeRecord| node.is_active() && node.role != Role::Observer;
         if !kernel::node(self.ledger.state(), &asking)?.is_some_and(may_ask) {
@@ -94,7 +126,7 @@ impl KeyEvaluator {
         if let Some(asked) = request.years.iter().find(|asked| !years.contains(&asked.year)) {
             return Ok(BlindAnswer::Refused(BlindRefusal::NoSuchYear { year: asked.year }));
         }
-        match self.charge(asking, request)? {
+        match self.charge(asking, request, &keys)? {
             Ok(None) => {}
             Ok(Some(ticket)) => self.store.durable(ticket).await?,
             Err(OverBudget { allowed, used, resets_at }) => {
@@ -102,22 +134,43 @@ impl KeyEvaluator {
                 return Ok(BlindAnswer::Refused(BlindRefusal::OverBudget { allowed, used, resets_at }));
             }
         }
-        Ok(match share.keys.evaluate(request, *years.end(), &mut self.runtime.rng()) {
-            Ok(reply) => BlindAnswer::Evaluated(reply),
+        let mut rng = self.runtime.rng();
+        let answer = match keys {
+            Keys::Whole(share) => share.keys.evaluate(request, *years.end(), &mut rng).map(BlindAnswer::Evaluated),
+            Keys::Shares(shares) => {
+                let each = shares.iter().map(|(asked, share)| share.evaluate(asked, &mut rng));
+                each.collect::<Result<Vec<_>, BlindError>>().map(BlindAnswer::Partial)
+            }
+        };
+        Ok(match answer {
+            Ok(answer) => answer,
             Err(BlindError::NoSuchYear(year)) => BlindAnswer::Refused(BlindRefusal::NoSuchYear { year }),
             Err(_) => BlindAnswer::Refused(BlindRefusal::Malformed),
         })
     }
 
     /// Returns the ticket of the charge, unless no budget applies.
-    fn charge(&self, asking: NodeId, request: &BlindRequest) -> Result<Result<Option<Ticket>, OverBudget>> {
+    fn charge(
+        &self,
+        asking: NodeId,
+        request: &BlindRequest,
+        keys: &Keys<'_>,
+    ) -> Result<Result<Option<Ticket>, OverBudget>> {
         let now = self.allowances.now();
         let Some(allowance) = self.allowances.of(&asking, now)? else { return Ok(Ok(None)) };
-        let share = allowance.share(kernel::core(self.ledger.state())?.seats.len());
+        // A shared key takes several answers, so each holder grants that many times as much, in a count of its own.
+        let (prefix, answers) = match keys {
+            Keys::Whole(_) => (Prefix::KeysEvaluated, 1),
+            Keys::Shares(shares) => {
+                (Prefix::SharesEvaluated, shares.iter().map(|(_, it)| it.commitment().threshold()).fold(1, usize::max))
+            }
+        };
+        let seats = kernel::core(self.ledger.state())?.seats.len().max(answers);
+        let share = allowance.share(seats).saturating_mul(answers as u64);
         let (_charging, name) = (lock(&self.charging), asking.hash().as_bytes());
-        let mut evaluated: Evaluated = self.store.get(Prefix::KeysEvaluated, name)?.unwrap_or_default();
+        let mut evaluated: Evaluated = self.store.get(prefix, name)?.unwrap_or_default();
         match evaluated.charge(now, request, share) {
-            Ok(()) => Ok(Ok(Some(self.store.write(Prefix::KeysEvaluated, name, &evaluated)?))),
+            Ok(()) => Ok(Ok(Some(self.store.write(prefix, name, &evaluated)?))),
             Err(over) => Ok(Err(over)),
         }
     }
@@ -136,7 +189,7 @@ impl KeyEvaluator {
 
     /// Asks the other key holders for the blinding keys until this node has them.
     pub async fn obtain_keys(&self) -> Result<()> {
-        while !self.has_keys() {
+        while self.ledger.domain().has_keys() && !self.has_keys() {
             for node in self.other_key_holders()? {
                 let Ok(Some(sealed)) = self.peers.blinding_keys(node).await else { continue };
                 match OwnShare::open(self.ledger.domain(), &self.ledger.node(), &self.sealing, sealed) {

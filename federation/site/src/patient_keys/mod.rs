@@ -1,23 +1,27 @@
 //! The keys under which a patient's records lie in the ledger, one for each identifier and year.
 //!
-//! A core node computes them blindly (RFC 9497). The keys of this site's own patients are cached, so that registering
+//! The core computes them blindly (RFC 9497). The keys of this site's own patients are cached, so that registering
 //! and looking them up needs no core. Other keys stay in memory for the visit, so a stranger cannot be looked up
 //! while the core is unreachable. Every key that comes from the core is charged to the [`LookupBudget`].
 
 mod allowances;
 mod budget;
 mod cooldown;
+mod dealer;
 mod evaluator;
 mod recent;
+mod threshold;
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 
+use futures::{FutureExt, future};
 use strum::{IntoStaticStr, VariantNames};
 use tessera_clinical::Day;
 use tessera_consensus::raft::admission::CLOCK_SKEW_MS_MAX;
 use tessera_consensus::{NodeId, UnixMillis, kernel};
-use tessera_federation::blind::{BlindError, Blinding, IdentifierKey, KeyAsk, asks, blind};
+use tessera_federation::blind::{BlindError, Chain, IdentifierKey, KeyAsk, asks, blind};
+use tessera_federation::machine::{self, index_keys};
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, OprfSuite};
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
@@ -27,6 +31,7 @@ pub(crate) use allowances::Allowances;
 pub use allowances::{ExtraAllowance, LookupAllowances};
 pub use budget::{BudgetUsage, LookupBudget, PoolUsage};
 use cooldown::{Cooldown, Cooldowns};
+pub use dealer::KeyDealer;
 pub use evaluator::KeyEvaluator;
 use recent::RecentKeys;
 pub use tessera_federation::blind::Priority;
@@ -46,7 +51,7 @@ const LIVE_DAYS: i32 = 7;
 pub enum KeyError {
     #[error("a regulator's node only collects statistics and cannot look up patients")]
     Observer,
-    #[error("cannot look up a patient whose key is not cached: no core node answered: {last}")]
+    #[error("cannot look up a patient whose key is not cached: too few core nodes answered: {last}")]
     CoreUnreachable { last: String },
     /// `retry_in_ms` is set if the core refused, and not this node's own count. `allowed` is then one core node's share.
     #[error("cannot look up a patient whose key is not cached: the lookup budget of {allowed} keys a day is used up")]
@@ -55,6 +60,12 @@ pub enum KeyError {
     BackfillPaused { allowed: u64, resets_at: UnixMillis },
     #[error(transparent)]
     Blinding(#[from] BlindError),
+}
+
+impl KeyError {
+    fn not_generated() -> Self {
+        Self::CoreUnreachable { last: "the core has not generated the index key yet".to_owned() }
+    }
 }
 
 /// Whether keys that come from the core are stored.
@@ -76,6 +87,8 @@ pub struct PatientKeys {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) budget: Arc<LookupBudget>,
     pub(crate) cooldowns: Mutex<Cooldowns>,
+    /// A core node counts protected years separately.
+    pub(crate) share_cooldowns: Mutex<Cooldowns>,
     pub(crate) recent: Mutex<RecentKeys>,
 }
 
@@ -83,6 +96,28 @@ pub struct PatientKeys {
 enum NoKeys {
     OverBudget(Cooldown),
     Failed(String),
+}
+
+impl NoKeys {
+    fn out_of_step() -> Self {
+        Self::Failed("its index keys differ from the others; retry when it has caught up".to_owned())
+    }
+}
+
+/// Why the nodes that were asked so far supplied no keys.
+#[derive(Default)]
+struct Failures {
+    last: Option<String>,
+    exhausted: Option<Cooldown>,
+}
+
+impl Failures {
+    fn add(&mut self, ledger: &Ledger, node: &NodeId, why: NoKeys) {
+        match why {
+            NoKeys::OverBudget(cooldown) => self.exhausted = self.exhausted.or(Some(cooldown)),
+            NoKeys::Failed(why) => self.last = Some(format!("{}: {why}", ledger.node_name(node))),
+        }
+    }
 }
 
 fn cache_name(identifier: &Identifier, year: u16) -> Vec<u8> {
@@ -150,18 +185,40 @@ impl PatientKeys {
 
     /// The key to write a record under: this year's, or else the newest cached one. Readers look under all years.
     pub async fn for_writing_as(&self, identifier: &Identifier, priority: Priority) -> Result<IdentifierKey> {
-        let year = self.this_year();
+        let protected_from = index_keys::protected_from(self.ledger.state())?;
+        let year = self.year_for_writing(protected_from)?;
         let error = match self.of_years(identifier, year..=year, Caching::Store, priority).await {
             Ok(keys) => return keys.into_iter().next().ok_or_else(|| SiteError::inconsistent("no key for this year")),
             Err(paused @ SiteError::Keys(KeyError::BackfillPaused { .. })) => return Err(paused),
             Err(error) => error,
         };
-        for year in (self.ledger.domain().founding_year..year).rev() {
-            if let Some(key) = self.cached(identifier, year)? {
+        for earlier in (self.ledger.domain().founding_year..year).rev() {
+            let Some(key) = self.cached(identifier, earlier)? else { continue };
+            // Only a denial may fall back from a protected key, and only to one that already reveals the patient.
+            let is_weaker = protected_from.is_some_and(|first| earlier < first && first <= year);
+            if !is_weaker || (priority == Priority::Urgent && self.has_records(&key)?) {
                 return Ok(key);
             }
         }
         Err(error)
+    }
+
+    fn has_records(&self, key: &IdentifierKey) -> Result<bool> {
+        Ok(machine::presence(self.ledger.state(), &key.tag(Chain::Presence, 0))?.is_some())
+    }
+
+    /// The newest year that has begun and whose key is certain.
+    fn year_for_writing(&self, protected_from: Option<u16>) -> Result<u16> {
+        let mut year = self.this_year();
+        let Some(first) = protected_from else {
+            // A node without news from this year cannot know whether the core has replaced its founding key.
+            let known = year_of(self.ledger.known_until()?.plus_ms(CLOCK_SKEW_MS_MAX));
+            return Ok(year.min(known.max(self.ledger.domain().founding_year)));
+        };
+        while year > first && index_keys::sharing(self.ledger.state(), year)?.is_none() {
+            year -= 1;
+        }
+        Ok(year)
     }
 
     pub fn cached(&self, identifier: &Identifier, year: u16) -> Result<Option<IdentifierKey>> {
@@ -206,60 +263,83 @@ impl PatientKeys {
     }
 
     /// Obtains keys from the core within the budget. A request that fails costs nothing.
-    async fn request(&self, wanted: Vec<KeyAsk>, priority: Priority) -> Result<Vec<IdentifierKey>> {
+    async fn request(&self, mut wanted: Vec<KeyAsk>, priority: Priority) -> Result<Vec<IdentifierKey>> {
+        let sharings = self.sharings_for(&mut wanted)?;
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
         let years: Vec<u16> = wanted.iter().map(|ask| ask.year).collect();
         let pool = self.budget.charge(&years, priority)?;
-        let keys = self.ask_core(wanted, priority).await;
+        let (protected, exposed): (Vec<KeyAsk>, Vec<KeyAsk>) =
+            wanted.into_iter().partition(|ask| sharings.contains_key(&ask.year));
+        // Boxed, because every workflow that needs a key contains this future.
+        let (old, new) =
+            (self.ask_core(exposed, priority).boxed(), self.ask_holders(protected, &sharings, priority).boxed());
+        let keys = future::try_join(old, new).await;
         if let Some(pool) = pool.filter(|_| keys.is_err()) {
             self.budget.refund(&years, pool);
         }
-        keys
+        keys.map(|(old, new)| old.into_iter().chain(new).collect())
     }
 
-    /// Asks one key holder after another, this node first, until an answer's proof verifies. A node that lies or refuses
-    /// only costs time. Urgent work also asks those that have refused recently.
+    /// Asks one holder of the founding's keys after another, this node first, until an answer's proof verifies. A node
+    /// that lies or refuses only costs time.
     async fn ask_core(&self, wanted: Vec<KeyAsk>, priority: Priority) -> Result<Vec<IdentifierKey>> {
-        let (request, blinding) = blind(wanted, &mut self.runtime.rng()).map_err(KeyError::from)?;
-        let own = self.evaluator.has_keys().then(|| self.ledger.node());
-        let (mut last, mut exhausted) = ("no core node is known".to_owned(), None);
-        for node in own.into_iter().chain(self.evaluator.other_key_holders()?) {
-            let cooldown = lock(&self.cooldowns).active(&node, self.runtime.monotonic().0);
-            let answer = match cooldown.filter(|_| priority != Priority::Urgent) {
-                Some(cooldown) => Err(NoKeys::OverBudget(cooldown)),
-                None => self.request_from(node, &request, &blinding).await,
-            };
-            match answer {
-                Ok(keys) => return Ok(keys),
-                Err(NoKeys::OverBudget(cooldown)) => exhausted = exhausted.or(Some(cooldown)),
-                Err(NoKeys::Failed(why)) => last = format!("{}: {why}", self.ledger.node_name(&node)),
-            }
+        if wanted.is_empty() {
+            return Ok(Vec::new());
         }
-        let refused = |cooldown: Cooldown| self.budget.refused(priority, cooldown.error(self.runtime.monotonic().0));
-        Err(exhausted.map_or(KeyError::CoreUnreachable { last }, refused).into())
+        let (request, blinding) = blind(wanted, &mut self.runtime.rng()).map_err(KeyError::from)?;
+        let (own, mut failures) = (self.evaluator.has_keys().then(|| self.ledger.node()), Failures::default());
+        for node in own.into_iter().chain(self.evaluator.other_key_holders()?) {
+            let why = match self.request_from(node, &request, priority, &self.cooldowns).await {
+                Ok(BlindAnswer::Evaluated(reply)) => match blinding.finalize(&reply, self.ledger.domain()) {
+                    Ok(keys) => return Ok(keys),
+                    Err(error) => self.accuse(node, &error),
+                },
+                Ok(_) => NoKeys::out_of_step(),
+                Err(why) => why,
+            };
+            failures.add(&self.ledger, &node, why);
+        }
+        Err(self.error_of(failures, priority))
     }
 
+    /// One node's evaluation. Only urgent work asks a node that has refused recently.
     async fn request_from(
         &self,
         node: NodeId,
         request: &BlindRequest,
-        blinding: &Blinding,
-    ) -> Result<Vec<IdentifierKey>, NoKeys> {
+        priority: Priority,
+        cooldowns: &Mutex<Cooldowns>,
+    ) -> Result<BlindAnswer, NoKeys> {
         let now_ms = self.runtime.monotonic().0;
+        let cooldown = lock(cooldowns).active(&node, now_ms);
+        if let Some(cooldown) = cooldown.filter(|_| priority != Priority::Urgent) {
+            return Err(NoKeys::OverBudget(cooldown));
+        }
         let answer = match node == self.ledger.node() {
             true => self.evaluator.evaluate(node, request).await.map_err(|error| error.to_string()),
             false => self.peers.evaluate(node, request.clone()).await.map_err(|error| error.to_string()),
         };
         match answer.map_err(NoKeys::Failed)? {
-            BlindAnswer::Evaluated(reply) => blinding.finalize(&reply, self.ledger.domain()).map_err(|error| {
-                self.peers.report_fault(node, &format_args!("invalid blind evaluation: {error}"));
-                NoKeys::Failed(error.to_string())
-            }),
             BlindAnswer::Refused(BlindRefusal::OverBudget { allowed, resets_at, .. }) => {
                 let resets_in_ms = resets_at.since(self.clock.now());
-                Err(NoKeys::OverBudget(lock(&self.cooldowns).start(node, now_ms, allowed, resets_at, resets_in_ms)))
+                Err(NoKeys::OverBudget(lock(cooldowns).start(node, now_ms, allowed, resets_at, resets_in_ms)))
             }
             BlindAnswer::Refused(refusal) => Err(NoKeys::Failed(format!("the core refused the lookup: {refusal:?}"))),
+            evaluated => Ok(evaluated),
         }
+    }
+
+    fn accuse(&self, node: NodeId, error: &BlindError) -> NoKeys {
+        self.peers.report_fault(node, &format_args!("invalid blind evaluation: {error}"));
+        NoKeys::Failed(error.to_string())
+    }
+
+    fn error_of(&self, Failures { last, exhausted }: Failures, priority: Priority) -> SiteError {
+        let last = last.unwrap_or_else(|| "no core node is known".to_owned());
+        let refused = |cooldown: Cooldown| self.budget.refused(priority, cooldown.error(self.runtime.monotonic().0));
+        exhausted.map_or(KeyError::CoreUnreachable { last }, refused).into()
     }
 
     fn cache(&self, identifier: &Identifier, keys: &[IdentifierKey]) -> Result<()> {

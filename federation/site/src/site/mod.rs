@@ -47,6 +47,7 @@ use crate::features::retention::Retention;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
 use crate::features::transfers::Queue;
+use crate::patient_keys::KeyDealer;
 use crate::ports::{Images, Peers, Runtime, Transfers};
 use crate::store::Store;
 use crate::submission::{OutcomeHandler, Submitter};
@@ -166,6 +167,7 @@ impl Site {
             identity.links.clone(),
             consent.recorder.clone(),
             quality.assessor.clone(),
+            base.dealer.clone(),
         ];
         handlers.extend(setup.outcome_handler);
         let submitter = Arc::new(Submitter::new(
@@ -225,6 +227,7 @@ impl Site {
             supervisor.spawn("activity", &self.activity, Activity::run);
         } else {
             supervisor.spawn("registrar", &self.registration.registrar, Registrar::run);
+            supervisor.spawn("key sharing", &self.base.dealer, KeyDealer::run);
             supervisor.spawn("sensitivity scan", &self.access.sensitivity, Sensitivity::run_scan);
             supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);

@@ -20,7 +20,7 @@ use crate::features::registration::{Erasure, Registrar, Registrations, RestoreCh
 use crate::features::results::ResultQueue;
 use crate::features::sensitivity::Classifier;
 use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
-use crate::patient_keys::{Allowances, KeyEvaluator, LookupBudget, PatientKeys};
+use crate::patient_keys::{Allowances, KeyDealer, KeyEvaluator, LookupBudget, PatientKeys};
 use crate::store::Store;
 use crate::submission::Commands;
 use crate::{Result, SiteConfig};
@@ -36,6 +36,7 @@ pub struct Base {
     pub pruned: Arc<PrunedEntries>,
     pub commands: Arc<Commands>,
     pub evaluator: Arc<KeyEvaluator>,
+    pub dealer: Arc<KeyDealer>,
     pub keys: Arc<PatientKeys>,
     pub budget: Arc<LookupBudget>,
     pub documents: Arc<Documents>,
@@ -90,6 +91,7 @@ impl Base {
             runtime: ports.runtime.clone(),
             budget: budget.clone(),
             cooldowns: Default::default(),
+            share_cooldowns: Default::default(),
             recent: Default::default(),
         });
         let policy = Arc::new(Policy {
@@ -104,6 +106,7 @@ impl Base {
             cached_rules: Default::default(),
         });
         Ok(Self {
+            dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
             cases: Arc::new(Cases::new(config.clone(), store.clone(), clock.clone())),
             assignments: Arc::new(Assignments {

@@ -198,6 +198,8 @@ pub enum Prefix {
     HeldReadings = 175,
     /// Node: what this core node has evaluated for it today, by year.
     KeysEvaluated = 110,
+    /// The same for the years whose key is shared.
+    SharesEvaluated = 44,
     /// What this node has used of its lookup budget today.
     KeysSpent = 111,
     /// The first audit record that has not been exported.
@@ -337,6 +339,7 @@ impl Prefix {
         match self {
             Self::PatientKeys
             | Self::KeysEvaluated
+            | Self::SharesEvaluated
             | Self::RestrictionLedger
             | Self::KeysSpent
             | Self::Registrations

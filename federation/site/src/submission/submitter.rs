@@ -13,7 +13,7 @@ use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{Lane, LedgerSize};
 use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Answer, Settled};
-use tessera_federation::wire::v3::kind_name;
+use tessera_federation::wire::v3::{INDEX_KEY_KINDS, kind_name};
 
 use super::pacing::{Pacing, Refused, Starved, limit_bytes};
 use super::{CommandContext, Commands, OutcomeHandler};
@@ -196,7 +196,9 @@ impl Submitter {
     /// Reports one outcome to the services.
     pub fn report(&self, settled: &Settled) -> Result<()> {
         self.commands.release_slots(settled);
-        if let Err(rejection) = settled.outcome {
+        // A round of key sharing normally ends before its slowest node has answered.
+        let is_late = INDEX_KEY_KINDS.contains(&settled.kind) && settled.outcome == Err(rejections::ENDED_BEFORE);
+        if let (Err(rejection), false) = (settled.outcome, is_late) {
             let (kind, why) = (kind_name(settled.kind).unwrap_or("kernel"), rejections::sentence(rejection));
             tracing::warn!(kind, index = settled.index.0, why, "the ledger rejected a command of this node");
         }

@@ -22,6 +22,7 @@ mod feeds;
 mod films;
 mod harness;
 mod history;
+mod index_keys;
 mod indexes;
 mod issuer_scoping;
 mod launches;

@@ -55,6 +55,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | PromptAttributions | ClinicianCounts | Departments
         | RowVersions | RowVersionRing
         | QueuedMessages | MessageBodies | ReceivedMessages | ConsultationCounts | KeysEvaluated | KeysSpent
+        | SharesEvaluated
         | AuditExport | Commitments | CommitmentObjects | Devices | Hl7Receipts | Hl7ReceiptRing | Hl7Kept
         | Hl7KeptMessages | VisitEvents | OrderPlacings | SitePhones => &[],
     }

@@ -9,7 +9,7 @@ use tessera_consensus::wire::v1::{Genesis, JoinCommand, NodeKeys, Role, SignedJo
 use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::blind::{SealingKey, YearSeeds, found_oprf};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, DomainGenesis, OprfBudget, RECORDS_KEPT_MS};
+use tessera_federation::wire::v1::{self, DomainGenesis, OprfBudget, OprfParameters, RECORDS_KEPT_MS};
 
 use super::executor::START;
 use crate::clock::year_of;
@@ -56,11 +56,14 @@ impl Credentials {
     }
 }
 
-pub(super) fn genesis(founders: &[Credentials], rng: &mut ChaCha20Rng) -> Genesis {
+pub(super) fn genesis(founders: &[Credentials], has_keys: bool, rng: &mut ChaCha20Rng) -> Genesis {
     let core = founders.iter().filter(|founder| founder.join.join.role == Role::Core);
     let core: Vec<_> = core.map(|founder| (founder.node, founder.sealing.public())).collect();
     let (founding_year, seeds) = (year_of(START), YearSeeds::draw(rng));
-    let (oprf, oprf_shares) = found_oprf(founding_year, &seeds, OprfBudget::default(), &core, rng).expect("valid keys");
+    let (oprf, oprf_shares) = match has_keys {
+        true => found_oprf(founding_year, &seeds, OprfBudget::default(), &core, rng).expect("valid keys"),
+        false => (OprfParameters::shared(OprfBudget::default()), Vec::new()),
+    };
     let domain = DomainGenesis {
         version: v1::VERSION,
         oprf,

@@ -102,13 +102,22 @@ impl World {
 
     /// Node A represents these sites, which may include another node's.
     pub fn with_sites_at_a(sites: &[&str]) -> Self {
+        Self::found(sites, true)
+    }
+
+    /// The genesis has no index keys, and the core has yet to generate them.
+    pub fn without_keys() -> Self {
+        Self::found(&["hospital-a"], false)
+    }
+
+    fn found(sites: &[&str], has_keys: bool) -> Self {
         let (executor, network) = (Executor::default(), Arc::<Network>::default());
         let mut rng = executor.runtime().rng();
         let founders = FOUNDERS.map(|(name, role)| {
             let own = [name];
             Credentials::generate(name, role, if name == FOUNDERS[A].0 { sites } else { &own }, &mut rng)
         });
-        let genesis = founding::genesis(&founders, &mut rng);
+        let genesis = founding::genesis(&founders, has_keys, &mut rng);
         let hosts = founders.map(|founder| Host::new(founder, genesis.clone(), executor.runtime(), network.clone()));
         let world = Self { nodes: hosts.into_iter().map(Node::open).collect(), executor, network, has_workers: false };
         world.commit();
@@ -188,12 +197,13 @@ impl World {
     pub fn certificate(&self, time: UnixMillis) -> Certificate {
         let replica = self[A].replica();
         let checkpoint = replica.checkpoint().expect("a checkpoint");
-        let signatures = [A, B, C].map(|signer| {
+        let core = replica.core().expect("a core");
+        let signatures = (A..=CLINIC).filter(|node| core.member(&self[*node].id()).is_some()).map(|signer| {
             let name = FOUNDERS[signer].0.parse().expect("a signer's name");
             cosign(&checkpoint, &name, &self[signer].host.credentials.checkpoint, time.seconds())
         });
-        let signed = SignedCheckpoint::new(checkpoint, signatures.to_vec()).expect("a note");
-        signed.verify(&replica.core().expect("a core"), replica.federation()).expect("a certificate")
+        let signed = SignedCheckpoint::new(checkpoint, signatures.collect()).expect("a note");
+        signed.verify(&core, replica.federation()).expect("a certificate")
     }
 
     /// Commits for as long as an operation waits.

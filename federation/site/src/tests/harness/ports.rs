@@ -31,6 +31,8 @@ pub struct Network {
     pub(super) submitted: Mutex<Vec<Submission>>,
     /// Nodes that no other site reaches.
     pub cut_off: Mutex<BTreeSet<NodeId>>,
+    /// Nodes that answer no blinded lookup.
+    pub not_evaluating: Mutex<BTreeSet<NodeId>>,
     /// Nodes that refuse the topics which release 0.2 lacks, as it does.
     pub old_release: Mutex<BTreeSet<NodeId>>,
     /// The next transfer stops after its first object, and ends with what arrives here; `None` lets it complete.
@@ -93,6 +95,9 @@ impl Peers for TestPeers {
 
     fn evaluate(&self, node: NodeId, request: BlindRequest) -> PeerReply<'_, BlindAnswer> {
         assert!(!self.network.evaluation_panics.swap(false, Ordering::SeqCst), "injected panic");
+        if lock(&self.network.not_evaluating).contains(&node) {
+            return Box::pin(future::ready(Err(PeerError("unreachable".into()))));
+        }
         Box::pin(async move {
             let site = self.network.reach(node)?;
             site.base.evaluator.evaluate(self.node, &request).await.map_err(peer_error)
