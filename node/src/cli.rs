@@ -248,6 +248,8 @@ pub enum Command {
     Allowance(Allowance),
     /// Propose or approve activating the next protocol version
     Protocol(Protocol),
+    /// Propose or approve that no single node holds the index keys of future years
+    ProtectIndex(Dir),
     /// Propose or approve adding a node to the core, or making it a voter again
     Promote(Promote),
     /// Propose or approve removing a node from the core; it remains a member

@@ -73,6 +73,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Protocol(cli::Protocol { dir, version }) => {
             membership::change(&dir, MembershipCall::Protocol { version }).await
         }
+        Command::ProtectIndex(dir) => membership::protect_index(&dir).await,
         Command::RotateKeys(dir) => membership::rotate_keys(&dir).await,
         Command::Promote(Promote { dir, node, instead_of }) => {
             membership::change(&dir, MembershipCall::Promote { node, instead_of }).await
@@ -188,6 +189,7 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     status.off_site.iter().for_each(|it| say!("off-site    {}", off_site::summary(it)));
     status.harvests.iter().for_each(|it| say!("harvest     {}", harvest::summary(it)));
     status.lookup_budget.iter().for_each(|budget| say!("budget      {}", allowance::budget_text(budget)));
+    status.index_keys.iter().for_each(|keys| say!("index keys  {}", keys.summary()));
     for peer in &status.peers {
         let state = if peer.connected { "connected" } else { "not connected" };
         let sites: Vec<String> =

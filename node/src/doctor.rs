@@ -6,6 +6,7 @@
 //! Not here: what the running node notices by itself, which `status` says and this repeats.
 
 mod hl7;
+mod index_keys;
 mod portal;
 mod setup;
 
@@ -122,6 +123,7 @@ async fn examine(home: &Home) -> Vec<Check> {
     let others = match status {
         Some(Ok(status)) => {
             checks.push(found("node", Finding::Good, "running and responding"));
+            checks.extend(index_keys::checks(&status));
             checks.extend(status.relays.into_iter().map(relay));
             checks.extend(status.warnings.into_iter().map(|warning| found("node", Finding::Attention, warning)));
             status.peers.into_iter().filter(|peer| peer.name != own.join.name).collect()

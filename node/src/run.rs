@@ -198,6 +198,7 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
+    supervisor.spawn("backup report", member, tessera_member::index_keys::report_backups);
     supervisor.spawn("eviction", member, tessera_member::tiers::run);
     supervisor.spawn("cold prefetch", archive, tessera_archive::cold::run_prefetches);
     supervisor.spawn("off-site copy", member, tessera_member::off_site::run);

@@ -183,8 +183,21 @@ fn from_35aa1ad(mut federation: Federation, current: &Path) {
     activate_protocol_3(&federation, CHEST_CTS[0]);
     federation.nodes[REGULATOR].await_status("the old regulator to stop", |status| warns(status, "upgrade it"));
     federation.nodes[REGULATOR].replace_program(current);
+    protect_index(&federation);
     exchange(&federation, 30, A, D);
     assert_same_state(&federation);
+}
+
+fn protect_index(federation: &Federation) {
+    let (a, d) = (&federation.nodes[A], &federation.nodes[D]);
+    d.run(&["status"]).success().says("all years are exposed");
+    a.run(&["protect-index"]).success().says("1 more of the core");
+    assert_eq!(entries_of(&federation.settle()[D], "key dealing"), 0);
+    federation.nodes[B].run(&["protect-index"]).success().says("done");
+    d.await_status("three confirmed shares", |status| status["index_keys"]["sharings"][0]["holders"][2].is_object());
+    d.run(&["status"]).success().says("protected from");
+    assert!(d.history(CT_PATIENT).iter().any(|study| study["study_uid"] == CHEST_CTS[1]));
+    println!("the core has generated next year's index key, and the release's records are still found");
 }
 
 /// Hospital A is upgraded, and B, which refuses recalls, is not.

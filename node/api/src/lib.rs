@@ -18,6 +18,7 @@ pub mod harvest;
 pub mod history;
 pub mod hl7;
 pub mod identity;
+pub mod index_keys;
 pub mod intake;
 pub mod laboratory;
 pub mod ledger;

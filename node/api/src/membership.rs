@@ -62,6 +62,8 @@ pub enum MembershipCall {
     Protocol {
         version: u32,
     },
+    /// Hold the index keys of future years in shares.
+    ProtectIndex,
     /// Into the core, in the place of another where one is named.
     Promote {
         node: String,

@@ -61,6 +61,9 @@ pub struct StatusDone {
     /// Absent on a node on its own, and on an observer.
     #[serde(default)]
     pub lookup_budget: Option<LookupBudgetShown>,
+    /// Absent on a node on its own.
+    #[serde(default)]
+    pub index_keys: Option<crate::index_keys::IndexKeys>,
     #[serde(default)]
     pub harvests: Vec<crate::harvest::Harvest>,
     /// Entries of the ledger by kind.

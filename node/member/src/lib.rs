@@ -4,6 +4,7 @@ pub mod arguments;
 pub mod backup;
 pub mod databases;
 pub mod founding;
+pub mod index_keys;
 mod member;
 pub mod moving;
 pub mod off_site;

@@ -46,7 +46,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
             "partner",
         ],
     ),
-    ("Core and ledger", &["promote", "demote", "protocol", "recovery", "export", "verify"]),
+    ("Core and ledger", &["promote", "demote", "protocol", "protect-index", "recovery", "export", "verify"]),
     ("Tools", &["install-web", "completions", "phantom", "bench"]),
 ];
 

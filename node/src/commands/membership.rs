@@ -37,6 +37,13 @@ pub async fn rotate_keys(dir: &cli::Dir) -> anyhow::Result<()> {
     Ok(())
 }
 
+pub async fn protect_index(dir: &cli::Dir) -> anyhow::Result<()> {
+    change(dir, MembershipCall::ProtectIndex).await?;
+    say!("Protection begins with a new year. Earlier years stay exposed, and `tessera status` names them.");
+    say!("From then on a new patient needs at least two core nodes. Back each of them up: `tessera doctor` checks it.");
+    Ok(())
+}
+
 fn show(proposal: &ProposalShown) {
     say!("{}  {}", proposal.id, proposal.what);
     say!("    approved by {}; waiting for {}", proposal.approved_by.join(", "), proposal.waits_for.join(" and "));

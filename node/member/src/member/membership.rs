@@ -206,6 +206,7 @@ impl Member {
                 );
                 Change::Protocol(*version)
             }
+            MembershipCall::ProtectIndex => Change::ShareKeys,
             MembershipCall::Promote { node, instead_of } => {
                 self.next_core(Some(self.node_named(node)?), instead_of.as_deref(), open.clone())?
             }

@@ -91,6 +91,7 @@ impl Node {
             relays: self.member.relays_shown()?,
             carried: self.member.carried_shown(),
             lookup_budget: self.operations.lookup_budget()?,
+            index_keys: tessera_member::index_keys::status(&self.member)?,
             harvests: self.harvests.list()?,
             entries: self.member.entries_by_kind()?,
             warnings: warnings.sentences,
