@@ -15,7 +15,7 @@ use tessera_federation::ContractId;
 use tessera_federation::blind::oprf::Evaluator;
 use tessera_federation::blind::{IdentifierKey, KeyAsk, OprfKeys, SealingKey, YearSeeds, blind, found_oprf};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{ContractPublic, DomainGenesis, OprfBudget, RECORDS_KEPT_MS};
+use tessera_federation::wire::v1::{ContractPublic, DomainGenesis, OprfBudget, OprfParameters, RECORDS_KEPT_MS};
 use tessera_policy::{Identifier, Issuer, Purpose};
 
 use crate::network::Host;
@@ -113,10 +113,14 @@ impl Founding {
         Self { identities, newcomers, genesis, domain, size, evaluator: keys, patients }
     }
 
-    /// The same with the [`regulator`] among the founders.
+    /// The same with the [`regulator`] among the founders, and without index keys if the script shares them.
     pub(crate) fn with_regulator(plan: &Plan) -> Self {
         let mut founding = Self::new(plan);
         founding.genesis.joins.push(regulator(plan).0.join);
+        if plan.script.shared_keys.is_some() {
+            (founding.domain.oprf, founding.domain.oprf_shares) = (OprfParameters::shared(BUDGET), Vec::new());
+            founding.genesis.domain = founding.domain.to_bytes();
+        }
         founding
     }
 

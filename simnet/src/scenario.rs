@@ -101,6 +101,16 @@ struct File {
     steps: Vec<Step>,
     /// Every hospital writes a command at this interval, for as long as `over` says.
     pulse: Option<Span>,
+    #[serde(rename = "shared-keys")]
+    shared_keys: Option<SharedKeys>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct SharedKeys {
+    bad_dealer: Option<Named>,
+    #[serde(default)]
+    crashes: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -426,7 +436,10 @@ impl File {
             Ok(script::Step { at_ms: it.at.0, when: it.when, host, person: it.person, action: it.action, to })
         };
         let pulse = self.pulse.map(|every| Pulse { every_ms: every.0.max(1), until_ms: self.over.0 });
-        Ok(Script { steps: self.steps.iter().map(step).collect::<Result<_, _>>()?, pulse })
+        let bad_dealer = self.shared_keys.as_ref().and_then(|it| it.bad_dealer.as_ref());
+        let bad_dealer = bad_dealer.map(|named| self.host(named)).transpose()?;
+        let shared_keys = self.shared_keys.as_ref().map(|it| script::SharedKeys { bad_dealer, crashes: it.crashes });
+        Ok(Script { steps: self.steps.iter().map(step).collect::<Result<_, _>>()?, pulse, shared_keys })
     }
 
     fn own_lines(&self) -> Result<BTreeMap<Host, Line>, ScenarioError> {

@@ -96,10 +96,19 @@ pub struct Pulse {
     pub until_ms: u64,
 }
 
+/// The genesis has no index keys, and the core generates them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SharedKeys {
+    pub bad_dealer: Option<Host>,
+    /// A core node loses power at each step of the generation and of the first resharing.
+    pub crashes: bool,
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Script {
     pub steps: Vec<Step>,
     pub pulse: Option<Pulse>,
+    pub shared_keys: Option<SharedKeys>,
 }
 
 #[derive(Clone, Copy)]

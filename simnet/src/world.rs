@@ -32,6 +32,7 @@ use crate::truth::Truth;
 
 mod changing;
 mod conclusion;
+mod key_steps;
 mod membership;
 mod operators;
 mod situations;
@@ -114,6 +115,7 @@ enum Act {
         lasts_ms: u64,
         name: &'static str,
     },
+    CrashAtKeyStep(usize),
     End(Repair),
 }
 
@@ -294,6 +296,9 @@ impl World {
             self.people.agree_on(self.founding.contract(number, parties, *stale_ms), parties.clone());
         }
         self.plan.journeys.iter().for_each(|journey| self.people.send_off(journey.clone()));
+        if self.plan.script.shared_keys.is_some_and(|it| it.crashes) {
+            self.agenda.put_in(0, Act::CrashAtKeyStep(0));
+        }
         let mut calm = true;
         while let Some(((at_us, _), act)) = self.agenda.acts.pop_first() {
             self.sleep_until(at_us).await;
@@ -396,6 +401,7 @@ impl World {
                 }
                 self.cut_power(victim, lasts_ms, name);
             }
+            Act::CrashAtKeyStep(step) => self.crash_at_key_step(step),
             Act::End(repair) => self.repair(repair).await,
         }
     }

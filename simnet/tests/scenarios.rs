@@ -18,7 +18,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const SEED: u64 = 1;
 const REGRESSION_SEEDS_MAX: u64 = 12;
 /// The library must have these at least, by what they are about.
-const NAMES: [&str; 34] = [
+const NAMES: [&str; 36] = [
     "address-translation",
     "bridge-partition",
     "changed-core",
@@ -46,6 +46,8 @@ const NAMES: [&str; 34] = [
     "restored-consultations",
     "revocation-race",
     "satellite",
+    "shared-keys-bad-dealer",
+    "shared-keys-changed-core",
     "shared-node",
     "slow-leader",
     "stolen-keys",

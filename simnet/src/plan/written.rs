@@ -314,7 +314,8 @@ impl Plan {
             lasts_ms: 10_000,
             fault: Fault::Bridge { between: [holder, host].map(Who::Host) },
         };
-        let script = Script { steps: episodes::wrong_merge(hosts, seed.is_multiple_of(2), 20_000), pulse: None };
+        let script =
+            Script { steps: episodes::wrong_merge(hosts, seed.is_multiple_of(2), 20_000), ..Script::default() };
         let (size, faults) = (Size { core: 1, members: 3 }, vec![cut(one), cut(other)]);
         Self { size, commands: 0, faults, script, ..Self::first_page(seed) }
     }

@@ -66,6 +66,9 @@ impl OutcomeCheck {
 
 impl OutcomeHandler for OutcomeCheck {
     fn on_outcome(&self, context: &CommandContext, settled: &Settled) -> Result<()> {
+        if let Some(site) = self.site.get().and_then(Weak::upgrade) {
+            self.witness.learn_keys(&site.base.ledger);
+        }
         self.world.oracle.settled(self.host, settled.index);
         match (settled.outcome, context) {
             (Ok(()), CommandContext::Study { study, .. }) => self.check_key(study)?,
@@ -128,6 +131,7 @@ impl Services {
             let left = [
                 ("unassessed studies", self.unassessed()?),
                 ("changed acceptances without an alert", self.unalerted()?),
+                ("index keys to share", self.unshared_keys()?),
                 ("open consultations", self.unreported()),
                 ("undelivered messages", self.undelivered()?),
                 ("regulator still counting", self.regulator.iter().filter(|it| it.is_counting()).count()),
@@ -183,6 +187,7 @@ impl Services {
             self.breach(Promise::NothingLost, "reports studies lost in a restore, and was never restored".into());
         }
         self.check_promises()?;
+        self.check_sharing()?;
         self.check_policy()?;
         self.check_orders()?;
         self.check_reviews()?;

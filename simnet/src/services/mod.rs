@@ -11,6 +11,7 @@
 //! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
 //! - `steps`, `merges`, `merge_checks`: the plan's script, its wrong merges, and that no access outlasts their undoing
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
+//! - `index_keys`: a dealer that cheats, and that resharing keeps the key
 //! - `restores`: what must outlast a restore from backup
 //! - `regulator`: an observer that counts what hospitals seal to it
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
@@ -31,6 +32,7 @@ mod devices;
 mod fetch;
 mod films;
 mod harvest;
+mod index_keys;
 mod merge_checks;
 mod merges;
 mod operator;
@@ -286,6 +288,9 @@ impl Services {
         self.site.ledger_advanced();
         self.consultations().writer.notices.enable();
         self.check_pending_transfers();
+        if self.script().shared_keys.is_some_and(|it| it.bad_dealer == Some(self.host)) {
+            self.spawn(Self::deal_badly);
+        }
         self.site.start();
         self.start_harvest();
         self.spawn(Self::confirm_restore);

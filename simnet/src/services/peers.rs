@@ -17,7 +17,7 @@ use tessera_federation::blind::oprf::Evaluator;
 use tessera_federation::blind::{Allowance, OprfKeys, YearSeeds, found_oprf};
 use tessera_federation::outbox::{Settled, SubmitOutcome};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, HpkeSealed};
+use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, EvaluatedYear, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::Site;
 use tessera_site::features::consultation::wire::{Body, CaseMessage, Event};
@@ -135,6 +135,9 @@ impl SimulatedPeers {
     }
 
     fn observe_sent(&self, submissions: &[Submission]) {
+        if let Some(site) = self.site.get().and_then(Weak::upgrade) {
+            self.witness.learn_keys(&site.base.ledger);
+        }
         for submission in submissions {
             self.world.oracle.sent(self.host, &submission.command);
             self.witness.observe_command(submission);
@@ -282,26 +285,35 @@ impl Services {
         });
     }
 
+    /// Checks the budget for a key that takes so many answers. A lying node then forges the evaluation.
+    fn observe_evaluation(&self, from: Host, request: &BlindRequest, answers: u64, evaluated: &mut EvaluatedYear) {
+        // During a handover, either core's share may have applied.
+        let ledger = &self.site.base.ledger;
+        let signers = ledger.replica().core().map_or(1, |core| core.members().len());
+        let core = kernel::core(ledger.state()).map_or(1, |next| next.seats.len()).min(signers);
+        let share = Allowance::standard(self.world.founding.domain.oprf.budget, u64::MAX).share(core);
+        self.world.oracle.evaluated_within(self.host, from, request.elements() as u64, share * answers);
+        if self.health.forges() {
+            self.note("lie: evaluation");
+            evaluated.elements[0] = request.years[0].elements[0];
+        }
+    }
+
     /// Has the site answer another node's blinded lookup.
     pub fn evaluate(self: &Arc<Self>, from: Host, number: u64, request: BlindRequest) {
         self.spawn(|this| async move {
-            let Surroundings { founding, network, journal, oracle, .. } = &*this.world;
+            let Surroundings { founding, network, journal, .. } = &*this.world;
             if this.site.base.ledger.certified_at().is_none() {
                 this.note("lookup at a core node without a certificate");
             }
             let mut answer = this.site.base.evaluator.evaluate(founding.identity(from).node, &request).await;
             match &mut answer {
                 Ok(BlindAnswer::Evaluated(reply)) => {
-                    // During a handover, either core's share may have applied.
-                    let ledger = &this.site.base.ledger;
-                    let signers = ledger.replica().core().map_or(1, |core| core.members().len());
-                    let core = kernel::core(ledger.state()).map_or(1, |next| next.seats.len()).min(signers);
-                    let share = Allowance::standard(founding.domain.oprf.budget, u64::MAX).share(core);
-                    oracle.evaluated_within(this.host, from, request.elements() as u64, share);
-                    if this.health.forges() {
-                        journal.event("lie: evaluation", &[&this.host.bytes()]);
-                        reply.years[0].elements[0] = request.years[0].elements[0];
-                    }
+                    this.observe_evaluation(from, &request, 1, &mut reply.years[0]);
+                }
+                Ok(BlindAnswer::Partial(years)) => {
+                    let answers = years[0].commitment.threshold() as u64;
+                    this.observe_evaluation(from, &request, answers, &mut years[0].evaluated);
                 }
                 Ok(BlindAnswer::Refused(BlindRefusal::OverBudget { .. })) => {
                     journal.event("evaluation refused: budget", &[&from.bytes()]);

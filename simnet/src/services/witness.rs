@@ -5,17 +5,20 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::v1::Submission;
-use tessera_federation::blind::{Binding, IdentifierKey, Part, SealingKey};
+use tessera_federation::blind::{Binding, IdentifierKey, KeyShare, Part, SealingKey};
+use tessera_federation::machine::index_keys::{self, Sharing};
 use tessera_federation::outbox::OUTBOX;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{CONSENT, ConsentDetails, ConsentPublic, Sealed};
 use tessera_federation::{ContractId, DisclosureId, RecordId, policy_site};
 use tessera_policy::{ConsentDecision, ConsentId, Grantee, Identifier};
+use tessera_site::ledger::Ledger;
 use tessera_storage::engine::Engine;
 use tessera_storage::memory::MemoryEngine;
 
 use super::casebook::Casebook;
 use super::films::Film;
+use super::index_keys::keys_from;
 use super::recorded::Recorded;
 use super::steps::Progress;
 use super::{TABLES, pacs};
@@ -83,8 +86,9 @@ pub(crate) struct Witness {
     founding: Arc<Founding>,
     truth: Truth,
     sealing_keys: Vec<Arc<SealingKey>>,
-    /// The true key of each of the patients' identifiers.
-    keys: BTreeMap<Identifier, IdentifierKey>,
+    identifiers: Vec<Identifier>,
+    /// The true key of each of them, once the index key exists.
+    keys: OnceLock<BTreeMap<Identifier, IdentifierKey>>,
     seen: Mutex<Seen>,
     casebook: Mutex<Casebook>,
     progress: Mutex<Progress>,
@@ -98,21 +102,27 @@ pub(crate) struct Witness {
 impl Witness {
     pub fn new(plan: &Plan, founding: Arc<Founding>, truth: Truth) -> Self {
         let patients = || 0..plan.size.patients();
-        let mut keys: BTreeMap<_, _> = patients().map(identifier).zip(founding.patients.iter().cloned()).collect();
         let scripted = plan.script.steps.iter().map(|it| it.person).chain(plan.script.merges().map(|it| it.survivor));
         let scripted = BTreeSet::from_iter(scripted.map(Person::patient));
         let linked = patients().filter(|patient| has_old_number(*patient)).chain(scripted);
         let linked = linked.flat_map(|patient| [local_id(patient), presented_id(patient)]);
         let linked: Vec<Identifier> = linked.chain(pacs::PATIENTS.map(identifier)).collect();
         let mut rng = stream(plan.seed, "keys of linked identifiers");
-        let linked_keys = founding::keys_of(linked.iter().cloned(), &founding.evaluator, &founding.domain, &mut rng);
-        keys.extend(linked.into_iter().zip(linked_keys));
+        let identifiers: Vec<Identifier> = patients().map(identifier).chain(linked.iter().cloned()).collect();
+        let keys: OnceLock<BTreeMap<Identifier, IdentifierKey>> = OnceLock::new();
+        if founding.domain.has_keys() {
+            let linked_keys = founding::keys_of(linked.into_iter(), &founding.evaluator, &founding.domain, &mut rng);
+            keys.get_or_init(|| {
+                identifiers.iter().cloned().zip(founding.patients.iter().cloned().chain(linked_keys)).collect()
+            });
+        }
         let sealing_keys = founding::sealing_keys(plan).into_iter().map(Arc::new).collect();
         let (regulator, regulator_key) = founding::regulator(plan);
         Self {
             founding,
             truth,
             sealing_keys,
+            identifiers,
             keys,
             seen: Mutex::default(),
             casebook: Mutex::default(),
@@ -142,18 +152,33 @@ impl Witness {
         self.sealing_keys[usize::from(host.0) - 1].clone()
     }
 
+    /// Every valid share, which no node can open alone.
+    pub(super) fn shares_of(&self, sharing: &Sharing) -> Vec<KeyShare> {
+        self.founding.identities.iter().filter_map(|it| sharing.open(&it.node, &self.sealing_key(it.host))).collect()
+    }
+
+    /// Takes the true keys from the first certified sharing.
+    pub(super) fn learn_keys(&self, ledger: &Ledger) {
+        if self.keys.get().is_none()
+            && let Ok(Some(sharing)) = index_keys::sharing(ledger.state(), founding::YEAR)
+            && ledger.is_certified(sharing.created)
+        {
+            self.keys.get_or_init(|| keys_from(&self.shares_of(&sharing), &self.identifiers));
+        }
+    }
+
     pub(super) fn key(&self, identifier: &Identifier) -> Option<&IdentifierKey> {
-        self.keys.get(identifier)
+        self.keys.get()?.get(identifier)
     }
 
     /// The keys of a patient's identifiers.
     pub fn keys_of(&self, patient: u16) -> Vec<IdentifierKey> {
         let identifiers = BTreeSet::from([local_id(patient), presented_id(patient)]);
-        identifiers.iter().map(|identifier| self.keys[identifier].clone()).collect()
+        identifiers.iter().filter_map(|identifier| Some(self.keys.get()?[identifier].clone())).collect()
     }
 
     pub fn all_keys(&self) -> Vec<IdentifierKey> {
-        self.keys.values().cloned().collect()
+        self.keys.get().into_iter().flat_map(BTreeMap::values).cloned().collect()
     }
 
     pub(super) fn issued(&self, slip: &Slip) {
@@ -171,7 +196,7 @@ impl Witness {
         let sealed = Sealed::from_bytes(sealed).expect("the site's own command");
         let open = |patient: u16| {
             let binding = Binding::tag(CONSENT, Part::Details, &public.tag);
-            Some((patient, self.keys[&presented_id(patient)].open_format::<ConsentDetails>(binding, &sealed).ok()?))
+            Some((patient, self.key(&presented_id(patient))?.open_format::<ConsentDetails>(binding, &sealed).ok()?))
         };
         let Some((patient, ConsentDetails { consent, terms, proof, .. })) =
             (0..self.founding.size.patients()).find_map(open)

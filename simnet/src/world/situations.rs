@@ -21,7 +21,7 @@ impl World {
         self.nodes[&host].running()?.core.as_ref()
     }
 
-    fn pending(&self, host: Host) -> Vec<Kind> {
+    pub(super) fn pending(&self, host: Host) -> Vec<Kind> {
         let untold = self.nodes[&host].running().and_then(|it| it.outbox.untold(usize::MAX).ok());
         untold.into_iter().flatten().map(|(_, kind, _)| kind).collect()
     }
