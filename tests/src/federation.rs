@@ -58,6 +58,7 @@ impl Federation {
             let members = socket::call(&federation.nodes[A].directory, "/members")?;
             (members["protocol"] == members["known_protocol"]).then_some(())
         });
+        federation.nodes[A].await_status("the index keys", |status| status["index_keys"]["pending_years"][0].is_null());
         federation.settle();
         federation
     }

@@ -52,5 +52,6 @@ pub use samples::{
     real_studies, small_objects,
 };
 pub use scratch::Scratch;
+pub use socket::call_socket;
 pub use wait::{let_pass, poll, wait_until};
 pub use web::{Client, Reply};

@@ -10,10 +10,19 @@ use crate::node::WORK_DEADLINE;
 
 /// The result of an operation that takes no argument, or `None` if the node in `directory` does not give one.
 pub fn call(directory: &Path, path: &str) -> Option<Value> {
+    call_socket(directory, path, &Value::Null)
+}
+
+/// The same with an argument.
+pub fn call_socket(directory: &Path, path: &str, argument: &Value) -> Option<Value> {
+    let body = argument.to_string();
     let mut stream = UnixStream::connect(directory.join("node.sock")).ok()?;
     stream.set_read_timeout(Some(WORK_DEADLINE)).ok()?;
     // HTTP/1.0, so that the body is not chunked and ends with the connection.
-    let request = format!("POST {path} HTTP/1.0\r\ncontent-type: application/json\r\ncontent-length: 4\r\n\r\nnull");
+    let request = format!(
+        "POST {path} HTTP/1.0\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
     stream.write_all(request.as_bytes()).ok()?;
     let mut response = String::new();
     stream.read_to_string(&mut response).ok()?;

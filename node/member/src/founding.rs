@@ -23,13 +23,16 @@ use tessera_base::say::say;
 use tessera_base::time::now_ms;
 use tessera_base::{rng, setup_link, tls};
 use tessera_consensus::UnixMillis;
+use tessera_consensus::kernel::custody::SEATS_MIN;
 use tessera_consensus::wire::v1::{Genesis, JoinCommand, NodeKeys, Role, SignedJoin, SiteDeclaration, VERSION};
 use tessera_federation::blind::{SealingKey, YearSeeds, found_oprf};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{DomainGenesis, FRESHNESS_LIMIT_MS, OprfBudget, RECORDS_KEPT_MS, YEAR_MS};
+use tessera_federation::wire::v1::{
+    DomainGenesis, FRESHNESS_LIMIT_MS, OprfBudget, OprfParameters, RECORDS_KEPT_MS, YEAR_MS,
+};
 use tessera_site::clock::year_of;
 
-use crate::arguments;
+use crate::arguments::{self, IndexKeys};
 
 /// On Linux (unix(7)).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -224,7 +227,7 @@ pub fn found(options: arguments::Found) -> anyhow::Result<()> {
     }
     let notes = check_tickets(&tickets)?;
     let records_kept_ms = u64::from(options.records_kept_years) * YEAR_MS;
-    let genesis = genesis(options.name, tickets, options.freshness_limit_ms, records_kept_ms)?;
+    let genesis = genesis_with(options.index_keys, options.name, tickets, options.freshness_limit_ms, records_kept_ms)?;
     // Another one in its place would be another federation, with nodes in both.
     hand_out(&options.out, &genesis.to_bytes(), false)?;
     say!("Federation {}", genesis.federation_id());
@@ -245,8 +248,18 @@ pub fn check_tickets(joins: &[SignedJoin]) -> anyhow::Result<Vec<String>> {
     tickets::check(&Vec::from_iter(joins.iter().map(|ticket| &ticket.join)))
 }
 
-/// A new federation of these nodes, with fresh keys of its index.
+/// A new federation of these nodes, with the default kind of index keys.
 pub fn genesis(
+    name: String,
+    joins: Vec<SignedJoin>,
+    freshness_limit_ms: u64,
+    records_kept_ms: u64,
+) -> anyhow::Result<Genesis> {
+    genesis_with(None, name, joins, freshness_limit_ms, records_kept_ms)
+}
+
+pub(crate) fn genesis_with(
+    index_keys: Option<IndexKeys>,
     name: String,
     joins: Vec<SignedJoin>,
     freshness_limit_ms: u64,
@@ -256,8 +269,12 @@ pub fn genesis(
     let core: Vec<_> = core.map(|signed| (signed.node_id(), signed.join.keys.sealing)).collect();
     let mut rng = rng();
     let now = now_ms();
-    let (founding_year, seeds) = (year_of(UnixMillis(now)), YearSeeds::draw(&mut rng));
-    let (oprf, oprf_shares) = found_oprf(founding_year, &seeds, OprfBudget::default(), &core, &mut rng)?;
+    let (founding_year, budget) = (year_of(UnixMillis(now)), OprfBudget::default());
+    let (oprf, oprf_shares) = match (index_keys, core.len() >= SEATS_MIN) {
+        (Some(IndexKeys::Shared), true) => (OprfParameters::shared(budget), Vec::new()),
+        (Some(IndexKeys::Shared), false) => bail!("shared index keys need at least three core nodes"),
+        _ => found_oprf(founding_year, &YearSeeds::draw(&mut rng), budget, &core, &mut rng)?,
+    };
     let domain = DomainGenesis {
         version: tessera_federation::wire::v1::VERSION,
         oprf,

@@ -110,6 +110,42 @@ fn core_of(node: &Node) -> Vec<String> {
     core
 }
 
+/// Waits until exactly these nodes hold every shared index key.
+fn await_holders(node: &Node, names: &[&str]) {
+    node.await_status("the holders of the index keys", |status| {
+        let (keys, sharings) = (&status["index_keys"], &status["index_keys"]["sharings"]);
+        let holders = sharings[0]["holders"].as_array().into_iter().flatten().filter_map(|it| it["name"].as_str());
+        keys["pending_years"][0].is_null() && sharings[1].is_null() && holders.eq(names.iter().copied())
+    });
+}
+
+#[test]
+fn a_federation_with_whole_index_keys_protects_its_future_years() {
+    let mut federation = Federation::found(&RESERVE[..=D], &["--index-keys", "whole"]);
+    let [a, b, d] = [A, B, D].map(|node| &federation.nodes[node]);
+    d.run(&["status"]).success().says("all years are exposed");
+    a.run(&["backup", "--to", &federation.scratch.path().join("backup").display().to_string()]).success();
+    a.run(&["protect-index"]).success().says("1 more of the core").says("Earlier years stay exposed");
+    assert_eq!(entries_of(&federation.settle()[D], "key dealing"), 0);
+    b.run(&["approve", &proposal(b)]).success().says("done");
+    await_holders(d, &["hospital-a", "hospital-b", "hospital-c"]);
+    d.run(&["status"]).success().says("protected from");
+
+    // A new seat gets the exposed years' keys whole, and shares of the others.
+    d.run(&["promote", d.seat.name, "--instead-of", RESERVE[C].name]).success();
+    for node in [a, b] {
+        federation.settle();
+        node.run(&["approve", &proposal(node)]).success();
+    }
+    await_holders(b, &["hospital-a", "hospital-b", "hospital-d"]);
+    d.await_status("the founding's keys", |_| d.log().contains("received the blinding keys"));
+    b.await_status("the report of the backup", |status| entries_of(status, "key backup") > 0);
+    b.run(&["doctor"]).says("no recent backup at hospital-b, hospital-d");
+    federation.nodes[D].kill();
+    let b = &federation.nodes[B];
+    b.await_status("the warning", |_| b.run(&["doctor"]).stdout.contains("2 of 3 share holders are connected"));
+}
+
 #[test]
 fn the_core_changes_while_hospitals_go_on() {
     let mut federation = Federation::found(&RESERVE, &[]);

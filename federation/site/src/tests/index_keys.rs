@@ -12,11 +12,11 @@ use tessera_federation::outbox::OUTBOX;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal};
 use tessera_federation::wire::v3::{KEY_DEALING, KeyDealingPublic};
+use tessera_policy::Confirmation;
 use voprf::{Ristretto255, VoprfServer};
 
 use super::harness::{A, B, C, CLINIC, STUDY, World, error_code, image, image_of, ok, patient, ready};
 use crate::catalogue::CATALOGUE;
-use crate::features::accounts::Confirmation;
 use crate::features::break_glass::OpenCase;
 use crate::patient_keys::{Caching, Priority, stored_key};
 use crate::ports::Runtime;
