@@ -115,7 +115,7 @@ pub struct Found {
     /// Years after which a study's records are erased on all nodes (1 to 200)
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=200))]
     pub records_kept_years: u16,
-    /// How the core holds the index keys. The default is whole
+    /// How the core holds the index keys. The default is shared, if it has three or more nodes
     #[arg(long, value_enum)]
     pub index_keys: Option<IndexKeys>,
     /// The nodes' tickets. Those with the core role form the core, in this order

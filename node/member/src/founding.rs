@@ -271,7 +271,7 @@ pub(crate) fn genesis_with(
     let now = now_ms();
     let (founding_year, budget) = (year_of(UnixMillis(now)), OprfBudget::default());
     let (oprf, oprf_shares) = match (index_keys, core.len() >= SEATS_MIN) {
-        (Some(IndexKeys::Shared), true) => (OprfParameters::shared(budget), Vec::new()),
+        (Some(IndexKeys::Shared) | None, true) => (OprfParameters::shared(budget), Vec::new()),
         (Some(IndexKeys::Shared), false) => bail!("shared index keys need at least three core nodes"),
         _ => found_oprf(founding_year, &YearSeeds::draw(&mut rng), budget, &core, &mut rng)?,
     };

@@ -112,7 +112,10 @@ impl World {
             let (config, keys) = (Config::read(&home.config()).expect("valid"), home.load_secrets().expect("keys"));
             tickets.push(founding::ticket_of(&config, &keys, role).expect("a ticket"));
         }
-        let founded = founding::genesis("Trial".into(), tickets, 600_000, RECORDS_KEPT_MS).expect("a federation");
+        // No worker runs here that could generate shared keys.
+        let keys = Some(arguments::IndexKeys::Whole);
+        let founded =
+            founding::genesis_with(keys, "Trial".into(), tickets, 600_000, RECORDS_KEPT_MS).expect("a federation");
         std::fs::write(&genesis, founded.to_bytes()).expect("a writable folder");
         for name in NAMES {
             let (dir, genesis) = (arguments::Dir { dir: dir(name) }, genesis.clone());

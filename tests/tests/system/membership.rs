@@ -175,6 +175,8 @@ fn the_core_changes_while_hospitals_go_on() {
     }
     assert_eq!(federation.nodes[a].status().expect("status")["role"], "member");
 
+    await_holders(&federation.nodes[e], &["hospital-b", "hospital-c", "hospital-d"]);
+
     // It goes on without the one that left, and without one of the old core.
     federation.nodes[a].kill();
     federation.nodes[c].kill();
@@ -199,8 +201,7 @@ fn the_core_changes_while_hospitals_go_on() {
         node.await_status("the next core", |_| core_of(node) == ["hospital-a", "hospital-c", "hospital-d"]);
     }
     // Who came into the core later has the index's keys too: that must not end with the founders.
-    let newcomer = &federation.nodes[d];
-    newcomer.await_status("the index's keys", |_| newcomer.log().contains("received the blinding keys"));
+    await_holders(&federation.nodes[e], &["hospital-a", "hospital-c", "hospital-d"]);
     federation.nodes[b].kill();
     federation.nodes[e].send(&[phantom.of("SITED")]);
     federation.nodes[e].await_status("its registrations", registered);

@@ -128,6 +128,12 @@ impl Case {
 #[test]
 fn network_parted_hospitals_go_on_and_come_together_again() {
     let mut case = Case::new();
+    // One core node alone gives no keys, so the patients are looked up before the partitions.
+    for (node, studies) in case.federation.nodes.iter().zip(&case.waiting) {
+        for study in studies {
+            node.history(&format!("hospital:{}/{}", node.seat.issuer, study[0].patient_id));
+        }
+    }
 
     println!("the leader and a hospital that follows, apart from everybody else");
     let (leader, others) = case.core();

@@ -36,6 +36,13 @@ fn without_a_majority_registration_waits_and_says_so_and_everything_arrives_once
         federation.nodes[node].run(&["crosswalk", &phantom.crosswalk().display().to_string()]).success();
     }
     federation.nodes[A].send(&[phantom.of("SITEA")]);
+    // One core node alone gives no keys, so the patients are looked up before the outage.
+    for node in [A, D].map(|index| &federation.nodes[index]) {
+        for person in phantom.persons().iter().filter(|person| person.issuer == node.seat.issuer) {
+            node.history(&format!("hospital:{}/{}", person.issuer, person.patient_id));
+            node.history(&person.identifier);
+        }
+    }
     let before = study_entries(&federation.settle());
 
     federation.nodes[B].kill();
@@ -64,6 +71,7 @@ fn without_a_majority_registration_waits_and_says_so_and_everything_arrives_once
         assert_eq!(here.len(), stored[0].files.len(), "what was just stored can't be read");
     }
     assert!(!federation.nodes[A].history(&patient).is_empty(), "A's history ended with the majority");
+    federation.nodes[A].run(&["history", "--id", "hospital:SITEA/STRANGER7"]).exits_with(1).says("too few core nodes");
 
     federation.nodes[B].start();
     federation.nodes[C].start();

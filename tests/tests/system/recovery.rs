@@ -91,6 +91,8 @@ fn a_core_without_its_quorum_begins_anew_and_everybody_follows() {
     let phantom = federation.phantom(&["--patients", "8", "--slices", "4"]);
     let examinations = phantom.examinations(federation.nodes[A].seat.issuer);
     federation.nodes[A].send(&examinations[0].files);
+    // One core node alone gives no keys, so the next patient is looked up before the outage.
+    federation.nodes[A].history(&examinations[1].patient(federation.nodes[A].seat.issuer));
     let before = study_entries(&federation.settle());
     assert_eq!(before, 1);
     let exported = path(&federation, "exported");

@@ -73,6 +73,8 @@ impl Case {
         let (first, rest) = self.study(BEFORE).split_at(self.study(BEFORE).len() / 2);
         let (first, rest) = (first.to_vec(), rest.to_vec());
         self.send(&first);
+        // One core node alone gives no keys, so the next patient is looked up before the outage.
+        self.node().history(&self.patient(WAITING));
         self.federation.settle();
         for core in [B, C] {
             self.federation.nodes[core].kill();

@@ -105,6 +105,12 @@ impl Federation {
             self.start(index)?;
         }
         self.wait("all nodes follow the ledger", |all| all.iter().all(|s| s.certified_at.is_some())).await?;
+        let has_keys = |status: &StatusDone| {
+            status.index_keys.as_ref().is_none_or(|keys| {
+                !keys.is_approved || (keys.pending_years.is_empty() && status.certified_size == status.ledger_size)
+            })
+        };
+        self.wait("the core has generated the index keys", |all| all.iter().all(has_keys)).await?;
         Ok(())
     }
 
