@@ -170,6 +170,7 @@ impl Member {
             Change::AddSites { node, sites } => {
                 format!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
             }
+            Change::ShareKeys => "protect the index keys of future years".into(),
             Change::Suspend(node) => format!("suspend {}", self.peer_name(node)),
             Change::Resume(node) => format!("resume {}", self.peer_name(node)),
             Change::Remove(node) => format!("remove {} permanently", self.peer_name(node)),
@@ -205,6 +206,7 @@ impl Member {
                 );
                 Change::Protocol(*version)
             }
+            MembershipCall::ProtectIndex => Change::ShareKeys,
             MembershipCall::Promote { node, instead_of } => {
                 self.next_core(Some(self.node_named(node)?), instead_of.as_deref(), open.clone())?
             }
