@@ -29,6 +29,7 @@
 //!
 //! An erased record's tag stays taken, as a tombstone. Consents and links are never erased: a denial would open what it closed.
 
+pub mod audit_digests;
 pub mod contracts;
 pub mod documents;
 pub mod journal;
@@ -223,6 +224,7 @@ pub fn applied_at(
         }
         v1::RECALL_ACKNOWLEDGEMENT => named(public, |p| read(state, id_key(kind, &acknowledgement_id(&p)))),
         v1::AUDIT_ANCHOR => named(public, |p| read(state, id_key(kind, &anchor_id(node, &p)))),
+        v3::AUDIT_DIGEST => named(public, |p| read(state, id_key(kind, &audit_digests::id(node, &p)))),
         v1::ERASURE => named(public, |p: v1::ErasurePublic| match tag(state, &p.tag)? {
             Some(record) => erasure::erased_by(state, record.index),
             None => Ok(None),
@@ -313,6 +315,9 @@ macro_rules! check {
 impl Step<'_, '_, '_> {
     fn apply(&mut self) -> Done {
         let kind = self.entry.body.kind;
+        if kind == v3::AUDIT_DIGEST {
+            return self.audit_digest();
+        }
         if kind == v3::JOURNAL_ENTRY {
             return self.journal_entry();
         }

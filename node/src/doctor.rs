@@ -7,6 +7,7 @@
 
 mod hl7;
 mod portal;
+mod security;
 mod setup;
 
 use std::io::{self, ErrorKind};
@@ -119,6 +120,7 @@ async fn examine(home: &Home) -> Vec<Check> {
     checks.extend(portal::check(&config, home.root()));
     let status = ask(&home.socket()).await;
     checks.extend(places(&config).into_iter().map(|(key, place)| (key, place, status.is_some())).map(listens));
+    checks.extend(security::checks(&config, &home.socket()).await);
     let others = match status {
         Some(Ok(status)) => {
             checks.push(found("node", Finding::Good, "running and responding"));

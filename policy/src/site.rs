@@ -149,6 +149,8 @@ numbered! {
         Regulator = 12 "regulator",
         /// A program of the site that no person drives at the moment: prefetch, an attached AI service.
         Service = 13 "service",
+        /// Manages accounts, tokens and policies.
+        SecurityOfficer = 14 "security-officer",
     }
 }
 

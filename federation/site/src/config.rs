@@ -27,6 +27,8 @@ pub struct SiteConfig {
     pub working_copy_ms: u64,
     /// A session ends after this long without a request.
     pub session_idle_ms: u64,
+    /// The level-3 security profile is on.
+    pub is_level_3: bool,
 }
 
 impl SiteConfig {

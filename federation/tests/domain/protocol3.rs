@@ -5,7 +5,7 @@ use tessera_consensus::kernel::gates::Knows;
 use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::kernel::{KIND_KNOWS, KIND_MEMBERSHIP, Outcome, Rejection, StateRead};
 use tessera_consensus::wire::encode;
-use tessera_federation::machine::rejections::ID_TAKEN;
+use tessera_federation::machine::rejections::{ID_TAKEN, NOT_YOURS};
 use tessera_federation::machine::{applied_at, count, journal};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v3::*;
@@ -34,6 +34,18 @@ fn a_journal_entry_is_unknown_under_protocols_1_and_2() {
         for public in [entry(1, b"sealed"), b"garbage".to_vec()] {
             assert_eq!(ledger.apply(B, JOURNAL_ENTRY, public), Err(Rejection::UNKNOWN_KIND));
         }
+    }
+}
+
+#[test]
+fn an_audit_digest_needs_protocol_3_and_is_written_once_for_an_own_site() {
+    let (site, from) = (crate::world::site("hospital-b"), tessera_consensus::UnixMillis(5));
+    let public = AuditDigestPublic { version: VERSION, site, from, first: 1, end: 2, sm3: [7; 32] }.to_bytes();
+    assert_eq!(public, [&b"\x03\x0ahospital-b\x05\x01\x02"[..], &[7; 32]].concat());
+    assert_eq!(Ledger::activated().apply(B, AUDIT_DIGEST, public.clone()), Err(Rejection::UNKNOWN_KIND));
+    let ledger = activated();
+    for (node, expected) in [(C, Err(NOT_YOURS)), (B, Ok(())), (B, Err(ID_TAKEN)), (B2, Ok(()))] {
+        assert_eq!(ledger.apply(node, AUDIT_DIGEST, public.clone()), expected);
     }
 }
 

@@ -76,6 +76,8 @@ pub struct AuditVerification {
     pub records: u64,
     /// Days whose records match their anchor in the ledger.
     pub days_confirmed: u64,
+    /// Those of them whose anchor has an SM3 digest, which matches too.
+    pub days_with_sm3: u64,
     /// Days whose records do not: the node went on from a backup, or they were altered.
     pub days_differing: Vec<String>,
     /// Anchored days without records here: the node was restored from a backup.

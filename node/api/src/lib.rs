@@ -43,6 +43,7 @@ pub mod restrictions;
 pub mod results;
 pub mod retention;
 pub mod safety;
+pub mod security;
 pub mod sensitivity;
 pub mod setup;
 mod site_errors;

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use tessera_policy::Role;
-use tessera_site::features::accounts::Principal;
+use tessera_site::features::accounts::{Accounts, Principal};
 use utoipa::ToSchema;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -59,12 +59,16 @@ pub enum Permission {
     Intake,
     /// Open a patient for a doctor. The token must also have been created with this permission.
     Launch,
+    /// The part of `administration` that the level-3 profile separates: accounts, tokens and policy changes.
+    Security,
+    /// Read the security controls and the requests for bulk exports. Only the officers decide on those.
+    Controls,
 }
 
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 30] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
@@ -93,6 +97,8 @@ impl Permission {
         Self::Films,
         Self::Intake,
         Self::Launch,
+        Self::Security,
+        Self::Controls,
     ];
 
     fn is_held_by(self, role: Role) -> bool {
@@ -108,12 +114,14 @@ impl Permission {
             Self::Intake | Self::Launch => role == Role::Service,
             Self::Desk => role == Role::Registrar,
             Self::Administration => role == Role::Administrator,
+            Self::Security => matches!(role, Role::Administrator | Role::SecurityOfficer),
+            Self::Controls => matches!(role, Role::Administrator | Role::SecurityOfficer | Role::LegalOfficer),
             Self::Audit => matches!(role, Role::LegalOfficer | Role::Administrator),
             Self::Statistics => matches!(role, Role::Regulator | Role::Administrator),
             Self::Encounters => matches!(role, Role::Physician | Role::Radiologist | Role::Registrar | Role::Service),
             Self::BreakGlass => matches!(role, Role::Physician | Role::Radiologist),
             Self::Sensitivity => matches!(role, Role::Registrar | Role::LegalOfficer | Role::Administrator),
-            Self::Policies => matches!(role, Role::Administrator | Role::LegalOfficer | Role::Regulator),
+            Self::Policies => role == Role::Regulator || Self::Controls.is_held_by(role),
             Self::OrderChecks | Self::Reports => matches!(role, Role::Physician | Role::Radiologist | Role::Service),
             Self::Consultations => is_clinician || role == Role::Service,
             Self::Decisions | Self::Readings => matches!(role, Role::Physician | Role::Radiologist),
@@ -132,6 +140,17 @@ impl Permission {
             Self::OwnAccount | Self::BreakGlass | Self::Decisions | Self::Grading | Self::PeerReview | Self::Readings
         ) && principal.is_program;
         principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
+    }
+
+    /// Like [`Self::role_of`], but with what the node's security profile takes from a system administrator.
+    pub fn role_at(self, accounts: &Accounts, principal: &Principal) -> Option<Role> {
+        let is_separated = || match self {
+            Self::Audit => true,
+            Self::Security => accounts.has_security_officer(&principal.site).unwrap_or(true),
+            _ => false,
+        };
+        self.role_of(principal)
+            .filter(|role| !(accounts.is_level_3() && *role == Role::Administrator && is_separated()))
     }
 
     /// Whether a node without accounts grants it to everybody who can reach the node.

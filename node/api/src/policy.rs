@@ -28,17 +28,17 @@ operations! {
 
         /// Validate a new version and propose it. A site's own rules need no approval.
         #[socket("/policy/propose")]
-        #[http(Post "/policy-proposals", Administration)]
+        #[http(Post "/policy-proposals", Security)]
         async fn propose_policy(body: PolicyDraft) -> PolicyOutcome;
 
         /// Approve a proposal in the name of this core node.
         #[socket("/policy/approve")]
-        #[http(Post "/policy-proposals/{id}/approval", Administration)]
+        #[http(Post "/policy-proposals/{id}/approval", Security)]
         async fn approve_policy(id: String) -> PolicyOutcome;
 
         /// Withdraw one of this node's proposals.
         #[socket("/policy/withdraw")]
-        #[http(Delete "/policy-proposals/{id}", Administration)]
+        #[http(Delete "/policy-proposals/{id}", Security)]
         async fn withdraw_policy(id: String) -> PolicyOutcome;
 
         /// Explain who may see one of this site's studies, and why.

@@ -57,18 +57,9 @@ from_storage!(EngineError, CatalogueError, ReplicaError, VaultError);
 fn kind_of(error: &SiteError) -> Kind {
     use SiteError as E;
     match error {
-        E::Account(
-            AccountError::WrongCredentials
-            | AccountError::CodeRequired
-            | AccountError::NewPasswordRequired
-            | AccountError::InitialPasswordExpired
-            | AccountError::SessionEnded
-            | AccountError::InvalidLaunchLink
-            | AccountError::InvalidToken,
-        ) => Kind::Unauthenticated,
-        E::Account(AccountError::Locked { .. }) | E::Keys(KeyError::BudgetExhausted { .. }) => Kind::TooMany,
-        E::Account(AccountError::NameTaken(..))
-        | E::Document(DocumentError::Outdated { .. } | DocumentError::NotActive)
+        E::Account(error) => kind_of_account(error),
+        E::Keys(KeyError::BudgetExhausted { .. }) => Kind::TooMany,
+        E::Document(DocumentError::Outdated { .. } | DocumentError::NotActive)
         | E::BreakGlass(BreakGlassError::AlreadyReviewed(..))
         | E::Recognition(
             RecognitionError::AlreadyDecided(..) | RecognitionError::Outdated | RecognitionError::NotViewed,
@@ -97,13 +88,11 @@ fn kind_of(error: &SiteError) -> Kind {
         )
         | E::Encounter(EncounterError::OtherClinician | EncounterError::NotAProgram)
         | E::BreakGlass(BreakGlassError::NotAClinician | BreakGlassError::OwnCase | BreakGlassError::Ended)
-        | E::Account(AccountError::LaunchNotPermitted | AccountError::OutsideLaunch)
         | E::Identity(IdentityError::OtherSite)
         | E::Keys(KeyError::Observer)
         | E::Export(ExportError::NotForCare)
         | E::Film(FilmError::Forbidden) => Kind::Forbidden,
-        E::Account(AccountError::NotFound(..) | AccountError::TokenNotFound(..))
-        | E::Assessment(AssessmentError::StudyNotFound)
+        E::Assessment(AssessmentError::StudyNotFound)
         | E::BreakGlass(BreakGlassError::NotFound)
         | E::Consent(ConsentError::NotFound(..))
         | E::Consultation(ConsultationError::NotFound)
@@ -132,6 +121,32 @@ fn kind_of(error: &SiteError) -> Kind {
             | DisclosureError::HolderInactive(..)
             | DisclosureError::HolderUnreachable { .. },
         ) => Kind::Elsewhere,
+        _ => Kind::Refused,
+    }
+}
+
+fn kind_of_account(error: &AccountError) -> Kind {
+    use AccountError as E;
+    match error {
+        E::WrongCredentials
+        | E::CodeRequired
+        | E::NewPasswordRequired
+        | E::InitialPasswordExpired
+        | E::SessionEnded
+        | E::InvalidLaunchLink
+        | E::InvalidToken => Kind::Unauthenticated,
+        E::Locked { .. } => Kind::TooMany,
+        E::NameTaken(..) => Kind::Conflict,
+        E::LaunchNotPermitted
+        | E::OutsideLaunch
+        | E::SecondFactorRequired
+        | E::PasswordExpired
+        | E::WarningPending
+        | E::SecondFactorNotAsserted
+        | E::NotApprover
+        | E::ApprovalRequired
+        | E::ExportRefused => Kind::Forbidden,
+        E::NotFound(..) | E::TokenNotFound(..) | E::ExportNotFound => Kind::NotFound,
         _ => Kind::Refused,
     }
 }

@@ -17,11 +17,11 @@ operations! {
         blocking fn list_people() -> Vec<Colleague>;
 
         /// An empty staff list to fill in.
-        #[http(Get "/user-imports/template", Administration)]
+        #[http(Get "/user-imports/template", Security)]
         blocking fn staff_template() -> StaffTemplate;
 
         /// Create the accounts of a staff list. Faulty rows are left out. Only this answer has the initial passwords.
-        #[http(Post "/user-imports", Administration)]
+        #[http(Post "/user-imports", Security)]
         async fn import_staff(upload: StaffImport) -> StaffImported;
     }
 }

@@ -17,32 +17,32 @@ operations! {
     pub trait UserApi {
         /// List the accounts.
         #[socket("/user/list", anonymous)]
-        #[http(Get "/users", Administration, Paged)]
+        #[http(Get "/users", Security, Paged)]
         blocking fn list_users() -> Vec<User>;
 
         /// Create an account.
         #[socket("/user/add", anonymous)]
-        #[http(Post "/users", Administration)]
+        #[http(Post "/users", Security)]
         async fn add_user(body: NewUser) -> User;
 
         /// Change an account.
         #[socket("/user/change", anonymous)]
-        #[http(Patch "/users/{name}", Administration)]
+        #[http(Patch "/users/{name}", Security)]
         async fn change_user(name: String, body: UserChange) -> User;
 
         /// List the tokens.
         #[socket("/token/list", anonymous)]
-        #[http(Get "/tokens", Administration, Paged)]
+        #[http(Get "/tokens", Security, Paged)]
         blocking fn list_tokens() -> Vec<ApiToken>;
 
         /// Create a token for a program. Only this answer has its secret.
         #[socket("/token/add", anonymous)]
-        #[http(Post "/tokens", Administration)]
+        #[http(Post "/tokens", Security)]
         async fn create_token(body: NewApiToken) -> ApiToken;
 
         /// Revoke a token.
         #[socket("/token/revoke", anonymous)]
-        #[http(Delete "/tokens/{id}", Administration, NoContent)]
+        #[http(Delete "/tokens/{id}", Security, NoContent)]
         async fn revoke_token(id: String) -> ApiToken;
     }
 }

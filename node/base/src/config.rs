@@ -64,12 +64,21 @@ const CARRIED_BYTES_LEAST: u64 = 8 << 20;
 /// A line of 128 kbit/s.
 const CARRIED_RATE_LEAST: u64 = 16_000;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SecurityProfile {
+    #[serde(rename = "level-3")]
+    Level3,
+}
+
 /// The whole file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
     /// The node's name in the federation: at most 64 characters from `a-z`, `0-9`, `-` and `.`.
     pub name: String,
+    /// A security profile. `level-3` requires HTTPS, a second factor, password changes, separate administrators and a
+    /// second person for bulk exports. If unset, there is none.
+    pub security: Option<SecurityProfile>,
     /// The legal entities that this node represents. At least one is required; the first is the default.
     pub site: Vec<SiteConfig>,
     /// The DICOM service (DIMSE).
@@ -461,6 +470,10 @@ pub struct PeopleConfig {
 }
 
 impl Config {
+    pub fn is_level_3(&self) -> bool {
+        self.security == Some(SecurityProfile::Level3)
+    }
+
     /// Where the other core nodes reach this one, if they can.
     pub fn core_address(&self) -> Option<String> {
         self.core.announce.clone().or(self.core.listen.map(|address| address.to_string()))

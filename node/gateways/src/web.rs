@@ -22,7 +22,7 @@ pub async fn start(node: &Arc<Node>, monitoring: &Endpoints) -> anyhow::Result<(
     let oidc = oidc.transpose()?.map(Arc::new);
     let listener = tokio::net::TcpListener::bind(listen).await.with_context(|| format!("[http] listen {listen}"))?;
     let authenticator = Arc::new(Authenticator::new(node.site.clone(), &node.config, &node.home));
-    match (authenticator.has_accounts() || oidc.is_some(), config.is_exposed()) {
+    match (authenticator.has_accounts() || oidc.is_some(), config.is_exposed() || node.config.is_level_3()) {
         _ if authenticator.has_lost_accounts() => tracing::warn!("{}", accounts_marker::ACCOUNTS_LOST),
         (true, _) => {}
         (false, true) => {

@@ -120,6 +120,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
     let (announce, core_announce) = announced(options)?;
     Ok(Config {
         name: options.name.clone().unwrap_or_else(|| options.site.clone()),
+        security: None,
         site: vec![site],
         dicom: DicomConfig {
             listen: Some(options.dicom),

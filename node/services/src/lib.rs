@@ -15,4 +15,4 @@ pub mod sms;
 pub mod transfers;
 pub mod webhook;
 
-pub use node::{Context, Node, operations};
+pub use node::{Context, Node, configured_controls, operations};

@@ -199,7 +199,7 @@ fn type_name(rust_type: &str) -> &'static str {
         "bool" => "boolean",
         "u32" | "u64" | "usize" => "integer",
         "f64" => "number",
-        "String" | "SiteId" | "ReplicaRole" | "CompressionMode" => "string",
+        "String" | "SiteId" | "ReplicaRole" | "CompressionMode" | "SecurityProfile" => "string",
         "Vec<String>" => "array of strings",
         "Vec<IpAddr>" => "array of IP addresses",
         "PathBuf" => "path",

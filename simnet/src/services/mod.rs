@@ -205,6 +205,7 @@ pub(crate) fn site_config(identity: &Identity) -> SiteConfig {
         consent_code_days: 30,
         working_copy_ms: 3 * DAY_MS,
         session_idle_ms: DAY_MS,
+        is_level_3: false,
     }
 }
 

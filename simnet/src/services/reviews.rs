@@ -94,6 +94,7 @@ impl Services {
             display_name: String::new(),
             grant: Some(Grant { site, roles: BTreeSet::from([role]), title: None }),
             authenticated_ago_ms: None,
+            has_second_factor: false,
         };
         self.site.users.sign_in.sign_in_external(&user, "simulated").await.map(drop)
     }

@@ -78,6 +78,12 @@ pub enum Prefix {
     IdentityScan = 54,
     /// Study UID: its records that were withdrawn so that it could be registered again.
     Withdrawals = 55,
+    /// User name in lower case: the hash of the password that the user chose, and when.
+    ChosenPasswords = 56,
+    /// User name in lower case and kind of export: the newest request for approval.
+    BulkExports = 57,
+    /// The SM3 digest of the audit records that await their anchor.
+    AuditDigest = 58,
     /// User name in lower case: the account.
     Accounts = 60,
     /// A token's hash: the token.
@@ -426,6 +432,9 @@ impl Prefix {
             | Self::DisclosureGrounds
             | Self::Accounts
             | Self::ExternalAccounts
+            | Self::ChosenPasswords
+            | Self::BulkExports
+            | Self::AuditDigest
             | Self::Assessments
             | Self::Doses
             | Self::RecentChecks

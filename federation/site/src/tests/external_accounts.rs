@@ -17,6 +17,7 @@ fn user(node: &Node, subject: &str, name: &str) -> ExternalUser {
         display_name: "李\n伟".into(),
         grant: Some(Grant { site: node.caller().site, roles: [Role::Physician].into(), title: None }),
         authenticated_ago_ms: Some(0),
+        has_second_factor: false,
     }
 }
 

@@ -25,6 +25,7 @@ mod history;
 mod indexes;
 mod issuer_scoping;
 mod launches;
+mod level_3;
 mod links;
 mod lookup_budget;
 mod lookup_log;

@@ -1,10 +1,12 @@
 //! The formats that protocol 3 adds. Under earlier protocols the machine rejects its kinds as unknown.
 
+mod audit;
 mod journal;
 mod storage;
 
 use tessera_consensus::wire::v1::Kind;
 
+pub use audit::AuditDigestPublic;
 pub use journal::{JOURNAL_SEALED_BYTES_MAX, JournalEntryPublic};
 pub use storage::{
     LISTED_MAX, OBJECT_BYTES_MAX, PIECE_BYTES_MAX, Piece, StorageRefusal, StorageReply, StorageRequest, is_object_name,
@@ -17,8 +19,10 @@ pub const VERSION: u8 = 3;
 
 /// An entry of its author's restriction journal.
 pub const JOURNAL_ENTRY: Kind = Kind(281);
+/// The SM3 digest that goes with an audit anchor.
+pub const AUDIT_DIGEST: Kind = Kind(295);
 
-pub const KINDS: &[(Kind, &str)] = &[(JOURNAL_ENTRY, "journal entry")];
+pub const KINDS: &[(Kind, &str)] = &[(JOURNAL_ENTRY, "journal entry"), (AUDIT_DIGEST, "audit digest")];
 
 /// The name of a kind of any protocol up to this one.
 pub fn kind_name(kind: Kind) -> Option<&'static str> {

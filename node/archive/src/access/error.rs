@@ -56,6 +56,8 @@ pub enum AccessError {
     HolderRefused(HolderRefused),
     #[error("cannot fetch the study: {0}")]
     FetchFailed(Error),
+    #[error("{0}")]
+    ExportRefused(Error),
     #[error("the study was fetched, but access has since ended: {0}")]
     ClosedAfterFetch(CopyUnavailable),
     #[error("the study was fetched but is not in the catalogue; see the node's log")]
@@ -98,6 +100,7 @@ impl AccessError {
             Self::Unavailable(_) => "storage.images_unavailable",
             Self::HolderRefused(_) => "access.holder_refused",
             Self::FetchFailed(_) => "access.fetch_failed",
+            Self::ExportRefused(_) => "access.export_refused",
             Self::ClosedAfterFetch(_) => "access.closed_after_fetch",
             Self::MissingAfterFetch => "access.missing_after_fetch",
             Self::ObjectNotFound => "access.object_not_found",
@@ -117,7 +120,7 @@ impl From<AccessError> for Error {
         use AccessError as E;
         let kind = match error {
             E::HolderRefused(refused) => return refused.into(),
-            E::FetchFailed(error) => return error,
+            E::FetchFailed(error) | E::ExportRefused(error) => return error,
             E::UnknownPurpose(_) => Kind::Malformed,
             E::AmbiguousStudy | E::UidCollision => Kind::Conflict,
             E::OtherPatient | E::ObjectNotFound | E::NotHeld => Kind::NotFound,

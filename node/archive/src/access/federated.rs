@@ -92,6 +92,10 @@ pub trait Federated: Send + Sync + 'static {
     }
     /// Adds an access to the audit trail. After an error the access must be refused.
     fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>>;
+    /// Refuses a study's export if it is part of a bulk export that lacks approval.
+    fn admit_export<'a>(&'a self, _study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
     /// A site's legal name.
     fn site_name(&self, site: &SiteId) -> String {
         site.to_string()

@@ -100,6 +100,7 @@ impl Access {
 
     /// A gateway calls this before it sends a study's objects as files.
     pub async fn record_export(&self, proof: &StudyAccess) -> Result<(), AccessError> {
+        self.federated.admit_export(proof.study_uid()).await.map_err(AccessError::ExportRefused)?;
         self.record(Action::Export, proof.concerning(), "DICOM objects".into()).await
     }
 

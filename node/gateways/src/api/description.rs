@@ -47,6 +47,10 @@ pub fn complete(paths: &mut Paths) -> Permission {
     let named = entry.extensions.as_ref().and_then(|it| it.get(PERMISSION));
     let permission = Permission::ALL.into_iter().find(|it| Some(&json!(it)) == named);
     let permission = permission.unwrap_or_else(|| panic!("{:?} names no permission", entry.operation_id));
+    // These routes were released as administration, of which only the level-3 profile separates them.
+    if permission == Permission::Security {
+        entry.extensions = Some(requires(Permission::Administration));
+    }
     for (status, response) in &mut entry.responses.responses {
         if let (RefOr::T(response), Ok(status)) = (response, status.parse::<StatusCode>()) {
             response.description = status.canonical_reason().unwrap_or_default().into();

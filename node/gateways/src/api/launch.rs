@@ -32,6 +32,9 @@ pub struct NewLaunch {
     /// The hospital's own visit number, for that encounter.
     #[serde(default)]
     reference: String,
+    /// The system has checked two factors of this clinician. A node with the level-3 profile requires it.
+    #[serde(default)]
+    second_factor: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -54,8 +57,9 @@ pub struct CheckedLaunch {
 }
 
 async fn issue(context: &Context, headers: &HeaderMap, new: NewLaunch) -> Result<LaunchLink> {
-    let NewLaunch { clinician, patient, orders, notice_given: is_notice_given, reference } = new;
-    let request = OpenLaunch { clinician, patient, orders, is_notice_given, reference };
+    let NewLaunch { clinician, patient, orders, notice_given: is_notice_given, reference, second_factor } = new;
+    let request =
+        OpenLaunch { clinician, patient, orders, is_notice_given, reference, has_second_factor: second_factor };
     Ok(context.site().launches.issue(bearer_token(headers).unwrap_or_default(), request).await?)
 }
 

@@ -58,6 +58,8 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
         routes!(session::change_password),
         routes!(session::begin_totp),
         routes!(session::confirm_totp),
+        routes!(session::enter_code),
+        routes!(session::acknowledge_warning),
         routes!(crosswalk::preview_crosswalk),
         routes!(crosswalk::load_crosswalk),
         routes!(audit::export_audit),

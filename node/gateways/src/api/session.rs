@@ -5,9 +5,10 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
+use tessera_api::security::SignInStep;
 use tessera_api::users::User;
 use tessera_services::Context;
-use tessera_site::features::accounts::{Credentials, SignedIn};
+use tessera_site::features::accounts::{Accounts, Credentials, Principal, SignedIn};
 use tessera_site::features::launch::Launched;
 use utoipa::ToSchema;
 
@@ -32,6 +33,8 @@ pub struct SessionState {
     is_shared: bool,
     /// The site is the node's first.
     is_host: bool,
+    /// The node has the level-3 security profile.
+    is_level_3: bool,
     session: Option<Session>,
 }
 
@@ -50,6 +53,8 @@ struct Session {
     csrf_token: String,
     /// Seconds until the session ends unless it is used. Requests with the header `Tessera-Background` do not count.
     expires_in_s: u64,
+    /// What the level-3 profile asks for next. Until it is null, all other requests are refused.
+    step: Option<SignInStep>,
     /// Set if the session is confined to one patient.
     launch: Option<LaunchContext>,
 }
@@ -65,16 +70,26 @@ fn session_of(context: &Context) -> Result<&SignedIn> {
     Ok(context.session.as_ref().ok_or(AuthError::Required)?)
 }
 
+/// The profile's own permissions are listed only under it.
+fn permissions(accounts: &Accounts, principal: &Principal) -> Vec<Permission> {
+    let is_listed =
+        |it: Permission| accounts.is_level_3() || !matches!(it, Permission::Security | Permission::Controls);
+    Permission::ALL.into_iter().filter(|it| is_listed(*it) && it.role_at(accounts, principal).is_some()).collect()
+}
+
 fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
     let base = &backend.node.site.base;
     let site = session.as_ref().map_or("", |session| session.account.principal.site.as_str());
     let site_name = base.config.site_or_default(site).legal_name.clone();
     let is_host = base.config.site_or_default(site).id == base.config.default_site().id;
+    let users = &backend.node.site.users;
+    let step = session.as_ref().and_then(|it| users.sign_in.next_step(it)).map(SignInStep::from);
     let session = session.map(|SignedIn { key, account, remaining_ms }| Session {
-        permissions: Permission::ALL.into_iter().filter(|it| it.role_of(&account.principal).is_some()).collect(),
+        permissions: permissions(&users.accounts, &account.principal),
         user: account.into(),
         csrf_token: key.csrf_token(),
         expires_in_s: remaining_ms / 1_000,
+        step,
         launch: None,
     });
     Json(SessionState {
@@ -85,6 +100,7 @@ fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
         is_observer: base.ledger.is_observer(),
         is_shared: base.config.sites.len() > 1,
         is_host,
+        is_level_3: base.config.is_level_3,
         session,
     })
 }
@@ -94,6 +110,7 @@ pub(super) fn launched_state(backend: &Backend, launched: Option<Launched>) -> J
     let Json(mut shown) = state(backend, session);
     if let Some((session, launch)) = shown.session.as_mut().zip(launch) {
         session.permissions.retain(|it| LAUNCH_PERMISSIONS.contains(it));
+        session.step = launch.next_step().map(SignInStep::from);
         session.launch =
             Some(LaunchContext { patient: launch.patient.reveal_command_form(), orders: launch.orders.clone() });
     }
@@ -210,5 +227,28 @@ pub struct TotpConfirmation {
     request_body = TotpConfirmation, responses((status = NO_CONTENT)))]
 pub async fn confirm_totp(context: Context, Body(confirmation): Body<TotpConfirmation>) -> Result<StatusCode> {
     context.site().users.sign_in.confirm_totp(session_of(&context)?, &confirmation.code).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Enter the authenticator's code, if the session's step is `code`.
+#[utoipa::path(post, path = "/session/code", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    request_body = TotpConfirmation, responses((status = NO_CONTENT)))]
+pub async fn enter_code(context: Context, Body(confirmation): Body<TotpConfirmation>) -> Result<StatusCode> {
+    context.site().users.sign_in.enter_code(session_of(&context)?, confirmation.code).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Acknowledge the warning about sensitive data, if the session's step is `warning`.
+#[utoipa::path(post, path = "/session/warning", extensions(("x-permission" = json!(Permission::OwnAccount))),
+    responses((status = NO_CONTENT)))]
+pub async fn acknowledge_warning(
+    State(backend): State<Backend>,
+    headers: HeaderMap,
+    context: Context,
+) -> Result<StatusCode> {
+    match launch_of(&headers).and_then(|id| backend.authenticator.launched(&id, &headers)) {
+        Some(launched) => context.site().launches.acknowledge_warning(&launched.launch).await,
+        None => context.site().users.sign_in.acknowledge_warning(session_of(&context)?).await?,
+    }
     Ok(StatusCode::NO_CONTENT)
 }

@@ -97,7 +97,7 @@ pub async fn redirect_to_console(State(gate): State<Gate>, request: Request, nex
     }
     match request.uri().path() {
         "/" => Redirect::to(HOME).into_response(),
-        "/viewer" if authenticator.session(request.headers()).is_none() => {
+        "/viewer" if !authenticator.has_full_session(request.headers()) => {
             Redirect::to(&format!("{HOME}#/viewer?{}", request.uri().query().unwrap_or_default())).into_response()
         }
         _ => next.run(request).await,

@@ -106,6 +106,8 @@ impl From<AccessError> for HttpError {
             AccessError::OtherPatient | AccessError::ObjectNotFound | AccessError::NotHeld => Self::NotFound(text),
             AccessError::CopyClosed(_) | AccessError::ClosedAfterFetch(_) => Self::Refused(text),
             AccessError::Incomplete | AccessError::Unavailable(_) => Self::Incomplete(text),
+            AccessError::ExportRefused(error) if error.kind == Kind::Forbidden => Self::Refused(text),
+            AccessError::ExportRefused(_) => Self::Internal(text),
             // The cause may name files.
             AccessError::FetchFailed(error) if error.kind == Kind::Internal => Self::Internal(error.to_string()),
             AccessError::HolderRefused(refused) => Self::HolderRefused(refused),

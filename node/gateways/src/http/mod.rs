@@ -14,6 +14,7 @@ mod console;
 mod dicomweb;
 mod error;
 mod guard;
+mod https_only;
 mod negotiation;
 pub mod origin;
 pub mod problem;
@@ -28,7 +29,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn, from_fn_with_state};
 use tessera_archive::Archive;
 use tessera_archive::access::{Access, StudyAccess};
 use tessera_site::Caller;
@@ -88,9 +89,11 @@ pub fn router(gate: &Gate, api: Router, viewer: Option<PathBuf>) -> Router {
     let config = gate.service().archive.config();
     let viewer = viewer::Viewer::open(viewer.as_deref(), &config.default_site().legal_name);
     let own = console::routes(gate).nest("/dicom-web", dicomweb::routes(gate)).merge(api).merge(app::routes());
-    own.merge(viewer.routes())
+    let all = own
+        .merge(viewer.routes())
         .layer(from_fn_with_state(gate.clone(), app::redirect_to_console))
-        .layer(from_fn_with_state(guard::Hosts::of(&config.http), guard::same_origin))
+        .layer(from_fn_with_state(guard::Hosts::of(&config.http), guard::same_origin));
+    if config.is_level_3() { all.layer(from_fn(https_only::https_only)) } else { all }
 }
 
 /// Runs a call that blocks for the disk.

@@ -95,12 +95,15 @@ impl Oidc {
             tracing::warn!(subject = ?verified.subject, claims = ?found, "[[oidc.mapping]] grants a user no role");
         }
         let ago_ms = verified.auth_time.map(|time| clocks().wall.since(time));
+        // The authentication methods of RFC 8176. Only the ID token describes this sign-in.
+        let has_second_factor = Claims::new(verified.claims.clone()).values("amr").iter().any(|it| it == "mfa");
         Ok(ExternalUser {
             issuer: self.config.issuer.clone(),
             subject: verified.subject,
             name: claims.text(&self.config.user_name_claim),
             display_name: claims.text(&self.config.display_name_claim),
             grant,
+            has_second_factor,
             authenticated_ago_ms: ago_ms.or(login.prompts.then_some(0)),
         })
     }

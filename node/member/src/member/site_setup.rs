@@ -68,6 +68,7 @@ fn site_config(config: &Config) -> SiteConfig {
         consent_code_days: config.policy.patient_code_days.unwrap_or(CONSENT_CODE_DAYS),
         working_copy_ms: u64::from(config.policy.working_copy_hours) * HOUR_MS,
         session_idle_ms: u64::from(config.people.idle_timeout_minutes.unwrap_or(IDLE_TIMEOUT_MINUTES)) * 60_000,
+        is_level_3: config.is_level_3(),
     }
 }
 

@@ -107,6 +107,7 @@ impl Sends {
         let (access, typed) = (access.for_caller(&caller), self.site.identity.input.qualify(&caller, &patient));
         let context = RequestContext { patient, purpose, user: caller.user.clone(), holder };
         let proof = access.open(&study, &context).await.map_err(ExportError::from)?;
+        self.site.users.accounts.admit_study_export(&caller, proof.study_uid()).await.map_err(ExportError::from)?;
         let about = proof.concerning();
         let (services, site) = (self.site.clone(), caller.site.clone());
         let (export, objects) = blocking(move || {

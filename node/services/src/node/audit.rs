@@ -6,6 +6,7 @@ use tessera_api::{Error, Kind, Result};
 use tessera_base::roles::role_name;
 use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
+use tessera_site::features::accounts::ExportKind;
 use tessera_site::features::audit::{Action, AuditFilter, AuditRecord, Concerning};
 
 use super::Context;
@@ -28,6 +29,7 @@ impl AuditApi for Context {
         Ok(AuditVerification {
             records: chain.records + chain.events,
             days_confirmed: chain.days_confirmed,
+            days_with_sm3: chain.days_with_sm3,
             days_differing: dates(chain.days_differing),
             days_missing: dates(chain.days_missing),
         })
@@ -40,8 +42,18 @@ impl AuditApi for Context {
 }
 
 impl Context {
+    /// One patient's records are no bulk export.
+    async fn require_approval(&self, kind: ExportKind, query: &AuditQuery) -> Result<()> {
+        if query.patient.as_deref().is_none_or(|patient| patient.trim().is_empty()) {
+            let of_user = query.user.as_deref().unwrap_or_default();
+            self.site().users.accounts.admit_list_export(&self.caller, kind, of_user).await?;
+        }
+        Ok(())
+    }
+
     /// All matching records, or an error if they are too many.
     pub async fn export_audit(&self, query: AuditQuery) -> Result<Vec<AuditEntry>> {
+        self.require_approval(ExportKind::AuditTrail, &query).await?;
         let (filter, mut records) = (admitted(self, query, Action::AuditExport, "audit trail").await?, Vec::new());
         let mut before = Some(u64::MAX);
         while before.is_some() {
@@ -62,6 +74,7 @@ impl Context {
 
     /// All matching disclosures, or an error if they are too many.
     pub async fn export_disclosures(&self, query: AuditQuery) -> Result<Vec<Disclosure>> {
+        self.require_approval(ExportKind::Disclosures, &query).await?;
         let (found, is_truncated) = disclosures(self, query, Action::AuditExport, EXPORTED_MAX).await?;
         if is_truncated { Err(too_many()) } else { Ok(found) }
     }

@@ -62,6 +62,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::recognition::IndicatorApi>::operations(),
         <Context as api::restrictions::RestrictionApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),
+        <Context as api::security::SecurityApi>::operations(),
         <Operations as api::sensitivity::SensitivityApi>::operations(),
         <Context as api::setup::SetupApi>::operations(),
         <Context as api::setup::FoundingApi>::operations(),

@@ -134,6 +134,11 @@ impl Federated for Federation {
         async move { Ok(audit.record_access(&caller, action, about, detail).await?) }.boxed()
     }
 
+    fn admit_export<'a>(&'a self, study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {
+        let (accounts, caller) = (&self.site.users.accounts, self.operations.caller());
+        async move { accounts.admit_study_export(&caller, study).await.map_err(Error::from) }.boxed()
+    }
+
     fn site_name(&self, site: &SiteId) -> String {
         self.site.base.ledger.site_name(site)
     }

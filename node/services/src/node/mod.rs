@@ -19,6 +19,7 @@ mod retention;
 #[cfg(test)]
 mod retention_tests;
 mod review;
+mod security;
 mod statistics;
 mod status;
 mod storage;
@@ -41,6 +42,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::context::{Context, operations};
 use self::federated::Federation;
+pub use self::security::configured_controls;
 use crate::devices::{Registry, Sends};
 use crate::film::Desk;
 use crate::harvest::Harvests;

@@ -100,7 +100,10 @@ impl RetentionApi for Context {
         let session = sign_in
             .sign_in(Credentials { name, password: password.into(), code, address: "the command line".into() })
             .await?;
-        let approved = self.site().retention.approve(&session.account.principal.caller(), &id).await;
+        let approved = match sign_in.require_credentials(&session) {
+            Ok(()) => self.site().retention.approve(&session.account.principal.caller(), &id).await,
+            Err(error) => Err(error),
+        };
         sign_in.sign_out(&session).await;
         Ok(plan(approved?))
     }

@@ -18,14 +18,15 @@ const HEADERS: [&str; 5] = [
 ];
 const REQUIRED_COLUMNS: usize = 3;
 
-const ROLES: [(Role, &str); 11] = [
+const ROLES: [(Role, &str); 12] = [
     (Role::Physician, "physician doctor 临床医师 临床医生 医师 医生 门诊医生 全科医生"),
     (Role::Radiologist, "radiologist 影像科医师 影像科医生 影像医师 影像医生 放射科医师 放射科医生 放射医师 诊断医师"),
     (Role::Technologist, "technologist 技师 技士 影像技师 放射技师 影像科技师 放射科技师"),
     (Role::Nurse, "nurse 护士 护师 护士长 护理"),
     (Role::Registrar, "registrar 登记员 登记 挂号员"),
-    (Role::LegalOfficer, "privacyofficer legalofficer 隐私保护专员"),
+    (Role::LegalOfficer, "privacyofficer legalofficer 隐私保护专员 审计管理员"),
     (Role::Administrator, "administrator 系统管理员"),
+    (Role::SecurityOfficer, "securityofficer 安全管理员"),
     (Role::Regulator, "regulator 监管人员"),
     (Role::QualityReviewer, "qualityreviewer 质控人员 质控员 质控"),
     (Role::Researcher, "researcher 科研人员"),

@@ -52,7 +52,7 @@ impl SignIn {
         confirmed
     }
 
-    async fn confirm_by_code(&self, caller: &Caller, code: String) -> Result<Confirmation> {
+    pub(super) async fn confirm_by_code(&self, caller: &Caller, code: String) -> Result<Confirmation> {
         let (accounts, key) = (&self.accounts, key_of(&caller.user));
         let stored = accounts.get(&key)?.filter(|stored| stored.second_factor.is_some());
         let stored = stored.ok_or(BreakGlassError::NoAuthenticator)?;
@@ -87,6 +87,9 @@ impl SignIn {
             crate::SiteError::Account(_) => BreakGlassError::SecondPersonCode.into(),
             error => error,
         })?;
+        if accounts.config.is_level_3 && stored.second_factor.is_none() {
+            return Err(BreakGlassError::SecondPersonCode.into());
+        }
         let (user, principal) = (stored.name.clone(), accounts.account(stored).principal);
         match principal.site == caller.site && CONFIRMING_ROLES.iter().any(|role| principal.roles.contains(role)) {
             true => Ok(Confirmation::SecondPerson(user)),

@@ -9,6 +9,7 @@ use tessera_consensus::SiteId;
 use tessera_policy::{Role, Title, UserId};
 use tessera_storage::engine::Batch;
 
+use super::exports::Exported;
 use super::lockout::Lockout;
 use super::password::Hasher;
 use super::sessions::Sessions;
@@ -87,6 +88,7 @@ pub struct Accounts {
     pub(super) sessions: Mutex<Sessions>,
     pub(super) lockout: Mutex<Lockout>,
     pub(super) writing: Mutex<()>,
+    pub(super) exported: Mutex<Exported>,
     exist: AtomicBool,
 }
 
@@ -126,8 +128,9 @@ impl AccountChange {
         flags.chain(roles).chain(title).collect::<Vec<_>>().join("; ")
     }
 
-    fn removes_administration(&self) -> bool {
-        self.is_disabled == Some(true) || self.roles.as_ref().is_some_and(|roles| !roles.contains(&Role::Administrator))
+    fn removes_administration(&self, caller: &Caller) -> bool {
+        let own = if caller.role == Role::SecurityOfficer { caller.role } else { Role::Administrator };
+        self.is_disabled == Some(true) || self.roles.as_ref().is_some_and(|roles| !roles.contains(&own))
     }
 }
 
@@ -145,6 +148,7 @@ impl Accounts {
             sessions: Mutex::new(Sessions::new(config.session_idle_ms)),
             lockout: Mutex::default(),
             writing: Mutex::default(),
+            exported: Mutex::default(),
             config,
             store,
             audit,
@@ -173,6 +177,7 @@ impl Accounts {
         if key.ends_with(tokens::USER_SUFFIX) {
             return Err(AccountError::NameReserved.into());
         }
+        self.check_duties(&request.roles)?;
         let stored = Stored {
             display_name: checked_display_name(&request.display_name)?,
             site: self.config.site_managed_by(caller, request.site)?,
@@ -203,8 +208,11 @@ impl Accounts {
         let key = key_of(name);
         let found = self.get(&key)?.filter(|stored| caller.may_see(stored.site.as_str()));
         let found = found.ok_or_else(|| AccountError::NotFound(name.trim().to_owned()))?;
-        if caller.is_confined && key_of(&caller.user) == key && change.removes_administration() {
+        if caller.is_confined && key_of(&caller.user) == key && change.removes_administration(caller) {
             return Err(AccountError::OwnAccess.into());
+        }
+        if let Some(roles) = &change.roles {
+            self.check_new_roles(caller, &found, roles)?;
         }
         if found.is_external() && change.password.is_some() {
             return Err(AccountError::External.into());

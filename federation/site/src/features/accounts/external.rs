@@ -7,6 +7,7 @@ use tessera_policy::{Role, Title, UserId};
 use tessera_storage::engine::Batch;
 
 use super::directory::{DISPLAY_NAME_CHARS_MAX, Stored, key_of, role_list};
+use super::steps::Passed;
 use super::{AccountError, Accounts, Activity, SessionKey, SignIn, SignedIn, tokens};
 use crate::features::audit::{Action, Concerning};
 use crate::store::Prefix;
@@ -30,6 +31,8 @@ pub struct ExternalUser {
     pub grant: Option<Grant>,
     /// How long ago the provider checked the person's credentials, if it is known.
     pub authenticated_ago_ms: Option<u64>,
+    /// The provider states that it checked several factors.
+    pub has_second_factor: bool,
 }
 
 /// What a person's claims map to.
@@ -107,7 +110,7 @@ fn terms(stored: &Stored) -> String {
 }
 
 impl SignIn {
-    /// Starts a session. The provider is responsible for lock-outs and second factors at sign-in.
+    /// Starts a session. The provider is responsible for lock-outs and passwords.
     pub async fn sign_in_external(&self, user: &ExternalUser, address: &str) -> Result<SignedIn> {
         let accounts = &self.accounts;
         let origin = format!("from {address} as subject {:?} of {}", user.subject, user.issuer);
@@ -128,7 +131,12 @@ impl SignIn {
         accounts.audit.record_access(&caller, Action::SignIn, Concerning::Nobody, origin).await?;
         let (session, now) = (SessionKey(hex::encode(accounts.runtime.random::<32>())), accounts.runtime.monotonic());
         let recent_ms = user.authenticated_ago_ms.map_or(0, |ago_ms| RECENT_MS.saturating_sub(ago_ms));
-        lock(&accounts.sessions).start(&session, &key, now).recent_until = now.plus_ms(recent_ms);
+        {
+            let mut sessions = lock(&accounts.sessions);
+            let started = sessions.start(&session, &key, now);
+            started.recent_until = now.plus_ms(recent_ms);
+            started.passed = Passed { second_factor: user.has_second_factor, password: true, warning: false };
+        }
         self.resume(session, Activity::User)
     }
 

@@ -56,6 +56,7 @@ impl SignIn {
                 Ok(Stored { password_hash, ..stored })
             };
             let changed = accounts.update(&key, replace).await?;
+            accounts.note_chosen_password(&changed)?;
             let caller = accounts.account(changed).principal.caller();
             lock(&accounts.lockout).clear(&key);
             let detail = "own password".to_owned();

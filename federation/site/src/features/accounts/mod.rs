@@ -5,6 +5,8 @@
 mod confirmation;
 mod departments;
 mod directory;
+mod duties;
+mod exports;
 mod external;
 mod import;
 mod initial;
@@ -15,6 +17,7 @@ mod renewal;
 mod replay;
 mod sessions;
 mod sign_in;
+mod steps;
 mod tokens;
 mod totp;
 
@@ -26,6 +29,8 @@ use tessera_policy::{Role, Title};
 
 pub use confirmation::EmergencyProof;
 pub use directory::{Account, AccountChange, Accounts, NewAccount};
+pub use duties::AccountGaps;
+pub use exports::{BulkExport, ExportDecision, ExportKind, ExportState};
 pub use external::{ExternalUser, Grant};
 pub use import::{Employee, ImportOptions, ImportOutcome, Imported};
 pub use initial::INITIAL_PASSWORD_DAYS;
@@ -33,6 +38,7 @@ pub use password::Password;
 pub(crate) use present::present_caller;
 pub use sessions::{Activity, SessionKey};
 pub use sign_in::{Credentials, SignIn, SignedIn};
+pub use steps::Step;
 pub use tokens::{NewToken, Token, Tokens};
 pub use totp::TotpSetup;
 
@@ -103,6 +109,32 @@ pub enum AccountError {
     Disabled,
     #[error("this needs a sign-in within the last {} minutes; sign in again", external::RECENT_MS / 60_000)]
     RecentSignInRequired,
+    #[error("this session lacks a second factor; finish signing in at /console/")]
+    SecondFactorRequired,
+    #[error("the password has expired or was set by somebody else; change it at /console/")]
+    PasswordExpired,
+    #[error("the new password must differ from the current one")]
+    PasswordUnchanged,
+    #[error("acknowledge the warning about sensitive data at /console/ first")]
+    WarningPending,
+    #[error("this node needs `second_factor: true` in a launch; send it only after checking two factors")]
+    SecondFactorNotAsserted,
+    #[error("an account can have only one of the roles administrator, security-officer and privacy-officer")]
+    SeveralDuties,
+    #[error("you cannot give yourself another role")]
+    OwnRoles,
+    #[error("under the level-3 profile a token has no administrative role, and lasts at most 365 days")]
+    TokenTooPowerful,
+    #[error("this bulk export awaits approval by a security or privacy officer; repeat it afterwards")]
+    ApprovalRequired,
+    #[error("this bulk export was refused; ask the officer who decided")]
+    ExportRefused,
+    #[error("this request has lapsed, was used or was replaced; reload the list")]
+    ExportNotFound,
+    #[error("another security or privacy officer must decide this; a token's export needs a privacy officer")]
+    NotApprover,
+    #[error("give a reason of at most 200 characters, 21 to 10000 studies, and 1 to 365 days")]
+    InvalidApproval,
 }
 
 /// A person or program whose credentials are valid.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tessera_consensus::UnixMillis;
 
+use super::steps::Passed;
 use super::totp::SecondFactor;
 
 /// A session ends after this long however much it is used.
@@ -48,6 +49,7 @@ pub(super) struct Session {
     pub totp_setup: Option<SecondFactor>,
     /// Until then, an external user's authentication at the provider counts as recent.
     pub recent_until: UnixMillis,
+    pub passed: Passed,
 }
 
 pub(super) struct Sessions {
@@ -76,7 +78,14 @@ impl Sessions {
             self.open.remove(&oldest);
         }
         let account = account.to_owned();
-        let session = Session { account, started: now, last_used: now, totp_setup: None, recent_until: now };
+        let session = Session {
+            account,
+            started: now,
+            last_used: now,
+            totp_setup: None,
+            recent_until: now,
+            passed: Passed::default(),
+        };
         self.open.entry(key.id()).or_insert(session)
     }
 

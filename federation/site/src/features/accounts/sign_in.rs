@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tessera_policy::USER_ID_CHARS_MAX;
 
 use super::directory::{Stored, key_of};
+use super::steps::Passed;
 use super::totp::SecondFactor;
 use super::{Account, AccountError, Accounts, Activity, Password, SessionKey, TotpSetup};
 use crate::features::audit::{Action, Concerning};
@@ -34,7 +35,7 @@ pub struct SignIn {
 }
 
 impl SignedIn {
-    fn account_key(&self) -> String {
+    pub(super) fn account_key(&self) -> String {
         key_of(&self.account.principal.name)
     }
 }
@@ -69,7 +70,12 @@ impl SignIn {
         accounts.audit.record_access(&caller, Action::SignIn, Concerning::Nobody, format!("from {address}")).await?;
         lock(&accounts.lockout).clear(&key);
         let session = SessionKey(hex::encode(accounts.runtime.random::<32>()));
-        lock(&accounts.sessions).start(&session, &key, accounts.runtime.monotonic());
+        let passed = Passed {
+            second_factor: stored.as_ref().is_some_and(|it| it.second_factor.is_some()),
+            password: stored.as_ref().map_or(Ok(false), |it| accounts.is_password_current(it))?,
+            warning: false,
+        };
+        lock(&accounts.sessions).start(&session, &key, accounts.runtime.monotonic()).passed = passed;
         // A password reset in the meantime has ended the user's sessions, and must not miss this one.
         if accounts.get(&key)?.map(|it| it.password_hash) != stored.map(|it| it.password_hash) {
             lock(&accounts.sessions).end(&session);
@@ -97,7 +103,8 @@ impl SignIn {
         let found = lock(&accounts.sessions).resume(&key, activity, now).map(|(it, ms)| (it.account.clone(), ms));
         let (account, remaining_ms) = found.ok_or(AccountError::SessionEnded)?;
         let stored = accounts.get(&account)?.filter(|it| accounts.is_usable(it)).ok_or(AccountError::SessionEnded)?;
-        Ok(SignedIn { key, account: accounts.account(stored), remaining_ms })
+        let roles = accounts.roles_in_force(&stored.roles);
+        Ok(SignedIn { key, account: accounts.account(Stored { roles, ..stored }), remaining_ms })
     }
 
     pub async fn sign_out(&self, session: &SignedIn) {
@@ -111,21 +118,28 @@ impl SignIn {
         if session.account.is_external {
             return Err(AccountError::External.into());
         }
+        self.require_code(session)?;
+        if accounts.config.is_level_3 && new.as_str() == current.as_str() {
+            return Err(AccountError::PasswordUnchanged.into());
+        }
         self.confirm_password(session, current).await?;
         let hash = accounts.hasher.hash_new(&session.account.principal.name, new).await?;
         let replace = |mut stored: Stored| {
             stored.password_hash = hash;
             Ok(stored)
         };
-        accounts.update(&key, replace).await?;
+        let changed = accounts.update(&key, replace).await?;
         lock(&accounts.sessions).end_all_of(&key, Some(&session.key));
         self.record(session, Action::AccountChanged, "own password").await;
+        accounts.note_chosen_password(&changed)?;
+        self.pass(session, |passed| passed.password = true);
         Ok(())
     }
 
     /// Makes a new secret, which replaces any earlier one once [`Self::confirm_totp`] has succeeded. An external user
     /// needs a recent sign-in instead of the password.
     pub async fn begin_totp(&self, session: &SignedIn, password: Password) -> Result<TotpSetup> {
+        self.require_code(session)?;
         match session.account.is_external {
             true => self.require_recent_sign_in(session)?,
             false => self.confirm_password(session, password).await?,
@@ -137,6 +151,7 @@ impl SignIn {
     }
 
     pub async fn confirm_totp(&self, session: &SignedIn, code: &str) -> Result<()> {
+        self.require_code(session)?;
         let factor = self.with_setup(session, |pending| pending.clone())?.ok_or(AccountError::NoTotpSetup)?;
         let factor = factor.redeem(code, self.accounts.runtime.clocks().wall).ok_or(AccountError::WrongCode)?;
         let replace = |mut stored: Stored| {
@@ -145,6 +160,7 @@ impl SignIn {
         };
         self.accounts.update(&session.account_key(), replace).await?;
         self.record(session, Action::AccountChanged, "own authenticator").await;
+        self.pass(session, |passed| passed.second_factor = true);
         self.with_setup(session, |pending| *pending = None)
     }
 
@@ -166,7 +182,7 @@ impl SignIn {
         Ok(())
     }
 
-    async fn record(&self, session: &SignedIn, action: Action, detail: &str) {
+    pub(super) async fn record(&self, session: &SignedIn, action: Action, detail: &str) {
         let caller = session.account.principal.caller();
         self.accounts.audit.record_change(&caller, action, Concerning::Nobody, detail.to_owned()).await;
     }

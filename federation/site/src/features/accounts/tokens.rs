@@ -9,6 +9,7 @@ use tessera_policy::{Role, UserId};
 use tessera_storage::engine::Batch;
 
 use super::directory::{checked_roles, key_of, role_list};
+use super::duties::{DUTIES, suits_token};
 use super::{AccountError, Accounts, Principal};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Concerning};
@@ -80,6 +81,9 @@ impl Tokens {
         if !(1..=DAYS_MAX).contains(&request.days) {
             return Err(AccountError::InvalidDays.into());
         }
+        if self.accounts.config.is_level_3 && !suits_token(&request.roles, u64::from(request.days) * DAY_MS) {
+            return Err(AccountError::TokenTooPowerful.into());
+        }
         let name: String = UserId::parse(request.name.trim())?.into();
         UserId::parse(&format!("{name}{USER_SUFFIX}"))?;
         let secret = format!("{SECRET_PREFIX}{}", hex::encode(self.accounts.runtime.random::<32>()));
@@ -137,7 +141,8 @@ impl Tokens {
     }
 
     pub fn authenticate(&self, secret: &str) -> Result<Principal> {
-        let Token { name, site, roles, .. } = self.with_secret(secret)?;
+        let Token { name, site, mut roles, .. } = self.with_secret(secret)?;
+        roles.retain(|role| !(self.accounts.config.is_level_3 && DUTIES.contains(role)));
         Ok(Principal { name: format!("{name}{USER_SUFFIX}"), site, roles, title: None, is_program: true })
     }
 

@@ -83,6 +83,8 @@ pub enum Action {
     RestoreConfirmed,
     SettingsChanged,
     OrderChanged,
+    ExportApproval,
+    WarningAcknowledged,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -21,6 +21,7 @@ use tessera_federation::wire::v1::{self, AuditAnchorPublic};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::log_digest::Running;
 use super::{LogTerm, LookupError, Person};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Event, index_with};
@@ -39,7 +40,7 @@ const RETURNED_MAX: usize = 1000;
 /// The newest records that are verified when a patient's lookups are listed.
 const VERIFIED_MAX: u64 = if cfg!(test) { 20 } else { 20_000 };
 /// Anchors of this node that are read: a century's.
-const ANCHORS_MAX: usize = 36_525;
+pub(super) const ANCHORS_MAX: usize = 36_525;
 const USER_CHARS_MAX: usize = 200;
 const HEAD: &[u8] = b"head";
 
@@ -153,6 +154,8 @@ pub struct ChainCheck {
     pub events: u64,
     /// Days whose anchor matches.
     pub days_confirmed: u64,
+    /// Those of them that have an SM3 digest, which matches too.
+    pub days_with_sm3: u64,
     /// Days whose anchor differs: the node went on from a backup, or records were altered.
     pub days_differing: Vec<UnixMillis>,
     /// Anchored days without any record here: the node was restored from a backup.
@@ -249,22 +252,25 @@ impl LookupLog {
             studies,
         };
         let entries = self.entries_of_new(head.count, &lookup)?;
-        let batch = |head: Head| {
+        let batch = |head: Head, digest: Option<Running>| {
             let mut batch = entries.clone();
             self.store.put(&mut batch, Prefix::Lookups, &head.count.to_be_bytes(), &lookup);
             self.store.put(&mut batch, Prefix::LookupHead, HEAD, &head.after(&lookup));
+            self.put_digest(&mut batch, digest.map(|it| it.after(&encode(&lookup))));
             if let Some((study, numbers)) = &accesses {
                 self.store.put(&mut batch, Prefix::StudyAccesses, study.as_bytes(), numbers);
             }
             batch
         };
-        let anchor = self.anchor(&head, UnixMillis(lookup.chain_ms));
-        match anchor.map(|anchor| self.commands.enqueue(vec![anchor], batch(Head { unanchored: 0, ..head }))) {
-            // With a full outbox lookups go on, and the next anchor covers this day's records too.
-            Some(Err(error)) if error.is_outbox_full() => self.store.submit(batch(head)),
-            Some(queued) => queued,
-            None => self.store.submit(batch(head)),
+        if let Some(anchor) = self.anchor(&head, UnixMillis(lookup.chain_ms)) {
+            let (drafts, digest) = self.with_digest(anchor, &head)?;
+            match self.commands.enqueue(drafts, batch(Head { unanchored: 0, ..head }, digest)) {
+                // With a full outbox lookups go on, and the next anchor covers this day's records too.
+                Err(error) if error.is_outbox_full() => {}
+                queued => return queued,
+            }
         }
+        self.store.submit(batch(head, self.open_digest(&head)?))
     }
 
     pub(crate) fn head(&self) -> Result<Head> {
@@ -287,7 +293,9 @@ impl LookupLog {
         let Some(anchor) = self.anchor(&head, now) else { return Ok(head.unanchored > 0) };
         let mut batch = Batch::new();
         self.store.put(&mut batch, Prefix::LookupHead, HEAD, &Head { unanchored: 0, ..head });
-        self.commands.enqueue(vec![anchor], batch).map(|_| false)
+        let (drafts, digest) = self.with_digest(anchor, &head)?;
+        self.put_digest(&mut batch, digest);
+        self.commands.enqueue(drafts, batch).map(|_| false)
     }
 
     pub(crate) async fn run_anchoring(self: Arc<Self>) -> Result<()> {
@@ -333,6 +341,7 @@ impl LookupLog {
                 None => check.days_missing.push(day),
             }
         }
+        self.verify_digests(first, stored.count, &mut check)?;
         Ok(check)
     }
 

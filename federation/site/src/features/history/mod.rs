@@ -6,6 +6,7 @@
 //! - [`UnreadableRecords`] remembers records that their author wrote wrongly
 
 mod concealed;
+mod log_digest;
 mod log_index;
 mod lookup_log;
 mod person;

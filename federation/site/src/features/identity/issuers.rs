@@ -141,6 +141,7 @@ mod tests {
             consent_code_days: 1,
             working_copy_ms: 0,
             session_idle_ms: 0,
+            is_level_3: false,
         };
         let issuers = Issuers::of(&config).expect("issuers");
         for (site, issuer, expected) in [

@@ -8,6 +8,7 @@ mod service;
 mod table;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tessera_policy::Identifier;
 
@@ -16,7 +17,7 @@ pub use service::{LaunchLink, Launched, Launches, OpenLaunch};
 pub use table::LINK_MS;
 
 use crate::Caller;
-use crate::features::accounts::Token;
+use crate::features::accounts::{Step, Token};
 
 pub struct Launch {
     /// Random, and no secret: it tells a browser's launches apart.
@@ -29,4 +30,12 @@ pub struct Launch {
     token: Token,
     /// How often the doctor had been signed out everywhere.
     sign_outs: u64,
+    awaits_warning: AtomicBool,
+}
+
+impl Launch {
+    /// The doctor's credentials are the hospital information system's to check, so only the warning can be due.
+    pub fn next_step(&self) -> Option<Step> {
+        self.awaits_warning.load(Ordering::SeqCst).then_some(Step::Warning)
+    }
 }

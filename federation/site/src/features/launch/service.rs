@@ -1,6 +1,7 @@
 //! Issues links, exchanges each for a session once, and checks those sessions.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tessera_policy::Identifier;
@@ -29,6 +30,8 @@ pub struct OpenLaunch {
     pub is_notice_given: bool,
     /// The hospital's own visit number.
     pub reference: String,
+    /// The program states that it checked two factors of the clinician.
+    pub has_second_factor: bool,
 }
 
 pub struct LaunchLink {
@@ -92,12 +95,18 @@ impl Launches {
             audit.record_access(&program, Action::AccessRefused, about, detail).await?;
             return Err(AccountError::LaunchNotPermitted.into());
         }
+        if accounts.is_level_3() && !request.has_second_factor {
+            let (about, detail) = (Concerning::Patient(typed), "launch without a second factor".to_owned());
+            audit.record_access(&program, Action::AccessRefused, about, detail).await?;
+            return Err(AccountError::SecondFactorNotAsserted.into());
+        }
         let doctor = self.encounters.clinician_named(&program, &request.clinician)?;
         let (patient, orders) = (input.parse(&typed)?, checked_orders(&request.orders)?);
         input.ensure_identifies(&input.meanings(&patient)?[0]).await?;
         let (identifiers, sign_outs) = (self.identifiers_of(&patient)?, accounts.sign_outs(&doctor.user));
         let id = hex::encode(runtime.random::<12>());
-        let launch = Arc::new(Launch { id, doctor, patient, orders, identifiers, token, sign_outs });
+        let awaits_warning = AtomicBool::new(accounts.is_level_3());
+        let launch = Arc::new(Launch { id, doctor, patient, orders, identifiers, token, sign_outs, awaits_warning });
         if request.is_notice_given {
             let (clinician, reference) = (Some(request.clinician), request.reference);
             let encounter = OpenEncounter { patient: typed, clinician, is_notice_given: true, hours: None, reference };
@@ -120,6 +129,13 @@ impl Launches {
         let key = SessionKey(hex::encode(runtime.random::<32>()));
         lock(&self.sessions).add(launch, &key.0, runtime.monotonic(), input.config.session_idle_ms);
         self.resume(id, key, Activity::User)
+    }
+
+    pub async fn acknowledge_warning(&self, launch: &Launch) {
+        if launch.awaits_warning.swap(false, Ordering::SeqCst) {
+            let audit = &self.encounters.audit;
+            audit.record_change(&launch.doctor, Action::WarningAcknowledged, about(launch), String::new()).await;
+        }
     }
 
     /// Checks a session. Once it has failed, it stays ended.

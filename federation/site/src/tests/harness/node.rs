@@ -60,6 +60,7 @@ impl Host {
             consent_code_days: 7,
             working_copy_ms: 3 * DAY_MS,
             session_idle_ms: 15 * 60_000,
+            is_level_3: false,
         };
         let [disk, ledger_disk] = [&[CATALOGUE, COPIES, OUTBOX, VAULT][..], &replica::TABLES]
             .map(|tables| MemoryEngine::open(tables).expect("valid tables").auto_flush(true));

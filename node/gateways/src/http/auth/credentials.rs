@@ -80,7 +80,11 @@ impl Authenticator {
     }
 
     pub fn requires_credentials(&self) -> bool {
-        self.has_accounts() || self.had_accounts || self.has_provider || self.is_exposed
+        self.has_accounts()
+            || self.had_accounts
+            || self.has_provider
+            || self.is_exposed
+            || self.site.users.accounts.is_level_3()
     }
 
     fn session_key(&self, headers: &HeaderMap) -> Option<SessionKey> {
@@ -90,6 +94,20 @@ impl Authenticator {
     /// The request's session, if it has a valid one. Asking does not count as activity.
     pub fn session(&self, headers: &HeaderMap) -> Option<SignedIn> {
         self.site.users.sign_in.resume(self.session_key(headers)?, Activity::Background).ok()
+    }
+
+    /// Whether the request has a session that has taken all its steps.
+    pub fn has_full_session(&self, headers: &HeaderMap) -> bool {
+        self.session(headers).is_some_and(|it| self.site.users.sign_in.next_step(&it).is_none())
+    }
+
+    /// Refuses a session that has a step of the level-3 profile left.
+    pub(super) fn require_steps(&self, identity: &Identity) -> Result<(), AuthError> {
+        let step = match &identity.launch {
+            Some(launch) => launch.next_step(),
+            None => identity.session.as_ref().and_then(|it| self.site.users.sign_in.next_step(it)),
+        };
+        step.map_or(Ok(()), |step| Err(step.refusal().into()))
     }
 
     fn launch_cookie_name(&self, id: &str) -> String {

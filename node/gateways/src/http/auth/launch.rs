@@ -53,7 +53,9 @@ fn is_uid(segment: &str) -> bool {
 
 fn api_subjects<'a>(method: &str, path: &[&'a str], body: &'a Value) -> Vec<Subject<'a>> {
     match (method, path) {
-        ("GET", ["sites"] | ["recognition", "catalogue"]) | ("POST", ["session", "activity"]) => vec![Subject::Nobody],
+        ("GET", ["sites"] | ["recognition", "catalogue"]) | ("POST", ["session", "activity" | "warning"]) => {
+            vec![Subject::Nobody]
+        }
         ("POST", ["patients", "history"] | ["reports", "search"] | ["recognition", "checks"]) => named_in(body),
         ("POST", ["fetches" | "encounters"]) => named_in(body),
         ("POST", ["consents"]) => named_in(&body["terms"]),

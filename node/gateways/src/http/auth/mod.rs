@@ -71,15 +71,17 @@ impl Gate {
         method: &Method,
         headers: &HeaderMap,
     ) -> Result<Option<(Identity, Caller)>, AuthError> {
-        match self.authenticate(permission, method, headers)? {
+        match self.authenticate(permission, false, method, headers)? {
             Some((Identity { launch: Some(_), .. }, _)) => Err(AuthError::Forbidden),
             admitted => Ok(admitted),
         }
     }
 
+    /// `is_step` is set for the routes with which a user finishes signing in.
     fn authenticate(
         &self,
         permission: Permission,
+        is_step: bool,
         method: &Method,
         headers: &HeaderMap,
     ) -> Result<Option<(Identity, Caller)>, AuthError> {
@@ -87,7 +89,11 @@ impl Gate {
             return if permission.is_open_without_accounts() { Ok(None) } else { Err(AuthError::NoAccounts) };
         };
         let identity = authenticator.identify(method, headers)?;
-        let caller = identity.principal.acting_as(permission.role_of(&identity.principal).ok_or(AuthError::Forbidden)?);
+        if !is_step {
+            authenticator.require_steps(&identity)?;
+        }
+        let role = permission.role_at(&authenticator.site.users.accounts, &identity.principal);
+        let caller = identity.principal.acting_as(role.ok_or(AuthError::Forbidden)?);
         Ok(Some((identity, caller)))
     }
 }
@@ -97,7 +103,9 @@ async fn admit(
     mut request: Request,
     next: Next,
 ) -> Result<Response, AuthError> {
-    let admitted = gate.authenticate(permission, request.method(), request.headers());
+    let is_step = permission == Permission::OwnAccount
+        && matches!(request.uri().path().split('/').nth(1), Some("session" | "account"));
+    let admitted = gate.authenticate(permission, is_step, request.method(), request.headers());
     if matches!(admitted, Err(AuthError::Forbidden)) {
         gate.record_forbidden_request(request).await;
         return Err(AuthError::Forbidden);

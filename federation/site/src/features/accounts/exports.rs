@@ -1,0 +1,237 @@
+//! A second person's approval of bulk exports, under the level-3 profile.
+//!
+//! The refused attempt is the request, so programs need no other call. A request names no patient or study.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::Role;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::directory::key_of;
+use super::tokens::USER_SUFFIX;
+use super::{AccountError, Accounts};
+use crate::features::audit::{Action, Concerning};
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result, lock};
+
+/// Studies that anybody may export within 24 hours.
+const STUDIES_FREE: u32 = 20;
+const STUDIES_DEFAULT: u32 = 100;
+const STUDIES_MAX: u32 = 10_000;
+const DAYS_MAX: u32 = 365;
+const TEXT_CHARS_MAX: usize = 200;
+/// A request waits this long for a decision.
+const PENDING_MS: u64 = 7 * DAY_MS;
+
+/// By user: the studies of the last 24 hours, and when each was first exported, in monotonic time.
+pub(super) type Exported = BTreeMap<String, BTreeMap<String, UnixMillis>>;
+
+/// The order is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ExportKind {
+    Studies,
+    AuditTrail,
+    Disclosures,
+}
+
+/// The order is part of the disk format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ExportState {
+    Pending,
+    Approved,
+    Refused,
+    /// The approval of a list serves once.
+    Used,
+}
+
+/// A user has at most one of each kind.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BulkExport {
+    pub id: String,
+    pub site: SiteId,
+    pub user: String,
+    pub kind: ExportKind,
+    /// The user to whose records a list is limited; empty for everybody's.
+    pub of_user: String,
+    pub requested: UnixMillis,
+    pub state: ExportState,
+    pub until: UnixMillis,
+    /// Studies that may be exported within 24 hours.
+    pub studies: u32,
+    pub decided_by: String,
+    pub reason: String,
+}
+
+#[derive(Debug, Default)]
+pub struct ExportDecision {
+    pub is_approved: bool,
+    pub reason: String,
+    pub studies: Option<u32>,
+    /// How long the decision holds. One if absent.
+    pub days: Option<u32>,
+}
+
+fn record_name(site: &SiteId, user: &str, kind: ExportKind) -> Vec<u8> {
+    format!("{}/{site}/{}", kind as u8, key_of(user)).into_bytes()
+}
+
+impl BulkExport {
+    /// A security officer creates the tokens, and so is no second person to them.
+    pub fn may_be_decided_by(&self, caller: &Caller) -> bool {
+        let is_officer = match caller.role {
+            Role::LegalOfficer => true,
+            Role::SecurityOfficer => !self.user.ends_with(USER_SUFFIX),
+            _ => false,
+        };
+        is_officer && caller.is_confined && caller.site == self.site && key_of(&caller.user) != key_of(&self.user)
+    }
+
+    fn detail(&self) -> String {
+        let Self { id, user, of_user, studies, reason, .. } = self;
+        let what = match self.kind {
+            ExportKind::Studies if self.state == ExportState::Approved => format!("{studies} studies a day"),
+            ExportKind::Studies => "DICOM objects".to_owned(),
+            ExportKind::AuditTrail => "audit trail".to_owned(),
+            ExportKind::Disclosures => "disclosures".to_owned(),
+        };
+        let what = if of_user.is_empty() { what } else { format!("{what} of user {of_user}") };
+        match self.state {
+            ExportState::Pending => format!("bulk export {id} requested: {what}"),
+            ExportState::Approved => format!("bulk export {id} by {user} approved ({what}): {reason}"),
+            ExportState::Refused => format!("bulk export {id} by {user} refused ({what}): {reason}"),
+            ExportState::Used => format!("bulk export {id} made: {what}"),
+        }
+    }
+}
+
+impl Accounts {
+    /// Counts a study that leaves as files. Repeating one within 24 hours is free.
+    pub async fn admit_study_export(&self, caller: &Caller, study: &str) -> Result<()> {
+        if !self.limits_exports_of(caller) || self.count_study(caller, study)? {
+            return Ok(());
+        }
+        self.use_or_request(caller, ExportKind::Studies, String::new()).await
+    }
+
+    /// Uses up the approval of a list of many patients, or asks for one.
+    pub async fn admit_list_export(&self, caller: &Caller, kind: ExportKind, of_user: &str) -> Result<()> {
+        if !self.limits_exports_of(caller) {
+            return Ok(());
+        }
+        self.use_or_request(caller, kind, key_of(of_user).chars().take(TEXT_CHARS_MAX).collect()).await
+    }
+
+    /// The node's operator has its keys and its disk, so a limit would keep nothing from them.
+    fn limits_exports_of(&self, caller: &Caller) -> bool {
+        self.is_level_3() && caller.is_confined
+    }
+
+    /// False if the study is one too many.
+    fn count_study(&self, caller: &Caller, study: &str) -> Result<bool> {
+        let limit = self.open_export(caller, ExportKind::Studies)?.map_or(STUDIES_FREE, |it| it.studies);
+        let (mut exported, now) = (lock(&self.exported), self.runtime.monotonic());
+        let recent = exported.entry(key_of(&caller.user)).or_default();
+        recent.retain(|_, at| now.since(*at) < DAY_MS);
+        if recent.len() < limit as usize {
+            recent.entry(study.to_owned()).or_insert(now);
+        }
+        Ok(recent.contains_key(study))
+    }
+
+    fn is_open(&self, export: &BulkExport) -> bool {
+        export.state != ExportState::Used && self.runtime.clocks().wall < export.until
+    }
+
+    fn open_export(&self, caller: &Caller, kind: ExportKind) -> Result<Option<BulkExport>> {
+        let name = record_name(&caller.site, &caller.user, kind);
+        Ok(self.store.get::<BulkExport>(Prefix::BulkExports, &name)?.filter(|it| self.is_open(it)))
+    }
+
+    async fn use_or_request(&self, caller: &Caller, kind: ExportKind, of_user: String) -> Result<()> {
+        let (ticket, export) = {
+            let _writing = lock(&self.writing);
+            let export = match self.open_export(caller, kind)?.filter(|it| it.of_user == of_user) {
+                None => self.new_export(caller, kind, of_user),
+                Some(open) => match open.state {
+                    ExportState::Refused => return Err(AccountError::ExportRefused.into()),
+                    // The limit that was approved stays in force while a higher one is requested.
+                    ExportState::Approved if kind == ExportKind::Studies => {
+                        BulkExport { state: ExportState::Pending, requested: self.runtime.clocks().wall, ..open }
+                    }
+                    ExportState::Approved => BulkExport { state: ExportState::Used, ..open },
+                    ExportState::Pending | ExportState::Used => return Err(AccountError::ApprovalRequired.into()),
+                },
+            };
+            (self.save_export(&export)?, export)
+        };
+        self.audit.record_change(caller, Action::ExportApproval, Concerning::Nobody, export.detail()).await;
+        self.store.durable(ticket).await?;
+        if export.state == ExportState::Used { Ok(()) } else { Err(AccountError::ApprovalRequired.into()) }
+    }
+
+    fn new_export(&self, caller: &Caller, kind: ExportKind, of_user: String) -> BulkExport {
+        let requested = self.runtime.clocks().wall;
+        BulkExport {
+            id: hex::encode(self.runtime.random::<6>()),
+            site: caller.site.clone(),
+            user: caller.user.clone(),
+            kind,
+            of_user,
+            requested,
+            state: ExportState::Pending,
+            until: requested.plus_ms(PENDING_MS),
+            studies: STUDIES_FREE,
+            decided_by: String::new(),
+            reason: String::new(),
+        }
+    }
+
+    /// The journal keeps a restore from reviving an approval that was used or withdrawn.
+    fn save_export(&self, export: &BulkExport) -> Result<Ticket> {
+        let (mut batch, name) = (Batch::new(), record_name(&export.site, &export.user, export.kind));
+        if export.state != ExportState::Pending {
+            self.store.journal_as(&mut batch, Prefix::BulkExports, &name, export);
+        }
+        self.store.put(&mut batch, Prefix::BulkExports, &name, export);
+        self.store.submit(batch)
+    }
+
+    /// The requests and the decisions in force at the caller's sites, newest first.
+    pub fn bulk_exports(&self, caller: &Caller) -> Result<Vec<BulkExport>> {
+        let mut all: Vec<BulkExport> = self.store.all(Prefix::BulkExports, usize::MAX)?;
+        all.retain(|it| caller.may_see(it.site.as_str()) && self.is_open(it));
+        all.sort_by_key(|it| Reverse(it.requested));
+        Ok(all)
+    }
+
+    /// A later decision replaces an earlier one, so a refusal also withdraws an approval.
+    pub async fn decide_export(&self, caller: &Caller, id: &str, decision: ExportDecision) -> Result<BulkExport> {
+        let (studies, days) = (decision.studies.unwrap_or(STUDIES_DEFAULT), decision.days.unwrap_or(1));
+        let reason = decision.reason.trim().to_owned();
+        let is_valid = (1..=TEXT_CHARS_MAX).contains(&reason.chars().count())
+            && (STUDIES_FREE + 1..=STUDIES_MAX).contains(&studies)
+            && (1..=DAYS_MAX).contains(&days);
+        if !is_valid {
+            return Err(AccountError::InvalidApproval.into());
+        }
+        let (state, studies) =
+            if decision.is_approved { (ExportState::Approved, studies) } else { (ExportState::Refused, STUDIES_FREE) };
+        let until = self.runtime.clocks().wall.plus_ms(u64::from(days) * DAY_MS);
+        let (ticket, export) = {
+            let _writing = lock(&self.writing);
+            let open = self.bulk_exports(caller)?.into_iter().find(|it| it.id == id);
+            let open = open.ok_or(AccountError::ExportNotFound)?;
+            if !open.may_be_decided_by(caller) {
+                return Err(AccountError::NotApprover.into());
+            }
+            let export = BulkExport { state, until, studies, decided_by: caller.user.clone(), reason, ..open };
+            (self.save_export(&export)?, export)
+        };
+        let detail = format!("{}; decided for {days} days", export.detail());
+        self.audit.record_change(caller, Action::ExportApproval, Concerning::Nobody, detail).await;
+        self.store.durable(ticket).await.map(|()| export)
+    }
+}

@@ -1,0 +1,58 @@
+//! Lists the controls of the level-3 security profile that are not met.
+
+use std::path::Path;
+
+use tessera_api::client::call;
+use tessera_api::security::{ControlFinding, SecurityControl, security_controls};
+use tessera_base::config::Config;
+use tessera_services::configured_controls;
+use tokio::time::timeout;
+
+use super::{Check, Finding, NAMED_MAX, STATUS_TIME, found};
+
+const CHECK: &str = "security";
+
+pub async fn checks(config: &Config, socket: &Path) -> Vec<Check> {
+    if !config.is_level_3() {
+        return Vec::new();
+    }
+    let mut checks = Vec::new();
+    let controls = match timeout(STATUS_TIME, call(socket, security_controls(), |_| {})).await {
+        Ok(Ok(controls)) => controls.items,
+        _ => {
+            checks.push(found(CHECK, Finding::Attention, "accounts and tokens are checked only while the node runs"));
+            configured_controls(config)
+        }
+    };
+    checks.extend(controls.iter().filter(|it| !it.is_met).map(unmet));
+    if checks.is_empty() {
+        checks.push(found(CHECK, Finding::Good, "every control of the level-3 profile is met"));
+    }
+    checks
+}
+
+fn unmet(ControlFinding { control, names, .. }: &ControlFinding) -> Check {
+    let listed = match names.len() {
+        0 => String::new(),
+        1..=NAMED_MAX => format!(" ({})", names.join(", ")),
+        count => format!(" ({} and {} more)", names[..NAMED_MAX].join(", "), count - NAMED_MAX),
+    };
+    found(CHECK, Finding::Wrong, format!("{control}{listed}: {}", remedy(*control)))
+}
+
+fn remedy(control: SecurityControl) -> &'static str {
+    use SecurityControl as C;
+    match control {
+        C::Profile => "the running node does not enforce the profile yet; restart it",
+        C::Https => "set tls_certificate and tls_key",
+        C::SecondFactor => "have these users sign in and set up an authenticator, or disable them",
+        C::Administrators => "give the roles administrator, security-officer and privacy-officer to three people",
+        C::SeparateDuties => "leave each account one administrative role, with `tessera user set NAME --role ROLE`",
+        C::Tokens => "replace these with tokens that have no administrative role and last at most 365 days",
+        C::IdleTimeout => "set [people] idle_timeout_minutes to 30 or less",
+        C::KnownSenders => "register the devices, and turn off [dicom] accept_unknown_senders",
+        C::AuditDigest => "SM3 digests reach the ledger once the profile and protocol 3 are active",
+        C::AuditCopy => "send the audit trail to a log server with [audit_export]",
+        C::OffSite => "add a continuous copy with [[off_site]]",
+    }
+}
