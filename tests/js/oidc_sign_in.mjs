@@ -3,13 +3,13 @@
 // tests/tests/system/browser/oidc.rs configures the node. The steps build on each other.
 
 import assert from 'node:assert/strict';
-import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { launchBrowser, screenshot, WAIT_MS } from './chromium.mjs';
 import { clickWithoutSession } from './console_driver.mjs';
+import { totp } from './totp.mjs';
 import { newKey, TestProvider } from './oidc_provider.mjs';
 
 const LABEL = '医院统一认证';
@@ -93,14 +93,6 @@ async function callbackFor(page, subject, alter = () => {}) {
   const url = await next(await next(await next(authorization), { method: 'POST', form: { subject } }));
   assert(url.searchParams.has('code'), url.href);
   return url.href;
-}
-
-function totp(base32) {
-  const bits = [...base32].map(c => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(c).toString(2).padStart(5, '0')).join('');
-  const step = Buffer.alloc(8);
-  step.writeBigUInt64BE(BigInt(Math.floor(Date.now() / 30_000)));
-  const mac = createHmac('sha1', Buffer.from(bits.match(/.{8}/g).map(byte => parseInt(byte, 2)))).update(step).digest();
-  return String((mac.readUInt32BE(mac[19] & 15) & 0x7fffffff) % 1e6).padStart(6, '0');
 }
 
 async function mappedUser() {

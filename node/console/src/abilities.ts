@@ -3,10 +3,13 @@ import type { Schema } from './api/client';
 import { useSession } from './session/state';
 
 const TREATING_ROLES = ['physician', 'radiologist'];
+const SECURITY_ROLES = ['administrator', 'security-officer'];
 
 export function useAbilities() {
-  const { permissions, user } = useSession().session;
-  const may = (permission: Schema['Permission']) => permissions.includes(permission);
+  const { session: { permissions, user }, is_level_3 } = useSession();
+  // A session lists `security` only under the level-3 profile.
+  const may = (permission: Schema['Permission']) =>
+    permission === 'security' && !is_level_3 ? user.roles.some(role => SECURITY_ROLES.includes(role)) : permissions.includes(permission);
   /** An encounter can name this user as its clinician. */
   const isTreating = may('encounters') && user.roles.some(role => TREATING_ROLES.includes(role));
   return { may, isTreating };

@@ -2,6 +2,7 @@
 import { useMutation } from '@tanstack/react-query';
 import { Button, Dropdown, Menu } from 'antd';
 import type { ComponentType } from 'react';
+import { useAbilities } from './abilities';
 import { api, call, type Schema } from './api/client';
 import { Boundary } from './components/boundary';
 import { Failure } from './components/feedback';
@@ -42,6 +43,8 @@ import { Quality } from './pages/quality/page';
 import { Reception } from './pages/reception/page';
 import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
+import { BulkExports, PendingExportCount } from './pages/security/bulk_exports';
+import { Controls } from './pages/security/controls';
 import { Sensitivity } from './pages/sensitivity/page';
 import { Setup } from './pages/setup/page';
 import { Statistics } from './pages/statistics/overview';
@@ -88,10 +91,12 @@ const PAGES: Page[] = [
   { id: 'audit', permission: 'audit', View: Audit, showsPatients: true },
   { id: 'reviews', permission: 'audit', View: Reviews, Count: UnreviewedCount, showsPatients: true },
   { id: 'retention', permission: 'audit', View: Retention, showsPatients: true },
+  { id: 'security', permission: 'controls', View: Controls },
+  { id: 'bulk-exports', permission: 'controls', View: BulkExports, Count: PendingExportCount },
   { id: 'members', permission: 'administration', View: Members },
   { id: 'devices', permission: 'administration', View: Devices, needsHospital: true },
-  { id: 'users', permission: 'administration', View: Users },
-  { id: 'tokens', permission: 'administration', View: Tokens },
+  { id: 'users', permission: 'security', View: Users },
+  { id: 'tokens', permission: 'security', View: Tokens },
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true },
   { id: 'hl7', permission: 'administration', View: Hl7Feed, showsPatients: true, needsHospital: true },
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
@@ -109,9 +114,10 @@ export function Shell() {
   const { t } = useText();
   const { session, site_name, is_observer } = useSession();
   const route = useRoute();
+  const { may } = useAbilities();
   useDraftGuard();
   const suitsNode = (page: Page) => !(is_observer && page.needsHospital);
-  const pages = PAGES.filter(page => session.permissions.includes(page.permission) && suitsNode(page));
+  const pages = PAGES.filter(page => may(page.permission) && suitsNode(page));
   const named = /^\w+\/\w+$/.test(route) ? [PROMPT, CASE].find(({ id }) => route.startsWith(`${id}/`)) : [...pages, ACCOUNT].find(({ id }) => id === route);
   const page = named ?? pages[0] ?? ACCOUNT;
   const link = ({ id, Count }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}{Count && <Boundary fallback=" ?"><Count /></Boundary>}</a> });

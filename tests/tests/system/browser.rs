@@ -11,6 +11,7 @@ mod corrections;
 mod desk;
 mod devices;
 mod hl7;
+mod level_3;
 mod oidc;
 mod reading_room;
 mod recognition;

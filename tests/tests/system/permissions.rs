@@ -77,7 +77,10 @@ const API: [(&str, &str); 32] = [
          POST /setup/inspection, POST /setup/founding, POST /setup/joining, GET /invitation, POST /admissions, \
          GET /contracts, POST /contracts, POST /contracts/{id}/agreement, DELETE /contracts/{id}",
     ),
-    (IMAGES, "GET /destinations, POST /sends, GET /sends/{study}, GET /laboratory/studies/{study}"),
+    (
+        IMAGES,
+        "GET /destinations, POST /sends, GET /sends/{study}, GET /laboratory/studies/{study}, PUT /exported-studies/{study}",
+    ),
     (
         "radiologist technologist registrar token",
         "GET /portal, GET /films, POST /films, POST /films/{id}/revoke, POST /films/{id}/unlock, POST /films/{id}/reissue",
@@ -91,6 +94,7 @@ const API: [(&str, &str); 32] = [
     (
         AUDIT,
         "GET /consultations/{id}/evidence, \
+         GET /security/controls, GET /bulk-exports, POST /bulk-exports/{id}/decision, \
          GET /legal-holds, POST /legal-holds, POST /legal-holds/{id}/release, GET /deletion-plans, POST /deletion-plans, \
          GET /deletion-plans/{id}/items, POST /deletion-plans/{id}/approval, POST /deletion-plans/{id}/cancellation",
     ),
@@ -142,7 +146,7 @@ const API: [(&str, &str); 32] = [
     ),
     (
         ANY_PERSON,
-        "GET /people, GET /site/phone, \
+        "GET /people, GET /site/phone, POST /session/code, POST /session/warning, \
          POST /session/activity, PUT /account/password, POST /account/totp, PUT /account/totp, DELETE /session",
     ),
 ];

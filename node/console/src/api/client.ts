@@ -36,7 +36,7 @@ api.use({
   },
 });
 
-const STALE_SESSION = ['auth.required', 'auth.csrf', 'auth.forbidden', 'account.session_ended'];
+const STALE_SESSION = ['auth.required', 'auth.csrf', 'auth.forbidden', 'account.session_ended', 'account.warning_pending'];
 
 /** The body of a successful answer. Anything else throws an `ApiError`. */
 export async function call<T>(request: Promise<{ data?: T; error?: Schema['Problem']; response: Response }>): Promise<T> {

@@ -12,6 +12,7 @@ import { HL7_ERRORS } from './hl7';
 import { MERGE_ERRORS } from './merges';
 import { RESULT_ERRORS } from './results';
 import { RETENTION_ERRORS } from './retention';
+import { SECURITY_ERRORS } from './security';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 import { TRANSFER_ERRORS } from './transfers';
 
@@ -202,6 +203,7 @@ export const ERRORS = {
   ...MERGE_ERRORS,
   ...RESULT_ERRORS,
   ...RETENTION_ERRORS,
+  ...SECURITY_ERRORS,
   ...DEVICE_ERRORS,
   ...STORAGE_ERRORS,
   ...SETUP_ERRORS,

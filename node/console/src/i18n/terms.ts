@@ -15,6 +15,7 @@ import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
 import { SETUP_TERMS } from './setup_terms';
 import { RESULT_TERMS } from './results';
 import { RETENTION_TERMS } from './retention';
+import { SECURITY_TERMS } from './security';
 import { TRANSFER_TERMS } from './transfers';
 import { HL7_TERMS } from './hl7';
 import { CORRECTION_REASONS, RECOGNITION_TERMS } from './recognition_terms';
@@ -29,6 +30,7 @@ export const TERMS = {
   ...SETUP_TERMS,
   ...RESULT_TERMS,
   ...RETENTION_TERMS,
+  ...SECURITY_TERMS,
   ...LAB_TERMS,
   ...RECEPTION_TERMS,
   ...FILM_TERMS,
@@ -42,6 +44,7 @@ export const TERMS = {
     registrar: ['Registrar', '登记员'],
     'privacy-officer': ['Privacy officer', '隐私保护专员'],
     administrator: ['Administrator', '系统管理员'],
+    'security-officer': ['Security officer', '安全管理员'],
     regulator: ['Regulator', '监管人员'],
     'quality-reviewer': ['Quality reviewer', '质控人员'],
     researcher: ['Researcher', '科研人员'],
@@ -162,6 +165,8 @@ export const TERMS = {
     study_erased: ['Study erased', '删除检查登记'],
     import: ['Import', '导入影像'],
     quarantine_decided: ['Quarantine decision', '处理隔离对象'],
+    export_approval: ['Approval of a bulk export', '批量导出审批'],
+    warning_acknowledged: ['Warning acknowledged', '确认敏感信息提示'],
     order_changed: ['Examination registered or changed', '检查登记与变更'],
     settings_changed: ['Settings changed', '修改节点设置'],
     contract_changed: ['Contract changed', '变更共享协议'],

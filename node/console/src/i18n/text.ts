@@ -18,6 +18,7 @@ import { MERGE_TEXT } from './merges';
 import { PATIENT_TEXT } from './patient_text';
 import { RESULT_TEXT } from './results';
 import { RETENTION_TEXT } from './retention';
+import { SECURITY_TEXT } from './security';
 import { QUALITY_TEXT } from './quality_text';
 import { RECEPTION_TEXT } from './reception';
 import { RECOGNITION_TEXT } from './recognition_text';
@@ -339,6 +340,7 @@ export const TEXT = {
   ...OUTCOME_TEXT,
   ...LAB_TEXT,
   ...RETENTION_TEXT,
+  ...SECURITY_TEXT,
   ...DEVICE_TEXT,
   ...EDITOR_TEXT,
   ...HARVEST_TEXT,

@@ -29,12 +29,13 @@ const CurrentPassword = () => (
   <Field name="current_password" label="currentPassword" required><Input.Password autoComplete="current-password" /></Field>
 );
 
-function Password() {
+export function Password() {
   const { t } = useText();
   const [changes, setChanges] = useState(0);
   async function change({ current_password, password }: Schema['PasswordChange']) {
     await call(api.PUT('/account/password', { body: { current_password, password } }));
     setChanges(changes + 1);
+    refreshSession();
   }
   return (
     <div className="stack">
@@ -47,7 +48,7 @@ function Password() {
   );
 }
 
-function Authenticator({ user }: { user: Schema['User'] }) {
+export function Authenticator({ user }: { user: Schema['User'] }) {
   const { t } = useText();
   const [setup, setSetup] = useState<Schema['TotpSecret']>();
   const begin = async (body: Schema['TotpRequest']) => setSetup(await call(api.POST('/account/totp', { body })));
@@ -56,6 +57,7 @@ function Authenticator({ user }: { user: Schema['User'] }) {
     setSetup(undefined);
     refreshSession();
   }
+  const { is_level_3 } = useSession();
   const [on, off] = user.external ? (['totpOnExternal', 'totpOffExternal'] as const) : (['totpOn', 'totpOff'] as const);
   return setup ? (
     <div className="stack">
@@ -68,7 +70,7 @@ function Authenticator({ user }: { user: Schema['User'] }) {
     </div>
   ) : (
     <div className="stack">
-      <Notice type={user.has_totp ? 'success' : 'info'} title={t(user.has_totp ? on : off)} />
+      <Notice type={user.has_totp ? 'success' : 'info'} title={t(user.has_totp ? on : is_level_3 ? 'stepAuthenticatorHelp' : off)} />
       {user.external ? <BeginWithoutPassword begin={begin} /> : (
         <ActionForm key="begin" submit="totpBegin" action={begin}><CurrentPassword /></ActionForm>
       )}

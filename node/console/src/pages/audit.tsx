@@ -70,7 +70,8 @@ function Verification({ result }: { result: Schema['AuditVerification'] }) {
     ...result.days_differing.map(day => t('daysDiffering', { day: day.slice(0, 10) })),
     ...result.days_missing.map(day => t('daysMissing', { day: day.slice(0, 10) })),
   ];
-  const title = t('verified', { records: result.records, days: result.days_confirmed });
+  const sm3 = result.days_with_sm3 ? ` ${t('verifiedSm3', { days: result.days_with_sm3 })}` : '';
+  const title = t('verified', { records: result.records, days: result.days_confirmed }) + sm3;
   return <Notice type={lines.length ? 'error' : 'success'} title={title} lines={lines} />;
 }
 

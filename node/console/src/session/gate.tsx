@@ -15,9 +15,10 @@ import { LaunchedPatient, LaunchEnded } from './launch';
 import { OidcFailure, SIGNED_IN_ROUTE, SignedInNotice } from './oidc';
 import { SignIn } from './sign_in';
 import { IS_LAUNCH, SessionContext, type SignedIn, useActivityReports, useNode } from './state';
+import { Steps } from './steps';
 
 export function SessionGate() {
-  const { query, node, signedIn } = useNode();
+  const { query, node, unfinished, signedIn } = useNode();
   const [last, setLast] = useState<SignedIn>();
   if (signedIn && signedIn !== last) setLast(signedIn);
   useActivityReports(!!signedIn);
@@ -29,6 +30,7 @@ export function SessionGate() {
   }, [viewer]);
 
   if (!node) return <main><Loaded query={query}>{() => null}</Loaded></main>;
+  if (IS_LAUNCH && unfinished) return <Steps state={unfinished} />;
   if (IS_LAUNCH) return signedIn?.session.launch ? <Workspace state={signedIn} isLocked={false} /> : <LaunchEnded />;
   if (viewer) return null;
   if (signedIn && route === SIGNED_IN_ROUTE) return <SignedInNotice />;
@@ -37,7 +39,7 @@ export function SessionGate() {
       <Boundary><Alarm signedIn={signedIn} /></Boundary>
       {signedIn && <OidcFailure />}
       {last && <Workspace key={`${last.session.user.site}/${last.session.user.name}`} state={last} isLocked={!signedIn} />}
-      {!signedIn && <SignIn node={node} hasExpired={!!last} />}
+      {unfinished ? <Steps state={unfinished} /> : !signedIn && <SignIn node={node} hasExpired={!!last} />}
     </>
   );
 }

@@ -57,7 +57,10 @@ export function useNode() {
   const { data: node, dataUpdatedAt, errorUpdatedAt } = query;
   // The page also locks on time when the node cannot be reached.
   const isLive = !!node?.session && errorUpdatedAt < dataUpdatedAt + node.session.expires_in_s * 1000;
-  return { query, node, signedIn: isLive ? (node as SignedIn) : undefined };
+  const live = isLive ? (node as SignedIn) : undefined;
+  // A session with a step of the level-3 profile left can read nothing yet.
+  const unfinished = live?.session.step ? live : undefined;
+  return { query, node, unfinished, signedIn: unfinished ? undefined : live };
 }
 
 export function useActivityReports(isEnabled: boolean, target: EventTarget = window) {

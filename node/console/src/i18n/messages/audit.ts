@@ -3,6 +3,13 @@ import type { Entry } from '..';
 
 export const AUDIT = {
   'audit.break_glass_confirmation': ['break-glass confirmation: {phrase}', '紧急调阅身份确认：{1}'],
+  'audit.launch_without_second_factor': ['launch without a second factor', '调起时未声明双因素认证'],
+  'audit.studies_a_day': ['{count} studies a day', '每天 {1} 项检查'],
+  'audit.bulk_requested': ['bulk export {word} requested: {phrase}', '申请批量导出 {1}：{2}'],
+  'audit.bulk_approved': ['bulk export {word} by {word} approved ({phrase}): {text}', '批准 {2} 的批量导出 {1}（{3}）：{4}'],
+  'audit.bulk_refused': ['bulk export {word} by {word} refused ({phrase}): {text}', '不予批准 {2} 的批量导出 {1}（{3}）：{4}'],
+  'audit.bulk_made': ['bulk export {word} made: {phrase}', '执行批量导出 {1}：{2}'],
+  'audit.decided_for_days': ['{phrase}; decided for {count} days', '{1}；有效期 {2} 天'],
   'audit.display_name': ['display name', '姓名'],
   'audit.authenticator_removed': ['authenticator removed', '已解绑动态验证器'],
   'audit.at_roles_title': ['{text} at {word}: roles {role}; title {title}', '{1}（{2}），角色：{3}；职称：{4}'],

@@ -7,6 +7,7 @@ import { Dialog } from '../../components/form';
 import { Continuing } from '../../components/transfer';
 import { downloadStudy } from '../../download';
 import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
 import { useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
 import { Refusal, type Source } from './refusal';
@@ -50,6 +51,7 @@ export function Opening({ targets, isDownload, onClose }: Props) {
 function Fetching({ targets, isDownload, onClose }: Props) {
   const { t } = useText();
   const { patient, purpose, isLaunch } = useCare();
+  const { is_level_3 } = useSession();
   const [target, setTarget] = useState(targets[0]!);
   const [error, setError] = useState<unknown>();
   const { mutate, isError, isSuccess } = useMutation({
@@ -60,6 +62,8 @@ function Fetching({ targets, isDownload, onClose }: Props) {
         const body = { study: next.uid, holder: next.site, patient, purpose, wait: isDownload ? 'complete' : 'viewable' } as const;
         await call(api.POST('/fetches', { body }));
       }
+      // A browser would report a refused download without its reason.
+      if (isDownload && is_level_3) await call(api.PUT('/exported-studies/{study}', { params: { path: { study: target.uid } } }));
     },
   });
   // Only the first purpose starts a fetch; a retry starts the others.

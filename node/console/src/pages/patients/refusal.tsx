@@ -3,7 +3,7 @@ import { Alert, Button, Checkbox, Input } from 'antd';
 import { useAbilities } from '../../abilities';
 import { api, call, problemOf } from '../../api/client';
 import { DEFAULT_TERMS, TermsFields } from '../../components/consent_fields';
-import { Explanation, Notice } from '../../components/feedback';
+import { Explanation, Failure, Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
 import { StudyPicker } from '../../components/studies';
 import { halfWidth } from '../../format';
@@ -52,6 +52,8 @@ export function Refusal({ error, source, retry }: { error: unknown; source: Sour
   const isOrdinary = !source.isRestricted && !codes.some(code => NEEDS_CONSENT_ONLY.has(code));
   const offersNotice = needsConsent && isOrdinary && wouldEncounterHelp(care);
   const offersEncounter = offersNotice || (isTreating && problem.code === 'policy.lookup_denied');
+  // Neither the holder nor emergency access can help with these.
+  if (['account.approval_required', 'account.export_refused'].includes(problem.code)) return <Failure error={error} />;
   const again = () => retry(care.purpose);
   return (
     <div className="stack steps">

@@ -25,7 +25,7 @@ const countOpen = ({ proposals }: Schema['PolicyOverview'], key: string) => prop
 
 export function Policies() {
   const { t, term } = useText();
-  const mayChange = useAbilities().may('administration');
+  const mayChange = useAbilities().may('security');
   const [outcome, setOutcome] = useState<Outcome>();
   const query = useQuery({
     queryKey: ['policies'],
@@ -73,7 +73,7 @@ function Documents({ overview, onProposed }: { overview: Schema['PolicyOverview'
   const { t, term } = useText();
   const versionName = useVersionName();
   const ownSite = useSession().session.user.site;
-  const mayChange = useAbilities().may('administration') && overview.is_active;
+  const mayChange = useAbilities().may('security') && overview.is_active;
   const [open, setOpen] = useState<{ key: string; isEditing?: boolean }>();
   const document = overview.documents.find(it => keyOf(it) === open?.key);
   const close = () => setOpen(undefined);
@@ -117,7 +117,7 @@ function Documents({ overview, onProposed }: { overview: Schema['PolicyOverview'
 function Proposal({ proposal, isCore, hasRival, onChanged }: { proposal: Schema['PolicyProposal']; isCore: boolean; hasRival: boolean; onChanged: (outcome: Outcome) => void }) {
   const { t, term } = useText();
   const versionName = useVersionName();
-  const mayChange = useAbilities().may('administration');
+  const mayChange = useAbilities().may('security');
   const params = { path: { id: proposal.id } };
   const approve = useMutation({ mutationFn: () => call(api.POST('/policy-proposals/{id}/approval', { params })), onSuccess: onChanged });
   const withdraw = useMutation({ mutationFn: () => call(api.DELETE('/policy-proposals/{id}', { params })), onSuccess: onChanged });

@@ -1,0 +1,92 @@
+// Labels and errors of the level-3 security profile.
+import type { Entry } from '.';
+
+export const SECURITY_TEXT = {
+  security: ['Security controls', '等保自查'],
+  control: ['Control', '控制项'],
+  controlMet: ['Met', '已满足'],
+  controlUnmet: ['Not met', '未满足'],
+  controlRemedy: ['What to do', '整改办法'],
+  controlsMet: ['Every control is met.', '各控制项均已满足。'],
+  controlsUnmet: ['Controls that are not met: {count}', '有 {count} 个控制项未满足'],
+  controlsLimit: ['This checks only this node’s settings. It is no certification.', '本页只检查本节点的设置，不代表通过等级保护测评。'],
+  verifiedSm3: ['Days whose SM3 digest also matches: {days}.', '其中 {days} 天的 SM3 摘要核对一致。'],
+  stepAuthenticatorHelp: ['This hospital requires a second factor. Set up an authenticator app on your phone.', '本院要求双因素认证，请在手机上绑定动态验证器。'],
+  stepPasswordHelp: ['You need a password that you chose yourself within the last 90 days.', '密码须由本人设置，且每 90 天更换一次。请先设置新密码。'],
+  stepWarning: [
+    'Patients’ identities, images and reports are sensitive personal information. Open only what your work requires, and do not copy, photograph or pass it on without permission. Searches, views and exports are recorded.',
+    '患者身份、影像和报告属于敏感个人信息，仅限因工作需要查阅，未经许可不得复制、拍照或外传。查询、调阅和导出均会留痕。',
+  ],
+  stepWarningAs: ['You are {user} of {site}, with these roles: {roles}.', '当前用户：{user}（{site}）；权限：{roles}。'],
+  stepAcknowledge: ['I understand', '我已知晓'],
+  'bulk-exports': ['Export approvals', '导出审批'],
+  bulkHelp: [
+    'An attempted bulk export appears here. Another security or privacy officer checks its purpose and decides; the user then repeats the export.',
+    '用户发起批量导出后，申请自动列在此处。由本人以外的安全管理员或隐私保护专员核实用途并审批，批准后用户再次导出即可。',
+  ],
+  bulkContent: ['Content', '导出内容'],
+  bulkLimit: ['Present limit: {count} in 24 hours', '当前限额：24 小时内 {count} 项'],
+  bulkOfUser: ['Records of {user}', '用户 {user} 的记录'],
+  bulkOfAll: ['All records', '全部记录'],
+  bulkUntil: ['Until {time}', '有效期至 {time}'],
+  bulkRefuse: ['Refuse', '不予批准'],
+  bulkStudies: ['Studies in 24 hours', '24 小时内可导出的检查数'],
+  bulkDays: ['Valid for (days)', '有效天数'],
+} satisfies Record<string, Entry>;
+
+export const SECURITY_TERMS = {
+  signInStep: {
+    code: ['Enter your code', '输入动态验证码'],
+    authenticator: ['Add a second factor', '启用双因素认证'],
+    password: ['Choose a new password', '更换密码'],
+    warning: ['Sensitive data', '敏感信息提示'],
+  },
+  bulkKind: { studies: ['Images', '检查影像'], 'audit-trail': ['Audit trail', '操作日志'], disclosures: ['Disclosures', '对外提供记录'] },
+  bulkState: { pending: ['Waiting', '待审批'], approved: ['Approved', '已批准'], refused: ['Refused', '未批准'], used: ['Used', '已导出'] },
+  control: {
+    profile: ['Password expiry, the warning and export approval are enforced', '密码定期更换、敏感信息提示和导出审批已启用'],
+    https: ['HTTPS', '加密传输（HTTPS）'],
+    'second-factor': ['Every password has a second factor', '全员双因素认证'],
+    administrators: ['System, security and audit administrators are appointed', '三员配备齐全'],
+    'separate-duties': ['Nobody holds two of these roles', '三员互不兼任'],
+    tokens: ['Tokens are limited', '令牌的权限和有效期受限'],
+    'idle-timeout': ['Idle sessions end', '超时自动退出'],
+    'known-senders': ['Only registered devices add images', '仅接收已登记设备的影像'],
+    'audit-digest': ['Audit anchors have an SM3 digest', '审计日志以 SM3 摘要存证'],
+    'audit-copy': ['The audit trail is sent to a log server', '审计日志外送'],
+    'off-site': ['A continuous off-site copy is set up', '异地实时备份'],
+  },
+  controlRemedy: {
+    profile: ['Set `security = "level-3"` and restart the node.', '请配置 `security = "level-3"` 并重启节点。'],
+    https: ['Give these sections of the configuration a certificate.', '请为以下配置节设置证书。'],
+    'second-factor': ['Have these users sign in and set up an authenticator, or disable them.', '请通知以下用户登录并绑定验证器，或停用其账号。'],
+    administrators: ['Appoint three people as administrator, security officer and privacy officer.', '请由三人分别担任系统管理员、安全管理员和隐私保护专员（审计管理员）。'],
+    'separate-duties': ['Leave each of these accounts one of the three roles. Only one is in force.', '以下账号兼任多个管理角色，目前仅一个生效，请去掉其余角色。'],
+    tokens: ['Replace these with tokens that have no administrative role and last at most 365 days.', '请更换以下令牌：不得带管理角色，有效期不超过 365 天。'],
+    'idle-timeout': ['Set `idle_timeout_minutes` to 30 or less.', '请将 `idle_timeout_minutes` 设为 30 或更小。'],
+    'known-senders': ['Register the devices, and turn off `accept_unknown_senders`.', '请登记设备，并关闭 `accept_unknown_senders`。'],
+    'audit-digest': ['Have the federation activate protocol 3.', '请由医联体启用第 3 版协议。'],
+    'audit-copy': ['Configure `[audit_export]`.', '请配置 `[audit_export]`。'],
+    'off-site': ['Configure `[[off_site]]`.', '请配置 `[[off_site]]`。'],
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export const SECURITY_ERRORS: Record<string, Entry> = {
+  'auth.https_required': ['Open this page over HTTPS.', '请通过 HTTPS 地址访问。'],
+  'account.second_factor_required': ['Finish signing in with your authenticator.', '请先用动态验证器完成登录。'],
+  'account.password_expired': ['Change your password first.', '请先更换密码。'],
+  'account.password_unchanged': ['The new password must differ from the current one.', '新密码不能与当前密码相同。'],
+  'account.warning_pending': ['Acknowledge the warning about sensitive data first.', '请先确认敏感信息提示。'],
+  'account.second_factor_not_asserted': ['The hospital information system has not confirmed a second factor.', '医院信息系统未声明已完成双因素认证。'],
+  'account.several_duties': ['Administrator, security officer and privacy officer must be different people.', '系统管理员、安全管理员和隐私保护专员不得兼任。'],
+  'account.own_roles': ['You cannot give yourself another role.', '不能为本人增加角色。'],
+  'account.token_too_powerful': ['A token cannot have an administrative role, or last over 365 days.', '令牌不得带管理角色，有效期不得超过 365 天。'],
+  'account.approval_required': [
+    'This bulk export needs a second person. Your request is filed: tell a security or privacy officer its purpose, and export again once it is approved.',
+    '批量导出须经他人审批。申请已提交，请向安全管理员或隐私保护专员说明用途，批准后再次导出。',
+  ],
+  'account.export_refused': ['This bulk export was refused. Ask the officer who decided.', '该批量导出未获批准，请联系审批人。'],
+  'account.export_not_found': ['This request has lapsed, was used or was replaced.', '该申请已过期、已使用或已被新申请取代。'],
+  'account.not_approver': ['Another security or privacy officer must decide. A program’s export needs a privacy officer.', '须由本人以外的安全管理员或隐私保护专员审批；对接系统的导出须由隐私保护专员审批。'],
+  'account.invalid_approval': ['Give a reason of at most 200 characters, 21 to 10,000 studies, and 1 to 365 days.', '请填写理由（不超过 200 字）；检查数为 21 至 10000，天数为 1 至 365。'],
+};
