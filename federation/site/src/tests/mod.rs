@@ -26,6 +26,7 @@ mod index_keys;
 mod indexes;
 mod issuer_scoping;
 mod launches;
+mod level_3;
 mod links;
 mod lookup_budget;
 mod lookup_log;

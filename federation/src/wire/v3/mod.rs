@@ -1,11 +1,13 @@
 //! The formats that protocol 3 adds. Under earlier protocols the machine rejects its kinds as unknown.
 
+mod audit;
 mod index_keys;
 mod journal;
 mod storage;
 
 use tessera_consensus::wire::v1::Kind;
 
+pub use audit::AuditDigestPublic;
 pub use index_keys::{
     Commitment, Dealing, KeyBackupPublic, KeyConfirmationPublic, KeyDealingPublic, PartialEvaluation,
 };
@@ -28,12 +30,15 @@ pub const KEY_CONFIRMATION: Kind = Kind(283);
 /// Whether a holder has a backup.
 pub const KEY_BACKUP: Kind = Kind(284);
 pub const INDEX_KEY_KINDS: [Kind; 3] = [KEY_DEALING, KEY_CONFIRMATION, KEY_BACKUP];
+/// The SM3 digest that goes with an audit anchor.
+pub const AUDIT_DIGEST: Kind = Kind(295);
 
 pub const KINDS: &[(Kind, &str)] = &[
     (JOURNAL_ENTRY, "journal entry"),
     (KEY_DEALING, "key dealing"),
     (KEY_CONFIRMATION, "key confirmation"),
     (KEY_BACKUP, "key backup"),
+    (AUDIT_DIGEST, "audit digest"),
 ];
 
 /// The name of a kind of any protocol up to this one.
