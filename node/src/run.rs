@@ -190,6 +190,10 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
         member.site.exchange.consultations.writer.sms.enable();
         supervisor.spawn("sms", &node.operations, move |it| operations::send_sms(it, gateway.clone()));
     }
+    if let Some(server) = tessera_services::signer::SignatureServer::new(&node.config, node.home.root())? {
+        _ = member.site.exchange.consultations.signer.set(Arc::new(server));
+    }
+    supervisor.spawn("report signing", &member.site.exchange.consultations, |it| it.obtain_signatures());
     member.site.start();
     supervisor.spawn("report filing", &node.operations, operations::file_reports);
     supervisor.spawn("device addresses", &node.registry, tessera_services::devices::Registry::refresh_addresses);

@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 use crate::laboratory::LabResult;
 use crate::operation::operations;
 use crate::policy::PolicyOutcome;
+use crate::signatures::{NewSignature, ReportSignature};
 use crate::states::states;
 
 operations! {
@@ -61,6 +62,10 @@ operations! {
         /// With `revision`, it is refused if the caller's draft has changed since that revision.
         #[http(Post "/consultations/{id}/reports?revision", Readings)]
         async fn submit_report(id: String, revision: Option<u32>, body: ReportSubmission) -> SubmissionOutcome;
+
+        /// Ask the hospital's signature server to sign the caller's report, which has no certificate signature yet.
+        #[http(Post "/consultations/{id}/signatures", Readings)]
+        async fn sign_report(id: String, body: NewSignature) -> Consultation;
 
         /// A report as `html`, `pdf`, `fhir` or `dicom`, in base64. By default the newest signed version.
         #[socket("/consult/report")]
@@ -482,6 +487,8 @@ pub struct CaseReport {
     pub reason: String,
     pub author: Participant,
     pub signer: Option<Participant>,
+    /// Of a report with a signer.
+    pub signature: Option<ReportSignature>,
     pub time: String,
     pub superseded: bool,
     /// The study has changed since it was read.

@@ -45,6 +45,7 @@ pub mod retention;
 pub mod safety;
 pub mod sensitivity;
 pub mod setup;
+pub mod signatures;
 mod site_errors;
 pub mod staff;
 mod states;

@@ -19,6 +19,7 @@ mod oidc;
 mod portal;
 mod results;
 mod role_map;
+mod signature;
 mod text;
 mod tiers;
 mod transfers;
@@ -44,6 +45,7 @@ pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
 pub use self::portal::PortalConfig;
 pub use self::results::ResultsConfig;
 pub use self::role_map::RoleMap;
+pub use self::signature::SignatureConfig;
 pub use self::tiers::TiersConfig;
 pub use self::transfers::TransfersConfig;
 use tessera_dicom::charset::{CharacterSet, CharacterSets};
@@ -104,6 +106,8 @@ pub struct Config {
     pub hl7: Option<Hl7Config>,
     /// Alerts about remote consultations. The section is optional.
     pub consultation: Option<ConsultationConfig>,
+    /// The hospital's servers for certificate signatures on reports. The section is optional.
+    pub signature: Option<SignatureConfig>,
     /// The systems that are sent reports, critical findings and recognition decisions. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub results: Vec<ResultsConfig>,
@@ -544,6 +548,7 @@ impl Config {
         }
         self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
         self.consultation.as_ref().map(ConsultationConfig::sms_gateway).transpose()?;
+        self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
         self.transfers.as_ref().map(TransfersConfig::validate).transpose()?;
         self.portal.as_ref().map(PortalConfig::validate).transpose()?;

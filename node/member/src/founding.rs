@@ -138,6 +138,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         cds: None,
         hl7: None,
         consultation: None,
+        signature: None,
         results: Vec::new(),
         transfers: None,
         portal: None,

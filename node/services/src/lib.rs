@@ -11,6 +11,7 @@ pub mod operations;
 pub mod reporting;
 pub mod results;
 mod setup;
+pub mod signer;
 pub mod sms;
 pub mod transfers;
 pub mod webhook;

@@ -155,7 +155,7 @@ pub enum Consult {
     Report {
         #[command(flatten)]
         on: OnCase,
-        /// html (a printable page), pdf, fhir or dicom
+        /// html (a printable page), pdf, fhir, dicom or signature (a ZIP archive that OpenSSL can verify)
         #[arg(long, default_value = "html")]
         format: String,
         /// The report's version [default: the newest signed one]

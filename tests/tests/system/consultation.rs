@@ -4,6 +4,7 @@
 mod document;
 mod quality;
 mod results;
+mod signatures;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;

@@ -131,13 +131,13 @@ const API: [(&str, &str); 32] = [
          POST /consultations/{id}/actions, POST /consultations/material, POST /consultations/search, \
          GET /referrals/{study}, GET /alarm/ticket, POST /consultations/{id}/appraisals, \
          GET /consultations/{id}/attachments/{attachment}, GET /consultations/{id}/reports/{version}/page, \
-         GET /consultations/{id}/reports/{version}/pdf, \
+         GET /consultations/{id}/reports/{version}/pdf, GET /consultations/{id}/reports/{version}/signature, \
          GET /consultations/{id}/reports/{version}/fhir, GET /consultations/{id}/reports/{version}/dicom",
     ),
     (
         "physician radiologist",
         "POST /consultations/{id}/take, POST /consultations/next, \
-         GET /consultations/{id}/marks, POST /consultations/{id}/marks, \
+         GET /consultations/{id}/marks, POST /consultations/{id}/marks, POST /consultations/{id}/signatures, \
          POST /consultations/{id}/fetches, PUT /consultations/{id}/draft, POST /consultations/{id}/reports",
     ),
     (

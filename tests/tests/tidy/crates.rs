@@ -8,14 +8,15 @@ use std::process::Command;
 use crate::tree::{LAYERS, NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 13] = [
+const MAY_KNOW: [(&str, &[&str]); 14] = [
+    ("pki", &[]),
     ("policy", &[]),
     ("clinical", &[]),
     ("storage", &[]),
     ("consensus", &["storage"]),
     ("codec", &[]),
     ("federation", &["policy", "storage", "consensus", "codec"]),
-    ("site", &["policy", "clinical", "storage", "consensus", "federation"]),
+    ("site", &["policy", "clinical", "pki", "storage", "consensus", "federation"]),
     ("simnet", &["policy", "clinical", "storage", "consensus", "federation", "site"]),
     ("dicom", &["policy", "clinical"]),
     ("table", &["policy"]),

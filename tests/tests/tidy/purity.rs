@@ -7,7 +7,8 @@
 use crate::tree::Tree;
 
 /// Crate sources, and the modules in them that are drivers (compiled only with the feature of that name).
-const PURE: [(&str, &str); 7] = [
+const PURE: [(&str, &str); 8] = [
+    ("policy/pki/src/", "-"),
     ("policy/src/", "-"),
     ("policy/clinical/src/", "-"),
     ("consensus/src/", "grpc"),

@@ -185,6 +185,7 @@ impl ExchangeServices {
             writer,
             laboratory: Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock),
             queue: Default::default(),
+            signer: Default::default(),
             config: base.config.clone(),
             standards: quality.standards.clone(),
             messages: messages.clone(),

@@ -86,6 +86,10 @@ pub enum Prefix {
     LaunchTokens = 211,
     /// Issuer and subject at an identity provider: the account's user name in lower case.
     ExternalAccounts = 62,
+    /// Case and report version: the request for its certificate signature.
+    Signings = 63,
+    /// Case and report version: the roots and the certificate that its signature was verified with.
+    AcceptedSignatures = 64,
     /// Site: its rules for sensitive studies.
     SensitivityRules = 70,
     /// Study UID: its class as it was set by hand.

@@ -18,6 +18,7 @@ export const POLICY_TERMS = {
     'consultation-settings': ['Consultation settings', '会诊设置'],
     hosting: ['Hosting', '托管设置'],
     'lookup-allowances': ['Lookup allowances', '查询追加额度'],
+    'signature-trust': ['Signature certificates', '签名证书名单'],
   },
   level: {
     national: ['National', '国家级'],

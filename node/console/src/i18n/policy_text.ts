@@ -81,6 +81,10 @@ export const POLICY_TEXT = {
     'The unreviewed cases that a hospital accepts from each other hospital. 0 turns break-glass off.',
     '每家医院对同一家外院最多接受的未复核紧急调阅次数。填 0 表示停用紧急调阅。',
   ],
+  signatureTrustHelp: [
+    "Each [[root]] has an authority's certificate. Each [[signer]] has an expert and the sha256 fingerprint of their certificate. Confirm both with the authority before you approve.",
+    '每个 [[root]] 填写一张认证机构的根证书；每个 [[signer]] 填写医师（expert）及其证书指纹（sha256）。批准前请向认证机构核实。',
+  ],
   allowancesHelp: [
     "Daily keys in addition to a node's lookup budget. Each [[allowance]] has node, live, backfill and, if temporary, until.",
     '在节点每日查询额度之外追加的数量。每个 [[allowance]] 填写 node、live、backfill，临时额度另填 until。',

@@ -73,6 +73,17 @@ pub async fn report_pdf(context: Context, path: Pair<u32>) -> Result<Response> {
     Ok(download(&name, "application/pdf", file))
 }
 
+/// One version's certificate signature, as a ZIP archive with all that verifies it.
+#[utoipa::path(get, path = "/consultations/{id}/reports/{version}/signature",
+    extensions(("x-permission" = json!(Permission::Consultations))),
+    params(("id" = String, Path), ("version" = u32, Path)),
+    responses((status = OK, content_type = "application/zip", body = String)))]
+pub async fn report_signature(context: Context, path: Pair<u32>) -> Result<Response> {
+    let (id, version) = pair(path)?;
+    let (name, file) = context.operations.signature_archive(&id, Some(version)).await?;
+    Ok(download(&name, "application/zip", file))
+}
+
 /// One version of the report, as a FHIR R4 DiagnosticReport.
 #[utoipa::path(get, path = "/consultations/{id}/reports/{version}/fhir",
     extensions(("x-permission" = json!(Permission::Consultations))),

@@ -69,6 +69,7 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
         routes!(consultations::report_fhir),
         routes!(consultations::report_dicom),
         routes!(consultations::report_pdf),
+        routes!(consultations::report_signature),
         routes!(consultations::export_settlement),
         routes!(reading_quality::export_statement),
         routes!(reading_quality::export_dispute),

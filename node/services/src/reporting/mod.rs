@@ -82,6 +82,8 @@ pub struct Issued {
     pub correction_reason: String,
     pub author: Signer,
     pub signer: Option<Signer>,
+    /// The kind of signature, in words. It is empty without a signer.
+    pub signature: String,
     pub panel: Vec<Signer>,
     pub time_ms: u64,
     pub utc_offset_hours: i8,
@@ -177,6 +179,7 @@ impl Issued {
         let mut lines = vec![("报告医师", self.author.describe())];
         lines.push(("审核医师", self.signer.as_ref().map_or_else(|| "未审核".to_owned(), Signer::describe)));
         lines.extend(self.panel.iter().map(|member| ("会诊专家", member.describe())));
+        lines.extend((!self.signature.is_empty()).then(|| ("签名方式", self.signature.clone())));
         lines
     }
 

@@ -16,6 +16,7 @@ fn filled(text: &str) -> Issued {
         number: text(),
         is_in_house: false,
         study_time: text(),
+        signature: text(),
         critical: vec![(text(), 0)],
         version: 2,
         status: Status::Final,

@@ -81,7 +81,11 @@ impl Comparison<'_> {
                     }
                 }
             }
-            (Value::Array(released), Value::Array(current)) if released.len() == current.len() => {
+            // New types of governed documents are appended to their list.
+            (Value::Array(released), Value::Array(current))
+                if released.len() == current.len()
+                    || (path.ends_with("/documents") && released.len() < current.len()) =>
+            {
                 for (index, (old, new)) in released.iter().zip(current).enumerate() {
                     self.compare(&format!("{path}/{index}"), old, new, by_value);
                 }

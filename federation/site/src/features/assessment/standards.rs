@@ -17,6 +17,7 @@ use tessera_federation::wire::v2::Subject;
 
 use super::AssessmentError;
 use crate::clock::Clock;
+use crate::features::consultation::signatures::Trust;
 use crate::features::governance::Documents;
 use crate::features::policy::PolicyDocument;
 use crate::{Result, SiteConfig, SiteError, lock};
@@ -74,6 +75,10 @@ impl Standards {
         self.load(PolicyDocument::ConsultationSettings, &self.config.default_site().id, ConsultationSettings::parse)
     }
 
+    pub fn signature_trust(&self) -> Result<Arc<Versioned<Arc<Trust>>>> {
+        self.load(PolicyDocument::SignatureTrust, &self.config.default_site().id, |it| Trust::parse(it).map(Arc::new))
+    }
+
     /// In the federation's time zone.
     pub fn today(&self) -> Result<Day> {
         Ok(self.settings()?.value.day_at(self.clock.now().0))
@@ -91,6 +96,7 @@ impl Standards {
     pub fn fault(&self) -> Option<SiteError> {
         let of_site = |id| self.quality_rules(id).err().or(self.roster(id).err()).or(self.hosting(id).err());
         let rules = || self.consultation_settings().err().or(self.config.sites.iter().find_map(|it| of_site(&it.id)));
+        let rules = || rules().or(self.signature_trust().err());
         self.catalogue().err().or(self.accreditation().err()).or(self.settings().err()).or_else(rules)
     }
 

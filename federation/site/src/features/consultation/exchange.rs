@@ -69,7 +69,11 @@ impl MessageHandler for Consultations {
             }
             _ => false,
         };
-        Ok(is_valid && is_within_limits(&change.record.log) && self.writer.commit(change).map(|_| true)?)
+        if !is_valid || !is_within_limits(&change.record.log) {
+            return Ok(false);
+        }
+        let had = known.as_ref().map_or(0, |it| it.record.log.len());
+        self.verify_arrived(&self.writer.commit(change)?.0, had).map(|()| true)
     }
 }
 

@@ -43,6 +43,7 @@ mod request;
 mod results;
 mod returns;
 mod siblings;
+pub mod signatures;
 mod state;
 mod stored;
 mod studies;
@@ -168,6 +169,8 @@ pub struct Consultations {
     pub laboratory: Arc<Laboratory>,
     /// Takes the prefetches. [`Site::start`](crate::Site::start) sets the site's own queue, unless another was set.
     pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
+    /// Unless it is set, this node's doctors sign with their accounts only.
+    pub signer: OnceLock<Arc<dyn signatures::Signer>>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) messages: Arc<Messages>,

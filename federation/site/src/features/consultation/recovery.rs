@@ -149,7 +149,7 @@ impl Consultations {
             self.watch_again(&mut change, &state)?;
         }
         self.want_lost_attachments(&mut change, &state, other)?;
-        self.writer.commit(change).map(|_| true)
+        self.verify_arrived(&self.writer.commit(change)?.0, 0).map(|()| true)
     }
 
     /// Inserts the entries that are verified, and the steps that the party could take anyway.

@@ -153,7 +153,9 @@ impl Consultations {
             // A correction without a new reading rests on the same images as the report.
             let read = corrected.map_or_else(|| case.state.study().content(), |it| it.report.read);
             self.delete_draft(&mut change.batch, caller, case);
-            Ok(Some(Event::Reported(Box::new(Report { assignment: own.id, text, reason, read }))))
+            let event = Event::Reported(Box::new(Report { assignment: own.id, text, reason, read }));
+            self.begin_signing(case, change, &own.offer.expert, &event)?;
+            Ok(Some(event))
         };
         self.change(caller, id, step, make).await.map(|_| (true, warnings))
     }

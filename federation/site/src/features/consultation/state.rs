@@ -316,7 +316,7 @@ impl CaseState {
         if let Some(remark) = Remark::of(entry) {
             self.apply_remark(remark);
         }
-        if entry.is_dispute() {
+        if entry.is_dispute() || entry.is_signature() {
             self.last_notice = self.entries;
         }
         match &entry.event {

@@ -50,6 +50,10 @@ impl CaseBook {
         for reader in case.state.assignments.iter().map(|it| Some(&it.offer.expert)).chain([None]) {
             delete(Prefix::ReadingMarks, &marks_name(*id, reader));
         }
+        for version in case.state.reports.iter().filter_map(|it| it.version) {
+            delete(Prefix::Signings, &super::signatures::record_name(*id, version));
+            delete(Prefix::AcceptedSignatures, &super::signatures::record_name(*id, version));
+        }
         for it in &case.state.attachments {
             (0..parts(it)).for_each(|part| delete(Prefix::Attachments, &part_name(*id, &it.hash, part)));
         }

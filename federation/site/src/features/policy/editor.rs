@@ -14,6 +14,7 @@ use tessera_policy::Level;
 use super::in_force::parse_rules;
 use super::{AccessSettings, PolicyDocument};
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::consultation::signatures::Trust;
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
 use crate::patient_keys::LookupAllowances;
 use crate::{Caller, Result, SiteConfig};
@@ -74,6 +75,7 @@ impl PolicyDocument {
             (Self::RecognitionSettings, _) => return worded(Settings::parse(text).map(drop)),
             (Self::ExpertRoster, _) => return worded(consultation::roster::Roster::parse(text).map(drop)),
             (Self::ConsultationSettings, _) => return worded(consultation::settings::Settings::parse(text).map(drop)),
+            (Self::SignatureTrust, _) => return worded(Trust::parse(text).map(drop)),
             (Self::Hosting, _) => return worded(consultation::hosting::Hosting::parse(text).map(drop)),
             _ => return worded(quality::Rules::parse(text).map(drop)),
         };

@@ -21,6 +21,7 @@ pub use in_force::{InForce, Policy};
 pub use lookup_gate::LookupGate;
 pub use settings::AccessSettings;
 
+use crate::features::consultation::signatures::Trust;
 use crate::patient_keys::LookupAllowances;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
@@ -57,6 +58,7 @@ pub enum PolicyDocument {
     ConsultationSettings = 13,
     Hosting = 14,
     LookupAllowances = 15,
+    SignatureTrust = 16,
 }
 
 impl PolicyDocument {
@@ -121,6 +123,7 @@ impl PolicyDocument {
             Self::SiteQualityRules => quality::Level::Site.default_text().to_owned(),
             Self::ExpertRoster => consultation::roster::EMPTY.to_owned(),
             Self::ConsultationSettings => consultation::settings::DEFAULT.to_owned(),
+            Self::SignatureTrust => Trust::DEFAULT.to_owned(),
             Self::Hosting => consultation::hosting::DEFAULT.to_owned(),
             Self::LookupAllowances => LookupAllowances::default().to_text(),
         }

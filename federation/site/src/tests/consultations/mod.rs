@@ -15,6 +15,7 @@ mod restores;
 mod results;
 mod routing;
 mod siblings;
+mod signatures;
 
 use std::sync::Arc;
 

@@ -202,6 +202,7 @@ export const AUDIT = {
   'audit.case_justified': ['case {word}: justified{text}', '紧急调阅 {1}：合理{2}'],
   'audit.case_unjustified': ['case {word}: unjustified{text}', '紧急调阅 {1}：不合理{2}'],
   'audit.against': ['{word} against {phrase}', '{1}，禁止 {2} 调阅'],
+  'audit.certificate_signature': ['requested a certificate signature for {word}', '会诊 {1}：补加证书签名'],
   'audit.in': ['{known} in {word}', '会诊 {2}：{1}'],
   'audit.requested': ['requested {word}', '申请会诊 {1}'],
   'audit.from_4': ['{known} from {word}', '{1}（来自 {2}）'],

@@ -9,6 +9,7 @@ import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { FilmDialog } from '../films/film_dialog';
+import { Signature } from './signature';
 import { patientOf, usePersonName } from './summary';
 
 type Report = Schema['CaseReport'];
@@ -79,6 +80,7 @@ function Content({ id, of }: { id: string; of: Report }) {
         {of.signer && <p>{t('signedBy', { name: nameOf(of.signer) })}</p>}
         {of.filed && <p>{t('reportFiled')}</p>}
       </div>
+      {!!of.version && of.signature && <Signature id={id} version={of.version} of={of.signature} />}
       {!!of.version && (
         <div className="row">
           <Button size="small" type="primary" href={address('pdf')} download>{t('reportPdf')}</Button>

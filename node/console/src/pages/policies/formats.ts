@@ -18,6 +18,7 @@ const CLINICAL = new Map<string, Format>([
   ['consultation-settings', { label: 'tomlText', help: 'consultationSettingsHelp' }],
   ['hosting', { label: 'tomlText', help: 'hostingHelp' }],
   ['lookup-allowances', { label: 'tomlText', help: 'allowancesHelp' }],
+  ['signature-trust', { label: 'tomlText', help: 'signatureTrustHelp' }],
 ]);
 
 export const isClinical = (name: string) => CLINICAL.has(name);

@@ -15,6 +15,7 @@ use super::super::Operations;
 use crate::reporting::{Issued, Signer, Status};
 
 const FILING_RETRY: Duration = Duration::from_secs(30);
+const SIGNATURE_POLL: Duration = Duration::from_secs(2);
 
 impl Operations {
     fn signer(&self, it: &Person) -> Signer {
@@ -76,6 +77,7 @@ impl Operations {
             correction_reason: it.report.reason.clone(),
             author: self.signer(&it.author),
             signer: it.signer.as_ref().map(|it| self.signer(it)),
+            signature: self.signature_line(case, it)?,
             panel: opinions.map(|it| self.signer(&it.author)).collect(),
             time_ms: it.at.0,
             utc_offset_hours: self.answer(self.site.quality.standards.settings())?.value.utc_offset_hours,
@@ -133,7 +135,18 @@ pub async fn file_reports(operations: Arc<Operations>) -> anyhow::Result<()> {
     let service = operations.consultations();
     loop {
         let (changed, mut has_failed) = (service.book.on_change(), false);
+        let mut is_waiting = false;
         for filing in service.writer.filings.all()? {
+            if service
+                .book
+                .get(&filing.case)
+                .ok()
+                .flatten()
+                .is_some_and(|it| service.awaits_signature(&it, filing.version))
+            {
+                is_waiting = true;
+                continue;
+            }
             match operations.file_report(&filing).await {
                 Ok(()) => service.writer.filings.remove(&filing)?,
                 Err(error) => {
@@ -142,6 +155,12 @@ pub async fn file_reports(operations: Arc<Operations>) -> anyhow::Result<()> {
                 }
             }
         }
-        if has_failed { sleep(FILING_RETRY).await } else { changed.await }
+        if has_failed {
+            sleep(FILING_RETRY).await;
+        } else if is_waiting {
+            _ = tokio::time::timeout(SIGNATURE_POLL, changed).await;
+        } else {
+            changed.await;
+        }
     }
 }

@@ -11,6 +11,7 @@ mod pool;
 mod quality;
 mod safety;
 mod shown;
+mod signatures;
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -38,6 +39,7 @@ use tessera_api::consultation::{
     NewMaterial, ReportDraft, ReportSubmission, ReportWarning, SubmissionOutcome,
 };
 use tessera_api::pool::{CaseSearch, PoolApi};
+use tessera_api::signatures::NewSignature;
 use tessera_base::time::rfc3339;
 
 use super::catalogue::decode_file;
@@ -213,13 +215,24 @@ impl ConsultationApi for Operations {
         Ok(SubmissionOutcome { submitted, warnings: warnings.collect() })
     }
 
+    async fn sign_report(&self, id: String, call: NewSignature) -> Result<Consultation> {
+        let caller = self.caller();
+        let case = self.answer(self.consultations().sign_again(&caller, &id, call.version).await)?;
+        self.consultation_shown(&caller, &case)
+    }
+
     async fn report_file(&self, id: String, version: Option<u32>, format: String) -> Result<String> {
         Ok(BASE64.encode(&match format.as_str() {
             "html" => self.issued_report(&id, version).await?.page().into_bytes(),
             "pdf" => self.report_document(&id, version).await?.1,
             "fhir" => format!("{:#}", self.issued_report(&id, version).await?.fhir()).into_bytes(),
             "dicom" => self.filed_report(&id, version).await?,
-            other => return Err(Error::refused(format!("there is no format {other}; use html, pdf, fhir or dicom"))),
+            "signature" => self.signature_archive(&id, version).await?.1,
+            other => {
+                return Err(Error::refused(format!(
+                    "there is no format {other}; use html, pdf, fhir, dicom or signature"
+                )));
+            }
         }))
     }
 
@@ -320,6 +333,11 @@ impl Operations {
         ];
         let warning =
             |(count, what)| (count > 0).then(|| format!("{count} {what}; see `tessera consult list` or the console"));
-        counts.into_iter().filter_map(warning).chain(self.filing_warning()).collect()
+        counts
+            .into_iter()
+            .filter_map(warning)
+            .chain(self.filing_warning())
+            .chain(self.signature_warning(caller))
+            .collect()
     }
 }

@@ -123,6 +123,8 @@ impl Operations {
         let mut documents = vec![("会诊记录.json".to_owned(), record)];
         for version in case.state.reports.iter().filter_map(|it| it.version) {
             documents.push((format!("报告/第{version}版.html"), self.issued(&case, version)?.page().into_bytes()));
+            let signature = self.signature_files(&case, version)?.into_iter();
+            documents.extend(signature.map(|(name, bytes)| (format!("报告/第{version}版签名/{name}"), bytes)));
         }
         for (number, file) in (1_u32..).zip(attachments) {
             // Another site chose the name.

@@ -88,7 +88,7 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
         Event::Received(_) => (Kind::Received, "", None, None),
         Event::Reopened { reason, .. } => (Kind::Reopened, reason, None, None),
         Event::Cancelled { reason } => (Kind::Cancelled, reason, None, None),
-        Event::Note { .. } if entry.result().is_some() => return None,
+        Event::Note { .. } if entry.result().is_some() || entry.is_signature() => return None,
         Event::Note { text, .. } => (Kind::Note, text, None, None),
         Event::StudyChanged { change, study, .. } => {
             let kind = match change {
@@ -186,6 +186,7 @@ impl Operations {
             author: self.participant(&it.author),
             signer: it.signer.as_ref().map(|it| self.participant(it)),
             time: time(it.at),
+            signature: self.signature_shown(case, it)?,
             superseded: case.state.is_superseded(it),
             study_changed: case.state.has_study_changed(it),
             withdrawn: it.is_withdrawn,

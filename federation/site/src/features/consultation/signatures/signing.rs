@@ -1,0 +1,285 @@
+//! Obtains signatures and time stamps from the hospital's servers.
+//!
+//! Only a signer's own action queues a job, and the job pins the statement. The log comes from another hospital, so
+//! nothing in it may cause a signature or change what is signed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+use serde::{Deserialize, Serialize};
+use tessera_consensus::UnixMillis;
+use tessera_federation::ConsultationId;
+use tessera_pki::{Signature, Verified, timestamp};
+
+use super::super::actions::ENTRIES_MAX;
+use super::super::wire::{Digest, Event, Person};
+use super::super::writer::Change;
+use super::super::{Case, CaseState, ConsultationError, Consultations, IssuedReport, MINUTE_MS};
+use super::wire::{self, Envelope};
+use super::{ReportSignature, digest, record_name, statement, verify};
+use crate::features::audit::Action;
+use crate::ports::{PeerError, PeerReply};
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result};
+
+const POLL_MS: u64 = 2_000;
+const CONCURRENT_MAX: usize = 16;
+/// After this, the signer must ask again.
+const JOB_LIFETIME_MS: u64 = 7 * DAY_MS;
+const OVERDUE_MS: u64 = 10 * MINUTE_MS;
+
+/// The hospital's signature and time-stamp servers. Every call has a time limit, and a failed one is repeated.
+pub trait Signer: Send + Sync + 'static {
+    fn sign(&self, request: SignRequest) -> PeerReply<'_, SignReply>;
+    /// The response to an RFC 3161 request; `None` if the hospital has no such server.
+    fn stamp(&self, request: Vec<u8>) -> BoxFuture<'_, Option<Result<Vec<u8>, PeerError>>>;
+}
+
+pub struct SignRequest {
+    /// The same in every repetition.
+    pub id: String,
+    pub signer: Person,
+    /// For the doctor's phone. It names no patient.
+    pub title: String,
+    pub content: String,
+}
+
+pub enum SignReply {
+    Signed {
+        container: Vec<u8>,
+        revocation_lists: Vec<Vec<u8>>,
+    },
+    /// The doctor has yet to confirm.
+    Waiting,
+    Declined,
+}
+
+/// The order of fields is part of the disk format.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Job {
+    id: [u8; 16],
+    case: ConsultationId,
+    version: u32,
+    signer: Person,
+    statement: Digest,
+    queued: UnixMillis,
+    /// Why it has stopped.
+    pub fault: Option<String>,
+}
+
+enum Progress {
+    Done,
+    Again,
+    Failed(&'static str),
+}
+
+impl Consultations {
+    pub(super) fn signing(&self, case: ConsultationId, version: u32) -> Result<Option<Job>> {
+        self.store.get(Prefix::Signings, &record_name(case, version))
+    }
+
+    fn signings(&self) -> Result<Vec<Job>> {
+        let mut jobs = Vec::new();
+        self.store.vault().for_each(&**self.store.engine(), Prefix::Signings, |_, it: Job| jobs.push(it))?;
+        Ok(jobs)
+    }
+
+    fn has_certificate(&self, person: &Person) -> bool {
+        self.signer.get().is_some() && !self.signature_trust().anchors(person).1.is_empty()
+    }
+
+    fn queue_signing(&self, case: &Case, change: &mut Change, report: &IssuedReport) {
+        let (Some(version), Some(signer)) = (report.version, report.signer.clone()) else { return };
+        let statement = digest(statement::of(case, report, &case.state.patient).as_bytes());
+        let (id, queued) = (self.runtime.random(), self.clock.now());
+        let job = Job { id, case: case.id(), version, signer, statement, queued, fault: None };
+        self.store.put(&mut change.batch, Prefix::Signings, &record_name(case.id(), version), &job);
+    }
+
+    /// Announces and queues the signature of a report, if it is to have one. The report must be the next entry.
+    pub(in super::super) fn begin_signing(
+        &self,
+        case: &Case,
+        change: &mut Change,
+        by: &Person,
+        report: &Event,
+    ) -> Result<()> {
+        if !self.has_certificate(by) {
+            return Ok(());
+        }
+        let entry = self.writer.entry(Some(by.clone()), report.clone());
+        let after = CaseState::of(case.entries().chain([&entry]), |_, _, _| {});
+        let Some(issued) = after.as_ref().and_then(CaseState::signed).filter(|it| it.id == entry.id) else {
+            return Ok(());
+        };
+        self.queue_signing(case, change, issued);
+        self.writer.append(change, Some(by.clone()), wire::announcement())
+    }
+
+    /// Whether the caller may add a certificate signature to their report, which has `present`.
+    pub fn may_sign(&self, caller: &Caller, case: &Case, report: &IssuedReport, present: &ReportSignature) -> bool {
+        let is_caller = |it: &Person| it.is(&caller.site, &caller.user) && self.has_certificate(it);
+        let is_idle = |it: Option<Job>| it.is_none_or(|it| it.fault.is_some());
+        present.verified.is_none()
+            && report.signer.as_ref().is_some_and(is_caller)
+            && self.steps_open_to(caller, case).contains(&"correct")
+            && !(report.is_withdrawn || case.state.is_superseded(report))
+            && case.entries().count() < ENTRIES_MAX
+            && report.version.is_some_and(|it| self.signing(case.id(), it).is_ok_and(is_idle))
+    }
+
+    /// Asks for a signature after a refusal or a restore, or for a report from before the signer had a certificate.
+    pub async fn sign_again(&self, caller: &Caller, id: &str, version: u32) -> Result<Arc<Case>> {
+        let (case, ticket) = {
+            let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
+            let report = case.state.version(version).ok_or(ConsultationError::NotFound)?;
+            if !self.signature(&case, report)?.is_some_and(|it| self.may_sign(caller, &case, report, &it)) {
+                return Err(ConsultationError::NotAllowed("sign").into());
+            }
+            let mut change = Change::of(&case);
+            self.queue_signing(&case, &mut change, report);
+            self.writer.commit(change)?
+        };
+        let detail = format!("requested a certificate signature for {}", case.id());
+        self.audit.record_change(caller, Action::Consultation, case.subject(), detail).await;
+        self.store.durable(ticket).await.map(|()| case.shown_to(caller))
+    }
+
+    /// The number of reports whose signature or time stamp has failed or is late.
+    pub fn overdue_signatures(&self, caller: &Caller) -> Result<usize> {
+        let ages = OVERDUE_MS..JOB_LIFETIME_MS;
+        let is_overdue = |it: &&Job| it.fault.is_some() || ages.contains(&self.clock.now().since(it.queued));
+        Ok(self.signings()?.iter().filter(is_overdue).filter(|it| caller.may_see(it.signer.site.as_str())).count())
+    }
+
+    /// The worker. A job is repeated less often as it ages, and at least every minute.
+    pub async fn obtain_signatures(self: Arc<Self>) -> Result<()> {
+        let mut due = BTreeMap::new();
+        loop {
+            let changed = self.book.on_change();
+            match self.signing_round(&mut due).await {
+                Ok(false) => changed.await,
+                Err(error) if error.is_disk_failure() => return Err(error),
+                outcome => {
+                    if let Err(error) = outcome {
+                        tracing::warn!(%error, "failed to add a certificate signature; will retry");
+                    }
+                    self.runtime.timeout(Duration::from_millis(POLL_MS), changed).await;
+                }
+            }
+        }
+    }
+
+    /// Tries the jobs that are `due`, new ones first. Returns whether there were any jobs.
+    pub(crate) async fn signing_round(&self, due: &mut BTreeMap<[u8; 16], UnixMillis>) -> Result<bool> {
+        let (mut jobs, now, mut attempts) = (self.signings()?, self.runtime.monotonic(), Vec::new());
+        let has_jobs = !jobs.is_empty();
+        *due = jobs.iter().filter_map(|it| Some((it.id, *due.get(&it.id)?))).collect();
+        jobs.retain(|it| due.get(&it.id).is_none_or(|at| *at <= now));
+        jobs.sort_by_key(|it| due.get(&it.id).copied());
+        for job in jobs.into_iter().take(CONCURRENT_MAX) {
+            due.insert(job.id, now.plus_ms((self.clock.now().since(job.queued) / 30).clamp(POLL_MS, MINUTE_MS)));
+            attempts.push(self.attempt_signing(job));
+        }
+        join_all(attempts).await.into_iter().collect::<Result<()>>().map(|()| has_jobs)
+    }
+
+    async fn attempt_signing(&self, job: Job) -> Result<()> {
+        let progress = self.advance_signing(&job).await?;
+        let (_updating, name) = (self.book.lock(), record_name(job.case, job.version));
+        let is_current = self.signing(job.case, job.version)?.is_some_and(|it| it.id == job.id);
+        match progress {
+            Progress::Done if is_current => self.store.remove(Prefix::Signings, &name).map(drop),
+            Progress::Failed(fault) if is_current => {
+                tracing::warn!(case = %job.case, fault, "a report got no certificate signature");
+                let failed = Job { fault: Some(fault.to_owned()), ..job };
+                self.store.write(Prefix::Signings, &name, &failed).map(|_| self.book.announce())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn advance_signing(&self, job: &Job) -> Result<Progress> {
+        let is_alive = self.clock.now().since(job.queued) < JOB_LIFETIME_MS;
+        let Some(case) = self.book.get(&job.case)?.filter(|_| is_alive) else { return Ok(Progress::Done) };
+        let Some(report) = case.state.version(job.version).filter(|it| !it.is_withdrawn) else {
+            return Ok(Progress::Done);
+        };
+        let Some(content) = statement::find(&case, report, &job.statement) else { return Ok(Progress::Done) };
+        let Some(server) = self.signer.get().filter(|_| job.fault.is_none()) else {
+            return Ok(if case.state.is_superseded(report) { Progress::Done } else { Progress::Again });
+        };
+        let sent = self.signature(&case, report)?.and_then(|it| it.verified);
+        let is_sent = sent.is_some();
+        let signed = match sent {
+            Some(it) if it.signature.timestamp.is_some() => return Ok(Progress::Done),
+            Some(it) => it,
+            None => match self.ask_signer(server, job, case.number(), &content).await {
+                Ok(it) => it,
+                Err(progress) => return Ok(progress),
+            },
+        };
+        let response = server.stamp(timestamp::request(&signed)).await;
+        let stamped = response.map(|response| {
+            let timestamp = Some(timestamp::token(&response?).unwrap_or_default());
+            let signature = Signature { timestamp, ..signed.signature.clone() };
+            self.verify_own(job, &signature, &content).map_err(|it| PeerError(it.into()))
+        });
+        let (signature, progress) = match stamped {
+            None => (signed.signature, Progress::Done),
+            Some(Ok(it)) => (it.signature, Progress::Done),
+            Some(Err(error)) => {
+                tracing::warn!(%error, "failed to get a time stamp; will retry");
+                (signed.signature, Progress::Again)
+            }
+        };
+        let is_new = !is_sent || signature.timestamp.is_some();
+        if is_new && !self.send_signature((job.case, job.version), &job.signer, &content, signature)? {
+            return Ok(Progress::Failed("too-large"));
+        }
+        Ok(progress)
+    }
+
+    async fn ask_signer(
+        &self,
+        server: &Arc<dyn Signer>,
+        job: &Job,
+        number: String,
+        content: &str,
+    ) -> Result<Verified, Progress> {
+        let (id, title) = (hex::encode(job.id), format!("影像报告{number}（第{}版）", job.version));
+        match server.sign(SignRequest { id, signer: job.signer.clone(), title, content: content.into() }).await {
+            Ok(SignReply::Signed { container, revocation_lists }) => {
+                let signature = Signature { container, revocation_lists, timestamp: None };
+                self.verify_own(job, &signature, content).map_err(Progress::Failed)
+            }
+            Ok(SignReply::Waiting) => Err(Progress::Again),
+            Ok(SignReply::Declined) => Err(Progress::Failed("declined")),
+            Err(error) => {
+                tracing::warn!(%error, "failed to reach the signature server; will retry");
+                Err(Progress::Again)
+            }
+        }
+    }
+
+    fn verify_own(&self, job: &Job, signature: &Signature, content: &str) -> Result<Verified, &'static str> {
+        verify(signature, content, self.signature_trust().anchors(&job.signer), self.clock.now())
+    }
+
+    /// Adds a signature to the log. Returns whether it fits.
+    pub(crate) fn send_signature(
+        &self,
+        (case, version): (ConsultationId, u32),
+        by: &Person,
+        statement: &str,
+        signature: Signature,
+    ) -> Result<bool> {
+        let Some(event) = Envelope::event(version, digest(statement.as_bytes()), signature) else { return Ok(false) };
+        let (_updating, case) = (self.book.lock(), self.book.get(&case)?.ok_or(ConsultationError::NotFound)?);
+        let mut change = Change::of(&case);
+        self.writer.append(&mut change, Some(by.clone()), event)?;
+        self.verify_arrived(&self.writer.commit(change)?.0, case.record.log.len()).map(|()| true)
+    }
+}

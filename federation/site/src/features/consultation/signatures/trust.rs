@@ -1,0 +1,76 @@
+//! The governed document `signature-trust`: the alliance's roots, and whose each certificate is.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use tessera_clinical::LineError;
+use tessera_consensus::SiteId;
+use toml::Spanned;
+
+use super::super::book::{ExpertKey, expert_key};
+use super::super::wire::Person;
+
+#[derive(Default)]
+pub struct Trust {
+    roots: Vec<Vec<u8>>,
+    fingerprints: BTreeMap<ExpertKey, Vec<String>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct Document {
+    root: Vec<Root>,
+    signer: Vec<Binding>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Root {
+    certificate: Spanned<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Binding {
+    expert: Spanned<String>,
+    sha256: Spanned<String>,
+}
+
+impl Trust {
+    /// It explains the format and trusts nobody.
+    pub const DEFAULT: &'static str = include_str!("trust.toml");
+
+    pub fn parse(text: &str) -> Result<Self, LineError> {
+        let error = |offset: usize, cause: &str| {
+            LineError::new(1 + text.bytes().take(offset).filter(|it| *it == b'\n').count(), cause)
+        };
+        let document = toml::from_str::<Document>(text);
+        let document = document.map_err(|it| error(it.span().map_or(0, |it| it.start), it.message()))?;
+        let (mut this, mut holders) = (Self::default(), BTreeMap::new());
+        for Root { certificate } in document.root {
+            let invalid = |_| error(certificate.span().start, "this is not one authority's certificate in PEM format");
+            this.roots.push(tessera_pki::parse_root(certificate.get_ref()).map_err(invalid)?);
+        }
+        for Binding { expert, sha256 } in document.signer {
+            let parts = expert.get_ref().trim().rsplit_once('@').filter(|it| !it.0.is_empty());
+            let key = parts.and_then(|(user, site)| Some(expert_key(&site.parse::<SiteId>().ok()?, user)));
+            let key = key.ok_or_else(|| error(expert.span().start, "write the signer as USER@SITE"))?;
+            let (at, fingerprint) = (sha256.span().start, sha256.get_ref().replace([':', ' '], "").to_lowercase());
+            if fingerprint.len() != 64 || hex::decode(&fingerprint).is_err() {
+                return Err(error(at, "a SHA-256 fingerprint has 64 hexadecimal digits"));
+            }
+            // One doctor may work at two hospitals.
+            if holders.insert((key.0.clone(), fingerprint.clone()), key.1.clone()).is_some_and(|it| it != key.1) {
+                return Err(error(at, "this certificate is already listed for another doctor"));
+            }
+            this.fingerprints.entry(key).or_default().push(fingerprint);
+        }
+        Ok(this)
+    }
+
+    /// The roots, and the fingerprints of a person's certificates.
+    pub(super) fn anchors(&self, of: &Person) -> (&[Vec<u8>], &[String]) {
+        let own = self.fingerprints.get(&expert_key(&of.site, &of.user));
+        (self.roots.as_slice(), own.map(Vec::as_slice).unwrap_or_default())
+    }
+}
