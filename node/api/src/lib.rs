@@ -47,6 +47,7 @@ pub mod safety;
 pub mod security;
 pub mod sensitivity;
 pub mod setup;
+pub mod signatures;
 mod site_errors;
 pub mod staff;
 mod states;

@@ -186,6 +186,7 @@ impl ExchangeServices {
             laboratory: Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock),
             queue: Default::default(),
             tally_interval_ms: Default::default(),
+            signer: Default::default(),
             config: base.config.clone(),
             standards: quality.standards.clone(),
             messages: messages.clone(),

@@ -44,6 +44,7 @@ mod request;
 mod results;
 mod returns;
 mod siblings;
+pub mod signatures;
 mod state;
 mod stored;
 mod studies;
@@ -178,6 +179,8 @@ pub struct Consultations {
     pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
     /// The time between tallies of critical findings; a day unless it is set before the site starts.
     pub tally_interval_ms: OnceLock<u64>,
+    /// Unless it is set, this node's doctors sign with their accounts only.
+    pub signer: OnceLock<Arc<dyn signatures::Signer>>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) messages: Arc<Messages>,

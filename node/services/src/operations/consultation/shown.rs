@@ -92,7 +92,7 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
         Event::Received(_) => (Kind::Received, "", None, None),
         Event::Reopened { reason, .. } => (Kind::Reopened, reason, None, None),
         Event::Cancelled { reason } => (Kind::Cancelled, reason, None, None),
-        Event::Note { .. } if entry.result().is_some() => return None,
+        Event::Note { .. } if entry.result().is_some() || entry.is_signature() => return None,
         // The second part has the coordinates of the image's lines.
         Event::Note { text, key_image: Some(_) } => {
             (Kind::Note, text.split(PART_SEPARATOR).next().unwrap_or_default(), None, None)
@@ -195,6 +195,7 @@ impl Operations {
             author: self.participant(&it.author),
             signer: it.signer.as_ref().map(|it| self.participant(it)),
             time: time(it.at),
+            signature: self.signature_shown(case, it)?,
             superseded: case.state.is_superseded(it),
             study_changed: case.state.has_study_changed(it),
             withdrawn: it.is_withdrawn,
