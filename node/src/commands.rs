@@ -84,10 +84,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Partner(command) => partner::run(command).await,
         Command::Recovery(command) => recovery::run(command).await,
         Command::Node(options) => run::run(options).await,
-        Command::Config(dir) => {
-            say::lines(&Config::read(&Home::new(&dir.dir).config())?.to_toml());
-            Ok(())
-        }
+        Command::Config(dir) => print_config(&Home::new(&dir.dir)),
         Command::Demo(options) => demo::run(options).await,
         Command::InstallWeb(options) => tessera_gateways::web_files::install(options.from),
         Command::Completions(options) => completions(options),
@@ -134,6 +131,11 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Hl7(command) => hl7::run(command).await,
         Command::Quarantine(options) => quarantine::run(options).await,
     }
+}
+
+fn print_config(home: &Home) -> anyhow::Result<()> {
+    say::lines(&Config::read(&home.config())?.to_toml());
+    Ok(())
 }
 
 fn completions(options: cli::Completions) -> anyhow::Result<()> {

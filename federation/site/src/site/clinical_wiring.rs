@@ -165,24 +165,9 @@ impl ExchangeServices {
             clock: base.clock.clone(),
             runtime: base.ports.runtime.clone(),
         });
-        let writer = CaseWriter {
-            ledger: base.ledger.clone(),
-            notices: Backlog::new(base.store.clone(), Prefix::Notices, false),
-            sms: Backlog::new(base.store.clone(), Prefix::SmsNotices, false),
-            filings: Backlog::new(base.store.clone(), Prefix::Filings, true),
-            results: base.results.clone(),
-            book: base.consultations.clone(),
-            config: base.config.clone(),
-            messages: messages.clone(),
-            commands: base.commands.clone(),
-            changes: base.changes.clone(),
-            store: base.store.clone(),
-            clock: base.clock.clone(),
-            runtime: base.ports.runtime.clone(),
-        };
         let consultations = Arc::new(Consultations {
             book: base.consultations.clone(),
-            writer,
+            writer: case_writer(base, &messages),
             laboratory: Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock),
             queue: Default::default(),
             tally_interval_ms: Default::default(),
@@ -229,5 +214,23 @@ impl ExchangeServices {
             receiving: Default::default(),
         };
         Ok(Self { messages, inbox, peer_review, consultations, committee, recalls, recall_notices })
+    }
+}
+
+fn case_writer(base: &Base, messages: &Arc<Messages>) -> CaseWriter {
+    CaseWriter {
+        ledger: base.ledger.clone(),
+        notices: Backlog::new(base.store.clone(), Prefix::Notices, false),
+        sms: Backlog::new(base.store.clone(), Prefix::SmsNotices, false),
+        filings: Backlog::new(base.store.clone(), Prefix::Filings, true),
+        results: base.results.clone(),
+        book: base.consultations.clone(),
+        config: base.config.clone(),
+        messages: messages.clone(),
+        commands: base.commands.clone(),
+        changes: base.changes.clone(),
+        store: base.store.clone(),
+        clock: base.clock.clone(),
+        runtime: base.ports.runtime.clone(),
     }
 }

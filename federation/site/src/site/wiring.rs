@@ -100,11 +100,8 @@ impl Base {
             local_rules: setup.local_rules.clone(),
             loaded: Default::default(),
         });
-        let classifier = Arc::new(Classifier {
-            catalogue: catalogue.clone(),
-            store: store.clone(),
-            cached_rules: Default::default(),
-        });
+        let classifier =
+            Classifier { catalogue: catalogue.clone(), store: store.clone(), cached_rules: Default::default() };
         Ok(Self {
             dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
@@ -130,7 +127,7 @@ impl Base {
             keys,
             documents,
             policy,
-            classifier,
+            classifier: Arc::new(classifier),
             ports,
         })
     }
