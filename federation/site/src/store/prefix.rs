@@ -464,6 +464,8 @@ impl Prefix {
             | Self::ActiveConsultations
             | Self::SiblingNews
             | Self::EvidenceReaders
+            | Self::Signings
+            | Self::AcceptedSignatures
             | Self::ConsultationLists
             | Self::StudyConsultations
             | Self::Attachments

@@ -16,7 +16,8 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         Orders | OrderPrompts | OrderContacts => &[Order],
         Prompts | PatientPrompts | AcceptedRecords | OpenAlerts | Citations => &[Offer],
         Consultations | ActiveConsultations | ConsultationLists | StudyConsultations | Attachments | ReportDrafts
-        | Notices | SmsNotices | DraftChanges | ReadingMarks | SiblingNews | EvidenceReaders | HeldReadings => &[Case],
+        | Notices | SmsNotices | DraftChanges | ReadingMarks | SiblingNews | EvidenceReaders | HeldReadings
+        | Signings | AcceptedSignatures => &[Case],
         Assignments => &[Review],
         QueuedResults | ResultAddressees | ResultMoves => &[FiledReport, Offer],
         Filings | ReportFeed => &[FiledReport],
