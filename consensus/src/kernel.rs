@@ -87,7 +87,7 @@ impl Rejection {
     pub const TAKEN: Rejection = Rejection(6);
     /// It concerns a core node.
     pub const CORE_NODE: Rejection = Rejection(7);
-    /// Shared keys need protocol 3 and a core of three.
+    /// Shared keys need protocol 3 on every node that writes, and a core of three.
     pub const CANNOT_SHARE: Rejection = Rejection(13);
     /// Too few other nodes hold a share of some key.
     pub const KEY_HOLDER: Rejection = Rejection(14);

@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::EngineError;
 
-use super::{DOMAIN, Rejection, StateRead, core, encode, gates, key, node};
+use super::{DOMAIN, Rejection, Standing, StateRead, core, encode, gates, key, node, nodes};
 use crate::ids::NodeId;
 use crate::state::Transaction;
+use crate::wire::v1::Role;
 
 const FIRST_PROTOCOL: u32 = 3;
 /// With fewer seats, the loss of one would lose the keys.
@@ -42,8 +43,20 @@ pub(super) fn approve(state: &mut Transaction<'_>) {
 }
 
 pub(super) fn obstacle(state: &(impl StateRead + ?Sized)) -> Result<Option<Rejection>, EngineError> {
-    let is_possible = gates::protocol(state)? >= FIRST_PROTOCOL && core(state)?.seats.len() >= SEATS_MIN;
+    let is_possible = gates::protocol(state)? >= FIRST_PROTOCOL
+        && core(state)?.seats.len() >= SEATS_MIN
+        && are_writers_upgraded(state)?;
     Ok(if is_approved(state)? { Some(Rejection::NO_CHANGE) } else { (!is_possible).then_some(Rejection::CANNOT_SHARE) })
+}
+
+/// An earlier release would go on writing under the founding's keys, where no reader looks any more.
+fn are_writers_upgraded(state: &(impl StateRead + ?Sized)) -> Result<bool, EngineError> {
+    for record in nodes(state)?.iter().filter(|it| it.standing != Standing::Removed && it.role != Role::Observer) {
+        if gates::known_by(state, &record.join.node_id())? < FIRST_PROTOCOL {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Whether some key would have too few active custodians without this node.

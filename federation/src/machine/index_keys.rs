@@ -61,14 +61,21 @@ pub fn years_due(state: &(impl StateRead + ?Sized), now: UnixMillis) -> Result<R
     Ok(protected_from(state)?.map_or(next..=next, |first| first..=year_of(now.plus_ms(LEAD_MS)).max(first)))
 }
 
-/// Who should hold the keys: the core. A single seat would hold them whole, so then they stay where they are.
+/// Who should hold the keys: the core. A single seat would hold them whole, so then they stay with those of the last
+/// holders that are still active.
 fn intended_holders(state: &(impl StateRead + ?Sized)) -> Result<Option<Holders>, EngineError> {
+    let mut nodes: Vec<NodeId> = kernel::core(state)?.seats.iter().map(|seat| seat.node).collect();
+    if nodes.len() == 1
+        && let Some(last) = sharings(state)?.pop()
+    {
+        nodes = last.round.holders().iter().map(|(node, _)| *node).collect();
+    }
     let mut holders = Holders::new();
-    for seat in kernel::core(state)?.seats {
-        holders.extend(kernel::node(state, &seat.node)?.map(|record| (seat.node, record.keys.sealing)));
+    for node in nodes {
+        holders.extend(kernel::node(state, &node)?.filter(|it| it.is_active()).map(|it| (node, it.keys.sealing)));
     }
     holders.sort();
-    Ok(if holders.len() > 1 { Some(holders) } else { sharings(state)?.last().map(|it| it.round.holders().clone()) })
+    Ok((holders.len() > 1).then_some(holders))
 }
 
 /// The round that is due for a year, with its dealings so far.

@@ -41,7 +41,7 @@ const SENTENCES: &[(Rejection, &str)] = &[
     ),
     (Rejection::TAKEN, "another node in the federation already has that name or one of those keys"),
     (Rejection::CORE_NODE, "this concerns a core node; change the core first"),
-    (Rejection::CANNOT_SHARE, "shared index keys need protocol 3 and at least three core nodes"),
+    (Rejection::CANNOT_SHARE, "shared index keys need protocol 3 on all hospital nodes and at least three core nodes"),
     (Rejection::KEY_HOLDER, "the index keys still depend on this node's shares; wait until the core has reshared them"),
     (
         Rejection::NO_CORE_NODE,

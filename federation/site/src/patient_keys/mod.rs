@@ -63,6 +63,10 @@ pub enum KeyError {
 }
 
 impl KeyError {
+    fn not_known() -> Self {
+        Self::CoreUnreachable { last: "this node has not heard from the core this year".to_owned() }
+    }
+
     fn not_generated() -> Self {
         Self::CoreUnreachable { last: "the core has not generated the index key yet".to_owned() }
     }
@@ -146,7 +150,7 @@ impl PatientKeys {
     /// none here, and its keys cannot be obtained.
     pub(crate) fn last_year_in_ledger(&self) -> Result<u16> {
         let newest = kernel::time(self.ledger.state())?.plus_ms(CLOCK_SKEW_MS_MAX);
-        Ok(year_of(newest).max(self.ledger.domain().founding_year))
+        self.newest_year_with_key(year_of(newest).max(self.ledger.domain().founding_year))
     }
 
     /// How the keys for registering a study are charged.
@@ -185,8 +189,14 @@ impl PatientKeys {
 
     /// The key to write a record under: this year's, or else the newest cached one. Readers look under all years.
     pub async fn for_writing_as(&self, identifier: &Identifier, priority: Priority) -> Result<IdentifierKey> {
+        if self.may_have_missed_protection()? {
+            return self.key_in_use(identifier)?.ok_or_else(|| KeyError::not_known().into());
+        }
         let protected_from = index_keys::protected_from(self.ledger.state())?;
-        let year = self.year_for_writing(protected_from)?;
+        let year = match protected_from {
+            Some(_) => self.newest_year_with_key(self.this_year())?,
+            None => self.this_year().min(self.last_known_year()?),
+        };
         let error = match self.of_years(identifier, year..=year, Caching::Store, priority).await {
             Ok(keys) => return keys.into_iter().next().ok_or_else(|| SiteError::inconsistent("no key for this year")),
             Err(paused @ SiteError::Keys(KeyError::BackfillPaused { .. })) => return Err(paused),
@@ -207,14 +217,34 @@ impl PatientKeys {
         Ok(machine::presence(self.ledger.state(), &key.tag(Chain::Presence, 0))?.is_some())
     }
 
-    /// The newest year that has begun and whose key is certain.
-    fn year_for_writing(&self, protected_from: Option<u16>) -> Result<u16> {
-        let mut year = self.this_year();
-        let Some(first) = protected_from else {
-            // A node without news from this year cannot know whether the core has replaced its founding key.
-            let known = year_of(self.ledger.known_until()?.plus_ms(CLOCK_SKEW_MS_MAX));
-            return Ok(year.min(known.max(self.ledger.domain().founding_year)));
-        };
+    /// The newest cached key that already has records, and so reveals no further patient.
+    fn key_in_use(&self, identifier: &Identifier) -> Result<Option<IdentifierKey>> {
+        for year in self.years().rev() {
+            if let Some(key) = self.cached(identifier, year)?
+                && self.has_records(&key)?
+            {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The year of the last news from the core, which may have replaced the founding's key of any later one.
+    fn last_known_year(&self) -> Result<u16> {
+        Ok(year_of(self.ledger.known_until()?.plus_ms(CLOCK_SKEW_MS_MAX)).max(self.ledger.domain().founding_year))
+    }
+
+    /// Whether this year may be protected although the replica does not show it. A running node that loses the core
+    /// under an earlier protocol keeps the availability that it was released with.
+    fn may_have_missed_protection(&self) -> Result<bool> {
+        Ok(self.last_known_year()? < self.this_year()
+            && index_keys::protected_from(self.ledger.state())?.is_none()
+            && (self.ledger.has_protocol_3()? || !self.ledger.progress().caught_up))
+    }
+
+    /// Skips back over the protected years whose key the core has yet to generate.
+    fn newest_year_with_key(&self, mut year: u16) -> Result<u16> {
+        let Some(first) = index_keys::protected_from(self.ledger.state())? else { return Ok(year) };
         while year > first && index_keys::sharing(self.ledger.state(), year)?.is_none() {
             year -= 1;
         }

@@ -1,7 +1,8 @@
 //! Threshold index keys: generation, resharing, the switch of an existing federation, and what one node can learn.
 
+use tessera_consensus::kernel::gates::Knows;
 use tessera_consensus::kernel::membership::{Change, NextCore, NextSeat, Proposed};
-use tessera_consensus::kernel::{self, KIND_MEMBERSHIP, Rejection};
+use tessera_consensus::kernel::{self, KIND_KNOWS, KIND_MEMBERSHIP, Rejection};
 use tessera_consensus::wire::encode;
 use tessera_consensus::{LedgerIndex, replica};
 use tessera_federation::blind::envelope::Envelope;
@@ -162,6 +163,44 @@ fn the_keys_follow_the_core_and_a_needed_holder_cannot_be_shut_out() {
 }
 
 #[test]
+fn beside_a_single_seat_a_removed_holder_gets_no_further_key() {
+    let mut world = with_study_at_b();
+    change_core(&world, &[A], &[A, B]);
+    agree(&world, Change::Remove(world[C].id()), &[A]);
+    pass_days(&world, 365);
+    share(&world, &[A, B]);
+    let all = index_keys::sharings(world[A].base.ledger.state()).unwrap();
+    let opens =
+        |it: &Sharing| [A, B, C].map(|at| it.open(&world[at].id(), &world[at].host.credentials.sealing).is_some());
+    assert_eq!(Vec::from_iter(all.iter().map(opens)), [[true, true, false]; 2]);
+    assert_found_through(&mut world, &[A, B]);
+}
+
+#[test]
+fn a_cheat_can_neither_block_the_repair_by_silence_nor_spoil_it() {
+    let mut world = with_study_at_b();
+    change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
+    let cheat_clinic = || {
+        let round = open_round(&world).expect("a round");
+        let own = sharing(&world).open(&world[A].id(), &world[A].host.credentials.sealing);
+        let mut bad = round.deal(&world[A].id(), own.as_ref(), &mut world[A].host.runtime.rng()).unwrap();
+        bad.dealing.shares[round.holders().iter().position(|(node, _)| *node == world[CLINIC].id()).unwrap()] = None;
+        world[A].enqueue(KEY_DEALING, bad.to_bytes(), None);
+        world.commit();
+    };
+    cheat_clinic();
+    share(&world, &[A, B, C]);
+    share(&world, &[CLINIC]);
+    assert_eq!(custodians(&world), [A, B, C]);
+    // A confirms its own dealing and B's, and then falls silent.
+    cheat_clinic();
+    share(&world, &[A, B]);
+    share(&world, &[B, C, CLINIC]);
+    assert_eq!((custodians(&world), open_round(&world)), (vec![B, C, CLINIC], None));
+    assert_found_through(&mut world, &[C]);
+}
+
+#[test]
 fn a_cheated_holder_gets_a_share_by_resharing() {
     let mut world = World::without_keys();
     let (round, mut rng) = (open_round(&world).unwrap(), world[A].host.runtime.rng());
@@ -244,6 +283,58 @@ fn upgraded() -> World {
     world
 }
 
+/// The same in its first protected year.
+pub(super) fn protected() -> World {
+    let world = upgraded();
+    share(&world, &HOSPITALS);
+    pass_days(&world, 365);
+    assert_eq!(index_keys::protected_from(world[A].base.ledger.state()).unwrap(), Some(world[A].base.keys.this_year()));
+    world
+}
+
+#[test]
+fn protection_waits_for_every_hospital_to_upgrade() {
+    let world = World::with_study();
+    world.activate_protocol_3();
+    for (protocol, obstacle) in [(2, Some(Rejection::CANNOT_SHARE)), (3, None)] {
+        world[CLINIC].enqueue(KIND_KNOWS, Knows::new(protocol).to_bytes(), None);
+        world.commit();
+        assert_eq!(Change::ShareKeys.obstacle(world[A].base.ledger.state()).unwrap(), obstacle);
+    }
+}
+
+#[test]
+fn a_node_that_may_have_missed_the_switch_writes_no_new_patient() {
+    for has_protocol_3 in [true, false] {
+        let mut world = World::with_study();
+        if has_protocol_3 {
+            world.activate_protocol_3();
+        }
+        ok(world[A].base.keys.for_reading(&patient(2), Caching::Store));
+        world.executor.advance(365 * DAY_MS);
+        if !has_protocol_3 {
+            world.restart(A);
+        }
+        let year_of = |number| ready(world[A].base.keys.for_writing(&patient(number))).ok().map(|it| it.year());
+        assert_eq!([1, 2, 3].map(year_of), [Some(YEAR), None, None], "protocol 3: {has_protocol_3}");
+        world.commit();
+        assert_eq!(year_of(3), Some(YEAR + 1));
+    }
+}
+
+/// A working copy is closed while its keys end before the ledger's last year.
+#[test]
+fn a_year_counts_for_readers_writers_and_working_copies_only_once_it_has_a_key() {
+    let world = with_study_at_b();
+    pass_days(&world, 365);
+    let keys = &world[CLINIC].base.keys;
+    for year in [YEAR, YEAR + 1] {
+        let read = ok(keys.for_reading(&patient(1), Caching::Store)).iter().map(IdentifierKey::year).max().unwrap();
+        assert_eq!([read, ok(keys.for_writing(&patient(1))).year(), keys.last_year_in_ledger().unwrap()], [year; 3]);
+        share(&world, &HOSPITALS);
+    }
+}
+
 #[test]
 fn an_existing_federation_switches_with_the_new_year_and_does_not_fall_back() {
     let world = upgraded();
@@ -295,9 +386,7 @@ fn the_index_outlasts_the_32_years_of_the_founding() {
 
 #[test]
 fn an_isolated_core_hospital_serves_cached_patients_and_emergencies() {
-    let world = upgraded();
-    share(&world, &HOSPITALS);
-    pass_days(&world, 365);
+    let world = protected();
     ok(world[A].base.keys.for_reading(&patient(1), Caching::Store));
     world.network.set_down(true);
     assert_eq!(world[A].history_of(&patient(1), "li.wei").studies.len(), 1);

@@ -1,5 +1,7 @@
 //! One round of dealings for one year's key, and the sharing that results from it.
 
+use std::collections::BTreeSet;
+
 use rand::CryptoRng;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::checkpoint::threshold as quorum;
@@ -30,24 +32,37 @@ struct Dealt {
     verdicts: Vec<Option<bool>>,
 }
 
+impl Dealt {
+    fn has_complaint(&self) -> bool {
+        self.verdicts.contains(&Some(false))
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Round {
     pub year: u16,
     holders: Holders,
     /// The sharing that this round replaces. Its holders are the dealers; for a new key, the new holders are.
     previous: Option<(Holders, Commitment)>,
+    /// The dealers whose shares have caused a repair since the holders last changed.
+    accused: BTreeSet<NodeId>,
     /// In ledger order, one for each dealer at most.
     dealings: Vec<Dealt>,
 }
 
 impl Round {
     pub(super) fn new(year: u16, holders: Holders, previous: Option<&Sharing>) -> Self {
+        let mut accused = BTreeSet::new();
+        if let Some(old) = previous.map(|it| &it.round).filter(|old| old.holders == holders) {
+            accused.clone_from(&old.accused);
+            accused.extend(old.dealings.iter().filter(|it| it.has_complaint()).map(|it| old.author(it)));
+        }
         let previous = previous.map(|it| (it.round.holders.clone(), it.commitment.clone()));
-        Self { year, holders, previous, dealings: Vec::new() }
+        Self { year, holders, previous, accused, dealings: Vec::new() }
     }
 
     pub fn id(&self) -> Hash {
-        Hash::blake3(&[b"tessera/v3/key-round\0", &encode(&(self.year, &self.holders, &self.previous))])
+        Hash::blake3(&[b"tessera/v3/key-round\0", &encode(&(self.year, &self.holders, &self.previous, &self.accused))])
     }
 
     pub fn holders(&self) -> &Holders {
@@ -58,10 +73,17 @@ impl Round {
         encode(&(self.id(), dealer))
     }
 
+    fn dealers(&self) -> &Holders {
+        self.previous.as_ref().map_or(&self.holders, |(holders, _)| holders)
+    }
+
+    fn author(&self, dealt: &Dealt) -> NodeId {
+        self.dealers()[usize::from(dealt.dealer)].0
+    }
+
     /// The node's position among the dealers, if it has yet to deal.
     fn turn_of(&self, node: &NodeId) -> Result<u8, Rejection> {
-        let dealers = self.previous.as_ref().map_or(&self.holders, |(holders, _)| holders);
-        let dealer = position(dealers, node).ok_or(NOT_YOURS)?;
+        let dealer = position(self.dealers(), node).ok_or(NOT_YOURS)?;
         if self.dealings.iter().any(|it| it.dealer == dealer) { Err(ID_TAKEN) } else { Ok(dealer) }
     }
 
@@ -84,7 +106,7 @@ impl Round {
 
     /// Whether a holder has reported an invalid share.
     pub fn has_complaint(&self) -> bool {
-        self.dealings.iter().any(|it| it.verdicts.contains(&Some(false)))
+        self.dealings.iter().any(Dealt::has_complaint)
     }
 
     pub(super) fn add(&mut self, node: &NodeId, public: KeyDealingPublic) -> Result<(), Rejection> {
@@ -119,17 +141,19 @@ impl Round {
         (0..self.holders.len()).filter(has_all).map(|at| self.holders[at].0).collect()
     }
 
+    /// A quorum suffices, but an accused dealer needs every holder. So each repair accuses a new dealer, and one liar
+    /// cannot cause repairs without end.
+    fn is_confirmed(&self) -> bool {
+        let has_accused = self.dealings.iter().any(|it| self.accused.contains(&self.author(it)));
+        let needed = if has_accused { self.holders.len() } else { quorum(self.holders.len()) };
+        self.confirmed().len() >= needed
+    }
+
     /// The sharing from the earliest dealings that one and the same quorum has confirmed.
     pub(super) fn result(&self, created: LedgerIndex) -> Option<Sharing> {
-        let count = self.holders.len();
-        let (dealings, confirmations) = match &self.previous {
-            None => (key_threshold(count), quorum(count)),
-            // A repair needs every holder. Otherwise one liar could cause repairs without end.
-            Some((holders, old)) if *holders == self.holders => (old.threshold(), count),
-            Some((_, old)) => (old.threshold(), quorum(count)),
-        };
+        let dealings = self.previous.as_ref().map_or(key_threshold(self.holders.len()), |(_, old)| old.threshold());
         let subsets = (0..1_u32 << self.dealings.len()).filter(|bits| bits.count_ones() as usize == dealings);
-        subsets.map(|bits| self.with_only(bits)).filter(|it| it.confirmed().len() >= confirmations).find_map(|round| {
+        subsets.map(|bits| self.with_only(bits)).filter(Self::is_confirmed).find_map(|round| {
             let parts: Vec<_> = round.dealings.iter().map(|it| (it.dealer, &it.dealing.commitment)).collect();
             let commitment = Commitment::combine(&parts)?;
             Some(Sharing { created, commitment, round })
@@ -139,7 +163,13 @@ impl Round {
     fn with_only(&self, bits: u32) -> Self {
         let chosen = self.dealings.iter().enumerate().filter(|(at, _)| bits & (1 << *at) != 0);
         let dealings = chosen.map(|(_, dealt)| dealt.clone()).collect();
-        Self { year: self.year, holders: self.holders.clone(), previous: self.previous.clone(), dealings }
+        Self {
+            year: self.year,
+            holders: self.holders.clone(),
+            previous: self.previous.clone(),
+            accused: self.accused.clone(),
+            dealings,
+        }
     }
 }
 

@@ -118,6 +118,23 @@ fn a_new_patient_is_read_without_the_core_within_the_contracts_limit() {
 }
 
 #[test]
+fn under_shared_keys_an_isolated_core_hospital_has_a_new_patient_read() {
+    let world = crate::tests::index_keys::protected();
+    contract(&world, A, B);
+    world.enrol(B, "auditor,A,chief,county,3A,permanent,permanent,chest,9");
+    world.network.set_down(true);
+    world.executor.advance(72 * HOUR_MS);
+    world[A].store_quiet(Description { patient_id: "2".into(), ..scan(CHEST, 1, "胸部CT平扫") });
+    assert_eq!(error_code(ready(world[A].base.keys.for_writing(&patient(2)))), Some("keys.core_unreachable"));
+    let expert = world[B].signed_in("auditor", Role::Radiologist);
+    let id = world.fetched_case(CHEST, &[], &expert);
+    let submission = Submission { is_confirmed: true, ..report("右肺上叶结节。") };
+    assert!(ok(world[B].exchange.consultations.submit(&expert, &id, submission)).0);
+    world.settle_cases();
+    assert_eq!(ok(world[A].exchange.consultations.read(&world[A].caller(), &id)).state.reports.len(), 1);
+}
+
+#[test]
 fn priors_are_the_patients_own_and_a_third_site_decides_on_its_own() {
     let alliance = Alliance::new();
     alliance[CLINIC].store_quiet(Description { patient_id: "2".into(), ..scan("1.2.9", 1, "") });

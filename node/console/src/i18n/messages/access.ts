@@ -70,6 +70,7 @@ export const ACCESS = {
   'access.user_account_disabled_or': ["the user's account is disabled, or no longer has the role in which the study was requested", '该账号已停用，或已无申请时的角色'],
   'access.order_no_longer_open': ['the order is no longer open', '申请单已关闭'],
   'access.internal_error_see_node': ["internal error; see the node's log", '系统内部错误，请联系管理员查看日志'],
+  'access.index_key_not_known': ['this node has not heard from the core this year', '本节点今年尚未与联盟服务器同步'],
   'access.index_key_not_generated': ['the core has not generated the index key yet', '联盟服务器尚未完成初始化'],
   'access.index_keys_differ': ['its index keys differ from the others; retry when it has caught up', '该服务器尚未完成同步，请稍后重试'],
   'access.no_core_node_known': ['no core node is known', '未找到联盟服务器'],

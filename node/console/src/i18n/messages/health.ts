@@ -115,7 +115,7 @@ export const HEALTH = {
   'health.change_already_in_effect': ['the change is already in effect, this node has already approved it, or the node was permanently removed', '变更已生效、本节点已批准过，或该节点已被永久移除'],
   'health.another_node_in_federation': ['another node in the federation already has that name or one of those keys', '名称或密钥已被其他节点使用'],
   'health.protect_index_keys': ['protect the index keys of future years', '对今后各年度的索引密钥启用分片保护'],
-  'health.shared_keys_need': ['shared index keys need protocol 3 and at least three core nodes', '索引密钥分片保护需要协议版本 3 和至少三个核心节点'],
+  'health.shared_keys_need': ['shared index keys need protocol 3 on all hospital nodes and at least three core nodes', '索引密钥分片保护要求所有医院节点均已启用协议版本 3，且至少有三个核心节点'],
   'health.index_keys_depend': ["the index keys still depend on this node's shares; wait until the core has reshared them", '索引密钥仍依赖该节点的分片，请等待核心节点重新分片'],
   'health.concerns_core_node_change': ['this concerns a core node; change the core first', '涉及核心节点，请先变更核心节点名单'],
   'health.proposed_core_node_not': ['a proposed core node is not eligible: it is an observer, is suspended, or is listed twice', '拟定的核心节点中有监管节点、已暂停的节点或重复项'],
