@@ -1,115 +1,118 @@
 //! X.509 certificates, and the path from a signer to a root.
 
-use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
-use crate::ber::{self, BMP_STRING, BOOLEAN, FIELD, INTEGER, Value};
+use rasn::ber::de::{Decoder, DecoderOptions};
+use rasn::prelude::{BmpString, Decode, OctetString};
+use rasn_pkix::{BasicConstraints, ExtKeyUsageSyntax, KeyUsage, Name, TbsCertificate};
+
+use crate::asn1::{Arcs, Extensions, Signed, decode, is_among, unix_seconds, whole_bytes};
 use crate::{Algorithm, Fault, Result, require};
 
-pub const KEY_ID: &str = "2.5.29.14";
-pub const EXTENDED_USAGE: &str = "2.5.29.37";
-const USAGE: &str = "2.5.29.15";
-const BASIC_CONSTRAINTS: &str = "2.5.29.19";
-const ALTERNATIVE_NAMES: &str = "2.5.29.17";
-const POLICIES: &str = "2.5.29.32";
-const COMMON_NAME: &str = "2.5.4.3";
+const USAGE: Arcs = &[2, 5, 29, 15];
+const ALTERNATIVE_NAMES: Arcs = &[2, 5, 29, 17];
+const BASIC_CONSTRAINTS: Arcs = &[2, 5, 29, 19];
+const POLICIES: Arcs = &[2, 5, 29, 32];
+const EXTENDED_USAGE: Arcs = &[2, 5, 29, 37];
+const COMMON_NAME: Arcs = &[2, 5, 4, 3];
 /// Any other critical extension, such as a name constraint, makes a certificate unusable.
-const UNDERSTOOD: [&str; 5] = [USAGE, BASIC_CONSTRAINTS, EXTENDED_USAGE, ALTERNATIVE_NAMES, POLICIES];
+const UNDERSTOOD: [Arcs; 5] = [USAGE, BASIC_CONSTRAINTS, EXTENDED_USAGE, ALTERNATIVE_NAMES, POLICIES];
 
-/// Key usages. The first is a digital signature or non-repudiation.
-const SIGNS_DOCUMENTS: u8 = 0xc0;
-const SIGNS_CERTIFICATES: u8 = 0x04;
-pub const SIGNS_LISTS: u8 = 0x02;
+/// Bits of the key usage. The first are a digital signature and non-repudiation.
+const SIGNS_DOCUMENTS: &[usize] = &[0, 1];
+const SIGNS_CERTIFICATES: &[usize] = &[5];
+pub const SIGNS_LISTS: &[usize] = &[6];
 
-const EXTENSIONS_MAX: usize = 64;
+const TIME_STAMPING: Arcs = &[1, 3, 6, 1, 5, 5, 7, 3, 8];
+/// The extended key usages of a person's certificate.
+const PERSONAL: [Arcs; 6] = [
+    &[2, 5, 29, 37, 0],                  // Any
+    &[1, 3, 6, 1, 5, 5, 7, 3, 2],        // Client authentication
+    &[1, 3, 6, 1, 5, 5, 7, 3, 4],        // Email protection
+    &[1, 3, 6, 1, 5, 5, 7, 3, 36],       // Document signing
+    &[1, 3, 6, 1, 4, 1, 311, 10, 3, 12], // Microsoft's document signing
+    &[1, 2, 840, 113_583, 1, 1, 5],      // Adobe's
+];
+
+const CERTIFICATE_BYTES_MAX: usize = 16 * 1024;
 const CHAIN_MAX: usize = 6;
 const NAME_CHARS_MAX: usize = 64;
 
-/// By OID: whether it is critical, and its encoded value.
-#[derive(Clone)]
-pub struct Extensions<'a>(BTreeMap<String, (bool, &'a [u8])>);
-
-impl<'a> Extensions<'a> {
-    pub fn parse(field: Option<Value<'a>>) -> Result<Self> {
-        let mut all = BTreeMap::new();
-        for extension in ber::members(field.map(|it| Value::parse(it.content)).transpose()?, EXTENSIONS_MAX)? {
-            let mut fields = extension.fields();
-            let ([oid], critical, [value]) = (fields.read()?, fields.optional(BOOLEAN)?, fields.read()?);
-            require(all.insert(oid.oid()?, (is_true(critical), value.content)).is_none(), Fault::Malformed)?;
-        }
-        Ok(Self(all))
-    }
-
-    pub fn get(&self, oid: &str) -> Result<Option<Value<'a>>> {
-        self.0.get(oid).map(|it| Value::parse(it.1)).transpose()
-    }
-
-    pub fn are_understood(&self, known: &[&str]) -> bool {
-        self.0.iter().all(|(oid, (is_critical, _))| !is_critical || known.contains(&oid.as_str()))
-    }
-}
-
-fn is_true(flag: Option<Value<'_>>) -> bool {
-    flag.is_some_and(|it| it.content.iter().any(|byte| *byte != 0))
+#[derive(Clone, Copy)]
+pub enum Purpose {
+    Reports,
+    Timestamps,
 }
 
 #[derive(Clone)]
-pub struct Certificate<'a> {
-    pub encoded: &'a [u8],
-    pub serial: &'a [u8],
-    pub issuer: &'a [u8],
-    pub subject: &'a [u8],
-    pub key: Value<'a>,
-    pub extensions: Extensions<'a>,
-    validity: std::ops::RangeInclusive<i64>,
+pub struct Certificate {
+    pub encoded: Vec<u8>,
+    pub body: TbsCertificate,
+    pub extensions: Extensions,
+    pub validity: RangeInclusive<i64>,
+    signed: Signed,
 }
 
-impl<'a> Certificate<'a> {
-    pub fn parse(encoded: &'a [u8]) -> Result<Self> {
-        let mut fields = Value::parse(encoded)?.first::<3>()?[0].fields();
-        let (_version, [serial, _, issuer, validity, subject, key]) = (fields.optional(FIELD)?, fields.read()?);
-        let ([from, until], last) = (validity.first()?, fields.last().transpose()?);
+impl Certificate {
+    pub fn parse(encoded: &[u8]) -> Result<Self> {
+        require(encoded.len() <= CERTIFICATE_BYTES_MAX, Fault::Unsupported)?;
+        let signed: Signed = decode(encoded)?;
+        let body: TbsCertificate = decode(signed.body.as_bytes())?;
+        require(body.signature.algorithm == signed.algorithm.algorithm, Fault::Malformed)?;
         Ok(Self {
-            encoded,
-            serial: serial.content,
-            issuer: issuer.encoded,
-            subject: subject.encoded,
-            key,
-            extensions: Extensions::parse(last.filter(|it| it.tag == FIELD + 3))?,
-            validity: from.time()?..=until.time()?,
+            encoded: encoded.to_vec(),
+            extensions: Extensions::new(body.extensions.as_ref())?,
+            validity: unix_seconds(body.validity.not_before)..=unix_seconds(body.validity.not_after),
+            body,
+            signed,
         })
     }
 
     /// Checks that its key signed a certificate or a revocation list.
-    pub fn verify_issued(&self, encoded: &[u8]) -> Result<()> {
-        let [body, algorithm, signature] = Value::parse(encoded)?.first()?;
-        Algorithm::parse(algorithm, None)?.verify(self.key, body.encoded, signature.bits()?)
+    pub fn verify_issued(&self, it: &Signed) -> Result<()> {
+        let key = &self.body.subject_public_key_info;
+        Algorithm::parse(&it.algorithm, None)?.verify(key, it.body.as_bytes(), whole_bytes(&it.signature)?)
     }
 
-    pub fn require_usage(&self, any_of: u8) -> Result<()> {
-        let allows = |usage: Value<'_>| usage.content.get(1).is_some_and(|bits| bits & any_of != 0);
+    pub fn require_usage(&self, any_of: &[usize]) -> Result<()> {
+        let allows = |usage: KeyUsage| usage.iter_ones().any(|bit| any_of.contains(&bit));
         require(self.extensions.get(USAGE)?.is_none_or(allows), Fault::WrongUsage)
+    }
+
+    fn require_purpose(&self, purpose: Purpose) -> Result<()> {
+        let usages = self.extensions.get::<ExtKeyUsageSyntax>(EXTENDED_USAGE)?;
+        let is_allowed = match purpose {
+            Purpose::Reports => usages.is_none_or(|all| all.iter().any(|it| is_among(it, &PERSONAL))),
+            // RFC 3161, section 2.3.
+            Purpose::Timestamps => {
+                self.extensions.is_critical(EXTENDED_USAGE)
+                    && matches!(usages.as_deref(), Some([only]) if only == TIME_STAMPING)
+            }
+        };
+        require(is_allowed, Fault::WrongUsage)?;
+        self.require_usage(SIGNS_DOCUMENTS)
     }
 
     /// Checks that it may issue certificates, with so many authorities `below` it.
     fn require_authority(&self, below: usize) -> Result<()> {
-        let mut fields = self.extensions.get(BASIC_CONSTRAINTS)?.ok_or(Fault::WrongUsage)?.fields();
-        let is_authority = is_true(fields.optional(BOOLEAN)?);
-        let limit = fields.optional(INTEGER)?.map(|it| it.decode(|it| it.read_u64())).transpose()?;
-        require(is_authority && limit.is_none_or(|it| below as u64 <= it), Fault::WrongUsage)?;
+        let limits: BasicConstraints = self.extensions.get(BASIC_CONSTRAINTS)?.ok_or(Fault::WrongUsage)?;
+        let has_room = limits.path_len_constraint.is_none_or(|it| usize::try_from(it).is_ok_and(|it| below <= it));
+        require(limits.ca && has_room, Fault::WrongUsage)?;
         self.require_usage(SIGNS_CERTIFICATES)
     }
 
     /// The path from this signer to one of `roots`, if all of it is valid at a time.
-    pub fn chain(&self, others: &[Self], roots: &[Self], at: i64) -> Result<Vec<Self>> {
-        self.require_usage(SIGNS_DOCUMENTS)?;
+    pub fn chain(&self, purpose: Purpose, others: &[Self], roots: &[Self], at: i64) -> Result<Vec<Self>> {
+        self.require_purpose(purpose)?;
         let (mut chain, mut last) = (vec![self.clone()], self);
         while chain.len() == 1 || roots.iter().all(|it| it.encoded != last.encoded) {
-            let mut named = Vec::from_iter(roots.iter().chain(others).filter(|it| it.subject == last.issuer));
+            let mut named = Vec::from_iter(roots.iter().chain(others).filter(|it| it.body.subject == last.body.issuer));
             // A renewed authority may keep its name and its key.
             named.sort_by_key(|it| !it.validity.contains(&at));
             named.retain(|new| chain.len() < CHAIN_MAX && chain.iter().all(|it| it.encoded != new.encoded));
-            last = named.into_iter().find(|it| it.verify_issued(last.encoded).is_ok()).ok_or(Fault::ForeignRoot)?;
-            last.require_authority(chain.len() - 1)?;
+            last = named.into_iter().find(|it| it.verify_issued(&last.signed).is_ok()).ok_or(Fault::ForeignRoot)?;
+            // An authority's certificate for its own new key does not count.
+            last.require_authority(chain[1..].iter().filter(|it| it.body.subject != it.body.issuer).count())?;
             chain.push(last.clone());
         }
         require(chain.iter().all(|it| it.extensions.are_understood(&UNDERSTOOD)), Fault::Unsupported)?;
@@ -117,13 +120,15 @@ impl<'a> Certificate<'a> {
     }
 }
 
-/// For display only.
-pub fn common_name(name: &[u8]) -> Option<String> {
-    let mut parts = Value::parse(name).ok()?.fields().flatten().flat_map(Value::fields).flatten();
-    let [_, value] = parts.find(|it| it.kind().is_ok_and(|it| it == COMMON_NAME))?.first().ok()?;
-    let text = match value.tag {
-        BMP_STRING => value.decode(|it| it.read_bmp_string()).ok()?,
-        _ => String::from_utf8_lossy(value.content).into_owned(),
+/// For display only, so it tolerates characters that the string's type forbids.
+pub fn common_name(Name::RdnSequence(parts): &Name) -> Option<String> {
+    let value = parts.iter().flat_map(|it| it.iter()).find(|it| it.r#type == *COMMON_NAME)?.value.as_bytes();
+    let text = if let Ok(wide) = decode::<BmpString>(value) {
+        String::from_utf16_lossy(&wide.into_vec())
+    } else {
+        let mut decoder = Decoder::new(value, DecoderOptions::ber());
+        let tag = decoder.peek_tag().ok()?;
+        String::from_utf8_lossy(&OctetString::decode_with_tag(&mut decoder, tag).ok()?).into_owned()
     };
     Some(text.chars().filter(|it| !it.is_control()).take(NAME_CHARS_MAX).collect())
 }

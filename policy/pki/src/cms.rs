@@ -1,81 +1,110 @@
 //! `SignedData` with one signer. GB/T 35275 has the structure of CMS under other OIDs.
 
+use rasn::prelude::*;
+use rasn_cms::{CONTENT_TYPE, ContentInfo, EncapsulatedContentInfo, MESSAGE_DIGEST, SignerIdentifier, SignerInfo};
+use rasn_pkix::Attribute;
+
 use crate::algorithm::Hash;
-use crate::ber::{self, FIELD, SEQUENCE, SET, Value};
-use crate::certificate::{Certificate, KEY_ID};
+use crate::asn1::{self, Arcs, decode, is_among};
+use crate::certificate::Certificate;
 use crate::{Algorithm, Fault, Result, require};
 
-pub const DATA: [&str; 2] = ["1.2.840.113549.1.7.1", "1.2.156.10197.6.1.4.2.1"];
-const SIGNED_DATA: [&str; 2] = ["1.2.840.113549.1.7.2", "1.2.156.10197.6.1.4.2.2"];
-const CONTENT_TYPE: &str = "1.2.840.113549.1.9.3";
-const MESSAGE_DIGEST: &str = "1.2.840.113549.1.9.4";
+const DATA: [Arcs; 2] = [&[1, 2, 840, 113_549, 1, 7, 1], &[1, 2, 156, 10197, 6, 1, 4, 2, 1]];
+const SIGNED_DATA: [Arcs; 2] = [&[1, 2, 840, 113_549, 1, 7, 2], &[1, 2, 156, 10197, 6, 1, 4, 2, 2]];
+const KEY_ID: Arcs = &[2, 5, 29, 14];
+const SEQUENCE: u8 = 0x30;
+const SET: u8 = 0x31;
+/// In `SignerInfo`.
+const SIGNED_ATTRIBUTES_POSITION: usize = 3;
 const CERTIFICATES_MAX: usize = 8;
-const ATTRIBUTES_MAX: usize = 32;
 
-pub struct SignedData<'a> {
-    pub content_type: String,
-    /// `None` if it is detached.
-    pub content: Option<Vec<u8>>,
-    pub signer: Certificate<'a>,
-    pub certificates: Vec<Certificate<'a>>,
-    pub lists: Vec<&'a [u8]>,
-    pub algorithm: Algorithm,
-    pub signature: Vec<u8>,
-    attributes: Option<Value<'a>>,
+/// [`rasn_cms::SignedData`], with the signed parts left encoded.
+#[derive(AsnType, Decode)]
+struct Parts {
+    _version: Integer,
+    _hashes: Any,
+    encapsulated: EncapsulatedContentInfo,
+    #[rasn(tag(0), default)]
+    certificates: Vec<Any>,
+    #[rasn(tag(1), default)]
+    lists: Vec<Any>,
+    signers: SetOf<Any>,
 }
 
-fn names(id: Value<'_>, it: &Certificate<'_>) -> bool {
-    match id.tag {
-        SEQUENCE => id.first().is_ok_and(|[issuer, serial]| (issuer.encoded, serial.content) == (it.issuer, it.serial)),
-        _ => it.extensions.get(KEY_ID).ok().flatten().is_some_and(|key| key.content == id.content),
+pub struct SignedData {
+    pub content_type: ObjectIdentifier,
+    /// `None` if it is detached.
+    pub content: Option<Vec<u8>>,
+    pub signer: Certificate,
+    pub certificates: Vec<Certificate>,
+    pub lists: Vec<Vec<u8>>,
+    pub algorithm: Algorithm,
+    pub signature: Vec<u8>,
+    /// As the signature covers them.
+    pub signed_attributes: Option<Vec<u8>>,
+    attributes: Vec<Attribute>,
+}
+
+fn names(id: &SignerIdentifier, it: &Certificate) -> bool {
+    match id {
+        SignerIdentifier::IssuerAndSerialNumber(id) => {
+            id.serial_number == it.body.serial_number && id.issuer == it.body.issuer
+        }
+        SignerIdentifier::SubjectKeyIdentifier(id) => it.extensions.get(KEY_ID) == Ok(Some(id.clone())),
     }
 }
 
-impl<'a> SignedData<'a> {
-    pub fn parse(container: &'a [u8]) -> Result<Self> {
-        let [kind, data] = Value::parse(container)?.first()?;
-        require(SIGNED_DATA.contains(&kind.oid()?.as_str()), Fault::Malformed)?;
-        let mut fields = Value::parse(data.content)?.fields();
-        let [_version, _hashes, encapsulated] = fields.read()?;
-        let certificates = ber::members(fields.optional(FIELD)?, CERTIFICATES_MAX)?;
-        let certificates = certificates.iter().map(|it| Certificate::parse(it.encoded)).collect::<Result<Vec<_>>>()?;
-        let lists = ber::members(fields.optional(FIELD + 1)?, CERTIFICATES_MAX)?;
-        let mut signer = ber::members(fields.optional(SET)?, 1)?.pop().ok_or(Fault::Malformed)?.fields();
-        let ([_version, id, hash], attributes) = (signer.read()?, signer.optional(FIELD)?);
-        let [algorithm, signature] = signer.read()?;
+/// Leaves out the tagged alternatives, such as attribute certificates and OCSP responses.
+fn x509_only(choices: Vec<Any>) -> impl Iterator<Item = Vec<u8>> {
+    choices.into_iter().map(Any::into_bytes).filter(|it| it.starts_with(&[SEQUENCE]))
+}
+
+impl SignedData {
+    pub fn parse(container: &[u8]) -> Result<Self> {
+        let outer: ContentInfo = decode(container)?;
+        require(is_among(&outer.content_type, &SIGNED_DATA), Fault::Malformed)?;
+        let parts: Parts = decode(outer.content.as_bytes())?;
+        require(parts.certificates.len() <= CERTIFICATES_MAX && parts.signers.len() <= 1, Fault::Unsupported)?;
+        let certificates = x509_only(parts.certificates).map(|it| Certificate::parse(&it));
+        let certificates = certificates.collect::<Result<Vec<_>>>()?;
+        let encoded = parts.signers.iter().next().ok_or(Fault::Malformed)?.as_bytes();
+        let signer: SignerInfo = decode(encoded)?;
+        let tagged = signer.signed_attrs.as_ref().map(|_| asn1::field(encoded, SIGNED_ATTRIBUTES_POSITION));
         Ok(Self {
-            content_type: encapsulated.kind()?,
-            content: encapsulated.fields().nth(1).map(|it| Value::parse(it?.content)?.octets()).transpose()?,
-            signer: certificates.iter().find(|it| names(id, it)).ok_or(Fault::Malformed)?.clone(),
+            content_type: parts.encapsulated.content_type,
+            content: parts.encapsulated.content.map(|it| it.to_vec()),
+            signer: certificates.iter().find(|it| names(&signer.sid, it)).ok_or(Fault::Malformed)?.clone(),
             certificates,
-            lists: lists.iter().filter(|it| it.tag == SEQUENCE).map(|it| it.encoded).collect(),
-            algorithm: Algorithm::parse(algorithm, Some(Hash::parse(hash)?))?,
-            signature: signature.octets()?,
-            attributes,
+            lists: x509_only(parts.lists).collect(),
+            algorithm: Algorithm::parse(&signer.signature_algorithm, Some(Hash::parse(&signer.digest_algorithm)?))?,
+            signature: signer.signature.to_vec(),
+            signed_attributes: tagged.transpose()?.map(|it| [&[SET], &it[1..]].concat()),
+            attributes: signer.signed_attrs.unwrap_or_default().into_vec(),
         })
     }
 
-    /// The signed attributes as the signature covers them.
-    pub fn signed_attributes(&self) -> Option<Vec<u8>> {
-        self.attributes.map(|it| [&[SET], &it.encoded[1..]].concat())
+    pub fn is_data(&self) -> bool {
+        is_among(&self.content_type, &DATA)
     }
 
-    fn attribute(&self, oid: &str) -> Result<Value<'a>> {
-        let mut all = ber::members(self.attributes, ATTRIBUTES_MAX)?;
-        all.retain(|it| it.kind().is_ok_and(|it| it == oid));
+    /// An attribute that must occur once, with one value.
+    fn attribute<T: Decode>(&self, oid: &Oid) -> Result<T> {
+        let all = Vec::from_iter(self.attributes.iter().filter(|it| it.r#type == oid));
         let [only] = all[..] else { return Err(Fault::Malformed) };
-        Value::parse(only.first::<2>()?[1].content)
+        let [value] = only.values.to_vec()[..] else { return Err(Fault::Malformed) };
+        decode(value.as_bytes())
     }
 
     /// Checks the signature against the signer's key, whoever certified that.
     pub fn verify(&self, content: &[u8]) -> Result<()> {
         require(self.content.as_ref().is_none_or(|it| it == content), Fault::Mismatch)?;
-        let (attributes, is_data) = (self.signed_attributes(), DATA.contains(&self.content_type.as_str()));
-        if attributes.is_some() || !is_data {
-            let signed = self.attribute(CONTENT_TYPE)?.oid()?;
-            require(signed == self.content_type || (is_data && DATA.contains(&signed.as_str())), Fault::Mismatch)?;
-            require(self.attribute(MESSAGE_DIGEST)?.octets()? == self.algorithm.0.of(content), Fault::Mismatch)?;
+        if self.signed_attributes.is_some() || !self.is_data() {
+            let signed: ObjectIdentifier = self.attribute(CONTENT_TYPE)?;
+            require(signed == self.content_type || (self.is_data() && is_among(&signed, &DATA)), Fault::Mismatch)?;
+            let digest: OctetString = self.attribute(MESSAGE_DIGEST)?;
+            require(digest[..] == self.algorithm.0.of(content), Fault::Mismatch)?;
         }
-        self.algorithm.verify(self.signer.key, attributes.as_deref().unwrap_or(content), &self.signature)
+        let message = self.signed_attributes.as_deref().unwrap_or(content);
+        self.algorithm.verify(&self.signer.body.subject_public_key_info, message, &self.signature)
     }
 }

@@ -2,7 +2,7 @@
 //! (RFC 5280) and their time stamps (RFC 3161). It does no I/O, reads no clock and holds no private key.
 
 mod algorithm;
-mod ber;
+mod asn1;
 mod certificate;
 mod cms;
 mod export;
@@ -15,7 +15,7 @@ pub use algorithm::Algorithm;
 pub use certificate::parse_root;
 
 use algorithm::Hash;
-use certificate::Certificate;
+use certificate::{Certificate, Purpose};
 use cms::SignedData;
 
 /// Why a signature is refused.
@@ -94,23 +94,23 @@ impl Signature {
     pub fn verify(&self, content: &[u8], roots: &[Vec<u8>], received: i64) -> Result<Verified> {
         let roots = roots.iter().map(|it| Certificate::parse(it)).collect::<Result<Vec<_>>>()?;
         let data = SignedData::parse(&self.container)?;
-        require(cms::DATA.contains(&data.content_type.as_str()), Fault::Unsupported)?;
+        require(data.is_data(), Fault::Unsupported)?;
         data.verify(content)?;
-        let stamp = self.timestamp.as_ref().map(|it| timestamp::verify(it, &self.container, &roots));
+        let stamp = self.timestamp.as_ref().map(|it| timestamp::verify(it, self, &roots));
         let stamp = stamp.transpose().map_err(|_| Fault::BadTimestamp)?;
         let valid_at = stamp.as_ref().map_or(received, |it| it.time);
-        let chain = data.signer.chain(&data.certificates, &roots, valid_at)?;
-        let lists = Vec::from_iter(self.revocation_lists.iter().map(Vec::as_slice).chain(data.lists.iter().copied()));
+        let chain = data.signer.chain(Purpose::Reports, &data.certificates, &roots, valid_at)?;
+        let lists = Vec::from_iter(self.revocation_lists.iter().chain(&data.lists));
         Ok(Verified {
             is_revocation_checked: revocation::check(&lists, &chain, valid_at)?,
             content: content.to_vec(),
             signature: self.clone(),
             algorithm: data.algorithm,
-            subject: certificate::common_name(data.signer.subject).unwrap_or_default(),
-            issuer: certificate::common_name(data.signer.issuer).unwrap_or_default(),
-            fingerprint: data_encoding::HEXLOWER.encode(&Hash::Sha256.of(data.signer.encoded)),
+            subject: certificate::common_name(&data.signer.body.subject).unwrap_or_default(),
+            issuer: certificate::common_name(&data.signer.body.issuer).unwrap_or_default(),
+            fingerprint: data_encoding::HEXLOWER.encode(&Hash::Sha256.of(&data.signer.encoded)),
             valid_at,
-            chain: chain.iter().map(|it| it.encoded.to_vec()).collect(),
+            chain: chain.into_iter().map(|it| it.encoded).collect(),
             stamp,
         })
     }

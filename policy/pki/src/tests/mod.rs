@@ -1,5 +1,7 @@
 //! Verifies what OpenSSL signs for the test authority, and lets OpenSSL verify the exported files.
 
+mod rules;
+
 use std::process::Command;
 
 use super::*;
@@ -84,7 +86,7 @@ fn both_algorithms_verify_here_and_with_openssl() {
 }
 
 #[test]
-fn containers_and_certificates_are_held_to_their_purpose() {
+fn containers_may_be_streamed_but_need_a_strong_hash() {
     let authority = Authority::new("rsa");
     let by_li = format!("{CMS} -signer li@a.pem -inkey li@a.key");
     for (options, expected) in
@@ -92,39 +94,45 @@ fn containers_and_certificates_are_held_to_their_purpose() {
     {
         assert_eq!(authority.fault(&authority.sign(&format!("{by_li} {options}"))), expected, "{options}");
     }
-    for (issuer, extension, expected) in [
-        ("rsa-issuer", "keyUsage=nonRepudiation", None),
-        ("rsa-issuer", "keyUsage=keyEncipherment", Some(Fault::WrongUsage)),
-        ("rsa-issuer", "1.2.3=critical,ASN1:NULL", Some(Fault::Unsupported)),
-        ("li@a", "keyUsage=nonRepudiation", Some(Fault::WrongUsage)),
-    ] {
-        let signed = authority.sign(&format!(
-            "openssl req -new -key stamp.key -subj /CN=x -CA {issuer}.pem -CAkey {issuer}.key -addext {extension} -out x
-             cat li@a.pem rsa-issuer.pem >others; {CMS} -certfile others -signer x -inkey stamp.key"
-        ));
-        let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() as i64;
-        assert_eq!(signed.verify(REPORT, &authority.roots(), now).err(), expected, "{issuer} {extension}");
-    }
-    let signed = authority.complete_signature();
-    let info = SignedData::parse(signed.timestamp.as_ref().unwrap()).unwrap().content.unwrap();
-    let timestamp = Some(authority.run(&format!("{by_li} -nodetach -econtent_type id-smime-ct-TSTInfo"), &info));
-    assert_eq!(authority.fault(&Signature { timestamp, ..signed }), Some(Fault::BadTimestamp), "a doctor's own stamp");
+}
+
+/// Every truncation, and three changes of every byte.
+fn damaged(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    (0..bytes.len()).flat_map(move |at| {
+        let with = |byte| [&bytes[..at], &[byte], &bytes[at + 1..]].concat();
+        [bytes[..at].to_vec(), with(bytes[at] ^ 0x01), with(bytes[at] ^ 0x28), with(0x80)]
+    })
 }
 
 #[test]
-fn damage_never_panics_or_changes_the_signer() {
+fn damage_never_panics_or_changes_what_was_signed() {
     let authority = Authority::new("rsa");
-    let (signed, roots) = (authority.sign("authority sign li@a"), authority.roots());
-    let signer = |container| {
-        Signature { container, ..Signature::default() }.verify(REPORT, &roots, IN_2026).ok().map(|it| it.subject)
-    };
-    for at in 0..signed.container.len() {
-        assert_eq!(signer(signed.container[..at].to_vec()), None);
-        for bit in [0x01, 0x08, 0x80] {
-            let mut damaged = signed.container.clone();
-            damaged[at] ^= bit;
-            assert!(signer(damaged).is_none_or(|it| it == "李医生"), "{at}");
-        }
+    let (signed, roots) = (authority.complete_signature(), &authority.roots()[..1]);
+    let whole = signed.verify(REPORT, roots, IN_2026).unwrap();
+    let streamed = authority.sign(&format!("{CMS} -signer li@a.pem -inkey li@a.key -stream -nodetach")).container;
+    let extremes = [[0x30, 0x80].repeat(100_000), [&[0x30, 0x88][..], &[0xff; 8]].concat()];
+    for container in damaged(&streamed).chain(extremes) {
+        let is_complete = container.len() == streamed.len();
+        let outcome = Signature { container, ..Signature::default() }.verify(REPORT, roots, IN_2026);
+        assert!(outcome.ok().is_none_or(|it| is_complete && it.subject == whole.subject));
     }
-    assert_eq!(signer([0x30, 0x80].repeat(100_000)), None);
+    let chain = Vec::from_iter(whole.chain.iter().map(|it| Certificate::parse(it).unwrap()));
+    let response = authority.run("authority stamp", &timestamp::request(&whole));
+    let time = |response: &[u8]| Some(timestamp::verify(&timestamp::token(response)?, &signed, &chain[2..]).ok()?.time);
+    let stamped = time(&response).unwrap();
+    assert!(damaged(&response).filter_map(|it| time(&it)).all(|it| it == stamped));
+    for list in damaged(&authority.run("authority revoke li@a; authority crl li@a", b"")) {
+        assert_ne!(revocation::check(&[&list], &chain, IN_2026), Ok(true));
+    }
+}
+
+#[test]
+fn a_damaged_sm2_container_never_panics_or_signs_another_text() {
+    let container = Authority::new("sm2").sign("authority sign li@a --no-attributes").container;
+    let whole = SignedData::parse(&container).unwrap();
+    let inputs = |it: &SignedData| (it.signer.body.subject_public_key_info.clone(), it.signature.clone());
+    // SM2 is slow, so it runs only where its inputs differ.
+    for it in damaged(&container).flat_map(|it| SignedData::parse(&it)).filter(|it| inputs(it) != inputs(&whole)) {
+        assert!(it.verify(CHANGED).is_err());
+    }
 }
