@@ -108,6 +108,7 @@ fn seen(alliance: &Alliance, user: &str, id: &str) -> (SignatureKind, String) {
 #[test]
 fn a_report_goes_out_during_an_outage_and_its_signature_follows_and_lasts() {
     let mut alliance = Alliance::new();
+    alliance.activate_protocol_3();
     let authority = approved_authority(&alliance);
     let backup = alliance[CLINIC].host.disk.image();
     let id = reported(&alliance);
@@ -138,6 +139,7 @@ fn a_report_goes_out_during_an_outage_and_its_signature_follows_and_lasts() {
 #[test]
 fn the_receiver_refuses_a_changed_character_a_foreign_root_and_a_colleagues_certificate() {
     let alliance = Alliance::new();
+    alliance.activate_protocol_3();
     let id = reported(&alliance);
     let (own, names) = (approved_authority(&alliance), experts(&alliance));
     assert_eq!(seen(&alliance, "doctor", &id).0, Account);
@@ -177,6 +179,24 @@ fn the_receiver_refuses_a_changed_character_a_foreign_root_and_a_colleagues_cert
         Submission { reason: "补充".into(), is_confirmed: true, ..report("右肺上叶结节，建议随访。") };
     alliance.submit("chest", &id, correction).unwrap();
     assert_eq!(seen(&alliance, "doctor", &id).0, Pending, "each version has its own signature");
+}
+
+#[test]
+fn no_signature_enters_a_log_before_protocol_3() {
+    let alliance = Alliance::new();
+    let (authority, id) = (approved_authority(&alliance), reported(&alliance));
+    let (service, caller) = alliance.user("chest");
+    let again = || error_code(ready(service.sign_again(&caller, &id, 1)).map(drop));
+    assert!(service.signing_awaits_protocol() && !alliance.at(CLINIC).signing_awaits_protocol());
+    assert_eq!(again(), Some("consultation.not_allowed"));
+    assert!(!work(&alliance, &authority, Mode::Working));
+    assert_eq!(seen(&alliance, "doctor", &id).0, Account);
+
+    alliance.activate_protocol_3();
+    assert!(!service.signing_awaits_protocol());
+    assert_eq!(again(), None);
+    work(&alliance, &authority, Mode::Working);
+    assert_eq!(seen(&alliance, "doctor", &id).0, Timestamped);
 }
 
 #[test]

@@ -83,6 +83,7 @@ export const CLINICAL = {
   'clinical.list_must_requested_or': ['list must be requested, worklist or pool', '请选择申请列表、阅片列表或公共待阅列表'],
   'clinical.there_no_format_use': ['there is no format {text}; use html, pdf, fhir, dicom or signature', '不支持格式 {1}，请选择 HTML、PDF、FHIR、DICOM 或签名证据'],
   'clinical.no_certificate_signature': ['this version of the report has no valid certificate signature', '该版报告没有有效的证书签名'],
+  'clinical.signatures_need_protocol': ['certificate signatures need protocol 3; until it is activated, reports have account signatures only', '证书签名需要医联体启用第 3 版协议；启用前，报告仅有账号签名'],
   'clinical.signatures_overdue': ['{count} reports lack their certificate signature or time stamp; see the log for the cause', '{1} 份报告尚缺证书签名或时间戳，原因请查看日志'],
   'clinical.trust_root': ["this is not one authority's certificate in PEM format", '请填写一张 PEM 格式的认证机构证书'],
   'clinical.trust_signer': ['write the signer as USER@SITE', '签名医师请按“用户名@医院标识”填写'],

@@ -75,6 +75,12 @@ impl Operations {
     }
 
     pub(super) fn signature_warning(&self, caller: &Caller) -> Option<String> {
+        if self.consultations().signing_awaits_protocol() {
+            return Some(
+                "certificate signatures need protocol 3; until it is activated, reports have account signatures only"
+                    .into(),
+            );
+        }
         let count = self.consultations().overdue_signatures(caller).ok().filter(|it| *it > 0)?;
         Some(format!("{count} reports lack their certificate signature or time stamp; see the log for the cause"))
     }

@@ -10,7 +10,9 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
+use tessera_consensus::kernel::gates;
 use tessera_federation::ConsultationId;
+use tessera_federation::wire::v3;
 use tessera_pki::{Signature, Verified, timestamp};
 
 use super::super::actions::ENTRIES_MAX;
@@ -86,8 +88,15 @@ impl Consultations {
         Ok(jobs)
     }
 
+    /// Whether a signature server is set, but unused because release 0.2 would show its signatures as encoded text.
+    pub fn signing_awaits_protocol(&self) -> bool {
+        self.signer.get().is_some() && gates::protocol(self.ledger.state()).is_ok_and(|it| it < v3::PROTOCOL)
+    }
+
     fn has_certificate(&self, person: &Person) -> bool {
-        self.signer.get().is_some() && !self.signature_trust().anchors(person).1.is_empty()
+        self.signer.get().is_some()
+            && !self.signing_awaits_protocol()
+            && !self.signature_trust().anchors(person).1.is_empty()
     }
 
     fn queue_signing(&self, case: &Case, change: &mut Change, report: &IssuedReport) {
