@@ -14,7 +14,7 @@ const BY_LAST: &str = "openssl cms -sign -binary -outform DER -signer last.pem -
 const AS_LAST: &str = "openssl ca -config own.cnf -batch -md sha256 -cert last.pem -keyfile last.key";
 
 impl Authority {
-    /// Issues a path below the root, which ends in `last.pem`. Each link has its extensions and options of `openssl ca`.
+    /// Issues a path below the root, which ends in `last.pem`. A link has extensions and options of `openssl ca`.
     fn issue_path(&self, links: &[(&str, &str)]) {
         let mut script =
             "cp rsa-root.pem last.pem; cp rsa-root.key last.key; cp openssl.cnf own.cnf; :>others".to_owned();
