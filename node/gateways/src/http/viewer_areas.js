@@ -38,6 +38,9 @@ const TESSERA_OUTLINES = {
   },
 };
 
+// For viewer_marks.js.
+Object.assign(window, { tesseraOutlines: TESSERA_OUTLINES });
+
 /** The voxels whose centres a flat polygon encloses. @param {number[][]} outline In voxels. @param {number[]} dimensions */
 function* tesseraEnclosed(outline, dimensions) {
   const [normal, [first]] = [tesseraNormal(outline), outline];

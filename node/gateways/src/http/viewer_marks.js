@@ -43,7 +43,7 @@ function tesseraStrokes({ metadata: { toolName }, data: { contour, handles } }, 
   const CORNERS_MAX = 64;
   const { points = [], arrowFirst = true } = handles ?? {};
   /** @type {number[][] | undefined} */
-  const outline = contour?.polyline ?? TESSERA_OUTLINES[toolName]?.(points, normal);
+  const outline = contour?.polyline ?? Reflect.get(window, 'tesseraOutlines')[toolName]?.(points, normal);
   if (outline?.length) {
     const step = Math.ceil(outline.length / CORNERS_MAX);
     return [[...outline.filter((_, at) => at % step === 0), outline[contour?.closed === false ? outline.length - 1 : 0]]];
