@@ -104,7 +104,8 @@ impl Issued {
         // The text of a version stays as receivers already have it.
         let sections = self.sections().filter(|it| it.0 != super::CRITICAL);
         parts.extend(sections.map(|(heading, text)| format!("{heading}：\n{text}")));
-        let signatures = self.signatures().into_iter().chain([("报告时间", self.local_minute())]);
+        let signers = self.signatures().into_iter().filter(|it| it.0 != super::SIGNATURE_KIND);
+        let signatures = signers.chain([("报告时间", self.local_minute())]);
         parts.push(signatures.map(|(role, who)| format!("{role}：{who}")).collect::<Vec<_>>().join("\n"));
         parts.push(self.advice_note().to_owned());
         plain(&parts.join("\n\n"))

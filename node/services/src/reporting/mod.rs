@@ -20,6 +20,7 @@ use tessera_dicom::report::Signed;
 
 const TITLE: &str = "远程影像会诊报告";
 const CRITICAL: &str = "危急值记录";
+const SIGNATURE_KIND: &str = "签名方式";
 /// Responsibility stays with the requester (R-E8).
 const ADVICE_NOTE: &str = "远程会诊意见仅供临床参考，诊断与治疗的决定及责任由申请会诊的医疗机构承担。";
 
@@ -184,7 +185,7 @@ impl Issued {
         let mut lines = vec![("报告医师", self.author.describe())];
         lines.push(("审核医师", self.signer.as_ref().map_or_else(|| "未审核".to_owned(), Signer::describe)));
         lines.extend(self.panel.iter().map(|member| ("会诊专家", member.describe())));
-        lines.extend((!self.signature.is_empty()).then(|| ("签名方式", self.signature.clone())));
+        lines.extend((!self.signature.is_empty()).then(|| (SIGNATURE_KIND, self.signature.clone())));
         lines
     }
 
