@@ -7,7 +7,7 @@
 //!
 //! State keys under [`DOMAIN`]: `t` tag, `p` presence tag, `c` consent, `u` disclosure, `b` break-glass, `o` recognition,
 //! `a` acknowledged recall, `h` audit anchor, `n` entries of a kind, `r` registrations of a node, `k` contract, `l` contracts
-//! of a site, `m` contracts that somebody may believe in.
+//! of a site, `m` contracts that somebody may believe in, `g` audit digest.
 //!
 //! | kind | sealed body | rule |
 //! | --- | --- | --- |
@@ -156,6 +156,7 @@ fn id_key(kind: Kind, id: &[u8]) -> Vec<u8> {
         v1::BREAK_GLASS => b'b',
         v1::RECOGNITION => b'o',
         v1::RECALL_ACKNOWLEDGEMENT => b'a',
+        v3::AUDIT_DIGEST => b'g',
         _ => b'h',
     };
     key(family, id)
