@@ -138,7 +138,14 @@ fn a_deleted_study_leaves_both_copies_and_an_older_backup_reads_the_other_study(
     fs::remove_dir_all(&node.directory).expect("destroyed");
     node.run(&["restore", "--from", &backup]).success();
     node.start();
-    assert_readable(&node, &scratch, "restored", &samples[1..]);
+    // The journal has brought back the approvers' accounts, so DICOMweb needs a sign-in.
+    node.run(&["ae", "add", "WS", "--address", "127.0.0.1", "--allow", "get"]).success();
+    let (folder, study) = (scratch.folder("restored"), &samples[1].study);
+    let get = format!("+B -S -aet WS -aec TESSERA -k 0008,0052=STUDY -k 0020,000D={study} 127.0.0.1 {}", node.dicom);
+    let to = folder.display().to_string();
+    dcmtk("getscu", &Vec::from_iter(["-od", to.as_str()].into_iter().chain(get.split(' ')))).success();
+    assert_same_data_sets(&folder, &samples[1..]);
+    assert!(!warns(&node.status().expect("running"), "disk is damaged"));
 }
 
 #[test]
