@@ -1,4 +1,4 @@
-// Opens the patient's printout, which the node makes anew for each click.
+// Opens the patient's printout, which the node generates for each click.
 import { useMutation } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { type ReactNode, useEffect, useRef } from 'react';
