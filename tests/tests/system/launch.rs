@@ -10,7 +10,7 @@ const OTHER: &str = "resident:11010519491231002X";
 const FOREIGN: &str = "2.25.1";
 const OWN: &str = "2.25.2";
 /// The routes that a launch has without naming its patient.
-const IMPERSONAL: [&str; 3] = ["/sites", "/recognition/catalogue", "/session/activity"];
+const IMPERSONAL: [&str; 4] = ["/sites", "/recognition/catalogue", "/session/activity", "/session/warning"];
 
 fn program(node: &Node, arguments: &[&str]) -> Client {
     let token = node.run(&[&["token", "add"], arguments].concat()).success().stdout;
