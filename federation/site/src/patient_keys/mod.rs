@@ -63,6 +63,11 @@ pub enum KeyError {
 }
 
 impl KeyError {
+    /// Whether the core may supply the key later.
+    pub(crate) const fn is_temporary(&self) -> bool {
+        matches!(self, Self::CoreUnreachable { .. } | Self::BudgetExhausted { .. })
+    }
+
     fn not_known() -> Self {
         Self::CoreUnreachable { last: "this node has not heard from the core this year".to_owned() }
     }
@@ -234,12 +239,10 @@ impl PatientKeys {
         Ok(year_of(self.ledger.known_until()?.plus_ms(CLOCK_SKEW_MS_MAX)).max(self.ledger.domain().founding_year))
     }
 
-    /// Whether this year may be protected although the replica does not show it. A running node that loses the core
-    /// under an earlier protocol keeps the availability that it was released with.
+    /// Whether this year may be protected although the replica does not show it. That holds under any protocol,
+    /// because the core can activate protocol 3 while this node is cut off.
     fn may_have_missed_protection(&self) -> Result<bool> {
-        Ok(self.last_known_year()? < self.this_year()
-            && index_keys::protected_from(self.ledger.state())?.is_none()
-            && (self.ledger.has_protocol_3()? || !self.ledger.progress().caught_up))
+        Ok(self.last_known_year()? < self.this_year() && index_keys::protected_from(self.ledger.state())?.is_none())
     }
 
     /// Skips back over the protected years whose key the core has yet to generate.
@@ -254,6 +257,10 @@ impl PatientKeys {
     pub fn cached(&self, identifier: &Identifier, year: u16) -> Result<Option<IdentifierKey>> {
         let secret: Option<Vec<u8>> = self.store.get(Prefix::PatientKeys, &cache_name(identifier, year))?;
         secret.map(|secret| stored_key(year, secret)).transpose()
+    }
+
+    pub(crate) fn all_cached(&self, identifier: &Identifier) -> Result<Vec<IdentifierKey>> {
+        self.years().filter_map(|year| self.cached(identifier, year).transpose()).collect()
     }
 
     async fn of_years(

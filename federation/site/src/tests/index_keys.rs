@@ -306,15 +306,12 @@ fn protection_waits_for_every_hospital_to_upgrade() {
 #[test]
 fn a_node_that_may_have_missed_the_switch_writes_no_new_patient() {
     for has_protocol_3 in [true, false] {
-        let mut world = World::with_study();
+        let world = World::with_study();
         if has_protocol_3 {
             world.activate_protocol_3();
         }
         ok(world[A].base.keys.for_reading(&patient(2), Caching::Store));
         world.executor.advance(365 * DAY_MS);
-        if !has_protocol_3 {
-            world.restart(A);
-        }
         let year_of = |number| ready(world[A].base.keys.for_writing(&patient(number))).ok().map(|it| it.year());
         assert_eq!([1, 2, 3].map(year_of), [Some(YEAR), None, None], "protocol 3: {has_protocol_3}");
         world.commit();
@@ -365,12 +362,27 @@ fn an_existing_federation_switches_with_the_new_year_and_does_not_fall_back() {
 }
 
 #[test]
-fn a_node_without_news_from_this_year_keeps_to_the_last_key_that_it_is_sure_of() {
-    let world = World::new();
-    world.executor.advance(365 * DAY_MS);
-    assert_eq!(ok(world[A].base.keys.for_writing(&patient(1))).year(), YEAR);
-    world.commit();
-    assert_eq!(ok(world[A].base.keys.for_writing(&patient(1))).year(), YEAR + 1);
+fn an_opt_out_without_a_key_counts_at_once_and_reaches_the_ledger_later() {
+    // The clinic has no key. Hospital A has the founding's, which it must not use in the new year.
+    for (at, days, year) in [(CLINIC, 0, YEAR), (A, 365, YEAR + 1)] {
+        let mut world = World::with_study();
+        world.network.set_down(true);
+        world.executor.advance(days * DAY_MS);
+        let pending = |world: &World| world[at].consent.records.pending_denials(|it| *it == patient(2)).unwrap().len();
+        for _ in 0..2 {
+            let (caller, id) = (world[at].caller(), patient(2).reveal_command_form());
+            let answer = futures::FutureExt::now_or_never(world[at].consent.consents.opt_out(&caller, &id, None));
+            assert!(answer.is_none(), "it waits for the ledger: {answer:?}");
+            world.restart(at);
+            assert_eq!((pending(&world), world[at].consent.records.queued_retries().unwrap()), (1, 1));
+        }
+        world.network.set_down(false);
+        world.commit_times(4);
+        assert_eq!((pending(&world), world[B].person(&patient(2)).found.consents.len()), (0, 1));
+        let keys = ok(world[B].base.keys.for_reading(&patient(2), Caching::Forget));
+        let used = keys.iter().filter(|key| finds_records(&world, key)).map(IdentifierKey::year);
+        assert_eq!(Vec::from_iter(used), [year]);
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::terms::validity_start;
 use super::{ConsentError, Consents, GrantScope, Submitted};
 use crate::patient_keys::{Caching, Priority};
 use crate::store::Prefix;
-use crate::{Caller, Result};
+use crate::{Caller, Result, SiteError};
 
 pub(super) const FORM_CHARS_MAX: usize = 100;
 
@@ -59,11 +59,19 @@ impl Consents {
         for number in numbers {
             others.push(self.deny_once(site, number, &terms).await?);
         }
-        // Commands reach the ledger in order, so the last one's times hold for all.
-        let last = others.last().copied().unwrap_or(denial);
-        let mut submitted = self.await_certified(last, Awaited::Consent).await?;
+        // The times of the last one in the ledger hold for all. One that waited for its key can be out of order.
+        let mut submitted = self.await_certified(others.last().copied().unwrap_or(denial), Awaited::Consent).await?;
+        for consent in [vec![denial], others.clone()].concat() {
+            if !submitted.is_certified {
+                break;
+            }
+            let next = self.await_certified(consent, Awaited::Consent).await?;
+            if !next.is_certified || next.index > submitted.index {
+                submitted = next;
+            }
+        }
         if let Some(index) = submitted.index {
-            submitted.times = self.deadlines.times(&last, index).await?;
+            submitted.times = self.deadlines.times(&submitted.consent, index).await?;
         }
         Ok(OptedOut { denial: Submitted { consent: denial, ..submitted }, others, is_local })
     }
@@ -91,7 +99,11 @@ impl Consents {
         under: &Identifier,
         terms: &ConsentTerms,
     ) -> Result<Option<ConsentId>> {
-        let keys = self.keys.for_reading_as(under, Caching::Store, Priority::Urgent).await?;
+        let keys = match self.keys.for_reading_as(under, Caching::Store, Priority::Urgent).await {
+            // This site has cached the keys that it wrote under.
+            Err(SiteError::Keys(error)) if error.is_temporary() => self.keys.all_cached(under)?,
+            keys => keys?,
+        };
         // In this order, because a consent stops being pending once the ledger has it.
         let pending = self.records.pending_denials(|identifier| identifier == under)?;
         let found = history::look_up(self.ledger.replica(), &keys)?.consents;

@@ -84,14 +84,36 @@ impl Recorder {
             recorded_at,
         };
         details.validate()?;
-        let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await?;
+        let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await;
         let pending = PendingConsent { identifier, details, state: PendingState::Queued, is_revoked: false };
-        let ticket = {
-            let allocator = self.commands.allocator();
-            self.enqueue(&allocator, &key, &pending, next_slot(&allocator, &key, &pending)?)?
+        let ticket = match key {
+            Ok(key) => {
+                let allocator = self.commands.allocator();
+                self.enqueue(&allocator, &key, &pending, next_slot(&allocator, &key, &pending)?)?
+            }
+            Err(SiteError::Keys(error)) if error.is_temporary() && is_denial(&pending.details.terms) => {
+                self.defer(pending)?
+            }
+            Err(error) => return Err(error),
         };
         self.store.durable(ticket).await?;
         Ok(consent)
+    }
+
+    /// Makes a denial count here without its key. The retry worker queues it once the core answers.
+    fn defer(&self, pending: PendingConsent) -> Result<Ticket> {
+        let ticket =
+            self.store.submit(self.batch_of(&PendingConsent { state: PendingState::Conflicted, ..pending }))?;
+        self.retry.fire();
+        Ok(ticket)
+    }
+
+    fn batch_of(&self, pending: &PendingConsent) -> Batch {
+        let mut batch = Batch::new();
+        self.store.put(&mut batch, Prefix::Consents, pending.details.consent.as_bytes(), &pending.identifier);
+        self.records.put_pending(&mut batch, pending);
+        self.journal(&mut batch, pending);
+        batch
     }
 
     fn enqueue(
@@ -106,10 +128,7 @@ impl Recorder {
         let presence = slot.presence.map(|tag| history::presence(key, v1::CONSENT, &details.author, tag, &mut rng));
         let public = ConsentPublic { version: v1::VERSION, consent, tag: slot.tag, presence }.to_bytes();
         let sealed = key.seal_format(Binding::tag(v1::CONSENT, Part::Details, &slot.tag), details, &mut rng).to_bytes();
-        let mut batch = Batch::new();
-        self.store.put(&mut batch, Prefix::Consents, consent.as_bytes(), &pending.identifier);
-        self.records.put_pending(&mut batch, pending);
-        self.journal(&mut batch, pending);
+        let batch = self.batch_of(pending);
         let context = CommandContext::Consent { consent, is_revocation: false };
         allocator.enqueue(context.draft(lane_of(pending), v1::CONSENT, public, Some(sealed)), batch)
     }

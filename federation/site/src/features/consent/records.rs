@@ -30,7 +30,7 @@ pub(crate) struct PendingConsent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PendingState {
     Queued,
-    /// Another record took its slot, so it must be queued again.
+    /// Another record took its slot, or its key was unavailable, so it must be queued again.
     Conflicted,
     /// With the number of the ledger's rejection.
     Rejected(u16),

@@ -333,7 +333,7 @@ impl Authoriser {
             }
             _ => return all.await,
         }
-        self.keys.years().filter_map(|year| self.keys.cached(identifier, year).transpose()).collect()
+        self.keys.all_cached(identifier)
     }
 
     /// Every consent that concerns the patient with these identifiers, judged by the holding site's evidence.
