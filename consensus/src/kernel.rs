@@ -195,6 +195,7 @@ pub struct CoreRecord {
 /// The domain's part of the entry at hand. Sealed bodies are not in it: the machine orders and keeps them, and a
 /// body that was erased must not change what the entry did.
 pub struct Entry<'a> {
+    pub federation: FederationId,
     pub index: LedgerIndex,
     pub time: UnixMillis,
     pub origin: &'a NodeRecord,
@@ -521,7 +522,7 @@ fn take_effect(
     }
     state.put(stream_key(&body.stream), encode(&StreamRecord { next: body.sequence.next(), used }));
     state.keep_command();
-    let entry = Entry { index, time, origin: &origin, node: body.stream.node, body, protocol };
+    let entry = Entry { federation, index, time, origin: &origin, node: body.stream.node, body, protocol };
     let verdict = match body.kind.is_kernel() {
         true => apply_kernel(federation, &entry, state)?,
         false => domain.apply(&entry, state)?,

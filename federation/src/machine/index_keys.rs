@@ -14,7 +14,7 @@ use tessera_consensus::kernel::{self, Rejection, StateRead, custody};
 use tessera_consensus::state::Transaction;
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::wire::{encode, own};
-use tessera_consensus::{NodeId, UnixMillis};
+use tessera_consensus::{FederationId, NodeId, UnixMillis};
 use tessera_storage::engine::EngineError;
 
 use super::rejections::ENDED_BEFORE;
@@ -79,7 +79,12 @@ fn intended_holders(state: &(impl StateRead + ?Sized)) -> Result<Option<Holders>
 }
 
 /// The round that is due for a year, with its dealings so far.
-pub fn open_round(state: &(impl StateRead + ?Sized), year: u16, now: UnixMillis) -> Result<Option<Round>, EngineError> {
+pub fn open_round(
+    state: &(impl StateRead + ?Sized),
+    federation: FederationId,
+    year: u16,
+    now: UnixMillis,
+) -> Result<Option<Round>, EngineError> {
     if !custody::is_approved(state)? || !years_due(state, now)?.contains(&year) {
         return Ok(None);
     }
@@ -87,7 +92,7 @@ pub fn open_round(state: &(impl StateRead + ?Sized), year: u16, now: UnixMillis)
     if present.as_ref().is_some_and(|it| *it.round.holders() == holders && !it.round.has_complaint()) {
         return Ok(None);
     }
-    let due = Round::new(year, holders, present.as_ref());
+    let due = Round::new(federation, year, holders, present.as_ref());
     let stored: Option<Round> = state.value(&year_key(b'Y', year))?;
     Ok(stored.filter(|it| it.id() == due.id()).or(Some(due)))
 }
@@ -118,7 +123,7 @@ impl Step<'_, '_, '_> {
     }
 
     fn key_dealing(&mut self, public: KeyDealingPublic) -> Done {
-        let Some(mut round) = open_round(self.state, public.year, self.entry.time)? else {
+        let Some(mut round) = open_round(self.state, self.entry.federation, public.year, self.entry.time)? else {
             return Ok(Err(ENDED_BEFORE));
         };
         let added = round.add(&self.entry.node, public);
@@ -132,7 +137,7 @@ impl Step<'_, '_, '_> {
         let (node, mut present) = (self.entry.node, sharing(self.state, year)?);
         // A holder that was not in the quorum checks its share later.
         let mut has_changed = present.as_mut().is_some_and(|it| it.round.record(&node, &verdicts));
-        if let Some(mut round) = open_round(self.state, year, self.entry.time)?
+        if let Some(mut round) = open_round(self.state, self.entry.federation, year, self.entry.time)?
             && round.record(&node, &verdicts)
         {
             has_changed = true;

@@ -30,7 +30,8 @@ pub fn status(member: &Member) -> anyhow::Result<Option<IndexKeys>> {
         ..IndexKeys::default()
     };
     for year in index_keys::years_due(state, now)? {
-        shown.pending_years.extend(index_keys::open_round(state, year, now)?.map(|round| round.year));
+        let round = index_keys::open_round(state, member.replica.federation(), year, now)?;
+        shown.pending_years.extend(round.map(|round| round.year));
     }
     for custodians in custody::custodians(state)? {
         let mut holders = Vec::new();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tessera_consensus::Lane;
 use tessera_federation::blind::{Combiner, IdentifierKey, KeyAsk, KeyShare, blind};
-use tessera_federation::machine::index_keys::{self, Sharing};
+use tessera_federation::machine::index_keys::{self, Round, Sharing};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v3::KEY_DEALING;
 use tessera_policy::Identifier;
@@ -38,6 +38,11 @@ impl Services {
         Ok(index_keys::sharing(self.site.base.ledger.state(), YEAR)?)
     }
 
+    fn open_round(&self) -> Result<Option<Round>> {
+        let ledger = &self.site.base.ledger;
+        Ok(index_keys::open_round(ledger.state(), ledger.replica().federation(), YEAR, ledger.known_until()?)?)
+    }
+
     /// Deals invalid shares in every round, ahead of the site's own worker, whose dealing is then a repeat.
     pub(super) async fn deal_badly(self: Arc<Self>) {
         loop {
@@ -50,7 +55,7 @@ impl Services {
     fn queue_bad_dealing(&self) -> Result<()> {
         let base = &self.site.base;
         let (node, mut rng) = (base.ledger.node(), base.ports.runtime.rng());
-        let round = index_keys::open_round(base.ledger.state(), YEAR, base.ledger.known_until()?)?;
+        let round = self.open_round()?;
         let Some(round) = round else { return Ok(()) };
         if round.has_complaint() || self.sharing()?.is_some_and(|it| it.round.has_complaint()) {
             self.note("invalid share reported");
@@ -67,11 +72,8 @@ impl Services {
 
     /// 1 until exactly the core's nodes have confirmed shares.
     pub(super) fn unshared_keys(&self) -> Result<usize> {
-        let ledger = &self.site.base.ledger;
         let is_unconfirmed = self.sharing()?.is_some_and(|it| it.custodians().nodes.len() < it.round.holders().len());
-        Ok(usize::from(
-            is_unconfirmed || index_keys::open_round(ledger.state(), YEAR, ledger.known_until()?)?.is_some(),
-        ))
+        Ok(usize::from(is_unconfirmed || self.open_round()?.is_some()))
     }
 
     /// The last sharing must give the keys that the first one gave.

@@ -87,7 +87,7 @@ impl KeyDealer {
                 is_holder |= sharing.round.holders().iter().any(|(holder, _)| *holder == node);
                 verdicts.extend(sharing.round.judge(&node, &self.sealing));
             }
-            if let Some(round) = index_keys::open_round(state, year, now)? {
+            if let Some(round) = index_keys::open_round(state, self.ledger.replica().federation(), year, now)? {
                 let share = sharing.and_then(|it| it.open(&node, &self.sealing));
                 let dealing = round.deal(&node, share.as_ref(), &mut self.runtime.rng());
                 drafts.extend(dealing.map(|it| draft(v3::KEY_DEALING, &it)));

@@ -4,7 +4,7 @@ use tessera_consensus::kernel::gates::Knows;
 use tessera_consensus::kernel::membership::{Change, NextCore, NextSeat, Proposed};
 use tessera_consensus::kernel::{self, KIND_KNOWS, KIND_MEMBERSHIP, Rejection};
 use tessera_consensus::wire::encode;
-use tessera_consensus::{LedgerIndex, replica};
+use tessera_consensus::{FederationId, Hash, LedgerIndex, replica};
 use tessera_federation::blind::envelope::Envelope;
 use tessera_federation::blind::{Chain, IdentifierKey, asks, blind, open_sealed};
 use tessera_federation::machine;
@@ -12,7 +12,7 @@ use tessera_federation::machine::index_keys::{self, Round, Sharing};
 use tessera_federation::outbox::OUTBOX;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal};
-use tessera_federation::wire::v3::{KEY_DEALING, KeyDealingPublic};
+use tessera_federation::wire::v3::{KEY_CONFIRMATION, KEY_DEALING, KeyConfirmationPublic, KeyDealingPublic, VERSION};
 use tessera_policy::Confirmation;
 use voprf::{Ristretto255, VoprfServer};
 
@@ -45,7 +45,7 @@ fn sharing(world: &World) -> Sharing {
 }
 
 fn open_round(world: &World) -> Option<Round> {
-    index_keys::open_round(world[A].base.ledger.state(), YEAR, world.now()).unwrap()
+    index_keys::open_round(world[A].base.ledger.state(), world[A].replica().federation(), YEAR, world.now()).unwrap()
 }
 
 fn custodians(world: &World) -> Vec<usize> {
@@ -176,24 +176,81 @@ fn beside_a_single_seat_a_removed_holder_gets_no_further_key() {
     assert_found_through(&mut world, &[A, B]);
 }
 
+/// Hospital A deals no share to the clinic.
+fn cheat_clinic(world: &World) {
+    let round = open_round(world).expect("a round");
+    let own = sharing(world).open(&world[A].id(), &world[A].host.credentials.sealing);
+    let mut bad = round.deal(&world[A].id(), own.as_ref(), &mut world[A].host.runtime.rng()).unwrap();
+    bad.dealing.shares[round.holders().iter().position(|(node, _)| *node == world[CLINIC].id()).unwrap()] = None;
+    world[A].enqueue(KEY_DEALING, bad.to_bytes(), None);
+    world.commit();
+}
+
+/// Hospital A falsely reports the first dealings of the installed key as invalid.
+fn accuse_dealers(world: &World, count: usize) {
+    let mut verdicts = sharing(world).round.judge(&world[A].id(), &world[A].host.credentials.sealing);
+    verdicts[..count].iter_mut().for_each(|it| it.1 = false);
+    let public = KeyConfirmationPublic { version: VERSION, year: YEAR, verdicts };
+    world[A].enqueue(KEY_CONFIRMATION, public.to_bytes(), None);
+    world.commit();
+}
+
+#[test]
+fn a_repair_that_only_a_proven_liar_asks_for_needs_every_holder() {
+    let mut world = with_study_at_b();
+    change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
+    share(&world, &[B, C, CLINIC]);
+    accuse_dealers(&world, 2);
+    let before = sharing(&world);
+    // The repair that A has asked for gives it no chance to leave the clinic without a share.
+    cheat_clinic(&world);
+    share(&world, &[A, B, C]);
+    assert_eq!(sharing(&world), before);
+    share(&world, &HOSPITALS);
+    assert_eq!((custodians(&world), open_round(&world)), (HOSPITALS.to_vec(), None));
+    assert_found_through(&mut world, &[C]);
+}
+
+#[test]
+fn a_cheat_that_has_accused_an_honest_dealer_cannot_block_the_repair() {
+    let mut world = with_study_at_b();
+    change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
+    share(&world, &[B]);
+    share(&world, &[B, C, CLINIC]);
+    accuse_dealers(&world, 1);
+    cheat_clinic(&world);
+    share(&world, &[A, B, C]);
+    share(&world, &[CLINIC]);
+    assert_eq!(custodians(&world), [A, B, C]);
+    // A falls silent, and the repair needs the dealing of B, whom it has accused.
+    share(&world, &[B, C, CLINIC]);
+    assert_eq!((custodians(&world), open_round(&world)), (vec![B, C, CLINIC], None));
+    assert_found_through(&mut world, &[C]);
+}
+
+#[test]
+fn a_dealing_for_another_federation_is_rejected() {
+    let world = World::without_keys();
+    let (node, round) = (&world[A], open_round(&world).unwrap().id());
+    for (federation, accepted) in [(FederationId::new(Hash::blake3(&[])), 0), (node.replica().federation(), 1)] {
+        let theirs = index_keys::open_round(node.base.ledger.state(), federation, YEAR, world.now()).unwrap().unwrap();
+        let dealt = theirs.deal(&node.id(), None, &mut node.host.runtime.rng()).unwrap();
+        node.enqueue(KEY_DEALING, KeyDealingPublic { round, ..dealt }.to_bytes(), None);
+        world.commit();
+        assert_eq!(machine::count(node.base.ledger.state(), KEY_DEALING).unwrap(), accepted);
+    }
+}
+
 #[test]
 fn a_cheat_can_neither_block_the_repair_by_silence_nor_spoil_it() {
     let mut world = with_study_at_b();
     change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
-    let cheat_clinic = || {
-        let round = open_round(&world).expect("a round");
-        let own = sharing(&world).open(&world[A].id(), &world[A].host.credentials.sealing);
-        let mut bad = round.deal(&world[A].id(), own.as_ref(), &mut world[A].host.runtime.rng()).unwrap();
-        bad.dealing.shares[round.holders().iter().position(|(node, _)| *node == world[CLINIC].id()).unwrap()] = None;
-        world[A].enqueue(KEY_DEALING, bad.to_bytes(), None);
-        world.commit();
-    };
-    cheat_clinic();
+    cheat_clinic(&world);
     share(&world, &[A, B, C]);
     share(&world, &[CLINIC]);
     assert_eq!(custodians(&world), [A, B, C]);
     // A confirms its own dealing and B's, and then falls silent.
-    cheat_clinic();
+    cheat_clinic(&world);
     share(&world, &[A, B]);
     share(&world, &[B, C, CLINIC]);
     assert_eq!((custodians(&world), open_round(&world)), (vec![B, C, CLINIC], None));

@@ -9,7 +9,7 @@ use tessera_consensus::kernel::Rejection;
 use tessera_consensus::kernel::custody::Custodians;
 use tessera_consensus::keys::PublicKey;
 use tessera_consensus::wire::encode;
-use tessera_consensus::{Hash, LedgerIndex, NodeId};
+use tessera_consensus::{FederationId, Hash, LedgerIndex, NodeId};
 
 use crate::blind::{KeyShare, SealingKey, key_threshold};
 use crate::machine::rejections::{ENDED_BEFORE, ID_TAKEN, NOT_YOURS};
@@ -32,6 +32,13 @@ struct Dealt {
     verdicts: Vec<Option<bool>>,
 }
 
+/// A holder's report of an invalid share. One of the two is dishonest, and the ledger cannot tell which.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Complaint {
+    holder: NodeId,
+    dealer: NodeId,
+}
+
 impl Dealt {
     fn has_complaint(&self) -> bool {
         self.verdicts.contains(&Some(false))
@@ -40,29 +47,38 @@ impl Dealt {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Round {
+    federation: FederationId,
     pub year: u16,
     holders: Holders,
     /// The sharing that this round replaces. Its holders are the dealers; for a new key, the new holders are.
     previous: Option<(Holders, Commitment)>,
-    /// The dealers whose shares have caused a repair since the holders last changed.
-    accused: BTreeSet<NodeId>,
+    /// The complaints that have caused a repair since the holders last changed.
+    complaints: BTreeSet<Complaint>,
+    /// The holders that this round repairs.
+    claimants: BTreeSet<NodeId>,
     /// In ledger order, one for each dealer at most.
     dealings: Vec<Dealt>,
 }
 
 impl Round {
-    pub(super) fn new(year: u16, holders: Holders, previous: Option<&Sharing>) -> Self {
-        let mut accused = BTreeSet::new();
+    pub(super) fn new(federation: FederationId, year: u16, holders: Holders, previous: Option<&Sharing>) -> Self {
+        let (mut complaints, mut claimants) = (BTreeSet::new(), BTreeSet::new());
         if let Some(old) = previous.map(|it| &it.round).filter(|old| old.holders == holders) {
-            accused.clone_from(&old.accused);
-            accused.extend(old.dealings.iter().filter(|it| it.has_complaint()).map(|it| old.author(it)));
+            complaints.clone_from(&old.complaints);
+            for dealt in &old.dealings {
+                for ((holder, _), _) in holders.iter().zip(&dealt.verdicts).filter(|(_, it)| **it == Some(false)) {
+                    complaints.insert(Complaint { holder: *holder, dealer: old.author(dealt) });
+                    claimants.insert(*holder);
+                }
+            }
         }
         let previous = previous.map(|it| (it.round.holders.clone(), it.commitment.clone()));
-        Self { year, holders, previous, accused, dealings: Vec::new() }
+        Self { federation, year, holders, previous, complaints, claimants, dealings: Vec::new() }
     }
 
     pub fn id(&self) -> Hash {
-        Hash::blake3(&[b"tessera/v3/key-round\0", &encode(&(self.year, &self.holders, &self.previous, &self.accused))])
+        let terms = (self.federation, self.year, &self.holders, &self.previous, &self.complaints, &self.claimants);
+        Hash::blake3(&[b"tessera/v3/key-round\0", &encode(&terms)])
     }
 
     pub fn holders(&self) -> &Holders {
@@ -141,12 +157,22 @@ impl Round {
         (0..self.holders.len()).filter(has_all).map(|at| self.holders[at].0).collect()
     }
 
-    /// A quorum suffices, but an accused dealer needs every holder. So each repair accuses a new dealer, and one liar
-    /// cannot cause repairs without end.
+    /// Fewer holders than the threshold are dishonest, so one that is in dispute with that many is itself dishonest.
+    fn is_credible(&self, node: NodeId) -> bool {
+        let accuses = |holder: NodeId, dealer: NodeId| self.complaints.contains(&Complaint { holder, dealer });
+        let opponents = self.holders.iter().filter(|(other, _)| accuses(node, *other) || accuses(*other, node));
+        opponents.count() < key_threshold(self.holders.len())
+    }
+
+    /// A quorum suffices if it includes the dealers' credible accusers. A repair without a credible claimant needs every
+    /// holder. So each repair adds a complaint or is the last, and a liar cannot cause repairs without end.
     fn is_confirmed(&self) -> bool {
-        let has_accused = self.dealings.iter().any(|it| self.accused.contains(&self.author(it)));
-        let needed = if has_accused { self.holders.len() } else { quorum(self.holders.len()) };
-        self.confirmed().len() >= needed
+        let confirmed = self.confirmed();
+        let is_unfounded = !self.claimants.is_empty() && !self.claimants.iter().any(|it| self.is_credible(*it));
+        let needed = if is_unfounded { self.holders.len() } else { quorum(self.holders.len()) };
+        let has_dealt = |dealer: NodeId| self.dealings.iter().any(|it| self.author(it) == dealer);
+        let mut standing = self.complaints.iter().filter(|it| has_dealt(it.dealer) && self.is_credible(it.holder));
+        confirmed.len() >= needed && standing.all(|it| confirmed.contains(&it.holder))
     }
 
     /// The sharing from the earliest dealings that one and the same quorum has confirmed.
@@ -164,10 +190,12 @@ impl Round {
         let chosen = self.dealings.iter().enumerate().filter(|(at, _)| bits & (1 << *at) != 0);
         let dealings = chosen.map(|(_, dealt)| dealt.clone()).collect();
         Self {
+            federation: self.federation,
             year: self.year,
             holders: self.holders.clone(),
             previous: self.previous.clone(),
-            accused: self.accused.clone(),
+            complaints: self.complaints.clone(),
+            claimants: self.claimants.clone(),
             dealings,
         }
     }
