@@ -14,7 +14,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, BreakGlassPublic, DisclosurePublic};
 use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseStepPublic, DisclosureBasisPublic};
 
-use crate::features::consultation::{Figures, Findings, Group, Tally, count_step, open_tally};
+use crate::features::consultation::{Figures, Findings, Group, Series, Tally, count_step, open_tally};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Prefix, Store};
@@ -59,7 +59,7 @@ pub struct ActivityTotals {
     pub consultations: Figures,
     /// The highest counts that each node has reported. Stored apart, because the format of this record is frozen.
     #[serde(skip)]
-    tallies: BTreeMap<(Group, NodeId), Findings>,
+    tallies: BTreeMap<(Series, NodeId), Findings>,
 }
 
 /// What one entry adds.
@@ -101,8 +101,8 @@ impl ActivityTotals {
             Counted::Case(flow) => slot(&mut self.break_glass, flow)?.cases += 1,
             Counted::Consultation(group, step) => count_step(slot(&mut self.consultations, group)?, step),
             Counted::Tally(node, rows) => {
-                for (group, findings) in rows {
-                    slot(&mut self.tallies, (group, node))?.merge(findings, u64::max);
+                for (series, findings) in rows {
+                    slot(&mut self.tallies, (series, node))?.merge(findings, u64::max);
                 }
             }
             Counted::Review(flow, is_justified) => {
@@ -116,7 +116,7 @@ impl ActivityTotals {
 
     fn with_findings(mut self) -> Self {
         let mut sums = BTreeMap::<Group, Findings>::new();
-        for ((group, _), findings) in std::mem::take(&mut self.tallies) {
+        for (((group, _), _), findings) in std::mem::take(&mut self.tallies) {
             sums.entry(group).or_default().merge(findings, u64::saturating_add);
         }
         for (group, mut sum) in sums {
@@ -191,7 +191,7 @@ impl Activity {
         let (state, public) = (self.ledger.state(), &body.public);
         if let Some(mut rows) = open_tally(&self.sealing, body) {
             let sites = self.ledger.sites_of(&body.stream.node)?;
-            rows.retain(|(group, _)| group.expert.is_none() && sites.iter().any(|it| it.id == group.requester));
+            rows.retain(|((group, _), _)| group.expert.is_none() && sites.iter().any(|it| it.id == group.requester));
             let is_applied = kernel::outcome(state, index)? == Outcome::Applied;
             return Ok(is_applied.then_some(Counted::Tally(body.stream.node, rows)));
         }

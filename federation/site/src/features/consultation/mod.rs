@@ -84,7 +84,7 @@ pub use remarks::{Identity, Remark};
 pub use reports::{Submission, Warning, derived_uid, report_uids};
 pub use request::{NewCase, NewMaterial};
 pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
-pub(crate) use tally::{Findings, Tally, open_tally};
+pub(crate) use tally::{Findings, Series, Tally, open_tally};
 pub use templates::Template;
 pub use writer::CaseWriter;
 pub(crate) use writer::message_parts;

@@ -1,5 +1,6 @@
 //! Keeps a corrected report from being current again after a restore, where no other node can return the correction.
 
+use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
@@ -13,6 +14,8 @@ use crate::store::journal::wire::Kind;
 
 /// How far to look for the next barred version. Preliminary reports leave gaps, because they are not journalled.
 const VERSION_GAP_MAX: u32 = 16;
+/// Over its life, a case is assumed to get no more than one version in this time.
+const VERSION_INTERVAL_MS: u64 = 60_000;
 
 impl CaseWriter {
     fn is_signed_here(&self, state: &CaseState, version: u32) -> bool {
@@ -32,13 +35,22 @@ impl CaseWriter {
 }
 
 impl Consultations {
+    /// A bound on the versions that an incomplete journal may yet bar, where no other node returns them. It grows with
+    /// time, so that a second restore of the same backup also skips what was signed after the first.
+    fn versions_possibly_lost(&self, state: &CaseState, restored: UnixMillis) -> u32 {
+        let is_read_here = state.assignments.iter().any(|it| self.config.is_own(&it.offer.expert.site));
+        if !is_read_here || !self.store.may_lack_restrictions() || restored <= state.requested {
+            return 0;
+        }
+        VERSION_GAP_MAX.saturating_add((restored.since(state.requested) / VERSION_INTERVAL_MS) as u32)
+    }
+
     /// Numbers the next report after the lost ones that were replaced or withdrawn, whose UIDs can never be filed.
     pub(super) fn skip_lost_versions(&self, state: &CaseState, change: &mut Change) -> Result<()> {
-        if !change.record.is_own || self.store.restored().is_none() {
-            return Ok(());
-        }
+        let Some(restore) = self.store.restored().filter(|_| change.record.is_own) else { return Ok(()) };
         let (study, known) = (state.study().uid.as_str(), state.last_version);
-        let (mut version, mut lost) = (known, known);
+        let first = known.max(self.versions_possibly_lost(state, restore.at));
+        let (mut version, mut lost) = (first, first);
         while version < lost.saturating_add(VERSION_GAP_MAX) {
             version += 1;
             if retired::is_barred(self.catalogue.view(), study, &report_uids(change.record.id, version).1)? {

@@ -20,9 +20,11 @@ use tessera_federation::blind::envelope::Envelope;
 use tessera_federation::blind::{SealingKey, open_sealed, seal_to};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{HpkeSealed, REGULATORS_MAX};
+use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
-use super::{Consultations, Counts, Group};
+use super::wire::{Entry, Event};
+use super::{CaseState, CaseWriter, Consultations, Counts, Group, count_step};
 use crate::retry::{Round, retry_on_error};
 use crate::store::Prefix;
 use crate::submission::CommandContext;
@@ -35,6 +37,7 @@ const TALLY_BYTES: usize = 1_000;
 const INTERVAL_MS_MIN: u64 = 1_000;
 const RETRY_PAUSE: Duration = Duration::from_secs(600);
 const SENT: &[u8] = b"sent-tallies";
+const SINCE_RESTORES: &[u8] = b"findings-since-restores";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Findings {
@@ -43,10 +46,14 @@ pub(crate) struct Findings {
     pub in_time: u64,
 }
 
-/// Running totals, in groups without an expert.
-pub(crate) type Tally = Vec<(Group, Findings)>;
+/// A group without an expert, and the time of the restore at which its count began, or 0. A regulator adds up the highest
+/// count of each series, so findings that a restore has lost do not mask later ones.
+pub(crate) type Series = (Group, u64);
+/// Running totals.
+pub(crate) type Tally = Vec<(Series, Findings)>;
+type Totals = BTreeMap<Series, Findings>;
 /// What each row said when it was last sent.
-type Sent = BTreeMap<Group, (Findings, UnixMillis)>;
+type Sent = BTreeMap<Series, (Findings, UnixMillis)>;
 
 impl Findings {
     pub const fn of(counts: &Counts) -> Self {
@@ -63,9 +70,9 @@ impl Findings {
 /// The rows that fit, changed ones first. The others are repeated in turn, for a regulator that has missed them.
 fn select(mut rows: Tally, sent: &Sent) -> Tally {
     rows.retain(|(_, findings)| *findings != Findings::default());
-    rows.sort_by_cached_key(|(group, findings)| {
-        let last = sent.get(group);
-        (last.is_some_and(|it| it.0 == *findings), last.map(|it| it.1), Reverse(group.month))
+    rows.sort_by_cached_key(|(series, findings)| {
+        let last = sent.get(series);
+        (last.is_some_and(|it| it.0 == *findings), last.map(|it| it.1), Reverse(series.0.month))
     });
     // The length and the number of rows take up to two bytes each.
     let mut bytes = 4;
@@ -101,6 +108,40 @@ pub(crate) fn open_tally(sealing: &SealingKey, body: &CommandBody) -> Option<Tal
     unpad(&padded)
 }
 
+/// When the finding that an entry raises or tells was raised.
+pub(super) fn raised_at(state: &CaseState, entry: &Entry) -> Option<UnixMillis> {
+    let id = match &entry.event {
+        Event::Acknowledged { finding, .. } | Event::Phoned { finding, .. } => *finding,
+        _ => entry.id,
+    };
+    state.critical.iter().find(|it| it.id == id).map(|it| it.at)
+}
+
+impl CaseWriter {
+    /// Counts steps in the series of the last restore before their finding was raised. Findings from other nodes stay
+    /// in the first series, because they return after a restore. Hold the book's lock.
+    pub(super) fn count_since_restore(
+        &self,
+        batch: &mut Batch,
+        mut steps: Vec<(Group, UnixMillis, CaseStep)>,
+    ) -> Result<()> {
+        steps.retain(|(group, ..)| {
+            self.config.is_own(&group.requester) && group.provider.as_ref().is_some_and(|it| self.config.is_own(it))
+        });
+        let Some(restore) = self.store.restored().filter(|_| !steps.is_empty()) else { return Ok(()) };
+        let mut totals: Totals = self.store.get(Prefix::Statistics, SINCE_RESTORES)?.unwrap_or_default();
+        for (group, raised, step) in steps {
+            let restores = totals.keys().map(|it| it.1).chain([restore.at.0]);
+            let Some(since) = restores.filter(|at| *at <= raised.0).max() else { continue };
+            let mut counts = Counts::default();
+            count_step(&mut counts, step);
+            totals.entry((group, since)).or_default().merge(Findings::of(&counts), u64::saturating_add);
+        }
+        self.store.put(batch, Prefix::Statistics, SINCE_RESTORES, &totals);
+        Ok(())
+    }
+}
+
 impl Consultations {
     /// Looks at the time with each certificate. No change of a case may cause a tally.
     pub(crate) async fn run_tallies(self: Arc<Self>) -> Result<()> {
@@ -120,14 +161,14 @@ impl Consultations {
     }
 
     pub(crate) fn send_tally(&self) -> Result<()> {
-        let mut totals = BTreeMap::<Group, Findings>::new();
+        let mut totals = Totals::new();
         self.store.vault().for_each(
             &**self.store.engine(),
             Prefix::ConsultationCounts,
             |_, row: (Group, Counts)| {
                 let (group, counts) = row;
                 if self.config.is_own(&group.requester) {
-                    let total = totals.entry(Group { expert: None, ..group }).or_default();
+                    let total = totals.entry((Group { expert: None, ..group }, 0)).or_default();
                     total.merge(Findings::of(&counts), u64::saturating_add);
                 }
             },
@@ -135,6 +176,12 @@ impl Consultations {
         // Any request makes a group, and requests are public.
         if totals.is_empty() {
             return Ok(());
+        }
+        // Read second, so that a finding which is raised meanwhile cannot count in two series.
+        let later: Totals = self.store.get(Prefix::Statistics, SINCE_RESTORES)?.unwrap_or_default();
+        for (series, findings) in later {
+            totals.entry((series.0.clone(), 0)).or_default().merge(findings, u64::saturating_sub);
+            totals.insert(series, findings);
         }
         let mut sent: Sent = self.store.get(Prefix::Statistics, SENT)?.unwrap_or_default();
         let rows = select(Vec::from_iter(totals), &sent);
@@ -149,7 +196,7 @@ impl Consultations {
             return Ok(());
         }
         let (now, mut batch) = (self.clock.now(), Batch::new());
-        sent.extend(rows.into_iter().map(|(group, findings)| (group, (findings, now))));
+        sent.extend(rows.into_iter().map(|(series, findings)| (series, (findings, now))));
         self.store.put(&mut batch, Prefix::Statistics, SENT, &sent);
         self.writer.commands.enqueue(drafts, batch).map(drop)
     }
@@ -161,17 +208,17 @@ mod tests {
 
     use super::*;
 
-    fn row(month: u32) -> (Group, Findings) {
+    fn row(month: u32) -> (Series, Findings) {
         let (requester, provider) = ("township".parse().unwrap(), Some("county".parse().unwrap()));
         let group = Group { month, requester, provider, service: Service::Hosted, expert: None };
-        (group, Findings { raised: 3, told: 2, in_time: 1 })
+        ((group, 0), Findings { raised: 3, told: 2, in_time: 1 })
     }
 
     #[test]
     fn the_format_is_frozen() {
         assert!(
             pad(&vec![row(202_605)])
-                .starts_with(b"\0\x1a\x01\xed\xae\x0c\x08township\x01\x06county\x02\0\x03\x02\x01\0")
+                .starts_with(b"\0\x1b\x01\xed\xae\x0c\x08township\x01\x06county\x02\0\0\x03\x02\x01\0")
         );
     }
 
@@ -181,9 +228,9 @@ mod tests {
         for day in 0..6 {
             rows[50].1.raised += 1;
             let received = unpad(&pad(&select(rows.clone(), &sent))).unwrap();
-            assert_eq!(received.len(), 39);
+            assert_eq!(received.len(), 38);
             assert!(day < 3 || received[0] == rows[50]);
-            sent.extend(received.into_iter().map(|(group, findings)| (group, (findings, UnixMillis(day)))));
+            sent.extend(received.into_iter().map(|(series, findings)| (series, (findings, UnixMillis(day)))));
         }
         assert_eq!(sent.values().filter(|it| it.1 >= UnixMillis(3)).count(), rows.len());
     }

@@ -18,7 +18,7 @@ use super::state::Effect;
 use super::wire::{Body, CaseMessage, Entry, EntryId, Event, Person};
 use super::{
     Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, authenticity, figures,
-    invalid, lists,
+    invalid, lists, tally,
 };
 use crate::clock::Clock;
 use crate::features::messages::Messages;
@@ -219,7 +219,7 @@ impl CaseWriter {
         if state.request.is_in_house() {
             return Ok(Vec::new());
         }
-        let (mut steps, mut drafts) = (Vec::new(), Vec::new());
+        let (mut steps, mut findings, mut drafts) = (Vec::new(), Vec::new(), Vec::new());
         for (entry, effect) in new.iter().filter_map(|(entry, effect)| Some((entry, effect.as_ref()?))) {
             let (public, expert) = (public_step(record.id, state, entry, effect), effect.1.as_ref());
             if record.is_own || expert.is_some_and(|it| self.config.is_own(&it.site)) {
@@ -231,6 +231,8 @@ impl CaseWriter {
                 public.step,
                 CaseStep::CriticalRaised | CaseStep::CriticalEscalated | CaseStep::CriticalTold { .. }
             ) {
+                let finding = Group::of(&public).zip(tally::raised_at(state, entry));
+                findings.extend(finding.map(|(group, raised)| (group, raised, public.step)));
                 continue;
             }
             let draft = || CommandContext::None.draft(Lane::Bulk, v2::CONSULTATION_STEP, public.to_bytes(), None);
@@ -240,6 +242,7 @@ impl CaseWriter {
             };
             drafts.extend((record.is_own && (self.store.restored().is_none() || recorded()?.is_none())).then(draft));
         }
+        self.count_since_restore(batch, findings)?;
         figures::add(&self.store, batch, steps).map(|()| drafts)
     }
 

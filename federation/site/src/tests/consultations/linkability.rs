@@ -37,10 +37,10 @@ fn acknowledge(alliance: &Alliance, id: &str) {
 }
 
 /// The findings that the regulator counts as raised and as told.
-fn counted(alliance: &Alliance) -> (u64, u64) {
-    alliance.commit_times(2);
-    alliance[REGULATOR].activity.count_certified().unwrap();
-    let figures = alliance[REGULATOR].activity.totals().consultations;
+pub(super) fn counted(world: &World) -> (u64, u64) {
+    world.commit_times(2);
+    world[REGULATOR].activity.count_certified().unwrap();
+    let figures = world[REGULATOR].activity.totals().consultations;
     (figures.values().map(|it| it.critical).sum(), figures.values().map(|it| it.critical_told).sum())
 }
 

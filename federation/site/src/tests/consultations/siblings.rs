@@ -217,3 +217,65 @@ fn a_report_signed_after_a_restore_skips_the_numbers_of_lost_replaced_ones() {
         }
     }
 }
+
+#[test]
+fn a_report_signed_before_the_journal_is_back_outlasts_its_replay() {
+    let mut world = county();
+    world.activate_protocol_3();
+    let (id, doctor, expert) = assigned(&world);
+    let sign = |world: &World| {
+        let written = Submission { is_confirmed: true, reason: "笔误".into(), ..report("右肺上叶结节。") };
+        assert!(ok(world[A].exchange.consultations.submit(&expert, &id, written)).0);
+    };
+    let is_barred = |world: &World, version: u32| {
+        let (_, sop) = report_uids(id.parse().unwrap(), version);
+        catalogue::retired::is_barred(world[A].base.catalogue.view(), EXAMINED, &sop).unwrap()
+    };
+    sign(&world);
+    let backup = world.backup_of(A);
+    for _ in 0..2 {
+        (0..2).for_each(|_| sign(&world));
+        world.journal(A);
+        world.executor.advance(10 * super::MINUTE_MS);
+        // Only the ledger has the journal.
+        world.restart_with(A, |host| {
+            host.disk = tessera_storage::memory::MemoryEngine::restore(&backup.disk).auto_flush(true)
+        });
+        world[A].restrictions().open(None, true).unwrap();
+        assert!(!is_barred(&world, 2));
+        sign(&world);
+        world.journal(A);
+        world[A].confirm_restrictions();
+
+        let case = ok(world[A].exchange.consultations.read(&doctor, &id));
+        let signed = case.state.signed().unwrap();
+        assert_eq!([2, signed.version.unwrap()].map(|it| is_barred(&world, it)), [true, false]);
+        assert!(!signed.is_withdrawn);
+    }
+}
+
+#[test]
+fn findings_that_a_restore_has_lost_do_not_mask_later_ones() {
+    let mut world = county();
+    let (id, doctor, expert) = assigned(&world);
+    let raise = |world: &World| {
+        let step = Step::Critical { code: String::new(), text: format!("气胸 {}", world.now().0) };
+        ok(world[A].exchange.consultations.act(&expert, &id, step));
+    };
+    raise(&world);
+    let backup = world.backup_of(A);
+    for expected in 2..5 {
+        world.executor.advance(1);
+        raise(&world);
+        let service = &world[A].exchange.consultations;
+        // The backup's finding is acknowledged again after each restore, and counts once.
+        for it in &service.find(&doctor, &id).unwrap().state.critical {
+            ok(service.act(&doctor, &id, Step::Acknowledge { finding: it.id, note: String::new() }));
+        }
+        service.send_tally().unwrap();
+        assert_eq!(super::linkability::counted(&world), (expected, expected));
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+    }
+}
