@@ -427,3 +427,32 @@ fn thinning_keeps_only_those_chunks_of_an_evicted_pack_that_its_stub_names() {
         assert_eq!(stored(), [false, true]);
     }
 }
+
+#[test]
+fn the_next_thinning_finishes_one_that_broke_at_any_request() {
+    let bench = Bench::new();
+    let (target, repository) = (bench.target(), bench.repository());
+    let mut copier = bench.copier(&target);
+    // Of these hours, the first keeps only its first snapshot, which lacks pack 2.
+    for (pack, at_ms) in [(1, 1), (2, 1_000), (2, 2_000), (3, DAY_MS), (3, 2 * DAY_MS)] {
+        bench.append(pack, 100);
+        if at_ms == DAY_MS {
+            bench.remove(2, Absence::Unneeded);
+        }
+        copier.round(at_ms).expect("a round");
+    }
+    let (root, link) = (bench.remote.path(), &bench.link);
+    let (before, first) = (files_below(root), link.requests.load(Relaxed));
+    bench.thin();
+    let (after, requests) = (files_below(root), link.requests.load(Relaxed) - first);
+    assert!(before.keys().any(|name| name.starts_with("chunks/") && !after.contains_key(name)));
+    for fails_at in 1..=requests {
+        before.iter().for_each(|(name, content)| fs::write(root.join(name), content).expect("written"));
+        link.fails_at.store(link.requests.load(Relaxed) + fails_at, Relaxed);
+        drop(super::thinning::thin(&repository, &bench, |_| true, 2));
+        link.fails_at.store(0, Relaxed);
+        assert!(repository.snapshots().expect("names").iter().all(|name| !bench.restored(name).is_empty()));
+        bench.thin();
+        assert!(files_below(root) == after, "request {fails_at}");
+    }
+}

@@ -1,4 +1,6 @@
 //! Deletes old snapshots, and the chunks that only they need. It reads only the pages in which they differ from the rest.
+//!
+//! Whatever names a chunk is deleted after it, so the next pass finishes an interrupted one, even on another machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +14,8 @@ use crate::backup::workers;
 const DAY: std::ops::Range<usize> = 11..19;
 const HOUR: std::ops::Range<usize> = 11..22;
 const SNAPSHOTS_PER_PASS_MAX: usize = 1024;
+/// Snapshots that are no longer listed, and whose chunks may remain.
+const THINNED: &str = "thinned";
 
 /// All snapshots of the last two hours, and the first of 24 hours and of `days` days. Only periods with a snapshot
 /// count, so neither a wrong clock nor a long outage expires them all.
@@ -35,7 +39,8 @@ pub(super) fn thin(
     let (preserved, retained) = (repository.read_manifest(head)?.preserved, retained(&names, days));
     let doomed = names.iter().filter(|name| !retained.contains(name) && !preserved.contains(name));
     let doomed: BTreeSet<&String> = doomed.take(SNAPSHOTS_PER_PASS_MAX).collect();
-    if doomed.is_empty() {
+    let unfinished = BTreeSet::from_iter(repository.store().list(THINNED)?);
+    if doomed.is_empty() && unfinished.is_empty() {
         return Ok(true);
     }
     let (mut dead, mut live) = (Reached::default(), Reached::default());
@@ -45,6 +50,11 @@ pub(super) fn thin(
             read => live.add_manifest(read?),
         }
     }
+    for name in &unfinished {
+        let read = repository.read_sealed::<Manifest>(&format!("{THINNED}/{name}"));
+        dead.add_manifest(unless_damaged(read)?.unwrap_or_default());
+    }
+    let mut shelves = BTreeSet::new();
     for (number, pages) in std::mem::take(&mut dead.shelves) {
         let kept = live.shelves.remove(&number).unwrap_or_default();
         if pages.iter().any(|page| !kept.contains(page)) {
@@ -53,7 +63,7 @@ pub(super) fn thin(
                 let shelf: Shelf = unless_damaged(repository.read_page(page))?.unwrap_or_default();
                 packs.extend(shelf.keys());
                 dead.add_shelf(shelf);
-                dead.ids.insert(page.id);
+                shelves.insert(page.id);
             }
             // The node reads an evicted pack by its chunks' IDs, even if damage has cost the snapshots its entry.
             // Its other chunks must go, because no redaction reaches them.
@@ -75,10 +85,39 @@ pub(super) fn thin(
             kept.iter().try_for_each(|version| live.add_chunks(repository, version))?;
         }
     }
-    // In this order, every listed snapshot is whole.
-    doomed.iter().try_for_each(|name| repository.store().delete(&format!("{SNAPSHOTS}/{name}")))?;
-    workers::for_each(dead.ids.difference(&live.ids), |id, _| repository.delete_chunk(id))?;
+    let roots = unlist(repository, &doomed, &unfinished)?;
+    live.ids.append(&mut live.pages);
+    for level in [dead.ids, dead.pages, shelves] {
+        workers::for_each(level.difference(&live.ids), |id, _| repository.delete_chunk(id))?;
+    }
+    roots.iter().try_for_each(|name| repository.store().delete(name))?;
     Ok(true)
+}
+
+/// Moves snapshots out of the list, so that every listed one stays whole. Returns what to delete after the chunks.
+/// A full store must still be thinned, so there they stay listed until then.
+fn unlist(
+    repository: &Repository,
+    doomed: &BTreeSet<&String>,
+    unfinished: &BTreeSet<String>,
+) -> anyhow::Result<BTreeSet<String>> {
+    let (store, mut is_full) = (repository.store(), false);
+    let mut roots = BTreeSet::from_iter(unfinished.iter().map(|name| format!("{THINNED}/{name}")));
+    for name in doomed {
+        let (listed, moved) = (format!("{SNAPSHOTS}/{name}"), format!("{THINNED}/{name}"));
+        if !is_full
+            && roots.insert(moved.clone())
+            && let Some(content) = store.get(&listed)?
+        {
+            is_full = store.put(&moved, &content).is_err();
+        }
+        if is_full {
+            roots.insert(listed);
+        } else {
+            store.delete(&listed)?;
+        }
+    }
+    Ok(roots)
 }
 
 /// The distinct versions of each shelf and file in some snapshots, and the chunks found in them so far.
@@ -86,6 +125,8 @@ pub(super) fn thin(
 struct Reached {
     shelves: BTreeMap<u64, Vec<Chunk>>,
     files: BTreeMap<String, Vec<Chunks>>,
+    /// The pages that list the chunks in `ids`.
+    pages: BTreeSet<ChunkId>,
     ids: BTreeSet<ChunkId>,
 }
 
@@ -113,7 +154,7 @@ impl Reached {
 
     fn add_chunks(&mut self, repository: &Repository, chunks: &Chunks) -> anyhow::Result<()> {
         if let Chunks::Page(page) = chunks {
-            self.ids.insert(page.id);
+            self.pages.insert(page.id);
         }
         self.ids.extend(repository.read_chunks(chunks)?.iter().map(|chunk| chunk.id));
         Ok(())
