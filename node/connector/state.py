@@ -26,12 +26,18 @@ CREATE TABLE IF NOT EXISTS records (
     kind TEXT, key TEXT, digest TEXT, changed TEXT, copies INTEGER, unsent TEXT,
     error TEXT, attempts INTEGER DEFAULT 0, due REAL DEFAULT 0, PRIMARY KEY (kind, key));
 CREATE INDEX IF NOT EXISTS queue ON records (kind, due, changed) WHERE unsent IS NOT NULL;
-CREATE TEMP TABLE scan (key TEXT, digest TEXT, changed TEXT, fields TEXT, PRIMARY KEY (key, digest));
+-- Each key's row as the view last showed it: before value maps, and with its own timestamp.
+CREATE TABLE IF NOT EXISTS sources (kind TEXT, key TEXT, changed TEXT, layout TEXT, raw TEXT, PRIMARY KEY (kind, key));
+CREATE TEMP TABLE scan (key TEXT, digest TEXT, changed TEXT, fields TEXT, raw TEXT, PRIMARY KEY (key, digest));
 """
 
 
 def default_start() -> datetime:
     return datetime.now().replace(microsecond=0) - timedelta(days=1)
+
+
+def digest_of(value: object) -> str:
+    return hashlib.sha256(json.dumps(value).encode()).hexdigest()
 
 
 class State:
@@ -79,23 +85,39 @@ class State:
             self.db.execute("REPLACE INTO sweeps VALUES (?, ?)", [view.kind, str(since)])
         with self.db:
             self.scan(view, views.read(self.settings, view, since, with_undated=False, until=until))
-            # An old row must not undo a newer one with its key, and a new mapping must not send years of rows again.
-            query = "DELETE FROM scan WHERE changed <= (SELECT changed FROM records WHERE kind = ? AND key = scan.key)"
-            self.db.execute(query, [view.kind])
+            self.drop_unedited(view)
             self.queue_scanned(view, is_rescan=True)
 
+    def drop_unedited(self, view: View) -> None:
+        """An old row must not undo a newer one with its key, and a new mapping must not send years of rows again."""
+        query = """DELETE FROM scan WHERE changed < coalesce(
+            (SELECT changed FROM sources WHERE kind = :kind AND key = scan.key),
+            (SELECT changed FROM records WHERE kind = :kind AND key = scan.key))"""
+        self.db.execute(query, {"kind": view.kind})
+        query = """SELECT key, scan.changed, scan.raw FROM scan JOIN sources USING (key) WHERE kind = ? GROUP BY key
+            HAVING min(scan.changed = sources.changed AND (scan.raw = sources.raw OR layout != ?))"""
+        for key, changed, raw in self.db.execute(query, [view.kind, digest_of(view.columns)]).fetchall():
+            self.note_source(view, key, changed, raw)
+            self.db.execute("DELETE FROM scan WHERE key = ?", [key])
+
+    def note_source(self, view: View, key: str, changed: str, raw: str) -> None:
+        source = (view.kind, key, changed, digest_of(view.columns), raw)
+        if self.db.execute("SELECT * FROM sources WHERE kind = ? AND key = ?", source[:2]).fetchone() != source:
+            self.db.execute("REPLACE INTO sources VALUES (?, ?, ?, ?, ?)", source)
+
     def queue_scanned(self, view: View, is_rescan: bool) -> None:
-        query = "SELECT key, digest, fields, count(*), max(changed) FROM scan GROUP BY key"
-        for key, digest, fields, copies, _ in self.db.execute(query):
+        query = "SELECT key, digest, fields, raw, count(*), max(changed) FROM scan GROUP BY key"
+        for key, digest, fields, raw, copies, changed in self.db.execute(query):
+            if changed:
+                self.note_source(view, key, changed, raw)
             self.queue(view, key, digest, json.loads(fields), copies, is_rescan)
         self.db.execute("DELETE FROM scan")
 
     def scan(self, view: View, rows: Iterable[Row]) -> None:
         for row in rows:
             mapped = {field: view.values.get(field, {}).get(value, value) for field, value in row.items()}
-            digest = hashlib.sha256(json.dumps(mapped).encode()).hexdigest()
-            values = [views.key_of(view, row), digest, row["changed"], json.dumps(row)]
-            self.db.execute("INSERT OR IGNORE INTO scan VALUES (?, ?, ?, ?)", values)
+            values = [views.key_of(view, row), digest_of(mapped), row["changed"], json.dumps(row), digest_of(row)]
+            self.db.execute("INSERT OR IGNORE INTO scan VALUES (?, ?, ?, ?, ?)", values)
 
     def queue(self, view: View, key: str, digest: str, row: Row, copies: int, is_rescan: bool) -> None:
         query = "SELECT digest, changed, copies FROM records WHERE kind = ? AND key = ?"

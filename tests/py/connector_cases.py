@@ -91,6 +91,25 @@ class Cases(unittest.TestCase):
         self.db.execute("UPDATE 检查申请 SET 状态 = '已作废', 修改时间 = current_date - 16 WHERE 申请单号 = 'old'")
         self.assertEqual(self.sends(["old"])[0]["status"], "cancelled")
 
+    def test_old_rows_edited_without_a_new_time(self):
+        text = self.text.replace("[orders]", f"[orders]\nstart = {date.today() - timedelta(days=13)}")
+        self.file.write_text(text)
+        self.order("new", status="已作废")
+        for number in "ab":
+            self.order(number, "current_date - 10")
+        last = self.sends(["a", "b", "new"])[0]
+        # Neither another column nor another value map sends old rows again.
+        text = text.replace('"项目名称"', '"left(项目名称, 4)"')
+        self.file.write_text(text)
+        self.sends(["new"])
+        self.file.write_text(text.replace('"scheduled"', '"completed"'))
+        self.sends([])
+        for stored, status in [("已作废", "cancelled"), ("已完成", "completed")]:
+            self.db.execute("UPDATE 检查申请 SET 状态 = ? WHERE 申请单号 = 'a'", stored)
+            before, last = last, self.sends(["a"])[0]
+            self.assertEqual((last["status"], last["changed"] > before["changed"]), (status, True))
+        self.sends([])
+
     def test_refused_rows_block_nothing(self):
         Node.statuses = {"a": 422}
         for number, status in [("a", "已开立"), ("b", "已缴费"), ("c", "已开立"), ("d", "已开立"), ("d", "已作废")]:
