@@ -10,6 +10,7 @@ use super::{HEADER, MINUTE_MS, report};
 use crate::Caller;
 use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, Description};
+use crate::features::consultation::signatures::SignatureKind;
 use crate::features::consultation::{
     Alert, Appraisal, Consultations, Draft, NewMaterial, Step, Submission, report_uids,
 };
@@ -261,10 +262,13 @@ fn only_the_two_siblings_have_a_readings_figures_statement_and_dispute() {
     }
 }
 
-/// Whether a signed case's PDF, figures and holds are still there after an event.
-fn signed_records_outlast(event: &str) -> [bool; 3] {
+/// Whether a signed case's PDF, signature, figures and holds are still there after an event.
+fn signed_records_outlast(event: &str) -> [bool; 4] {
     let mut room = Room::new();
-    let pdf = room.file(&room.disputed());
+    super::signatures::certify(&room.world, A, format!("chief@{}", room.reader.site));
+    let id = room.disputed();
+    assert!(ok(room.service().signing_round(&mut Default::default())));
+    let pdf = room.file(&id);
     if event == "Undone merge" {
         room.merge();
     }
@@ -272,7 +276,17 @@ fn signed_records_outlast(event: &str) -> [bool; 3] {
     room.world.restart(A);
     let is_filed = catalogue::object(room.world[A].base.catalogue.view(), &pdf).unwrap().is_some();
     let users = [&room.doctor, &room.reader];
-    [is_filed, users.iter().all(|it| room.outcomes(it) == [[1, 4, 1]]), users.iter().all(|it| room.holds(it) == 1)]
+    let is_signed = users.iter().all(|user| {
+        let case = room.service().find(user, &id).unwrap();
+        let it = room.service().signature(&case, case.state.signed().unwrap()).unwrap().unwrap();
+        it.kind == SignatureKind::Timestamped
+    });
+    [
+        is_filed,
+        is_signed,
+        users.iter().all(|it| room.outcomes(it) == [[1, 4, 1]]),
+        users.iter().all(|it| room.holds(it) == 1),
+    ]
 }
 
 #[test]
@@ -298,7 +312,7 @@ fn every_event_does_to_the_records_of_a_reading_what_the_manual_states() {
         assert!(room.save(&id, "b", 0).is_some(), "a stale window after {event}");
         assert_eq!(room.registered(), room.bookings[0].order.details.patient.patient_id, "{event}");
         let marks = ready(room.service().change_marks(&room.reader, &id, None, None));
-        let [pdf, outcomes, holds] = signed_records_outlast(event).map(word);
+        let [pdf, signature, outcomes, holds] = signed_records_outlast(event).map(word);
         let found = [
             ("Place in a pool", word(!room.service().pooled(&room.reader).unwrap().is_empty())),
             ("Draft and its revision", word(room.save(&id, "b", 1).is_none())),
@@ -307,6 +321,7 @@ fn every_event_does_to_the_records_of_a_reading_what_the_manual_states() {
             ("Registration", if room.registered() == patient { "stays" } else { "returns" }),
             ("Measurements and key images", word(marks.is_ok_and(|it| it.len() == 1))),
             ("Filed PDF", pdf),
+            ("Certificate signature", signature),
             ("Figures of reading quality", outcomes),
             ("Dispute and its holds", holds),
             ("Working copy of a second site on the node", word(siblings_copy_outlasts(event))),

@@ -85,6 +85,17 @@ fn approved_authority(alliance: &Alliance) -> Arc<Authority> {
     authority
 }
 
+/// Gives a node a working authority that the alliance trusts, with a certificate for one expert.
+pub(super) fn certify(world: &World, node: usize, expert: String) {
+    let authority = Authority::new(&[expert]);
+    *lock(&authority.mode) = Mode::Working;
+    let trust = std::fs::read_to_string(authority.folder.path().join("trust.toml")).unwrap();
+    world.enact(PolicyDocument::SignatureTrust, &trust);
+    world.commit_times(2);
+    let signer: Arc<dyn Signer> = authority;
+    assert!(world[node].exchange.consultations.signer.set(signer).is_ok());
+}
+
 fn reported(alliance: &Alliance) -> String {
     let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
     alliance.read("chest", &id);
