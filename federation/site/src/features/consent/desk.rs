@@ -61,7 +61,7 @@ impl Consents {
         }
         // The times of the last one in the ledger hold for all. One that waited for its key can be out of order.
         let mut submitted = self.await_certified(others.last().copied().unwrap_or(denial), Awaited::Consent).await?;
-        for consent in [vec![denial], others.clone()].concat() {
+        for consent in std::iter::once(denial).chain(others.clone()) {
             if !submitted.is_certified {
                 break;
             }

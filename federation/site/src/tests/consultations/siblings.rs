@@ -6,6 +6,7 @@ use tessera_clinical::consultation::Service;
 use tessera_policy::Role;
 
 use super::{HEADER, new_case, report};
+use crate::features::consultation::signatures::SignatureKind;
 use crate::features::consultation::{Alert, Appraisal, Step, Submission, report_uids};
 use crate::features::identity::PatientRecord;
 use crate::features::policy::{Draft, PolicyDocument};
@@ -233,7 +234,7 @@ fn a_report_signed_before_the_journal_is_back_outlasts_its_replay() {
     };
     sign(&world);
     let backup = world.backup_of(A);
-    for _ in 0..2 {
+    for has_certificate in [false, true] {
         (0..2).for_each(|_| sign(&world));
         world.journal(A);
         world.executor.advance(10 * super::MINUTE_MS);
@@ -242,15 +243,24 @@ fn a_report_signed_before_the_journal_is_back_outlasts_its_replay() {
             host.disk = tessera_storage::memory::MemoryEngine::restore(&backup.disk).auto_flush(true)
         });
         world[A].restrictions().open(None, true).unwrap();
+        if has_certificate {
+            super::signatures::certify(&world, A, format!("chief@{}", expert.site));
+        }
         assert!(!is_barred(&world, 2));
         sign(&world);
         world.journal(A);
         world[A].confirm_restrictions();
 
-        let case = ok(world[A].exchange.consultations.read(&doctor, &id));
+        let service = &world[A].exchange.consultations;
+        if has_certificate {
+            assert!(ok(service.signing_round(&mut Default::default())));
+        }
+        let case = ok(service.read(&doctor, &id));
         let signed = case.state.signed().unwrap();
         assert_eq!([2, signed.version.unwrap()].map(|it| is_barred(&world, it)), [true, false]);
         assert!(!signed.is_withdrawn);
+        let kind = service.signature(&case, signed).unwrap().unwrap().kind;
+        assert_eq!(kind == SignatureKind::Timestamped, has_certificate);
     }
 }
 

@@ -119,7 +119,8 @@ impl Consultations {
             return Ok(());
         }
         let entry = self.writer.entry(Some(by.clone()), report.clone());
-        let after = CaseState::of(case.entries().chain([&entry]), |_, _, _| {});
+        // The change may skip version numbers.
+        let after = CaseState::of(change.record.entries().chain([&entry]), |_, _, _| {});
         let Some(issued) = after.as_ref().and_then(CaseState::signed).filter(|it| it.id == entry.id) else {
             return Ok(());
         };
