@@ -4,7 +4,7 @@ use tessera_consensus::kernel::gates::Knows;
 use tessera_consensus::kernel::membership::{Change, NextCore, NextSeat, Proposed};
 use tessera_consensus::kernel::{self, KIND_KNOWS, KIND_MEMBERSHIP, Rejection};
 use tessera_consensus::wire::encode;
-use tessera_consensus::{LedgerIndex, replica};
+use tessera_consensus::{FederationId, Hash, LedgerIndex, replica};
 use tessera_federation::blind::envelope::Envelope;
 use tessera_federation::blind::{Chain, IdentifierKey, asks, blind, open_sealed};
 use tessera_federation::machine;
@@ -12,7 +12,7 @@ use tessera_federation::machine::index_keys::{self, Round, Sharing};
 use tessera_federation::outbox::OUTBOX;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal};
-use tessera_federation::wire::v3::{KEY_DEALING, KeyDealingPublic};
+use tessera_federation::wire::v3::{KEY_CONFIRMATION, KEY_DEALING, KeyConfirmationPublic, KeyDealingPublic, VERSION};
 use tessera_policy::Confirmation;
 use voprf::{Ristretto255, VoprfServer};
 
@@ -45,7 +45,7 @@ fn sharing(world: &World) -> Sharing {
 }
 
 fn open_round(world: &World) -> Option<Round> {
-    index_keys::open_round(world[A].base.ledger.state(), YEAR, world.now()).unwrap()
+    index_keys::open_round(world[A].base.ledger.state(), world[A].replica().federation(), YEAR, world.now()).unwrap()
 }
 
 fn custodians(world: &World) -> Vec<usize> {
@@ -176,24 +176,81 @@ fn beside_a_single_seat_a_removed_holder_gets_no_further_key() {
     assert_found_through(&mut world, &[A, B]);
 }
 
+/// Hospital A deals no share to the clinic.
+fn cheat_clinic(world: &World) {
+    let round = open_round(world).expect("a round");
+    let own = sharing(world).open(&world[A].id(), &world[A].host.credentials.sealing);
+    let mut bad = round.deal(&world[A].id(), own.as_ref(), &mut world[A].host.runtime.rng()).unwrap();
+    bad.dealing.shares[round.holders().iter().position(|(node, _)| *node == world[CLINIC].id()).unwrap()] = None;
+    world[A].enqueue(KEY_DEALING, bad.to_bytes(), None);
+    world.commit();
+}
+
+/// Hospital A falsely reports the first dealings of the installed key as invalid.
+fn accuse_dealers(world: &World, count: usize) {
+    let mut verdicts = sharing(world).round.judge(&world[A].id(), &world[A].host.credentials.sealing);
+    verdicts[..count].iter_mut().for_each(|it| it.1 = false);
+    let public = KeyConfirmationPublic { version: VERSION, year: YEAR, verdicts };
+    world[A].enqueue(KEY_CONFIRMATION, public.to_bytes(), None);
+    world.commit();
+}
+
+#[test]
+fn a_repair_that_only_a_proven_liar_asks_for_needs_every_holder() {
+    let mut world = with_study_at_b();
+    change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
+    share(&world, &[B, C, CLINIC]);
+    accuse_dealers(&world, 2);
+    let before = sharing(&world);
+    // The repair that A has asked for gives it no chance to leave the clinic without a share.
+    cheat_clinic(&world);
+    share(&world, &[A, B, C]);
+    assert_eq!(sharing(&world), before);
+    share(&world, &HOSPITALS);
+    assert_eq!((custodians(&world), open_round(&world)), (HOSPITALS.to_vec(), None));
+    assert_found_through(&mut world, &[C]);
+}
+
+#[test]
+fn a_cheat_that_has_accused_an_honest_dealer_cannot_block_the_repair() {
+    let mut world = with_study_at_b();
+    change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
+    share(&world, &[B]);
+    share(&world, &[B, C, CLINIC]);
+    accuse_dealers(&world, 1);
+    cheat_clinic(&world);
+    share(&world, &[A, B, C]);
+    share(&world, &[CLINIC]);
+    assert_eq!(custodians(&world), [A, B, C]);
+    // A falls silent, and the repair needs the dealing of B, whom it has accused.
+    share(&world, &[B, C, CLINIC]);
+    assert_eq!((custodians(&world), open_round(&world)), (vec![B, C, CLINIC], None));
+    assert_found_through(&mut world, &[C]);
+}
+
+#[test]
+fn a_dealing_for_another_federation_is_rejected() {
+    let world = World::without_keys();
+    let (node, round) = (&world[A], open_round(&world).unwrap().id());
+    for (federation, accepted) in [(FederationId::new(Hash::blake3(&[])), 0), (node.replica().federation(), 1)] {
+        let theirs = index_keys::open_round(node.base.ledger.state(), federation, YEAR, world.now()).unwrap().unwrap();
+        let dealt = theirs.deal(&node.id(), None, &mut node.host.runtime.rng()).unwrap();
+        node.enqueue(KEY_DEALING, KeyDealingPublic { round, ..dealt }.to_bytes(), None);
+        world.commit();
+        assert_eq!(machine::count(node.base.ledger.state(), KEY_DEALING).unwrap(), accepted);
+    }
+}
+
 #[test]
 fn a_cheat_can_neither_block_the_repair_by_silence_nor_spoil_it() {
     let mut world = with_study_at_b();
     change_core(&world, &HOSPITALS, &[A, B, CLINIC]);
-    let cheat_clinic = || {
-        let round = open_round(&world).expect("a round");
-        let own = sharing(&world).open(&world[A].id(), &world[A].host.credentials.sealing);
-        let mut bad = round.deal(&world[A].id(), own.as_ref(), &mut world[A].host.runtime.rng()).unwrap();
-        bad.dealing.shares[round.holders().iter().position(|(node, _)| *node == world[CLINIC].id()).unwrap()] = None;
-        world[A].enqueue(KEY_DEALING, bad.to_bytes(), None);
-        world.commit();
-    };
-    cheat_clinic();
+    cheat_clinic(&world);
     share(&world, &[A, B, C]);
     share(&world, &[CLINIC]);
     assert_eq!(custodians(&world), [A, B, C]);
     // A confirms its own dealing and B's, and then falls silent.
-    cheat_clinic();
+    cheat_clinic(&world);
     share(&world, &[A, B]);
     share(&world, &[B, C, CLINIC]);
     assert_eq!((custodians(&world), open_round(&world)), (vec![B, C, CLINIC], None));
@@ -306,15 +363,12 @@ fn protection_waits_for_every_hospital_to_upgrade() {
 #[test]
 fn a_node_that_may_have_missed_the_switch_writes_no_new_patient() {
     for has_protocol_3 in [true, false] {
-        let mut world = World::with_study();
+        let world = World::with_study();
         if has_protocol_3 {
             world.activate_protocol_3();
         }
         ok(world[A].base.keys.for_reading(&patient(2), Caching::Store));
         world.executor.advance(365 * DAY_MS);
-        if !has_protocol_3 {
-            world.restart(A);
-        }
         let year_of = |number| ready(world[A].base.keys.for_writing(&patient(number))).ok().map(|it| it.year());
         assert_eq!([1, 2, 3].map(year_of), [Some(YEAR), None, None], "protocol 3: {has_protocol_3}");
         world.commit();
@@ -365,12 +419,27 @@ fn an_existing_federation_switches_with_the_new_year_and_does_not_fall_back() {
 }
 
 #[test]
-fn a_node_without_news_from_this_year_keeps_to_the_last_key_that_it_is_sure_of() {
-    let world = World::new();
-    world.executor.advance(365 * DAY_MS);
-    assert_eq!(ok(world[A].base.keys.for_writing(&patient(1))).year(), YEAR);
-    world.commit();
-    assert_eq!(ok(world[A].base.keys.for_writing(&patient(1))).year(), YEAR + 1);
+fn an_opt_out_without_a_key_counts_at_once_and_reaches_the_ledger_later() {
+    // The clinic has no key. Hospital A has the founding's, which it must not use in the new year.
+    for (at, days, year) in [(CLINIC, 0, YEAR), (A, 365, YEAR + 1)] {
+        let mut world = World::with_study();
+        world.network.set_down(true);
+        world.executor.advance(days * DAY_MS);
+        let pending = |world: &World| world[at].consent.records.pending_denials(|it| *it == patient(2)).unwrap().len();
+        for _ in 0..2 {
+            let (caller, id) = (world[at].caller(), patient(2).reveal_command_form());
+            let answer = futures::FutureExt::now_or_never(world[at].consent.consents.opt_out(&caller, &id, None));
+            assert!(answer.is_none(), "it waits for the ledger: {answer:?}");
+            world.restart(at);
+            assert_eq!((pending(&world), world[at].consent.records.queued_retries().unwrap()), (1, 1));
+        }
+        world.network.set_down(false);
+        world.commit_times(4);
+        assert_eq!((pending(&world), world[B].person(&patient(2)).found.consents.len()), (0, 1));
+        let keys = ok(world[B].base.keys.for_reading(&patient(2), Caching::Forget));
+        let used = keys.iter().filter(|key| finds_records(&world, key)).map(IdentifierKey::year);
+        assert_eq!(Vec::from_iter(used), [year]);
+    }
 }
 
 #[test]
