@@ -98,6 +98,8 @@ pub struct Ladder {
     pub cases: u32,
     /// The townships' new studies go to the county's pool by themselves.
     pub is_hosted: bool,
+    /// How many patients each township refers to the county.
+    pub referrals: u32,
     /// Their contract lets them go on with knowledge that is so old.
     pub stale_ms: u64,
 }
@@ -123,6 +125,7 @@ impl Ladder {
             province,
             cases,
             is_hosted: false,
+            referrals: 0,
             stale_ms: FRESHNESS_LIMIT_MS,
         })
     }

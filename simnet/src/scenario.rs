@@ -135,6 +135,8 @@ struct Consultation {
     cases: u32,
     #[serde(default)]
     hosted: bool,
+    #[serde(default)]
+    referrals: u32,
     stale_for: Span,
 }
 
@@ -456,8 +458,15 @@ impl File {
     fn ladder(&self, it: &Consultation) -> Result<Ladder, ScenarioError> {
         let townships = it.townships.iter().map(|named| self.host(named)).collect::<Result<_, _>>()?;
         let (county, province) = (self.host(&it.county)?, self.host(&it.province)?);
-        let ladder =
-            Ladder { townships, county, province, cases: it.cases, is_hosted: it.hosted, stale_ms: it.stale_for.0 };
+        let ladder = Ladder {
+            townships,
+            county,
+            province,
+            cases: it.cases,
+            is_hosted: it.hosted,
+            referrals: it.referrals,
+            stale_ms: it.stale_for.0,
+        };
         let shared = usize::from(ladder.is_shared(county));
         let is_distinct = BTreeSet::from_iter(ladder.hosts()).len() + shared == ladder.hosts().count();
         if is_distinct { Ok(ladder) } else { Err(ScenarioError::TwoRoles) }

@@ -18,7 +18,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const SEED: u64 = 1;
 const REGRESSION_SEEDS_MAX: u64 = 12;
 /// The library must have these at least, by what they are about.
-const NAMES: [&str; 36] = [
+const NAMES: [&str; 37] = [
     "address-translation",
     "bridge-partition",
     "changed-core",
@@ -42,6 +42,7 @@ const NAMES: [&str; 36] = [
     "old-consent",
     "one-way-line",
     "reading-pool",
+    "referrals",
     "removed-stranger",
     "restored-consultations",
     "revocation-race",

@@ -16,7 +16,7 @@ operations! {
 }
 
 states! {
-    MessageTopic { Consultation, Attachment, PeerReview, Recall, Reconciliation, QualityReport }
+    MessageTopic { Consultation, Attachment, PeerReview, Recall, Reconciliation, QualityReport, Referral }
     DeliveryFailure from tessera_site::features::messages::Failure { Unreachable, Rejected, OldRelease }
 }
 

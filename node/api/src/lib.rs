@@ -40,6 +40,7 @@ pub mod quality;
 pub mod reading_quality;
 pub mod reception;
 pub mod recognition;
+pub mod referrals;
 pub mod restrictions;
 pub mod results;
 pub mod retention;

@@ -74,6 +74,7 @@ fn kind_of(error: &SiteError) -> Kind {
             | ConsultationError::NotAllowed(..)
             | ConsultationError::AlreadyOpen(..)
             | ConsultationError::Taken
+            | ConsultationError::ReferralChanged
             | ConsultationError::Unconfirmed
             | ConsultationError::WorklistFull
             | ConsultationError::AttachmentPending
@@ -95,7 +96,7 @@ fn kind_of(error: &SiteError) -> Kind {
         E::Assessment(AssessmentError::StudyNotFound)
         | E::BreakGlass(BreakGlassError::NotFound)
         | E::Consent(ConsentError::NotFound(..))
-        | E::Consultation(ConsultationError::NotFound)
+        | E::Consultation(ConsultationError::NotFound | ConsultationError::ReferralNotFound)
         | E::Contract(ContractError::NotFound(..))
         | E::Disclosure(DisclosureError::StudyNotFound(..))
         | E::Document(DocumentError::ProposalNotFound(..) | DocumentError::VersionNotFound(..))

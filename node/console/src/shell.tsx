@@ -43,6 +43,8 @@ import { Quality } from './pages/quality/page';
 import { Reception } from './pages/reception/page';
 import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
+import { ReferralCount, Referrals } from './pages/referrals/list';
+import { ReferralPage } from './pages/referrals/page';
 import { BulkExports, PendingExportCount } from './pages/security/bulk_exports';
 import { Controls } from './pages/security/controls';
 import { Sensitivity } from './pages/sensitivity/page';
@@ -68,6 +70,8 @@ interface Page {
 const ACCOUNT: Page = { id: 'account', permission: 'own-account', View: Account };
 /** Reached by `recognition/ID`. A user who may not decide is told so there. */
 const PROMPT: Page = { id: 'recognition', permission: 'decisions', View: PromptPage, showsPatients: true };
+/** Reached by `referral/ID`. */
+const REFERRAL: Page = { id: 'referral', permission: 'readings', View: ReferralPage, showsPatients: true };
 /** Reached by `consultation/ID`. */
 const CASE: Page = { id: 'consultation', permission: 'consultations', View: CasePage, showsPatients: true };
 const PAGES: Page[] = [
@@ -75,6 +79,7 @@ const PAGES: Page[] = [
   { id: 'worklist', permission: 'readings', View: Worklist, Count: WorklistCount, showsPatients: true, needsHospital: true },
   { id: 'consultations', permission: 'consultations', View: Requested, Count: RequestedCount, showsPatients: true, needsHospital: true },
   { id: 'alerts', permission: 'decisions', View: Alerts, Count: AlertCount, showsPatients: true, needsHospital: true },
+  { id: 'referrals', permission: 'readings', View: Referrals, Count: ReferralCount, showsPatients: true, needsHospital: true },
   { id: 'consents', permission: 'consents', View: Consents, showsPatients: true },
   { id: 'reception', permission: 'consents', View: Reception, showsPatients: true, needsHospital: true },
   { id: 'encounters', permission: 'encounters', View: Encounters, showsPatients: true },
@@ -118,7 +123,7 @@ export function Shell() {
   useDraftGuard();
   const suitsNode = (page: Page) => !(is_observer && page.needsHospital);
   const pages = PAGES.filter(page => may(page.permission) && suitsNode(page));
-  const named = /^\w+\/\w+$/.test(route) ? [PROMPT, CASE].find(({ id }) => route.startsWith(`${id}/`)) : [...pages, ACCOUNT].find(({ id }) => id === route);
+  const named = /^\w+\/\w+$/.test(route) ? [PROMPT, CASE, REFERRAL].find(({ id }) => route.startsWith(`${id}/`)) : [...pages, ACCOUNT].find(({ id }) => id === route);
   const page = named ?? pages[0] ?? ACCOUNT;
   const link = ({ id, Count }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}{Count && <Boundary fallback=" ?"><Count /></Boundary>}</a> });
   // Loading the page again discards everything that it holds.

@@ -300,6 +300,7 @@ impl Plan {
             province,
             cases: 20,
             is_hosted: false,
+            referrals: 0,
             stale_ms: 3_600_000,
         });
         let (size, timing) = (Size { core: 1, members: 2 }, WIDE_AREA);

@@ -59,6 +59,7 @@ pub(super) enum MessageKind {
 #[derive(Default)]
 pub(super) struct Casebook {
     pub cases: CaseRecord,
+    pub referrals: super::referrals::ReferralRecord,
     pub restores: super::restores::Restores,
     pub transfers: BTreeMap<Host, Queued>,
     orders: BTreeMap<Host, Orders>,

@@ -192,6 +192,7 @@ impl Services {
         self.check_orders()?;
         self.check_reviews()?;
         self.check_consultations()?;
+        self.check_referrals()?;
         self.check_harvest()?;
         self.check_script()?;
         self.check_copies()

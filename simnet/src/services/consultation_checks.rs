@@ -210,6 +210,7 @@ impl Services {
     pub async fn rule_on_case(&self, request: &RetrievalRequest) -> Result<Ruling> {
         let (holder, base) = (&self.site.disclosure.holder, &self.site.base);
         let before = self.named_case(request)?.map_or(0, |case| case.entries().count());
+        let is_referred = self.is_referred(request)?;
         let mut ruling = holder.rule(request).await?;
         for user in EXPERTS.into_iter().filter(|_| self.world.plan.mutation == Some(Mutation::OpensToColleagues)) {
             if !matches!(ruling, Ruling::Allow(_)) {
@@ -224,7 +225,7 @@ impl Services {
         let case = self.named_case(request)?.filter(|case| case.state.request.study.uid == *uid);
         let readings = case.map(|case| Readings::of(case.entries())).unwrap_or_default();
         let mut own = readings.all.iter().filter(|it| it.offer.expert.is(&request.requester_site, user));
-        if !own.any(|it| it.closed.is_none_or(|position| position >= before)) {
+        if !is_referred && !own.any(|it| it.closed.is_none_or(|position| position >= before)) {
             let what = format!("opens study {uid} to {user} of {}, who is not assigned", request.requester_site);
             self.breach(Promise::AccessByAssignment, what);
         }
@@ -247,6 +248,7 @@ impl Services {
         }
         let cases = self.consultations().book.active();
         cases.iter().filter(|it| it.is_own() && it.state.is_open && !it.state.vacancies.contains_key(&0)).count()
+            + self.open_referrals()
     }
 
     /// At the end, the owner has each acknowledged case with all that its experts wrote, and the ledger has its steps.

@@ -43,6 +43,7 @@ mod peers;
 mod pool;
 mod readings;
 mod recorded;
+mod referrals;
 mod regulator;
 mod restores;
 mod review_checks;

@@ -20,6 +20,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, DomainGenesis, EvaluatedYear, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::Site;
+use tessera_site::features::consultation::referrals::wire::REFERRAL_FIGURES;
 use tessera_site::features::consultation::wire::{Body, CaseMessage, Event};
 use tessera_site::ports::{PeerError, PeerReply, Peers};
 use tessera_site::submission::CommandContext;
@@ -230,6 +231,10 @@ impl Peers for SimulatedPeers {
 
     fn ask_site(&self, node: NodeId, mut request: SiteRequest) -> PeerReply<'_, SiteReply> {
         Box::pin(async move {
+            // The regulator is no host of the network, so its figures of referrals are discarded.
+            if matches!(&request, SiteRequest::Deliver(it) if it.topic == REFERRAL_FIGURES) {
+                return Ok(SiteReply::Delivered);
+            }
             let (to, sent) = (self.host_of(&node), case_message(&mut request));
             let sent = sent.map(|(message, body)| {
                 self.witness.casebook().cases.observe(to, &body, false);

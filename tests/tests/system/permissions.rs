@@ -106,6 +106,8 @@ const API: [(&str, &str); 32] = [
         "GET /recognition/prompts/{id}, POST /recognition/prompts/{id}/views, POST /recognition/prompts/{id}/decision, \
          GET /recognition/alerts, GET /recognition/pending, POST /recognition/prompts/{id}/acknowledgement, \
          GET /recognition/prompts/{id}/standing, GET /patients/today, GET /recalls, POST /recalls/{id}/acknowledgement, \
+         POST /patient-referrals, POST /patient-referrals/form, POST /patient-referrals/search, \
+         GET /patient-referrals/pending, GET /patient-referrals/{id}, POST /patient-referrals/{id}/actions, \
          POST /consultations/{id}/report-checks",
     ),
     (
@@ -125,7 +127,7 @@ const API: [(&str, &str); 32] = [
     ),
     (
         "regulator administrator quality-reviewer",
-        "GET /reading-quality, GET /quality-reports, GET /statements/{month}, \
+        "GET /reading-quality, GET /quality-reports, GET /statements/{month}, GET /patient-referrals/statistics, \
          GET /recognition/statistics, GET /recognition/statistics/recognition.csv, \
          GET /recognition/statistics/quality.csv, GET /consultations/statistics, GET /consultations/settlement",
     ),

@@ -8,6 +8,8 @@ use super::{Base, DisclosureServices, IdentityServices, LookupServices, UserServ
 use crate::Result;
 use crate::features::assessment::{Assessor, Mappings, Published, QualityReview, Standards};
 use crate::features::committee::{Committee, QUALITY_REPORT};
+use crate::features::consultation::referrals::Referrals;
+use crate::features::consultation::referrals::wire::{REFERRAL, REFERRAL_FIGURES};
 use crate::features::consultation::{Backlog, CaseWriter, Consultations};
 use crate::features::indicators::LocalCounts;
 use crate::features::laboratory::Laboratory;
@@ -135,6 +137,7 @@ pub struct ExchangeServices {
     pub peer_review: Arc<PeerReview>,
     pub consultations: Arc<Consultations>,
     pub committee: Arc<Committee>,
+    pub referrals: Arc<Referrals>,
     pub recalls: Arc<Recalls>,
     pub recall_notices: Arc<RecallNotices>,
 }
@@ -196,6 +199,7 @@ impl ExchangeServices {
         let (store, clock) = (base.store.clone(), base.clock.clone());
         let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
         let reconciliation = Reconciliation::new(base, &consultations, &peer_review, &recalls);
+        let referrals = Referrals::new(&consultations);
         let committee = Committee::new(&consultations, &base.assignments);
         let inbox = Inbox {
             reconciliation: reconciliation.clone(),
@@ -204,6 +208,8 @@ impl ExchangeServices {
                 (Topic::PEER_REVIEW, peer_review.clone()),
                 (Topic::CONSULTATION, consultations.clone()),
                 (Topic::ATTACHMENT, consultations.clone()),
+                (REFERRAL, referrals.clone()),
+                (REFERRAL_FIGURES, referrals.clone()),
                 (Topic::RECALL, recall_notices.clone()),
                 (Topic::RESTORED, reconciliation.clone()),
                 (Topic::RETURNED, reconciliation),
@@ -213,7 +219,7 @@ impl ExchangeServices {
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, peer_review, consultations, committee, recalls, recall_notices })
+        Ok(Self { messages, inbox, peer_review, consultations, committee, referrals, recalls, recall_notices })
     }
 }
 

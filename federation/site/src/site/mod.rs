@@ -29,6 +29,7 @@ use crate::features::activity::Activity;
 use crate::features::assessment::Assessor;
 use crate::features::committee::Committee;
 use crate::features::consultation::Consultations;
+use crate::features::consultation::referrals::Referrals;
 use crate::features::contracts::Contracts;
 use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
@@ -235,6 +236,7 @@ impl Site {
             supervisor.spawn("retention", &self.retention, Retention::run);
             supervisor.spawn("dispute hold", &self.retention, Retention::run_disputes);
             supervisor.spawn("quality report", &self.exchange.committee, Committee::run);
+            supervisor.spawn("referral", &self.exchange.referrals, Referrals::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             if !self.base.results.destinations().is_empty() {

@@ -58,6 +58,12 @@ pub enum Prefix {
     CopyViewers = 32,
     /// Identifier: the patient's working copies that no ledger record names.
     UnregisteredCopies = 33,
+    /// Referral ID: the referral.
+    Referrals = 34,
+    /// ID of an open or recent referral: itself.
+    RecentReferrals = 35,
+    /// At a regulator, a site: the totals of its referrals.
+    ReferralFigures = 36,
     /// Study UID: why the ledger rejected its registration.
     RejectedRegistrations = 40,
     /// Two identifiers: a link to resubmit after a tag conflict.
@@ -480,6 +486,9 @@ impl Prefix {
             | Self::OutcomeTotals
             | Self::Disputes
             | Self::CommitteeSeats
+            | Self::Referrals
+            | Self::RecentReferrals
+            | Self::ReferralFigures
             | Self::QualityReports
             | Self::Notices
             | Self::SmsNotices

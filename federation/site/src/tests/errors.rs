@@ -106,6 +106,8 @@ const CODES: &[&str] = &[
     "consultation.not_found",
     "consultation.not_viewed",
     "consultation.prior_in_doubt",
+    "consultation.referral_changed",
+    "consultation.referral_not_found",
     "consultation.taken",
     "consultation.unconfirmed",
     "consultation.worklist_full",

@@ -43,6 +43,8 @@ export const CONSULTATION_ERRORS = {
   ],
   'consultation.not_found': ['There is no such consultation, or you take no part in it.', '该会诊不存在，或您未参与该会诊。'],
   'consultation.not_viewed': ["Open the study's present images before you submit the report.", '请先调阅该检查的最新图像，再提交报告。'],
+  'consultation.referral_changed': ['The referral has changed, and no longer allows this.', '该转诊的状态已变化，不能再执行此操作。'],
+  'consultation.referral_not_found': ['This hospital has no such referral.', '本院没有该转诊记录。'],
   'consultation.prior_in_doubt': [
     "The patient's identity in this study or in a prior is under review. Leave the priors out, or wait for the review.",
     '本次检查或所选既往检查的患者身份待核实。请去掉既往检查，或待身份核对完成后再添加。',

@@ -136,6 +136,7 @@ export const STORAGE_TERMS = {
     'peer-review': ['Peer review', '同行评审'],
     'quality-report': ['Quarterly report', '季度质控报告'],
     recall: ['Recall', '召回通知'],
+    referral: ['Referral', '转诊'],
     reconciliation: ['Reconciliation after a restore', '恢复后核对'],
   },
   undeliveredCause: {

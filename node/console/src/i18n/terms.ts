@@ -9,6 +9,7 @@ import { STAFF_TERMS } from './staff';
 import { CROSSWALK_TERMS } from './crosswalk';
 import { LAB_TERMS } from './laboratory';
 import { RECEPTION_TERMS } from './reception';
+import { REFERRAL_TERMS } from './referrals';
 import { FILM_TERMS } from './films';
 import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
 import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
@@ -33,6 +34,7 @@ export const TERMS = {
   ...SECURITY_TERMS,
   ...LAB_TERMS,
   ...RECEPTION_TERMS,
+  ...REFERRAL_TERMS,
   ...FILM_TERMS,
   ...HARVEST_TERMS,
   ...TRANSFER_TERMS,

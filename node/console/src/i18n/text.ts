@@ -21,6 +21,7 @@ import { RETENTION_TEXT } from './retention';
 import { SECURITY_TEXT } from './security';
 import { QUALITY_TEXT } from './quality_text';
 import { RECEPTION_TEXT } from './reception';
+import { REFERRAL_TEXT } from './referrals';
 import { RECOGNITION_TEXT } from './recognition_text';
 import { SETUP_TEXT } from './setup';
 import { STORAGE_TEXT } from './storage';
@@ -32,6 +33,7 @@ export const TEXT = {
   ...SETUP_TEXT,
   ...UPLOAD_TEXT,
   ...RECEPTION_TEXT,
+  ...REFERRAL_TEXT,
   ...VIEWING_TEXT,
   ...FORM_TEXT,
   ...STAFF_TEXT,

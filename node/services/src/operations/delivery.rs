@@ -7,6 +7,7 @@ use tessera_api::delivery::{AwaitedSite, Deliveries, DeliveryApi, MessageTopic, 
 use tessera_base::time::rfc3339;
 use tessera_federation::MessageId;
 use tessera_federation::wire::v2::Topic;
+use tessera_site::features::consultation::referrals::wire::{REFERRAL, REFERRAL_FIGURES};
 use tessera_site::features::messages::{Failure, Undelivered};
 
 use super::{Operations, joined};
@@ -30,6 +31,7 @@ impl DeliveryApi for Operations {
                 Topic::ATTACHMENT => MessageTopic::Attachment,
                 Topic::PEER_REVIEW => MessageTopic::PeerReview,
                 Topic::RECALL => MessageTopic::Recall,
+                REFERRAL | REFERRAL_FIGURES => MessageTopic::Referral,
                 tessera_site::features::committee::QUALITY_REPORT => MessageTopic::QualityReport,
                 _ => MessageTopic::Reconciliation,
             },

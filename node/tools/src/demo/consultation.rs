@@ -68,6 +68,7 @@ pub async fn tell(federation: &mut Federation, root: &Path, steps: &mut Steps) -
     receive(federation, &id).await?;
     await_closed(&resident, &id).await?;
     show_figures(federation).await?;
+    super::referral::tell(federation, steps, &id, &senior).await?;
     Ok(experts)
 }
 

@@ -123,3 +123,13 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
     township.run(&["status"]).says("1 studies are not sent for hosted reading");
     walk("doubt");
 }
+
+#[test]
+fn the_console_takes_a_referral_to_the_county_and_its_result_back() {
+    let federation = Federation::found(&SEATS, &[]);
+    prepare(&federation);
+    let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), PathBuf::from);
+    let mut node = Command::new("node");
+    node.arg(tests_folder().join("js/console_referral.mjs")).args([write_setup(&federation), shots]);
+    run(node).success();
+}

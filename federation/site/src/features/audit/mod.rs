@@ -93,7 +93,10 @@ impl Audit {
             (Listed, Concerning::Each(shown)) => return self.record_listed(caller, &detail, shown).await,
             (_, about) => about,
         };
-        let is_polled = matches!(action, BreakGlassQueue | QualityList | AlertList | ConsultationList | TransferList);
+        let is_polled = matches!(
+            action,
+            BreakGlassQueue | QualityList | AlertList | ConsultationList | TransferList | Action::ConsultationRead
+        );
         for subject in self.subjects(caller, action, &about)? {
             let print =
                 (is_polled || subject.study.is_some()).then(|| Fingerprint::of(caller, action, &subject, &detail));

@@ -246,7 +246,7 @@ impl CaseBook {
                 && request.purpose == Purpose::Consultation
                 && case.state.assignment_of(&site, user).is_some_and(|it| it.has_access)
         };
-        let Some(case) = self.get(id)?.filter(is_assigned) else { return Ok(None) };
+        let Some(case) = self.get(id)?.filter(is_assigned) else { return self.referral_backing(validity, id, request) };
         let (lost, own) =
             (authenticity::lost_steps(&self.store, &validity.ledger, &case)?, case.state.assignment_of(&site, user));
         if own.is_some_and(|own| lost.iter().any(|step| authenticity::ends(step, own))) {

@@ -18,7 +18,7 @@ pub struct CaseFilter {
 }
 
 /// Without case, blanks and the separators of a DICOM name.
-fn folded(text: &str) -> String {
+pub(super) fn folded(text: &str) -> String {
     text.chars().filter(|c| *c != '^' && !c.is_whitespace()).flat_map(char::to_lowercase).collect()
 }
 

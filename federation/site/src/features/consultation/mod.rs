@@ -37,6 +37,7 @@ mod party_view;
 mod pool;
 mod prefetch;
 mod recovery;
+pub mod referrals;
 mod remarks;
 mod renewal;
 mod reports;
@@ -144,6 +145,10 @@ pub enum ConsultationError {
     NoContract(SiteId),
     #[error("the patient's identity in the study or in a prior is under review; resolve that, or leave the priors out")]
     PriorInDoubt,
+    #[error("this hospital has no such referral")]
+    ReferralNotFound,
+    #[error("the referral has changed, and no longer allows this")]
+    ReferralChanged,
 }
 
 fn invalid(field: &'static str, why: impl Into<String>) -> SiteError {

@@ -58,8 +58,11 @@ impl Consultations {
         Ok(study.source != Source::Withdrawn && (is_own || self.open_copy(caller, study)?.is_some()))
     }
 
-    /// One of the studies of a case that the caller may see.
+    /// One of the studies of a case or a referral that the caller may see.
     pub fn study(&self, caller: &Caller, id: &str, uid: &str) -> Result<Study> {
+        if let Some((_, study)) = self.referred_study(caller, id, uid)? {
+            return Ok(study);
+        }
         listed(&self.find(caller, id)?.shown_to(caller), uid)
     }
 
@@ -79,6 +82,10 @@ impl Consultations {
         progress: OnProgress,
         lock: &StudyGuard,
     ) -> Result<()> {
+        if let Some((id, study)) = self.referred_study(caller, id, lock.uid())? {
+            let (Some(reference), false) = (study.reference(), self.is_here(caller, &study)?) else { return Ok(()) };
+            return self.retrieval.fetch_for_case(caller, id, reference, priority, progress, lock).await.map(drop);
+        }
         // The case may have changed while another fetch held the lock.
         let case = self.find(caller, id)?;
         let study = listed(&case, lock.uid())?;

@@ -37,7 +37,7 @@ use tessera_policy::ConsentId;
 
 pub use authoriser::{AccessRequest, Authoriser, Claim, HeldStudy, Review, Verdict};
 pub use case_access::CaseClaim;
-pub(crate) use case_access::CaseEvidence;
+pub(crate) use case_access::{CaseEvidence, CaseRefusal};
 #[cfg(test)]
 pub(crate) use copies::Allowed;
 pub use copies::{IncompleteCopy, WorkingCopies};

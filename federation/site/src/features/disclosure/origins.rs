@@ -268,7 +268,10 @@ impl CopyOrigins {
             }
             Limit::Case(id) => self.cases.get(id)?.is_some_and(|case| self.cases.is_active(&case)),
             Limit::Assignment(id) => self.assignments.is_open(id)?,
-            Limit::Consultation(id) => self.consultations.opens(id, (&caller.site, &caller.user), copy),
+            Limit::Consultation(id) => {
+                self.consultations.opens(id, (&caller.site, &caller.user), copy)
+                    || self.consultations.referral_opens(id, &caller.site, copy, self.assignments.clock.now())?
+            }
         })
     }
 }

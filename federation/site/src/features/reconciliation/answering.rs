@@ -17,6 +17,7 @@ const WAITING_MAX: usize = 64;
 
 enum Item {
     Case(ConsultationId),
+    Referral(ConsultationId),
     Review(AssignmentId),
     Disclosure(DisclosureId),
 }
@@ -54,6 +55,8 @@ impl Reconciliation {
         let reviews = self.reviews.assignments.all()?.into_iter().filter(|it| it.parties() == (&parties.0, &parties.1));
         let mut items = Vec::from_iter(cases.chain(reviews.map(|it| (it.terms.assigned, Item::Review(it.terms.id)))));
         items.extend(self.recalls.shared(parties)?.into_iter().map(|(at, id)| (at, Item::Disclosure(id))));
+        items
+            .extend(self.consultations.shared_referrals(parties)?.into_iter().map(|(at, id)| (at, Item::Referral(id))));
         items.sort_by_key(|(at, _)| *at);
         Ok(items.into_iter().map(|(_, item)| item).collect())
     }
@@ -70,6 +73,11 @@ impl Reconciliation {
                         entries: part.to_vec(),
                         is_last: from + part.len() == log.len(),
                     }));
+                }
+            }
+            Item::Referral(id) => {
+                if let Some(referral) = self.consultations.book.referral(id)? {
+                    self.consultations.send_referral(&mut batch, &referral)?;
                 }
             }
             Item::Review(id) => bodies.extend(self.reviews.assignments.get(id)?.map(|it| Body::Review(it.into()))),

@@ -189,6 +189,10 @@ impl Driver {
                     && let Ok(case) = self.queue.consultations.find(&record.caller(), case)
                 {
                     self.queue.audit.record_refusal(&record.caller(), &case.subject(), &error.to_string());
+                } else if error.code() == "disclosure.refused"
+                    && let Ok(Some(referral)) = self.queue.consultations.referral_for(&record.caller(), case)
+                {
+                    self.queue.audit.record_refusal(&record.caller(), &referral.subject(), &error.to_string());
                 }
             } else {
                 self.queue.audit_failure(&record.caller(), record.fetch_request(), error.code()).await;

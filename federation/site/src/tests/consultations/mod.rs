@@ -11,6 +11,7 @@ mod pool;
 mod quality;
 mod reading_room;
 mod reception;
+mod referrals;
 mod reports;
 mod restores;
 mod results;

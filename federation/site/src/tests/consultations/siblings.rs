@@ -74,7 +74,7 @@ fn an_opt_out_ends_a_siblings_reading() {
 }
 
 /// Something happens to the township's patient, to these studies, or to the node.
-fn happen(world: &mut World, event: &str, studies: &[&str]) {
+pub(super) fn happen(world: &mut World, event: &str, studies: &[&str]) {
     let operator = Caller { site: site_id("township"), ..world[A].caller() };
     match event {
         "merge" => {

@@ -19,6 +19,8 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | Notices | SmsNotices | DraftChanges | ReadingMarks | SiblingNews | EvidenceReaders | HeldReadings
         | Signings | AcceptedSignatures => &[Case],
         Assignments => &[Review],
+        // Compared with present facts at each use; `consultations::referrals` tests their own table.
+        Referrals | RecentReferrals | ReferralFigures => &[],
         QueuedResults | ResultAddressees | ResultMoves => &[FiledReport, Offer],
         Filings | ReportFeed => &[FiledReport],
         // Evidence, which no correction changes.

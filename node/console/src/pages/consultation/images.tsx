@@ -110,7 +110,7 @@ export function CorrectWithImages({ of }: { of: Case }) {
   );
 }
 
-function Fetching({ id, study: { study_uid: study, holder_name }, onViewable }: { id: string; study: Study; onViewable: () => void }) {
+export function Fetching({ id, study: { study_uid: study, holder_name }, onViewable }: { id: string; study: Study; onViewable: () => void }) {
   const { t } = useText();
   const client = useQueryClient();
   const { mutate, error, isError, isSuccess } = useMutation({

@@ -9,6 +9,7 @@ import { formatDate } from '../../format';
 import { useText } from '../../i18n';
 import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
+import { ReferFromCase } from '../referrals/request';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
@@ -67,6 +68,7 @@ function CaseView({ of }: { of: Case }) {
           <CorrectWithImages of={of} />
           <Writing of={of} onSigned={next?.open} />
           <Reports of={of} />
+          <ReferFromCase of={of} />
         </div>
         <div className="stack">
           <Material of={of} show={show} />

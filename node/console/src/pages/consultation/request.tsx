@@ -138,7 +138,7 @@ function ExpertFields() {
   );
 }
 
-function AgreementField() {
+export function AgreementField() {
   const { t, options } = useText();
   return (
     <Field name="agreement" label="agreement" extra={t('agreementHelp')} required>

@@ -9,6 +9,7 @@ import { QualityFigures } from './quality';
 import { Quarterly } from './quarterly';
 import { ReadingFigures } from './reading';
 import { RecognitionFigures } from './recognition';
+import { ReferralFigures } from './referrals';
 
 export function Indicators() {
   const { t } = useText();
@@ -28,6 +29,7 @@ export function Indicators() {
               { key: 'recognition', label: t('recognition'), children: <RecognitionFigures {...statistics} /> },
               { key: 'quality', label: t('quality'), children: <QualityFigures {...statistics} /> },
               { key: 'consultation', label: t('consultation'), children: <ConsultationFigures /> },
+              { key: 'referrals', label: t('referrals'), children: <ReferralFigures /> },
               ...(statistics.scope === 'federation' ? [] : [{ key: 'reading', label: t('readingQuality'), children: <ReadingFigures /> }]),
               { key: 'quarterly', label: t('quarterlyReport'), children: <Quarterly /> },
             ]}

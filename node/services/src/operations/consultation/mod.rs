@@ -9,6 +9,7 @@ mod marks;
 mod notices;
 mod pool;
 mod quality;
+mod referrals;
 mod safety;
 mod shown;
 mod signatures;

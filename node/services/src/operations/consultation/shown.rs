@@ -10,7 +10,7 @@ use tessera_archive::reports::consultation_report_uids;
 use tessera_base::time::rfc3339;
 use tessera_clinical::consultation::routing::Obstacle;
 use tessera_consensus::UnixMillis;
-use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, StudyChange};
+use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, Study, StudyChange};
 use tessera_site::features::consultation::{Case, CaseState, IssuedReport, PART_SEPARATOR, Remark};
 use tessera_site::{Caller, catalogue};
 
@@ -115,7 +115,7 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
 }
 
 impl Operations {
-    fn participant(&self, it: &Person) -> Participant {
+    pub(super) fn participant(&self, it: &Person) -> Participant {
         let (site, site_name) = (it.site.to_string(), self.site_name(&it.site));
         Participant { site, site_name, user: it.user.clone(), name: it.name.clone(), title: it.title.map(Into::into) }
     }
@@ -230,21 +230,22 @@ impl Operations {
     }
 
     fn case_studies(&self, caller: &Caller, state: &CaseState) -> Result<Vec<ConsultedStudy>> {
-        let shown = state.studies.iter().enumerate().map(|(at, it)| {
-            Ok(ConsultedStudy {
-                study_uid: it.uid.to_string(),
-                holder: it.holder.to_string(),
-                holder_name: self.site_name(&it.holder),
-                prior: at > 0,
-                study_date: it.date.clone(),
-                description: it.description.clone(),
-                modality: it.modalities.join("+"),
-                objects: it.objects,
-                withdrawn: it.source == Source::Withdrawn,
-                here: self.answer(self.consultations().is_here(caller, it))?,
-            })
-        });
-        shown.collect()
+        state.studies.iter().enumerate().map(|(at, it)| self.consulted_study(caller, it, at > 0)).collect()
+    }
+
+    pub(super) fn consulted_study(&self, caller: &Caller, it: &Study, prior: bool) -> Result<ConsultedStudy> {
+        Ok(ConsultedStudy {
+            study_uid: it.uid.to_string(),
+            holder: it.holder.to_string(),
+            holder_name: self.site_name(&it.holder),
+            prior,
+            study_date: it.date.clone(),
+            description: it.description.clone(),
+            modality: it.modalities.join("+"),
+            objects: it.objects,
+            withdrawn: it.source == Source::Withdrawn,
+            here: self.answer(self.consultations().is_here(caller, it))?,
+        })
     }
 
     pub(super) fn consultation_shown(&self, caller: &Caller, case: &Case) -> Result<Consultation> {

@@ -1,0 +1,139 @@
+//! Stores referrals, sends them, and merges those that arrive.
+
+use std::sync::atomic::Ordering;
+
+use serde::Serialize;
+use tessera_consensus::UnixMillis;
+use tessera_consensus::wire::encode;
+use tessera_federation::ConsultationId;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Message;
+use tessera_storage::engine::{Batch, Ticket};
+
+use super::wire::{Letter, Listing, REFERRAL, REFERRAL_FIGURES, Referral, Tagged};
+use super::{Referrals, Side};
+use crate::features::consultation::Consultations;
+use crate::features::messages::{MessageHandler, Parties};
+use crate::store::Prefix;
+use crate::{Result, lock};
+
+/// It leaves room in a message for this site's next entry.
+const MERGED_BYTES_MAX: usize = 200 * 1024;
+
+impl Consultations {
+    /// The referrals between two sites, each with the time of its last entry. It blocks.
+    pub(crate) fn shared_referrals(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
+        let mut shared = Vec::new();
+        self.book.for_each_referral(|it| {
+            shared.extend(it.side_of(own).and(it.side_of(other)).map(|_| (it.changed(), it.id())));
+        })?;
+        Ok(shared)
+    }
+
+    /// Adds a message for the party at another node, if there is one.
+    pub(crate) fn send_referral(&self, batch: &mut Batch, referral: &Referral) -> Result<()> {
+        let Some(to) = Side::BOTH.into_iter().find(|it| !self.config.is_own(referral.site(*it))) else { return Ok(()) };
+        let lane = (referral.site(to.other()).clone(), referral.site(to).clone(), REFERRAL);
+        self.messages.put(batch, lane, *referral.id().as_bytes(), referral)
+    }
+}
+
+impl Referrals {
+    /// The label keeps one kind of value from passing for another.
+    fn tag(&self, label: &str, letter: &Letter, value: &impl Serialize) -> u64 {
+        self.cases.store.vault().name_hash(&encode(&("referral", label, letter, value)))
+    }
+
+    pub(super) fn tagged<T: Serialize>(&self, label: &str, letter: &Letter, value: T) -> Tagged<T> {
+        Tagged { tag: self.tag(label, letter, &value), value }
+    }
+
+    fn is_authentic<T: Serialize>(&self, label: &str, letter: &Letter, it: &Tagged<T>) -> bool {
+        self.tag(label, letter, &it.value) == it.tag
+    }
+
+    pub(super) fn set_listing(&self, referral: &mut Referral, side: Side, listing: Listing) {
+        let changed = self.cases.clock.now().max(referral.listing(side).changed.plus_ms(1));
+        let warnings = listing.warnings.max(referral.listing(side).warnings);
+        referral.parts[side as usize].listing =
+            self.tagged("listing", referral.letter(), Listing { changed, warnings, ..listing });
+    }
+
+    /// Stores and sends a change that was made here. Hold the lock.
+    pub(super) fn commit(&self, referral: &Referral) -> Result<Ticket> {
+        let mut batch = Batch::new();
+        self.cases.send_referral(&mut batch, referral)?;
+        self.save(batch, referral)
+    }
+
+    fn save(&self, mut batch: Batch, referral: &Referral) -> Result<Ticket> {
+        let (cases, id, now) = (&self.cases, referral.id(), self.cases.clock.now());
+        let ends_access = cases.book.referral(&id)?.is_some_and(|before| {
+            let mut sites = Side::BOTH.into_iter().map(|side| referral.site(side));
+            sites.any(|site| !referral.shared_with(site, now).starts_with(before.shared_with(site, now)))
+        });
+        cases.store.put(&mut batch, Prefix::Referrals, id.as_bytes(), referral);
+        cases.store.put(&mut batch, Prefix::RecentReferrals, id.as_bytes(), &id);
+        let ticket = cases.messages.submit(batch)?;
+        if ends_access {
+            cases.writer.changes.local_change();
+        }
+        self.revision.fetch_add(1, Ordering::SeqCst);
+        self.changed.notify(usize::MAX);
+        Ok(ticket)
+    }
+
+    /// What an arriving referral is merged into; `None` if it is rejected.
+    fn base_for(&self, sent: &Referral, own: Side) -> Result<Option<Referral>> {
+        if let Some(known) = self.cases.book.referral(&sent.id())? {
+            return Ok((known.letter == sent.letter).then_some(known));
+        }
+        let letter = sent.letter();
+        let is_admitted = match own {
+            Side::Sender => self.is_authentic("letter", letter, &sent.letter),
+            Side::Receiver => {
+                self.cases.partners(&letter.to)?.contains(&letter.by.site)
+                    || sent.parts[own as usize].entries.iter().any(|it| self.is_authentic("entry", letter, it))
+            }
+        };
+        let is_new = is_admitted && self.cases.book.get(&letter.id)?.is_none();
+        Ok(is_new.then(|| Referral { letter: sent.letter.clone(), parts: Default::default() }))
+    }
+
+    /// Takes the other site's part, and whatever this node wrote itself and has lost.
+    fn merge(&self, known: &mut Referral, sent: &Referral, own: Side) {
+        for side in Side::BOTH {
+            let (part, new) = (&mut known.parts[side as usize], &sent.parts[side as usize]);
+            for entry in &new.entries {
+                if !part.entries.contains(entry) && (side != own || self.is_authentic("entry", sent.letter(), entry)) {
+                    part.entries.push(entry.clone());
+                }
+            }
+            part.entries.sort_by_key(|it| (it.value.at, it.tag));
+            if new.listing.value.changed > part.listing.value.changed
+                && (side != own || self.is_authentic("listing", sent.letter(), &new.listing))
+            {
+                part.listing = new.listing.clone();
+            }
+        }
+    }
+}
+
+impl MessageHandler for Referrals {
+    fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
+        if message.topic == REFERRAL_FIGURES {
+            return self.take_figures(message, batch);
+        }
+        let Ok(sent) = Referral::from_bytes(&message.body) else { return Ok(false) };
+        let Some(own) = sent.side_of(&message.to).filter(|it| *sent.site(it.other()) == message.from) else {
+            return Ok(false);
+        };
+        let _updating = lock(&self.updating);
+        let Some(mut referral) = self.base_for(&sent, own)? else { return Ok(false) };
+        self.merge(&mut referral, &sent, own);
+        if encode(&referral).len() > MERGED_BYTES_MAX {
+            return Ok(false);
+        }
+        self.save(batch, &referral).map(|_| true)
+    }
+}

@@ -1,0 +1,83 @@
+//! Counts referrals. Each sender reports its totals to the regulators, after a change and once a day.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+
+use tessera_consensus::kernel;
+use tessera_consensus::wire::v1::Role;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Message;
+use tessera_storage::engine::Batch;
+
+use super::wire::{Counts, Flow, REFERRAL_FIGURES, SiteFigures};
+use super::{Referrals, State};
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result, lock};
+
+/// A site's newest rows, which fit a message.
+const REPORTED_MAX: usize = 1_500;
+
+impl Referrals {
+    fn count(&self) -> Result<BTreeMap<Flow, Counts>> {
+        let mut figures = BTreeMap::<Flow, Counts>::new();
+        self.cases.book.for_each_referral(|referral| {
+            let it = referral.letter();
+            let flow = Flow { month: it.month, from: it.by.site.clone(), to: it.to.clone(), kind: it.kind };
+            let counts = figures.entry(flow).or_default();
+            match referral.state() {
+                State::Waiting => counts.waiting += 1,
+                State::Accepted => counts.accepted += 1,
+                State::Declined => counts.declined += 1,
+                State::Cancelled => counts.cancelled += 1,
+                State::Completed => counts.completed += 1,
+            }
+        })?;
+        Ok(figures)
+    }
+
+    /// What the caller's site has sent and received, or at a regulator what all sites have reported. It blocks.
+    pub fn figures(&self, caller: &Caller) -> Result<BTreeMap<Flow, Counts>> {
+        let mut figures = self.count()?;
+        figures.retain(|it, _| caller.may_see(it.from.as_str()) || caller.may_see(it.to.as_str()));
+        for SiteFigures(rows) in self.cases.store.all::<SiteFigures>(Prefix::ReferralFigures, usize::MAX)? {
+            figures.extend(rows);
+        }
+        Ok(figures)
+    }
+
+    /// A regulator that has not taken the last figures gets the new ones in a later round.
+    pub(super) fn report_figures(&self) -> Result<()> {
+        let cases = &self.cases;
+        let stamp = Some((self.revision.load(Ordering::SeqCst), cases.clock.now().0 / DAY_MS));
+        if *lock(&self.reported) == stamp {
+            return Ok(());
+        }
+        let queued = cases.messages.queued()?.into_iter().filter(|it| it.topic() == REFERRAL_FIGURES);
+        let busy = BTreeSet::from_iter(queued.map(|it| it.recipient().clone()));
+        let mut nodes = kernel::nodes(cases.ledger.state())?;
+        nodes.retain(|it| it.is_active() && it.role == Role::Observer);
+        let regulators = BTreeSet::from_iter(nodes.into_iter().flat_map(|it| it.into_sites()).map(|it| it.id));
+        if !regulators.is_subset(&busy) {
+            let (figures, mut batch) = (self.count()?, Batch::new());
+            for site in cases.config.site_ids() {
+                let own = figures.iter().rev().filter(|it| it.0.from == site).take(REPORTED_MAX);
+                let report = SiteFigures(own.map(|(flow, counts)| (flow.clone(), *counts)).collect());
+                for to in regulators.difference(&busy).filter(|_| !report.0.is_empty()) {
+                    cases.messages.put(&mut batch, (site.clone(), to.clone(), REFERRAL_FIGURES), [0; 16], &report)?;
+                }
+            }
+            cases.messages.submit(batch)?;
+        }
+        *lock(&self.reported) = stamp.filter(|_| regulators.is_disjoint(&busy));
+        Ok(())
+    }
+
+    pub(super) fn take_figures(&self, message: &Message, mut batch: Batch) -> Result<bool> {
+        let Ok(report) = SiteFigures::from_bytes(&message.body) else { return Ok(false) };
+        if !self.cases.ledger.is_observer() || report.0.iter().any(|it| it.0.from != message.from) {
+            return Ok(false);
+        }
+        self.cases.store.put(&mut batch, Prefix::ReferralFigures, message.from.as_str().as_bytes(), &report);
+        self.cases.store.submit(batch).map(|_| true)
+    }
+}

@@ -1,0 +1,146 @@
+//! Two-way referrals: a doctor sends a patient to another hospital, which gives an appointment and returns the result.
+//!
+//! A referral may have no study, so it has its own record: a letter, and one part that each site writes. Every change
+//! sends the whole record, and merging is idempotent, so the same message also repairs a restored site. Two sites of
+//! one node share the record. To holders and to the transfer queue it is a case that is assigned to the other
+//! hospital's doctors.
+
+mod access;
+mod exchange;
+mod figures;
+mod state;
+mod steps;
+mod watch;
+pub mod wire;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
+
+use tessera_consensus::UnixMillis;
+use tessera_federation::ConsultationId;
+use tessera_policy::Role;
+
+pub use state::{Side, State};
+pub use steps::{NewEnclosure, NewReferral, Step};
+
+use self::wire::Referral;
+use super::filter::folded;
+use super::{ConsultationError, Consultations};
+use crate::features::audit::Action;
+use crate::features::messages::Failure;
+use crate::store::Prefix;
+use crate::{Caller, Result};
+
+const LISTED_MAX: usize = 200;
+
+pub struct Referrals {
+    cases: Arc<Consultations>,
+    /// Held from reading a referral until its change is submitted.
+    updating: Mutex<()>,
+    changed: event_listener::Event,
+    revision: AtomicU64,
+    /// The revision and the day of the figures that the regulators were last sent.
+    reported: Mutex<Option<(u64, u64)>>,
+    /// The monotonic times of the recent prefetches.
+    prefetched: Mutex<BTreeMap<watch::Job, UnixMillis>>,
+}
+
+fn is_doctor(role: Role) -> bool {
+    matches!(role, Role::Physician | Role::Radiologist)
+}
+
+fn side_for(caller: &Caller, referral: &Referral) -> Option<Side> {
+    referral.side_of(&caller.site).filter(|_| is_doctor(caller.role))
+}
+
+fn names(referral: &Referral, typed: &str) -> bool {
+    let patient = &referral.letter().enclosure.patient;
+    patient.details.name().is_some_and(|it| folded(it.reveal()).contains(typed))
+        || patient.numbers.iter().chain([&patient.id]).any(|it| folded(it.reveal()).contains(typed))
+}
+
+impl Referrals {
+    pub(crate) fn new(cases: &Arc<Consultations>) -> Arc<Self> {
+        Arc::new(Self {
+            cases: cases.clone(),
+            updating: Mutex::default(),
+            changed: event_listener::Event::new(),
+            revision: AtomicU64::new(0),
+            reported: Mutex::default(),
+            prefetched: Mutex::default(),
+        })
+    }
+
+    /// A referral of the caller's site, and that site's side.
+    fn find(&self, caller: &Caller, id: &str) -> Result<(Referral, Side)> {
+        let referral = self.cases.referral_for(caller, id)?.ok_or(ConsultationError::ReferralNotFound)?;
+        let side = side_for(caller, &referral).ok_or(ConsultationError::ReferralNotFound)?;
+        Ok((referral, side))
+    }
+
+    pub async fn read(&self, caller: &Caller, id: &str) -> Result<Referral> {
+        let (referral, _) = self.find(caller, id)?;
+        crate::retry::retry_on_error(self.revalidate(&referral.id()).await, "referrals")?;
+        let detail = format!("referral {}", referral.id());
+        self.cases.audit.record_access(caller, Action::ConsultationRead, referral.subject(), detail).await?;
+        Ok(self.find(caller, id)?.0)
+    }
+
+    fn recent_ids(&self) -> Result<Vec<ConsultationId>> {
+        let mut ids: Vec<ConsultationId> = self.cases.store.all(Prefix::RecentReferrals, usize::MAX)?;
+        ids.sort();
+        Ok(ids)
+    }
+
+    /// The referrals of the caller's site that are open, unseen or recently changed. It may block.
+    pub fn recent(&self, caller: &Caller) -> Result<Vec<Referral>> {
+        let mut all = Vec::new();
+        for id in self.recent_ids()? {
+            all.extend(self.cases.book.referral(&id)?.filter(|it| side_for(caller, it).is_some()));
+        }
+        Ok(all)
+    }
+
+    /// How many referrals wait for the caller's site. It may block.
+    pub fn pending(&self, caller: &Caller) -> Result<usize> {
+        let is_pending = |it: &&Referral| side_for(caller, it).is_some_and(|side| it.needs_attention(side));
+        Ok(self.recent(caller)?.iter().filter(is_pending).count())
+    }
+
+    /// The recent referrals, or all of those whose patient matches a text; the most pressing first. Also whether there
+    /// are more.
+    pub async fn list(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<(Vec<Referral>, bool)> {
+        let (this, user, typed) = (self.clone(), caller.clone(), folded(patient));
+        let mut found = self.cases.runtime.offload(move || this.search(&user, &typed)).await?;
+        found.sort_by_cached_key(|it| {
+            let is_pending = side_for(caller, it).is_some_and(|side| it.needs_attention(side));
+            (!is_pending, !it.is_open(), it.is_open().then_some(it.letter().urgency), Reverse(it.changed()))
+        });
+        let has_more = found.len() > LISTED_MAX;
+        found.truncate(LISTED_MAX);
+        let patients = Vec::from_iter(found.iter().map(Referral::subject));
+        self.cases.audit.record_listed(caller, "referrals", patients).await?;
+        Ok((found, has_more))
+    }
+
+    fn search(&self, caller: &Caller, typed: &str) -> Result<Vec<Referral>> {
+        if typed.is_empty() {
+            return self.recent(caller);
+        }
+        let mut found = Vec::new();
+        self.cases.book.for_each_referral(|it| {
+            if found.len() <= LISTED_MAX && side_for(caller, &it).is_some() && names(&it, typed) {
+                found.push(it);
+            }
+        })?;
+        Ok(found)
+    }
+
+    /// The referrals whose latest change has not reached the other hospital, and why.
+    pub fn undelivered(&self) -> Result<BTreeMap<ConsultationId, Failure>> {
+        let failed = self.cases.messages.undelivered()?.into_iter().filter(|it| it.message.topic() == wire::REFERRAL);
+        Ok(failed.map(|it| (ConsultationId::from_bytes(it.message.about), it.failure)).collect())
+    }
+}

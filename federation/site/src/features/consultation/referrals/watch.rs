@@ -1,0 +1,195 @@
+//! Passes corrections on to the other hospital, and fetches its studies before a doctor needs them.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tessera_clinical::consultation::{Title, Urgency};
+use tessera_federation::ConsultationId;
+use tessera_policy::{Role, Uid};
+
+use super::state::OPEN_MS;
+use super::wire::{Enclosure, Event, Listing, Referral};
+use super::{Referrals, Side, State};
+use crate::catalogue::copies::CopyId;
+use crate::features::consultation::dispatch::assertion;
+use crate::features::consultation::wire::Person;
+use crate::features::consultation::{Consultations, MINUTE_MS};
+use crate::features::disclosure::CaseRefusal;
+use crate::features::prefetch::Prefetch;
+use crate::retry::{retry_on_error, run_checks};
+use crate::store::Prefix;
+use crate::{Caller, Result, lock};
+
+/// A study that the queue has given up is asked for again after this long.
+const PREFETCH_RETRY_MS: u64 = 10 * MINUTE_MS;
+/// The queue goes on by itself, so a long transfer holds up no other referral.
+const PREFETCH_WAIT: Duration = Duration::from_millis(100);
+
+/// One version of one study, for one user.
+pub(super) type Job = (ConsultationId, Option<CopyId>, String);
+
+impl Referral {
+    /// Who sent it, or who last gave an appointment.
+    fn doctor(&self, side: Side) -> Option<&Person> {
+        match side {
+            Side::Sender => Some(&self.letter().by),
+            Side::Receiver => self.newest(State::Accepted).map(|it| &it.by),
+        }
+    }
+}
+
+/// A side's listing by this node's records, before the access rules are asked. It may block.
+fn present_listing(cases: &Consultations, referral: &Referral, side: Side) -> Result<Listing> {
+    let (validity, site, before) = (&cases.holder.validity, referral.site(side), referral.listing(side));
+    let mut listing = Listing { changed: before.changed, warnings: before.warnings, ..Listing::default() };
+    let Some(enclosure) = referral.enclosure(side) else { return Ok(listing) };
+    let (caller, patient) = (Caller { is_confined: true, ..Caller::anonymous(site.clone()) }, &enclosure.patient);
+    let details = cases.laboratory.orders.patient_details(&caller, &patient.id)?;
+    if !patient.has_numbers(validity)? || !details.disagreements(&patient.details).is_empty() {
+        return Ok(Listing { is_in_doubt: true, ..listing });
+    }
+    for uid in &enclosure.studies {
+        let Some(study) = enclosure.study(validity, site, uid)? else { continue };
+        listing.studies.extend(match referral.is_sharing(side, cases.clock.now()) {
+            true => Some(cases.describe(&study)?).filter(|it| it.reference().is_some()),
+            false => before.studies.iter().find(|it| it.uid == *uid).cloned(),
+        });
+    }
+    Ok(listing)
+}
+
+impl Referrals {
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        let cases = &self.cases;
+        let wake = |is_idle: bool| match is_idle {
+            true => vec![self.changed.listen()],
+            false => vec![self.changed.listen(), cases.writer.changes.on_change(), cases.catalogue.on_study_changed()],
+        };
+        run_checks(&*cases.runtime, wake, || self.check_all()).await
+    }
+
+    /// Returns whether there is anything to watch.
+    pub(crate) async fn check_all(self: &Arc<Self>) -> Result<bool> {
+        let (ids, now) = (self.recent_ids()?, self.cases.runtime.monotonic());
+        lock(&self.prefetched).retain(|_, at| now.since(*at) < PREFETCH_RETRY_MS);
+        for id in &ids {
+            retry_on_error(self.revalidate(id).await, "referrals")?;
+            retry_on_error(self.prefetch(id).await, "referrals")?;
+            retry_on_error(self.retire(id), "referrals")?;
+        }
+        if self.cases.store.all::<Referral>(Prefix::Referrals, 1)?.is_empty() {
+            return Ok(false);
+        }
+        let this = self.clone();
+        self.cases.runtime.offload(move || this.report_figures()).await.map(|()| true)
+    }
+
+    /// Why the rules would refuse a study to the other side's doctor. Until that doctor is known, it is a chief, since
+    /// each fetch is decided again for its own user.
+    pub(super) async fn refusal(
+        &self,
+        referral: &Referral,
+        side: Side,
+        enclosure: &Enclosure,
+        study: &Uid,
+        may_ask_core: bool,
+    ) -> Result<Option<CaseRefusal>> {
+        let (authoriser, claim) =
+            (&self.cases.holder.authoriser, enclosure.claim(referral.letter(), referral.site(side)));
+        let evidence = authoriser.case_evidence(std::slice::from_ref(study), claim, may_ask_core).await?;
+        let (site, title) = (referral.site(side.other()).clone(), Some(Title::Chief));
+        let unknown = Person { site, user: "referral".into(), name: String::new(), title };
+        let doctor = referral.doctor(side.other()).unwrap_or(&unknown);
+        match authoriser.case_refusal(&evidence, &assertion(doctor, Role::Physician)?)? {
+            Some(_) => authoriser.case_refusal(&evidence, &assertion(doctor, Role::Radiologist)?),
+            None => Ok(None),
+        }
+    }
+
+    /// Brings this node's listings up to the present facts.
+    pub(super) async fn revalidate(&self, id: &ConsultationId) -> Result<()> {
+        for side in Side::BOTH {
+            let Some(mut referral) = self.cases.book.referral(id)? else { break };
+            if !self.cases.config.is_own(referral.site(side)) || self.cases.messages.may_return(referral.letter().at) {
+                continue;
+            }
+            let mut listing = self.allowed_listing(&referral, side).await?;
+            let before = referral.listing(side);
+            let has_lost = before.studies.iter().any(|had| listing.studies.iter().all(|it| it.uid != had.uid));
+            listing.warnings += u32::from(has_lost || (listing.is_in_doubt && !before.is_in_doubt));
+            let _updating = lock(&self.updating);
+            // A change in the meantime has woken the worker again.
+            if listing != *referral.listing(side) && self.cases.book.referral(id)?.as_ref() == Some(&referral) {
+                self.set_listing(&mut referral, side, listing);
+                self.commit(&referral)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Without a firm answer from the rules, a study is neither withdrawn nor listed again.
+    async fn allowed_listing(&self, referral: &Referral, side: Side) -> Result<Listing> {
+        let (cases, copy) = (self.cases.clone(), referral.clone());
+        let mut listing = self.cases.runtime.offload(move || present_listing(&cases, &copy, side)).await?;
+        let (Some(enclosure), true) = (referral.enclosure(side), referral.is_sharing(side, self.cases.clock.now()))
+        else {
+            return Ok(listing);
+        };
+        for study in std::mem::take(&mut listing.studies) {
+            let is_listed = match self.refusal(referral, side, enclosure, &study.uid, false).await {
+                Ok(None) if !self.cases.store.may_lack_restrictions() => true,
+                Ok(Some(refusal)) if refusal.is_lasting => false,
+                _ => referral.listing(side).studies.iter().any(|it| it.uid == study.uid),
+            };
+            listing.studies.extend(is_listed.then_some(study));
+        }
+        Ok(listing)
+    }
+
+    /// In whose name a side's node fetches: until the day of the appointment, or until the result is seen.
+    fn prefetcher(&self, referral: &Referral, side: Side) -> Result<Option<Caller>> {
+        let cases = &self.cases;
+        let is_due = match (side, referral.newest(State::Accepted).map(|it| &it.event)) {
+            (Side::Receiver, Some(Event::Accepted { date, .. })) => cases.standards.today()?.compact() <= *date,
+            _ => referral.has_news(side),
+        };
+        let Some(doctor) = referral.doctor(side).filter(|it| is_due && cases.config.is_own(&it.site)) else {
+            return Ok(None);
+        };
+        let (account, role) = (cases.accounts.enabled(&doctor.user)?, cases.reading_role(&doctor.site, &doctor.user)?);
+        Ok(account.zip(role).map(|(account, role)| account.acting_as(role)))
+    }
+
+    async fn prefetch(&self, id: &ConsultationId) -> Result<()> {
+        let cases = &self.cases;
+        let Some(queue) = cases.queue.get().and_then(Weak::upgrade) else { return Ok(()) };
+        let Some(referral) = cases.book.referral(id)? else { return Ok(()) };
+        for side in Side::BOTH {
+            let Some(caller) = self.prefetcher(&referral, side)? else { continue };
+            for study in referral.shared_with(&caller.site, cases.clock.now()) {
+                let job = (*id, study.copy(), caller.user.clone());
+                let is_recent = lock(&self.prefetched).contains_key(&job);
+                if is_recent || cases.is_here(&caller, study)? {
+                    continue;
+                }
+                lock(&self.prefetched).insert(job, cases.runtime.monotonic());
+                let is_urgent = referral.letter().urgency == Urgency::Emergency;
+                let wanted = Prefetch::Case { case: *id, study: Box::new(study.clone()), is_urgent };
+                let queued = cases.runtime.timeout(PREFETCH_WAIT, queue.prefetch(&caller, wanted)).await;
+                retry_on_error(queued.transpose().map(drop), "referrals")?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes a referral that ended long ago off the recent ones, unless it has unseen news.
+    fn retire(&self, id: &ConsultationId) -> Result<()> {
+        let (_updating, cases) = (lock(&self.updating), &self.cases);
+        let Some(it) = cases.book.referral(id)? else { return Ok(()) };
+        let is_unseen = Side::BOTH.into_iter().any(|side| cases.config.is_own(it.site(side)) && it.has_news(side));
+        if it.is_open() || is_unseen || cases.clock.lower_bound().since(it.changed()) < OPEN_MS {
+            return Ok(());
+        }
+        cases.store.remove(Prefix::RecentReferrals, id.as_bytes()).map(drop)
+    }
+}

@@ -1,0 +1,226 @@
+//! Referrals from the clinic to hospital B, and between two sites of one node.
+
+use tessera_clinical::consultation::Urgency;
+use tessera_federation::MessageId;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest};
+
+use super::siblings::happen;
+use super::*;
+use crate::features::consultation::referrals::wire::{Counts, Kind, REFERRAL, Referral};
+use crate::features::consultation::referrals::{NewEnclosure, NewReferral, Side, State, Step as Act};
+use crate::tests::harness::{EXAMINED, REGULATOR, error_code, patient, site_id};
+use crate::tests::shared_node::{can_view, county, doctor_at};
+
+const RESULT: &str = "1.2.9";
+
+fn enclosed(patient: &str, studies: &[&str]) -> NewEnclosure {
+    let studies = studies.iter().map(ToString::to_string).collect();
+    NewEnclosure { patient: patient.into(), agreement: Some(Agreement::Verbal), studies }
+}
+
+fn letter(to: &str, studies: &[&str]) -> NewReferral {
+    NewReferral {
+        to: site_id(to),
+        kind: Kind::Examination,
+        urgency: Urgency::Routine,
+        wanted: "胸部增强CT".into(),
+        reason: "肺结节".into(),
+        date: "2026-06-03".into(),
+        phone: String::new(),
+        enclosure: enclosed(&patient(1).reveal_command_form(), studies),
+        consultation: String::new(),
+    }
+}
+
+fn accept() -> Act {
+    Act::Accept { date: "2026-06-04".into(), time: "9:30".into(), place: "CT室".into() }
+}
+
+fn complete(patient: &str, studies: &[&str]) -> Act {
+    Act::Complete {
+        result: "炎性结节".into(), advice: "半年后复查".into(), enclosure: enclosed(patient, studies)
+    }
+}
+
+impl Alliance {
+    fn party(&self, node: usize) -> Caller {
+        self[node].signed_in(if node == B { "auditor" } else { "doctor" }, Role::Radiologist)
+    }
+
+    fn exchange_referrals(&self) {
+        for node in [CLINIC, B].repeat(2) {
+            ok(self[node].exchange.referrals.check_all());
+            run_workers(&self[node]);
+        }
+    }
+
+    fn refer(&self, new: NewReferral) -> Result<String> {
+        let referral = ready(self[CLINIC].exchange.referrals.refer(&self.party(CLINIC), new))?;
+        self.exchange_referrals();
+        Ok(referral.id().to_string())
+    }
+
+    fn referral_step(&self, node: usize, id: &str, step: Act) -> Result<()> {
+        ready(self[node].exchange.referrals.act(&self.party(node), id, step, None)).map(|_| self.exchange_referrals())
+    }
+
+    fn referral_at(&self, node: usize, id: &str) -> Referral {
+        ok(self[node].exchange.referrals.read(&self.party(node), id))
+    }
+}
+
+#[test]
+fn images_go_with_the_patient_and_the_result_comes_back() {
+    let world = Alliance::new();
+    let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
+    let pending = || [CLINIC, B].map(|node| world[node].exchange.referrals.pending(&world.party(node)).unwrap());
+    assert_eq!(pending(), [0, 1]);
+    for (node, step) in [(CLINIC, accept()), (B, complete("", &[]))] {
+        assert_eq!(error_code(world.referral_step(node, &id, step)), Some("consultation.referral_changed"));
+    }
+    world.referral_step(B, &id, accept()).unwrap();
+    assert_eq!(pending(), [1, 0]);
+    world.fetch("auditor", &id, CHEST).unwrap();
+    assert!(world.fetch("auditor", &id, HEAD).is_err());
+    let sent = world.referral_at(B, &id).listing(Side::Sender).studies[0].clone();
+    assert!(world.at(B).is_here(&world.party(B), &sent).unwrap());
+
+    world[B].store_quiet(scan(RESULT, 1, "胸部增强CT"));
+    world[B].store_quiet(Description { patient_id: "P2".into(), ..scan("1.2.10", 1, "胸部增强CT") });
+    world.register(B);
+    for stranger in ["", "hospital:TRIAL/P2"] {
+        assert_eq!(
+            error_code(world.referral_step(B, &id, complete(stranger, &["1.2.10"]))),
+            Some("consultation.invalid")
+        );
+    }
+    world.referral_step(B, &id, complete("", &[RESULT])).unwrap();
+    assert!(!world.at(B).is_here(&world.party(B), &sent).unwrap());
+    world.fetch("doctor", &id, RESULT).unwrap();
+    // A window that shows only the appointment does not acknowledge the result.
+    for (known, expected) in [(1, [1, 0]), (2, [0, 0])] {
+        ok(world[CLINIC].exchange.referrals.act(&world.party(CLINIC), &id, Act::Seen, Some(known)));
+        assert_eq!(pending(), expected);
+    }
+    for node in [CLINIC, B, REGULATOR] {
+        let figures = world[node].exchange.referrals.figures(&world[node].caller()).unwrap();
+        assert_eq!(Vec::from_iter(figures.into_values()), [Counts { completed: 1, ..Counts::default() }]);
+    }
+}
+
+#[test]
+fn a_holder_opens_a_referred_study_only_to_the_receiver_and_until_it_is_cancelled() {
+    let world = Alliance::new();
+    let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
+    let referral = world.referral_at(B, &id);
+    let opens = |node: usize| {
+        let (guard, study) =
+            (ready(world[node].base.catalogue.lock_study(CHEST)), &referral.listing(Side::Sender).studies[0]);
+        let (retrieval, priority) = (&world[node].disclosure.retrieval, crate::ports::Priority::Reader);
+        let (caller, reference) = (world.party(node), study.reference().unwrap());
+        ready(retrieval.fetch_for_case(&caller, referral.id(), reference, priority, Arc::new(drop), &guard)).err()
+    };
+    assert_eq!(opens(C).map(|it| it.code()), Some("disclosure.refused"));
+    // Hospital B has not heard of it.
+    ok(world[CLINIC].exchange.referrals.act(&world.party(CLINIC), &id, Act::Cancel { reason: "好转".into() }, None));
+    assert_eq!(opens(B).map(|it| it.code()), Some("disclosure.refused"));
+    world.referral_step(B, &id, accept()).unwrap();
+    assert_eq!([CLINIC, B].map(|node| world.referral_at(node, &id).state()), [State::Cancelled; 2]);
+    assert!(world.referral_at(B, &id).needs_attention(Side::Receiver));
+}
+
+#[test]
+fn a_referral_needs_a_contract_a_patient_and_a_date_but_no_study() {
+    let (world, plain) = (Alliance::new(), || letter("hospital-b", &[]));
+    for (new, code) in [
+        (letter("hospital-a", &[]), "consultation.no_contract"),
+        (letter("hospital-b", &["1.2.99"]), "consultation.invalid"),
+        (NewReferral { date: "2026-05-01".into(), ..plain() }, "consultation.invalid"),
+        (NewReferral { reason: " ".into(), ..plain() }, "consultation.incomplete"),
+        (NewReferral { enclosure: enclosed("hospital:TRIAL/P77", &[]), ..plain() }, "consultation.invalid"),
+    ] {
+        assert_eq!(error_code(world.refer(new)), Some(code));
+    }
+    let id = world.refer(plain()).unwrap();
+    assert_eq!(error_code(world.refer(plain())), Some("consultation.invalid"));
+    world.referral_step(B, &id, Act::Decline { reason: "设备检修".into() }).unwrap();
+    let case = world.request(new_case(CHEST, Service::Hosted)).unwrap();
+    let id = world.refer(NewReferral { consultation: case.clone(), ..plain() }).unwrap();
+    assert_eq!(world.referral_at(B, &id).letter().consultation.map(|it| it.to_string()), Some(case));
+}
+
+#[test]
+fn a_restored_site_gets_its_referral_back_unaltered() {
+    for node in [CLINIC, B] {
+        let mut alliance = Alliance::new();
+        let backup = alliance[node].host.disk.image();
+        let id = alliance.refer(letter("hospital-b", &[CHEST])).unwrap();
+        alliance.referral_step(B, &id, accept()).unwrap();
+        let mut altered = alliance.referral_at(B, &id);
+        altered.letter.value.enclosure.studies.push(tessera_policy::Uid::parse(HEAD).unwrap());
+        alliance.world.roll_back(node, &backup);
+        let (from, to) = (alliance[B].site_id(), alliance[CLINIC].site_id());
+        let message =
+            Message { id: MessageId::from_bytes([7; 16]), from, to, topic: REFERRAL, body: altered.to_bytes() };
+        let reply = ready(alliance[CLINIC].answer(alliance[B].id(), SiteRequest::Deliver(message)));
+        assert!(matches!(reply, SiteReply::Refused { .. }));
+        alliance.reconcile();
+        assert_eq!(alliance.referral_at(node, &id).state(), State::Accepted);
+        alliance.fetch("auditor", &id, CHEST).unwrap();
+    }
+}
+
+/// What becomes of the text and of the study of a referral between two sites of one node.
+fn after(event: &str) -> [&'static str; 2] {
+    let (mut world, mut new) = (county(), letter("hospital-a", &[EXAMINED]));
+    let (sender, receiver) = (doctor_at(&world, "township"), doctor_at(&world, "hospital-a"));
+    if event == "undone merge" {
+        happen(&mut world, "merge", &[]);
+        new.enclosure.patient = "hospital:TRIAL/P41".into();
+    }
+    let id = ok(world[A].exchange.referrals.refer(&sender, new)).id().to_string();
+    let fetch = |world: &World| ready(world[A].exchange.consultations.fetch(&receiver, &id, EXAMINED, Arc::new(drop)));
+    ok(world[A].exchange.referrals.act(&receiver, &id, accept(), None));
+    assert!(fetch(&world).is_ok() && can_view(&world, &receiver), "{event}");
+    let outsider = ready(world[A].exchange.referrals.read(&doctor_at(&world, "village"), &id));
+    assert_eq!(error_code(outsider), Some("consultation.referral_not_found"));
+    match event {
+        "opt-out" => {
+            let typed = patient(1).reveal_command_form();
+            world.while_committing(world[A].consent.consents.opt_out(&sender, &typed, None)).unwrap();
+        }
+        "identity conflict" => {
+            for (study, sex) in [(EXAMINED, "M"), (HEAD, "F")] {
+                world[A].store_at("township", Description { sex: sex.into(), ..examined(study, 2, "") }, 1);
+            }
+        }
+        _ => happen(&mut world, event, &[EXAMINED]),
+    }
+    ok(world[A].exchange.referrals.check_all());
+    let (referral, is_open) = (ok(world[A].exchange.referrals.read(&receiver, &id)), fetch(&world).is_ok());
+    assert_eq!((can_view(&world, &receiver), referral.needs_attention(Side::Receiver)), (is_open, !is_open), "{event}");
+    [referral.state() == State::Accepted, is_open].map(|stays| if stays { "stays" } else { "ends" })
+}
+
+#[test]
+fn corrections_do_to_a_referral_what_the_manual_says() {
+    let manual = include_str!("../../../../../docs/corrections.md");
+    let table = manual.split("\n\n").find(|it| it.starts_with("| Record of a referral |")).unwrap();
+    let rows = Vec::from_iter(table.lines().map(|it| Vec::from_iter(it.trim_matches('|').split('|').map(str::trim))));
+    for (column, event) in rows[0].iter().enumerate().skip(1) {
+        assert_eq!(after(&event.to_lowercase()), [rows[2][column], rows[3][column]], "{event}");
+    }
+}
+
+#[test]
+fn a_referral_waits_visibly_for_a_node_of_an_older_release() {
+    let world = Alliance::new();
+    lock(&world.network.old_release).extend([world[B].id()]);
+    let id = world.refer(letter("hospital-b", &[])).unwrap();
+    let failures = world[CLINIC].exchange.referrals.undelivered().unwrap();
+    assert_eq!(Vec::from_iter(failures.into_values()), [crate::features::messages::Failure::OldRelease]);
+    lock(&world.network.old_release).clear();
+    world.exchange_referrals();
+    assert_eq!(world.referral_at(B, &id).state(), State::Waiting);
+}

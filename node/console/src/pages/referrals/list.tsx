@@ -1,0 +1,57 @@
+// The site's referrals in both directions.
+import { useQuery } from '@tanstack/react-query';
+import { Badge } from 'antd';
+import { useState } from 'react';
+import { api, BACKGROUND, call } from '../../api/client';
+import { Loaded, Notice } from '../../components/feedback';
+import { type Search, SearchBox } from '../../components/search_box';
+import { type Column, DataTable, PAGINATION } from '../../components/table';
+import { formatDate, formatMinute } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+import { PatientLabel } from '../patients/person';
+import { appointmentOf, POLL_MS, REFERRALS, type Summary, Tags } from './parts';
+import { Refer } from './request';
+
+const COUNT_POLL_MS = 30_000;
+
+export function ReferralCount() {
+  const { data } = useQuery({
+    queryKey: [REFERRALS, 'pending'],
+    queryFn: () => call(api.GET('/patient-referrals/pending', BACKGROUND)),
+    refetchInterval: COUNT_POLL_MS,
+    enabled: !useSession().isLocked,
+  });
+  return <Badge className="count" count={data?.count ?? 0} />;
+}
+
+export function Referrals() {
+  const { t, term } = useText();
+  const [search, setSearch] = useState<Search>();
+  const query = useQuery({
+    queryKey: [REFERRALS, 'list', search],
+    queryFn: () => call(api.POST('/patient-referrals/search', { body: { patient: search?.text }, ...BACKGROUND })),
+    refetchInterval: search ? false : POLL_MS,
+    enabled: !useSession().isLocked,
+  });
+  const columns: Column<Summary>[] = [
+    ['patient', row => <a href={`#/referral/${row.id}`}><PatientLabel of={row} /></a>],
+    ['referralDirection', row => (
+      <>
+        {row.outgoing ? t('referralOut', { site: row.to_name }) : t('referralIn', { site: row.by.site_name })}
+        <p className="muted small">{formatMinute(row.sent)}</p>
+      </>
+    )],
+    ['referralWanted', row => <>{row.wanted}<p className="muted small">{term('referralKind', row.kind)}</p></>],
+    ['referralAppointment', row => (row.appointment ? appointmentOf(row.appointment) : row.state === 'waiting' && `${t('referralDate')} ${formatDate(row.date)}`)],
+    ['state', row => <Tags of={row} />],
+  ];
+  return (
+    <>
+      <Refer />
+      <SearchBox label="referralSearch" onSearch={setSearch} />
+      <Loaded query={query}>{({ items }) => <DataTable rows={items} keyOf={row => row.id} columns={columns} pagination={PAGINATION} />}</Loaded>
+      {query.data?.truncated && <Notice type="warning" title={t('truncated')} />}
+    </>
+  );
+}

@@ -1,0 +1,102 @@
+// One referral: its letter, its studies, and the answers.
+import { useQuery } from '@tanstack/react-query';
+import { Button, Card } from 'antd';
+import { useEffect, useRef, useState } from 'react';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Loaded, Notice } from '../../components/feedback';
+import { formatDate, formatMinute } from '../../format';
+import { useText } from '../../i18n';
+import { useRoute } from '../../route';
+import { useSession } from '../../session/state';
+import { Fetching } from '../consultation/images';
+import { PatientBanner } from '../patients/person';
+import { openViewer } from '../patients/viewer';
+import { ReportsDialog } from '../reports/reading';
+import { appointmentOf, labelOf, POLL_MS, type Referral, REFERRALS, type Study, Tags } from './parts';
+import { Steps } from './steps';
+
+export function ReferralPage() {
+  const id = useRoute().split('/')[1] ?? '';
+  const query = useQuery({
+    queryKey: [REFERRALS, 'one', id],
+    queryFn: () => call(api.GET('/patient-referrals/{id}', { params: { path: { id } }, ...BACKGROUND })),
+    refetchInterval: POLL_MS,
+    enabled: !useSession().isLocked,
+  });
+  return <Loaded query={query}>{of => <ReferralView key={id} of={of} />}</Loaded>;
+}
+
+function ReferralView({ of }: { of: Referral }) {
+  const { t, term } = useText();
+  const { summary } = of;
+  return (
+    <>
+      <PatientBanner patient={summary.patient} own={summary.person} statements={[]}><Tags of={summary} /></PatientBanner>
+      {summary.undelivered && <Notice type="error" title={t('referralUndeliveredHelp')} lines={[term('undeliveredCause', summary.undelivered)]} />}
+      {summary.in_doubt && <Notice type="error" title={t('referralDoubtHelp')} />}
+      {!!summary.withdrawn && <Notice type="warning" title={t('referralWithdrawn', { count: summary.withdrawn })} />}
+      <Steps of={of} />
+      {of.steps.map((it, index) => <Answer key={it.state + it.time} of={it} isReplaced={of.steps.findIndex(({ state }) => state === it.state) < index} />)}
+      <Card size="small" title={term('referralKind', summary.kind)}>
+        <div className="stack tight">
+          <strong>{summary.by.site_name} → {summary.to_name} · {summary.wanted}</strong>
+          <p className="written">{of.reason}</p>
+          <p>{t('referralDate')} {formatDate(summary.date)}</p>
+          <p className="muted">{[summary.by.name, of.phone, formatMinute(summary.sent)].filter(Boolean).join(' · ')}</p>
+          {summary.outgoing && of.consultation && <a href={`#/consultation/${of.consultation}`}>{t('referralCase')}</a>}
+        </div>
+      </Card>
+      {!!of.studies.length && (
+        <Card size="small" title={t('referralStudies')}>
+          <div className="stack tight">{of.studies.map(it => <StudyRow key={it.holder + it.study_uid} of={of} study={it} />)}</div>
+        </Card>
+      )}
+    </>
+  );
+}
+
+function Answer({ of, isReplaced }: { of: Schema['ReferralStep']; isReplaced: boolean }) {
+  const { t, term } = useText();
+  return (
+    <Card size="small" title={<>{term('referralState', of.state)} {isReplaced && <span className="tag alarm">{t('referralReplaced')}</span>}</>}>
+      <div className={isReplaced ? 'stack tight muted' : 'stack tight'}>
+        <p className="written">{of.appointment ? appointmentOf(of.appointment) : of.text}</p>
+        {of.advice && <><strong>{t('referralAdvice')}</strong><p className="written">{of.advice}</p></>}
+        <p className="muted">{of.by.name} · {of.by.site_name} · {formatMinute(of.time)}</p>
+      </div>
+    </Card>
+  );
+}
+
+function StudyRow({ of: { summary: { id }, may_fetch }, study }: { of: Referral; study: Study }) {
+  const { t } = useText();
+  const [wanted, setWanted] = useState<'images' | 'reports'>();
+  // A fetch that ends after the page was left must not open this patient's images over another's page.
+  const isShown = useRef(false);
+  useEffect(() => {
+    isShown.current = true;
+    return () => void (isShown.current = false);
+  }, []);
+
+  function view() {
+    setWanted(undefined);
+    if (isShown.current) openViewer([study.study_uid]);
+  }
+
+  const fetchWhole = () => call(api.POST('/consultations/{id}/fetches', { params: { path: { id } }, body: { study: study.study_uid } }));
+  const isOpen = study.here || may_fetch;
+  return (
+    <>
+      <div className="row">
+        <span>{labelOf(study)} · {study.holder_name}</span>
+        <span className="tag">{t(study.here ? 'referralHere' : isOpen ? 'referralNotHere' : 'referralAccessEnded')}</span>
+        <Button size="small" disabled={!isOpen} onClick={() => (study.here ? view() : setWanted('images'))}>{t('referralImages')}</Button>
+        <Button size="small" disabled={!isOpen} onClick={() => setWanted('reports')}>{t('referralReports')}</Button>
+      </div>
+      {wanted === 'images' && <Fetching id={id} study={study} onViewable={view} />}
+      {wanted === 'reports' && (
+        <ReportsDialog title={labelOf(study)} query={{ study: study.study_uid, purpose: 'consultation' }} prepare={study.here ? undefined : fetchWhole} onClose={() => setWanted(undefined)} />
+      )}
+    </>
+  );
+}

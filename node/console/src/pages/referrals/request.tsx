@@ -1,0 +1,87 @@
+// The form of a new referral, for a patient or from a consultation.
+import { Button, Input, Radio, Select } from 'antd';
+import { useState } from 'react';
+import { useAbilities } from '../../abilities';
+import { api, call, type Schema } from '../../api/client';
+import type { Case } from '../../api/consultation';
+import { useSites } from '../../api/sites';
+import { Loaded, Notice } from '../../components/feedback';
+import { ActionForm, Dialog, Field, TextField } from '../../components/form';
+import { type Search, SearchBox } from '../../components/search_box';
+import { useText } from '../../i18n';
+import { AgreementField } from '../consultation/request';
+import { PatientLabel } from '../patients/person';
+import { LINE_CHARS_MAX, StudiesField, TEXT_CHARS_MAX, useReferralForm } from './parts';
+
+type Values = Schema['NewReferral'];
+
+interface Props {
+  subject: Schema['ReferralSubject'];
+  initial?: Values;
+}
+
+/** Without a subject, it asks for the patient. */
+export function Refer({ subject, initial }: Partial<Props>) {
+  const { t } = useText();
+  const [opened, setOpened] = useState<{ search?: Search }>();
+  const chosen = subject ?? (opened?.search && { patient: opened.search.text });
+  if (!useAbilities().may('readings')) return null;
+  return (
+    <div>
+      <Button type={subject ? 'default' : 'primary'} onClick={() => setOpened({})}>{t('referralNew')}</Button>
+      {opened && (
+        <Dialog title={t('referralNew')} width={720} onClose={() => setOpened(undefined)}>
+          <div className="stack">
+            {!subject && <SearchBox label="referralPatient" onSearch={search => setOpened({ search })} />}
+            {chosen && <Letter key={opened.search?.id} subject={chosen} initial={initial} />}
+          </div>
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+export function ReferFromCase({ of }: { of: Case }) {
+  if (!of.outgoing || of.studies[0]?.withdrawn) return null;
+  const report = of.reports.find(it => it.signer && !it.superseded && !it.withdrawn);
+  const reason = [report?.text.impression, report?.text.advice].filter(Boolean).join('\n');
+  return <Refer subject={{ consultation: of.summary.id }} initial={{ to: report?.signer?.site, reason, studies: of.studies.map(it => it.study_uid) }} />;
+}
+
+function Letter({ subject, initial }: Props) {
+  const { t, options } = useText();
+  const [query, { nameOf }] = [useReferralForm(subject), useSites()];
+
+  async function send(values: Values) {
+    const body = { ...values, patient: query.data?.patient, consultation: subject.consultation ?? '' };
+    window.location.hash = `#/referral/${(await call(api.POST('/patient-referrals', { body }))).summary.id}`;
+  }
+
+  const defaults = ({ hospitals, studies }: Schema['ReferralForm']): Values => ({
+    kind: 'treatment',
+    urgency: 'routine',
+    reason: initial?.reason,
+    to: hospitals.find(id => id === initial?.to || hospitals.length === 1),
+    studies: studies.map(it => it.study_uid).filter(uid => initial?.studies?.includes(uid)),
+  });
+  return (
+    <Loaded query={query}>
+      {form => (!form.hospitals.length ? <Notice type="warning" title={t('referralNoHospital')} /> : (
+        <>
+          <PatientLabel of={form} />
+          <ActionForm<Values> submit="referralSend" action={send} initial={defaults(form)}>
+            <Field name="kind" label="referralKind"><Radio.Group options={options('referralKind')} /></Field>
+            <Field name="to" label="referralTo" required><Select options={form.hospitals.map(value => ({ value, label: nameOf(value) }))} /></Field>
+            <Field name="wanted" label="referralWanted" required><Input maxLength={LINE_CHARS_MAX} /></Field>
+            <TextField name="reason" label="referralReason" charsMax={TEXT_CHARS_MAX} required />
+            <Field name="date" label="referralDate" required><Input type="date" /></Field>
+            <Field name="urgency" label="urgency" extra={t('referralUrgencyHelp')}><Radio.Group options={options('urgency')} /></Field>
+            <Field name="phone" label="referralPhone"><Input maxLength={LINE_CHARS_MAX} /></Field>
+            <StudiesField studies={form.studies} />
+            <AgreementField />
+          </ActionForm>
+        </>
+      ))}
+    </Loaded>
+  );
+}

@@ -1,0 +1,59 @@
+// Walks a referral from the township to the county and back: `node console_referral.mjs SETUP SCREENSHOT_DIR`.
+
+import { readFileSync } from 'node:fs';
+import { button, dialog, field, fieldError, go, row, see, startDriver, submit, tab } from './console_driver.mjs';
+
+const [setupFile, shots] = process.argv.slice(2);
+const { accounts, patient } = JSON.parse(readFileSync(setupFile, 'utf8'));
+const driver = await startDriver(shots, [patient]);
+const signIn = (name, locale) => driver.signIn(accounts.find(it => it.name === name), locale);
+
+const NEXT_WEEK = new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10);
+const ADVICE = '半年后复查。';
+
+async function refer(page) {
+  await go(page, '双向转诊');
+  await button(page, '发起转诊').click();
+  await field(page, '身份证号或患者号').fill(patient);
+  await field(page, '身份证号或患者号').press('Enter');
+  await field(page, '转入科室或检查项目').fill('呼吸内科');
+  await field(page, '病情及转诊原因').fill('右肺结节。');
+  await dialog(page).getByText('胸部CT平扫').click();
+  await dialog(page).getByText('患者口头同意').click();
+  await field(page, '期望日期').fill('2020-01-01');
+  await button(page, '提交转诊').click();
+  await fieldError(page, '期望日期');
+  await field(page, '期望日期').fill(NEXT_WEEK);
+  await submit(page, '提交转诊');
+  await see(page, '待接诊');
+}
+
+async function receive(page) {
+  await go(page, 'Referrals');
+  await row(page, 'Waiting').getByRole('link').click();
+  await button(page, 'Accept with an appointment').click();
+  await field(page, 'Time').fill('09:30');
+  await field(page, 'Place and preparation').fill('门诊二楼');
+  await submit(page, 'Confirm');
+  await see(page, 'Images are here');
+  await button(page, 'Return the result').click();
+  await field(page, 'Result').fill('良性结节。');
+  await field(page, 'Discharge and follow-up advice').fill(ADVICE);
+  await submit(page, 'Confirm');
+  await see(page, 'Access has ended');
+}
+
+async function referral() {
+  const township = await signIn('doctor', 'zh-CN');
+  await refer(township);
+  await receive(await signIn('senior', 'en-GB'));
+  await see(township, ADVICE);
+  await see(township, `${NEXT_WEEK} 09:30`);
+  await driver.captureBoth(township, 'referral');
+  const regulator = await signIn('regulator', 'en-GB');
+  await go(regulator, 'Indicators');
+  await tab(regulator, 'Referrals');
+  await row(regulator, 'Upward, for treatment').waitFor();
+}
+
+await driver.run([referral]);
