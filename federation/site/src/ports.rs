@@ -93,6 +93,8 @@ pub trait Peers: Send + Sync + 'static {
     fn follow(&self, node: NodeId, request: FollowRequest) -> PeerReply<'_, FollowReply>;
     /// Sends a request to the site services of another node.
     fn ask_site(&self, node: NodeId, request: SiteRequest) -> PeerReply<'_, SiteReply>;
+    /// Sends a meeting's live signal, which may be lost. It must not block or call the site.
+    fn signal(&self, _node: NodeId, _bytes: Vec<u8>) {}
     /// Reports that a peer sent something that no honest node sends.
     fn report_fault(&self, node: NodeId, what: &dyn Display);
 }

@@ -19,7 +19,7 @@ use super::relay::Relay;
 use super::reservations::{Reservation, Reservations};
 use super::streams::{self, PeerStream};
 use super::wire::{PeerReply, PeerRequest};
-use super::{COMMANDS_MAX, EVENTS_MAX, NetConfig, Peer, messages, worker};
+use super::{COMMANDS_MAX, EVENTS_MAX, NetConfig, Peer, messages, signals, worker};
 use crate::wire::v2::{SiteReply, SiteRequest};
 use crate::wire::v3::{StorageReply, StorageRequest};
 
@@ -212,6 +212,7 @@ impl Net {
             listening: started.listening.into(),
             relay: started.relay,
             reservations: started.reservations,
+            signals: Arc::default(),
         };
         Ok((handle, events))
     }
@@ -226,6 +227,7 @@ pub struct NetHandle {
     listening: Arc<[Multiaddr]>,
     relay: Option<Arc<Relay>>,
     reservations: Arc<Reservations>,
+    signals: Arc<signals::Queues>,
 }
 
 impl NetHandle {
@@ -284,6 +286,22 @@ impl NetHandle {
         F: Future<Output = SiteReply> + Send,
     {
         messages::serve(self.streams.clone(), Arc::clone(&self.directory), answer).await
+    }
+
+    /// Queues a signal, which may be lost. Must be called inside a tokio runtime.
+    pub fn signal(&self, node: NodeId, bytes: Vec<u8>) {
+        let Some(queue) = self.signals.push(node, bytes) else { return };
+        let this = self.clone();
+        let opening = async move {
+            let peer = this.reach(node).await?;
+            streams::open_for(this.streams.clone(), peer, signals::PROTOCOL).await
+        };
+        tokio::spawn(signals::send(opening, queue));
+    }
+
+    /// Passes on other nodes' signals until the network ends. Call it once.
+    pub async fn take_signals(&self, take: impl Fn(NodeId, Vec<u8>) + Clone + Send + 'static) -> Result<(), NetError> {
+        signals::serve(self.streams.clone(), Arc::clone(&self.directory), take).await
     }
 
     /// Sends a request to the partner that stores this node's off-site copy.

@@ -45,7 +45,7 @@ impl Request for StorageRequest {
     const MALFORMED: StorageReply = StorageReply::Refused(StorageRefusal::Malformed);
 }
 
-async fn write(stream: &mut Stream, message: &impl Format) -> io::Result<()> {
+pub(super) async fn write(stream: &mut Stream, message: &impl Format) -> io::Result<()> {
     let bytes = message.to_bytes();
     let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
     stream.write_all(&[&length.to_be_bytes()[..], &bytes].concat()).await?;
@@ -53,7 +53,7 @@ async fn write(stream: &mut Stream, message: &impl Format) -> io::Result<()> {
 }
 
 /// A message that cannot be decoded is [`io::ErrorKind::InvalidData`].
-async fn read<T: Format>(stream: &mut Stream) -> io::Result<T> {
+pub(super) async fn read<T: Format>(stream: &mut Stream) -> io::Result<T> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).await?;
     let length = u32::from_be_bytes(length) as usize;

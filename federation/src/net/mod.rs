@@ -33,6 +33,7 @@ mod pump;
 mod relay;
 mod reservations;
 mod serve;
+mod signals;
 mod steering;
 mod streams;
 mod visitors;

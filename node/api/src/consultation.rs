@@ -119,13 +119,14 @@ states! {
     /// What needs attention.
     CaseAlert from site::Alert {
         CriticalEscalated, Critical, Corrected, StudyChanged, Overdue, Unassigned, Material, Cancelled, Report,
-        IdentityInDoubt, ReportWithdrawn, Undelivered, CriticalUndelivered
+        IdentityInDoubt, ReportWithdrawn, Undelivered, CriticalUndelivered, Meeting
     }
     Duty from clinical::Duty { Write, Audit, Advise }
     ExpertTitle from clinical::Title { Trainee, Resident, Attending, AssociateChief, Chief }
     HospitalLevel from clinical::HospitalLevel { Township, County, City, Province }
     ReadingState from site::AssignmentState {
-        Offered, Reading, AwaitingMaterial, Done, Declined, Returned, Unanswered, Late, Unreachable, AccessEnded, Closed
+        Offered, Reading, AwaitingMaterial, Done, Declined, Returned, Unanswered, Late, Unreachable, AccessEnded, Closed,
+        Invited
     }
     ExclusionCode from clinical::routing::Obstacle {
         NoContract, SameNode, AccessRefused, NoAccount, Title, HospitalGrade, LicenceExpired, NoCertificate,
@@ -551,6 +552,9 @@ pub struct Consultation {
     pub summary: CaseSummary,
     /// The caller's site requested it.
     pub outgoing: bool,
+    /// It has or had a meeting.
+    #[serde(default)]
+    pub has_meeting: bool,
     pub identity: CaseIdentity,
     pub question: String,
     pub history: String,

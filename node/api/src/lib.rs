@@ -23,6 +23,7 @@ pub mod intake;
 pub mod laboratory;
 pub mod ledger;
 pub mod marks;
+pub mod meetings;
 pub mod membership;
 pub mod merges;
 pub mod off_site;

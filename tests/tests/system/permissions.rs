@@ -134,7 +134,7 @@ const API: [(&str, &str); 32] = [
         "physician radiologist technologist nurse token",
         "POST /consultations, GET /consultations, GET /consultations/changes, GET /consultations/{id}, \
          POST /consultations/{id}/actions, POST /consultations/material, POST /consultations/search, \
-         GET /referrals/{study}, GET /alarm/ticket, POST /consultations/{id}/appraisals, \
+         GET /referrals/{study}, GET /alarm/ticket, POST /consultations/{id}/appraisals, GET /consultations/{id}/meeting, \
          GET /consultations/{id}/attachments/{attachment}, GET /consultations/{id}/reports/{version}/page, \
          GET /consultations/{id}/reports/{version}/pdf, GET /consultations/{id}/reports/{version}/signature, \
          GET /consultations/{id}/reports/{version}/fhir, GET /consultations/{id}/reports/{version}/dicom",
@@ -142,6 +142,7 @@ const API: [(&str, &str); 32] = [
     (
         "physician radiologist",
         "POST /consultations/{id}/take, POST /consultations/next, \
+         POST /consultations/{id}/meeting, GET /consultations/{id}/meeting/live, POST /consultations/{id}/meeting/live, \
          GET /consultations/{id}/marks, POST /consultations/{id}/marks, POST /consultations/{id}/signatures, \
          POST /consultations/{id}/fetches, PUT /consultations/{id}/draft, POST /consultations/{id}/reports",
     ),

@@ -96,6 +96,7 @@ export const CONSULTATION_TERMS = {
     closed: ['Case closed', '会诊已结束'],
   },
   caseAlert: {
+    meeting: ['Meeting', '会议邀请'],
     undelivered: ['Undelivered', '未送达'],
     'critical-undelivered': ['Critical finding undelivered: telephone', '危急值未送达，请电话通知'],
     'identity-in-doubt': ['Patient in doubt', '患者身份待核实'],

@@ -13,6 +13,7 @@ import { HARVEST_TEXT } from './harvest';
 import { TRANSFER_TEXT } from './transfers';
 import { HL7_TEXT } from './hl7';
 import { LAB_TEXT } from './laboratory';
+import { MEETING_TEXT } from './meetings';
 import { OUTCOME_TEXT } from './reading_quality';
 import { MERGE_TEXT } from './merges';
 import { PATIENT_TEXT } from './patient_text';
@@ -339,6 +340,7 @@ export const TEXT = {
   ...RESULT_TEXT,
   ...OUTCOME_TEXT,
   ...LAB_TEXT,
+  ...MEETING_TEXT,
   ...RETENTION_TEXT,
   ...SECURITY_TEXT,
   ...DEVICE_TEXT,

@@ -48,6 +48,7 @@ const SCRIPTS: &str = concat!(
     include_str!("viewer_chinese.js"),
     include_str!("viewer_shortcuts.js"),
     include_str!("viewer_marks.js"),
+    include_str!("viewer_meeting.js"),
     include_str!("viewer_standby.js")
 );
 const MISSING: &str = include_str!("viewer_missing.html");

@@ -113,6 +113,7 @@ function tesseraExchangeMarks(ohif, marks, drawn) {
   }
   for (const mark of saved.values()) {
     const annotation = mark.drawing && !drawn.has(mark.id) && tesseraRestore(ohif, mark);
+    if (annotation && marks.isLocked?.(mark.id)) ohif.cornerstoneTools.annotation.locking.setAnnotationLocked(mark.id, true);
     if (annotation) drawn.set(mark.id, { drawing: tesseraDrawing(annotation), text: mark.text, hasLines: !!mark.lines?.length });
   }
 }
@@ -163,15 +164,20 @@ function tesseraMarks() {
   window.addEventListener('tessera-open', () => (isOpen = true));
 
   const button = Object.assign(document.createElement('button'), { id: 'tessera-keep' });
-  button.textContent = document.documentElement.lang.startsWith('zh') ? '存入报告' : 'Add to the report';
+  const labels = document.documentElement.lang.startsWith('zh') ? ['存入报告', '设为关键图像'] : ['Add to the report', 'Keep as key image'];
   button.style.cssText = 'position: sticky; right: 0; margin-left: 16px; background: #237804';
   button.onclick = () => {
     exchange();
     const shown = tesseraShownImage(ohif);
-    if (shown) marks?.addToReport(shown);
+    if (shown && marks?.live) marks.keep(shown);
+    else if (shown) marks?.addToReport(shown);
   };
   document.getElementById('tessera-shortcuts')?.append(button);
-  setInterval(() => (button.hidden = !marks?.mayWrite), EXCHANGE_MS);
+  setInterval(() => {
+    const label = labels[marks?.live ? 1 : 0];
+    button.hidden = !marks?.mayWrite;
+    if (button.textContent !== label) button.textContent = label;
+  }, EXCHANGE_MS);
 
   // Tracking asks questions, and discards measurements when another study is measured.
   ohif.config.measurementTrackingMode = 'none';

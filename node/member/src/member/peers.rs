@@ -190,12 +190,19 @@ pub async fn start(
         let answering = tokio::task::spawn_blocking(move || runtime.block_on(site.answer(from, request)));
         async { answering.await.unwrap_or(SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }) }
     };
+    let cases = member.site.exchange.consultations.clone();
+    let take_signal = move |from: NodeId, bytes: Vec<u8>| {
+        if let Err(error) = cases.take_signal(from, &bytes) {
+            tracing::debug!(%error, "failed to take a meeting's signal");
+        }
+    };
     let partner = member.clone();
     let answer_storage = move |from, request| super::hosting::answer(partner.clone(), from, request);
     Ok(async move {
         tokio::select! {
             () = answer(member, events, inputs, server) => {}
             ended = net.answer_sites(answer_site) => tracing::error!(?ended, "stopped answering other sites"),
+            ended = net.take_signals(take_signal) => tracing::error!(?ended, "stopped relaying meetings"),
             ended = net.answer_storage(answer_storage) => tracing::error!(?ended, "stopped storing for partners"),
         }
     })

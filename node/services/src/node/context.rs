@@ -31,6 +31,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::consultation::RosterApi>::operations(),
         <Operations as api::pool::PoolApi>::operations(),
         <Operations as api::marks::ReadingMarkApi>::operations(),
+        <Operations as api::meetings::MeetingApi>::operations(),
         <Operations as api::consultation::ConsultationFigureApi>::operations(),
         <Operations as api::delivery::DeliveryApi>::operations(),
         <Context as api::devices::DeviceApi>::operations(),

@@ -75,7 +75,7 @@ impl Consultations {
     pub fn steps_open_to(&self, caller: &Caller, case: &Case) -> Vec<&'static str> {
         let (state, is_requester) = (&case.state, case.is_requested_by(caller));
         let own = case.assignment_to(caller).filter(|_| matches!(caller.role, Role::Physician | Role::Radiologist));
-        let is = |wanted: AssignmentState| own.is_some_and(|it| it.state == wanted);
+        let is = |wanted: AssignmentState| own.is_some_and(|it| it.state == wanted && !it.offer.is_invitation());
         let is_reading = own.is_some_and(|it| it.is_open());
         let has_read = is_reading || is(AssignmentState::Done) || own.is_some_and(|it| it.is_superseded());
         let has_replied = own.is_some_and(|own| state.reports.iter().any(|it| it.report.assignment == own.id));
@@ -92,7 +92,7 @@ impl Consultations {
             ("report", has_read && !has_replied),
             ("correct", is_signer),
             ("critical", has_read || is_signer || is(AssignmentState::Closed)),
-            ("note", is_requester || is_reading || is(AssignmentState::Done)),
+            ("note", is_requester || is_reading || is(AssignmentState::Done) || case.may_join(caller)),
             ("supplement", is_requester && state.is_open),
             (
                 "confirm-patient",
@@ -124,7 +124,8 @@ impl Consultations {
             "note" | "supplement" | "request-material" | "return" | "reopen" | "correct" => ENTRIES_MAX,
             _ => 4 * ENTRIES_MAX,
         };
-        if case.entries().count() >= limit { Err(ConsultationError::CaseFull.into()) } else { Ok(()) }
+let used = case.entries().filter(|it| !case.state.is_about_meeting(it)).count();
+if used >= limit { Err(ConsultationError::CaseFull.into()) } else { Ok(()) }
     }
 
     /// Takes one step in the caller's name, durably.
@@ -141,7 +142,8 @@ impl Consultations {
                 return Ok(case.shown_to(caller));
             }
             self.require(caller, &case, step)?;
-            let expert = case.assignment_to(caller).map(|it| Ok(it.offer.expert.clone()));
+            let expert = case.assignment_to(caller).filter(|it| !it.offer.is_invitation() || !case.is_requested_by(caller));
+let expert = expert.map(|it| Ok(it.offer.expert.clone()));
             let (by, mut change) =
                 (expert.unwrap_or_else(|| self.person(caller, case.state.owner()))?, Change::of(&case));
             if let Some(event) = make(&case, &mut change)? {

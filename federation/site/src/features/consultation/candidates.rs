@@ -50,7 +50,7 @@ impl Seat<'_> {
         let current =
             self.state.assignments.iter().filter(|it| it.round == self.state.round && !self.state.precedes_return(it));
         // A reservation that has lapsed counts against nobody.
-        current.filter(|it| it.is_open() || !it.is_reservation())
+        current.filter(|it| !it.offer.is_invitation() && (it.is_open() || !it.is_reservation()))
     }
 
     /// A late reading climbs the ladder, and so does one that has gone unanswered twice.

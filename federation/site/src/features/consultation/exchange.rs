@@ -11,6 +11,7 @@ use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
 
 use super::book::expert_key;
+use super::meetings::wire::MeetingEvent;
 use super::wire::{Body, CaseMessage, Entry, Event, Offer};
 use super::writer::{Change, ENTRY_BYTES_MAX};
 use super::{Case, CaseState, Consultations, MINUTE_MS};
@@ -112,7 +113,7 @@ impl Consultations {
         for entry in lost.into_iter().filter(|it| it.by.as_ref().is_some_and(|by| self.config.is_own(&by.site))) {
             self.writer.forward(change, entry)?;
         }
-        let offered = state.assignments.iter().filter(|it| it.is_open() && offers.contains(&it.id));
+        let offered = state.assignments.iter().filter(|it| it.is_awaited() && offers.contains(&it.id));
         for it in offered.filter(|it| self.config.is_own(&it.offer.expert.site)) {
             if let obstacle @ Some(_) = self.local_obstacle(change.record.id, &state, &it.offer)? {
                 let declined = Event::Declined { assignment: it.id, obstacle, reason: String::new() };
@@ -128,6 +129,7 @@ impl Consultations {
         if !self.partners(site)?.contains(state.owner()) {
             return Ok(Some(Obstacle::NoContract));
         }
+if offer.is_invitation() { return self.guest_obstacle(&offer.expert); }
         if offer.expert.is_pool() {
             return Ok(None);
         }
@@ -179,7 +181,9 @@ impl Consultations {
             Event::Accepted(assignment)
             | Event::Declined { assignment, .. }
             | Event::MaterialRequested { assignment, .. } => state.assignment(*assignment),
-            Event::Reported(report) => state.assignment(report.assignment),
+            Event::Reported(report) => state.assignment(report.assignment).filter(|it| !it.offer.is_invitation()),
+Event::Meeting(MeetingEvent::Planned(_) | MeetingEvent::Ended) => None,
+Event::Meeting(_) => state.assignment_of(from, &by.user),
             Event::Reopened { .. } => state
                 .reports
                 .iter()

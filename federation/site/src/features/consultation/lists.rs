@@ -53,6 +53,8 @@ pub enum Alert {
     Undelivered,
     /// The expert must telephone.
     CriticalUndelivered,
+    /// The caller can join a meeting.
+    Meeting,
 }
 
 pub struct CasePage {
@@ -87,8 +89,8 @@ impl Case {
 
     /// The caller's newest assignment. Only somebody who has signed in is an expert.
     pub fn assignment_to(&self, caller: &Caller) -> Option<&Assignment> {
-        let mut own = self.state.assignments.iter().filter(|it| it.offer.expert.is(&caller.site, &caller.user));
-        own.rfind(|it| caller.is_confined && it.obstacle.is_none() && !it.is_pool())
+        let own = self.state.assignments.iter().filter(|it| it.offer.expert.is(&caller.site, &caller.user));
+        super::meetings::prevailing(own.filter(|it| caller.is_confined && it.obstacle.is_none() && !it.is_pool()))
     }
 
     /// The case without what came after the caller's part in it. The caller's colleagues may still be taking part.
@@ -144,6 +146,7 @@ impl Consultations {
             .filter(|it| it.told.is_none() && (is_requester || it.by.is(&caller.site, &caller.user)));
         let critical = untold.map(|it| if now >= it.due { Alert::CriticalEscalated } else { Alert::Critical });
         let derived = [
+(case.may_join(caller), Alert::Meeting),
             (state.is_open && state.identity != super::Identity::Undoubted, Alert::IdentityInDoubt),
             (is_requester && state.is_open && now >= state.due, Alert::Overdue),
             (own.is_some_and(|it| it.is_open() && now >= it.offer.due), Alert::Overdue),

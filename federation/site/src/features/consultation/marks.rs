@@ -15,7 +15,7 @@ use super::{Assignment, Case, ConsultationError, Consultations, checked, invalid
 use crate::store::Prefix;
 use crate::{Caller, Result};
 
-const MARKS_MAX: usize = 100;
+pub(super) const MARKS_MAX: usize = 100;
 const ID_CHARS_MAX: usize = 100;
 const TEXT_CHARS_MAX: usize = 200;
 const POINTS_MAX: usize = 2_000;
@@ -46,7 +46,7 @@ fn key_images(marks: &[Mark]) -> Vec<SeenImage> {
     marks.iter().filter(|it| it.drawing.is_none()).map(captioned).collect()
 }
 
-fn is_in(case: &Case, mark: &Mark) -> bool {
+pub(super) fn is_in(case: &Case, mark: &Mark) -> bool {
     case.state.studies.iter().any(|it| it.uid == mark.seen.image.study && it.source != Source::Withdrawn)
 }
 
@@ -55,7 +55,7 @@ fn writes_version(own: &Assignment) -> bool {
     own.offer.duty != Duty::Advise && !own.is_superseded()
 }
 
-fn checked_mark(case: &Case, mut mark: Mark) -> Result<Mark> {
+pub(super) fn checked_mark(case: &Case, mut mark: Mark) -> Result<Mark> {
     if !is_in(case, &mark) {
         return Err(invalid("mark", "the image is not in a study of this case"));
     }

@@ -32,6 +32,7 @@ mod in_house;
 mod key_images;
 mod lists;
 mod marks;
+pub mod meetings;
 mod outcomes;
 mod party_view;
 mod pool;
@@ -181,6 +182,7 @@ pub struct Consultations {
     pub tally_interval_ms: OnceLock<u64>,
     /// Unless it is set, this node's doctors sign with their accounts only.
     pub signer: OnceLock<Arc<dyn signatures::Signer>>,
+    pub(crate) rooms: meetings::Rooms,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) messages: Arc<Messages>,

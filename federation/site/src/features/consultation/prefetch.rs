@@ -105,7 +105,7 @@ impl Consultations {
         let mut jobs = Vec::new();
         for case in self.book.active() {
             let open =
-                case.state.assignments.iter().filter(|it| it.is_open() && self.config.is_own(&it.offer.expert.site));
+                case.state.assignments.iter().filter(|it| it.is_awaited() && self.config.is_own(&it.offer.expert.site));
             for assignment in open.filter(|it| !it.is_pool()) {
                 let wanted = case.state.studies.iter().enumerate();
                 for (at, it) in

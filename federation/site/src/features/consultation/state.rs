@@ -9,6 +9,7 @@ use tessera_clinical::consultation::routing::Obstacle;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::wire::v2::CaseStep;
 
+use super::meetings::{Meeting, prevailing};
 use super::wire::{
     Attachment, Ending, Entry, EntryId, Event, Material, Offer, Patient, Person, Report, Request, Study, StudyChange,
     Vacancy,
@@ -43,6 +44,8 @@ pub enum AssignmentState {
     AccessEnded,
     /// The case was closed without it.
     Closed,
+    /// An invitation to a meeting, which gives access and asks for no reading.
+    Invited,
 }
 
 #[derive(Clone)]
@@ -123,6 +126,7 @@ pub struct CaseState {
     pub assignments: Vec<Assignment>,
     pub reports: Vec<IssuedReport>,
     pub critical: Vec<Critical>,
+    pub meeting: Meeting,
     /// By seat.
     pub vacancies: BTreeMap<u8, Vacancy>,
     pub is_open: bool,
@@ -154,20 +158,25 @@ impl Assignment {
         matches!(self.state, AssignmentState::Offered | AssignmentState::Reading | AssignmentState::AwaitingMaterial)
     }
 
+    /// Its expert is expected to read the case, or to attend its meeting.
+    pub(super) const fn is_awaited(&self) -> bool {
+        self.is_open() || self.is_invited()
+    }
+
     /// It was taken from its expert, who may have been working on it.
     pub const fn is_superseded(&self) -> bool {
         matches!(self.state, AssignmentState::Unanswered | AssignmentState::Late | AssignmentState::Unreachable)
     }
 
-    fn end(&mut self, state: AssignmentState, position: usize) {
+    pub(super) fn end(&mut self, state: AssignmentState, position: usize) {
         self.has_access = false;
-        if self.is_open() {
+        if self.is_open() || self.is_invited() {
             (self.state, self.ended) = (state, Some(position));
         }
     }
 
     fn effect(&self, step: CaseStep) -> Option<Effect> {
-        Some((step, Some(self.offer.expert.clone())))
+(!self.offer.is_invitation()).then(|| (step, Some(self.offer.expert.clone())))
     }
 }
 
@@ -190,6 +199,7 @@ impl CaseState {
             assignments: Vec::new(),
             reports: Vec::new(),
             critical: Vec::new(),
+meeting: Meeting::default(),
             vacancies: BTreeMap::new(),
             is_open: true,
             is_overdue: false,
@@ -226,7 +236,7 @@ impl CaseState {
 
     /// A user's newest assignment.
     pub fn assignment_of(&self, site: &SiteId, user: &str) -> Option<&Assignment> {
-        self.assignments.iter().rfind(|it| it.offer.expert.is(site, user))
+        prevailing(self.assignments.iter().filter(|it| it.offer.expert.is(site, user)))
     }
 
     pub fn in_seat(&self, seat: u8) -> Option<&Assignment> {
@@ -289,7 +299,7 @@ impl CaseState {
     }
 
     fn close(&mut self) {
-        self.is_open = false;
+(self.is_open, self.meeting.is_open) = (false, false);
         self.vacancies.clear();
         self.assignments.iter_mut().for_each(|it| it.end(AssignmentState::Closed, self.entries));
     }
@@ -339,6 +349,7 @@ impl CaseState {
                 (self.round == 0).then(|| (CaseStep::Overdue, self.lead()))
             }
             Event::Reported(report) => self.apply_report(entry, report),
+Event::Meeting(event) => { self.apply_to_meeting(entry, event); None }
             Event::Received(version) => {
                 self.received = self.received.max(*version);
                 Some((CaseStep::Received, None))
@@ -380,7 +391,7 @@ impl CaseState {
                     id: entry.id,
                     offer: (**offer).clone(),
                     at: entry.at,
-                    state: AssignmentState::Offered,
+                    state: if offer.is_invitation() { AssignmentState::Invited } else { AssignmentState::Offered },
                     has_access: true,
                     escalated: None,
                     pooling,
@@ -411,7 +422,7 @@ impl CaseState {
                 None
             }
             Event::Declined { assignment, obstacle, .. } => {
-                let it = self.open_assignment(*assignment)?;
+                let it = self.assignments.iter_mut().find(|it| it.id == *assignment && it.is_awaited())?;
                 let is_released = it.is_reservation() && *obstacle == Some(Obstacle::AtCapacity);
                 it.end(AssignmentState::Declined, position);
                 it.obstacle = obstacle.map(|obstacle| (obstacle, entry.logged));

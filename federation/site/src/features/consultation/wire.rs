@@ -262,6 +262,8 @@ pub enum Event {
     },
     /// Stands for an entry that a former participant does not need.
     Withheld,
+    /// Needs protocol 3.
+    Meeting(super::meetings::wire::MeetingEvent),
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

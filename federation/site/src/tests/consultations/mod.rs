@@ -7,6 +7,7 @@ mod editor;
 mod grounds;
 mod linkability;
 mod marks;
+mod meetings;
 mod pool;
 mod quality;
 mod reading_room;

@@ -38,6 +38,8 @@ pub struct Network {
     /// The next transfer stops after its first object, and ends with what arrives here; `None` lets it complete.
     pub paused_transfer: Mutex<Option<oneshot::Receiver<Option<RefusalCode>>>>,
     pub hurried: Mutex<BTreeSet<CopyId>>,
+    /// The meetings' signals that a test has yet to deliver, with sender and recipient.
+    pub signals: Mutex<Vec<(NodeId, NodeId, Vec<u8>)>>,
     is_down: AtomicBool,
     evaluation_panics: AtomicBool,
 }
@@ -125,6 +127,8 @@ impl Peers for TestPeers {
         }
         Box::pin(async move { Ok(self.network.reach_holder(node)?.answer(self.node, request).await) })
     }
+
+fn signal(&self, node: NodeId, bytes: Vec<u8>) { lock(&self.network.signals).push((self.node, node, bytes)); }
 
     fn report_fault(&self, node: NodeId, what: &dyn Display) {
         panic!("the honest node {} was accused: {what}", node.short());

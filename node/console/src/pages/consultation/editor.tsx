@@ -9,6 +9,7 @@ import { Dialog, FormDialog, TextField } from '../../components/form';
 import { type TextKey, useText } from '../../i18n';
 import { useChecks } from './checks';
 import { type Draft, isConflict, storedDraft, type Text, useDraft, useHasUnsavedDraft } from './draft';
+import { FromMeeting } from './meeting/report';
 import { ReportSections, SECTIONS } from './reports';
 import { Conflict, ReturnComment, Revisions } from './revisions';
 import { patientOf } from './summary';
@@ -99,6 +100,7 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
         {isAssigned ? <><ReturnComment of={of} draft={draft} disabled={submit.isPending} /><Revisions of={of} isOpen={false} /></> : task && <p className="muted small">{term('writingHelp', task)}</p>}
         {hasConflict && <Conflict id={id} draft={draft} text={text} />}
         {task && <div inert={submit.isPending}><Templates study={of.summary} draft={draft} onFilling={setFilling} /></div>}
+        {task && of.has_meeting && <div inert={submit.isPending}><FromMeeting of={of} draft={draft} /></div>}
         {!(task && isFilling) && (
           <Form layout="vertical" component={false}>
             {SECTIONS.map(([name, label]) => field(name, label, value => draft.edit({ [name]: value })))}

@@ -36,7 +36,7 @@ export function useIsViewable(of: Case) {
   // A reading from before the case was reopened opens nothing.
   const own = of.timeline.map(it => it.assignment).lastIndexOf(of.summary.own?.number);
   const isOver = of.summary.own?.state === 'done' && of.timeline.slice(own).some(it => it.kind === 'reopened');
-  const mayFetch = useAbilities().may('readings') && (of.outgoing || (isAssigned && !isOver));
+  const mayFetch = useAbilities().may('readings') && (of.outgoing || of.summary.alerts.includes('meeting') || (isAssigned && !isOver));
   return (uid: string) => of.studies.some(it => it.study_uid === uid && !it.withdrawn && (it.here || mayFetch));
 }
 

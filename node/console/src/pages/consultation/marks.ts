@@ -19,7 +19,7 @@ export class Marks {
   hint?: TextKey;
   revision = 0;
   addToReport: (shown: ShownImage) => void = () => {};
-  private saved: Mark[] = [];
+  protected saved: Mark[] = [];
   private isLoaded = false;
   /** By ID. Each is sent until the node takes or refuses it. */
   private pending = new Map<string, Schema['ReadingMarkChange']>();
@@ -82,15 +82,22 @@ export class Marks {
     }));
   }
 
+  protected load(): Promise<Mark[] | undefined> {
+    return call(api.GET('/consultations/{id}/marks', { params: { path: { id: this.id } } }));
+  }
+
+  protected send(body: Schema['ReadingMarkChange']): Promise<Mark[]> {
+    return call(api.POST('/consultations/{id}/marks', { params: { path: { id: this.id } }, body }));
+  }
+
   private async write() {
-    const params = { path: { id: this.id } };
     this.error = undefined;
-    if (!this.isLoaded) this.saved = await call(api.GET('/consultations/{id}/marks', { params }));
+    if (!this.isLoaded) this.saved = (await this.load()) ?? this.saved;
     this.isLoaded = true;
     while (this.pending.size) {
       const [id, body] = [...this.pending][0]!;
       try {
-        this.saved = await call(api.POST('/consultations/{id}/marks', { params, body }));
+        this.saved = await this.send(body);
       } catch (error) {
         if (!/^(consultation|request)\./.test(problemOf(error).code)) throw error;
         this.error = error;
@@ -103,9 +110,9 @@ export class Marks {
 /** By workspace and case. Marks that could not be saved are still there when their author comes back to the case. */
 const workspaces = new WeakMap<QueryClient, Map<string, Marks>>();
 
-export function marksOf(client: QueryClient, id: string) {
+export function marksOf(client: QueryClient, id: string, make = () => new Marks(id)) {
   const cases = workspaces.get(client) ?? new Map<string, Marks>();
-  const marks = cases.get(id) ?? new Marks(id);
+  const marks = cases.get(id) ?? make();
   workspaces.set(client, cases.set(id, marks));
   return marks;
 }
@@ -119,10 +126,13 @@ export async function flushMarks(client: QueryClient, id: string) {
   if (marks?.isUnsaved) throw marks.error;
 }
 
-export function useMarks(of: Case) {
-  const [client, { isLocked }, { id, own }] = [useQueryClient(), useSession(), of.summary];
-  const marks = marksOf(client, id);
-  marks.mayWrite = of.actions.includes('report') || of.actions.includes('correct');
+export const useMarks = (of: Case) => useKeptMarks(of, of.summary.id, of.actions.includes('report') || of.actions.includes('correct'));
+
+/** The marks that the workspace keeps under `id`. */
+export function useKeptMarks(of: Case, id: string, mayWrite: boolean, make?: () => Marks) {
+  const [client, { isLocked }, { own }] = [useQueryClient(), useSession(), of.summary];
+  const marks = marksOf(client, id, make);
+  marks.mayWrite = mayWrite;
   marks.studies = of.studies.filter(it => !it.withdrawn).map(it => it.study_uid);
   useEffect(() => {
     if (isLocked) return;

@@ -18,6 +18,8 @@ import { Doubt } from './identity';
 import { CorrectWithImages, Images, type Show, useIsViewable, type View } from './images';
 import { useMarks } from './marks';
 import { Material, Question } from './material';
+import { MeetingCard, PlanMeeting } from './meeting/card';
+import { useMeeting } from './meeting/state';
 import { useNextCase } from './next';
 import { Reports } from './reports';
 import { Assignments, Vacancies } from './routing';
@@ -39,14 +41,21 @@ export function CasePage() {
 function CaseView({ of }: { of: Case }) {
   const { t } = useText();
   const isViewable = useIsViewable(of);
-  const [marks, next, hasSecondScreen] = [useMarks(of), useNextCase(of.summary.id), useHasSecondScreen()];
+  const [ownMarks, meeting, next, hasSecondScreen] = [useMarks(of), useMeeting(of), useNextCase(of.summary.id), useHasSecondScreen()];
+  const [marks, presented] = [meeting.mode ? meeting.marks : ownMarks, meeting.live.followed?.studies];
   const isWriter = isOpenAssignment(of.summary.own) || of.actions.includes('correct');
   const [isWide] = useState(matchMedia(SIDE_BY_SIDE).matches);
   const startsWithImages = isWriter && (hasSecondScreen || isWide);
   const [chosen, setView] = useState<View | 'hidden'>();
   const [first] = useState<View>({ uids: [of.studies[0]!.study_uid] });
   const view = chosen === 'hidden' ? undefined : (chosen ?? (startsWithImages ? first : undefined));
-  const show: Show = (uids, image) => setView({ uids, image, asked: Date.now() });
+  const show: Show = (uids, image) => {
+    meeting.live.lookAway();
+    setView({ uids, image, asked: Date.now() });
+  };
+  useEffect(() => {
+    if (presented?.length && presented.join() !== view?.uids.join()) setView({ uids: presented });
+  }, [presented?.join()]);
   const hasImages = view?.uids.every(isViewable);
   return (
     <div className={hasImages ? `case reading ${hasSecondScreen ? 'apart' : ''}` : 'case'}>
@@ -64,12 +73,14 @@ function CaseView({ of }: { of: Case }) {
       {view && hasImages && <Images {...{ of, view, marks, show }} next={next?.studies[0]} onClose={() => setView('hidden')} />}
       <div className="case-parts">
         <div className="stack">
+          <MeetingCard {...{ of, meeting, show }} />
           <CorrectWithImages of={of} />
           <Writing of={of} onSigned={next?.open} />
           <Reports of={of} />
         </div>
         <div className="stack">
           <Material of={of} show={show} />
+          {!meeting.record && <PlanMeeting of={of} meeting={meeting} />}
           <Discussion of={of} show={show} />
           {!!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>}
         </div>

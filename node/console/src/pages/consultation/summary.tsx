@@ -8,7 +8,7 @@ import { useChanges } from './changes';
 
 const SOON_S = 600;
 const STATE_TONES: Record<string, string> = { unassigned: 'caution', 'awaiting-material': 'caution', reported: 'good', cancelled: 'plain' };
-const ALERT_TONES: Record<string, string> = { report: 'good', cancelled: 'plain' };
+const ALERT_TONES: Record<string, string> = { report: 'good', meeting: 'caution', cancelled: 'plain' };
 
 export const patientOf = (it: Summary) => formatName(it.patient_name) || it.patient_id || '—';
 export const studyOf = (it: { modality: string; description: string }) => `${it.modality} ${it.description}`.trim();

@@ -165,6 +165,13 @@ impl ports::Peers for Network {
         self.request(node, move |peers| async move { Ok(peers.net().ask_site(node, &request).await?) })
     }
 
+    fn signal(&self, node: NodeId, bytes: Vec<u8>) {
+        if let Some(peers) = self.peers.get() {
+            let _runtime = peers.runtime.enter();
+            peers.net().signal(node, bytes);
+        }
+    }
+
     fn report_fault(&self, node: NodeId, what: &dyn Display) {
         Self::report_fault(self, node, what);
     }

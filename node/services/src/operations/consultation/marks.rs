@@ -8,7 +8,7 @@ use tessera_site::features::consultation::{Mark, SeenImage};
 use super::parse_key_image;
 use crate::operations::Operations;
 
-fn parse_mark(it: ReadingMark) -> Result<Mark> {
+pub(super) fn parse_mark(it: ReadingMark) -> Result<Mark> {
     let (image, window) = (parse_key_image(&it.image)?, it.window_width.zip(it.window_centre));
     Ok(Mark {
         id: it.id,
@@ -17,7 +17,7 @@ fn parse_mark(it: ReadingMark) -> Result<Mark> {
     })
 }
 
-fn shown(Mark { id, seen, drawing }: Mark) -> ReadingMark {
+pub(super) fn shown(Mark { id, seen, drawing }: Mark) -> ReadingMark {
     let (window_width, window_centre) = seen.window.unzip();
     let image = KeyImage {
         study_uid: seen.image.study.to_string(),

@@ -6,6 +6,7 @@ mod document;
 mod editor;
 mod figures;
 mod marks;
+mod meetings;
 mod notices;
 mod pool;
 mod quality;

@@ -83,7 +83,7 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
         Event::Escalated(id, Ending::Late) => (Kind::Late, "", Some(*id), None),
         Event::Escalated(id, _) => (Kind::Unanswered, "", Some(*id), None),
         Event::Ended(id, _) => (Kind::AssignmentEnded, "", Some(*id), None),
-        Event::Withheld => return None,
+        Event::Withheld | Event::Meeting(_) => return None,
         Event::Overdue => (Kind::Overdue, "", None, None),
         Event::Reported(report) => {
             let status = state.reports.iter().find(|it| it.id == entry.id).map(|it| name(it.status));
@@ -115,13 +115,14 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
 }
 
 impl Operations {
-    fn participant(&self, it: &Person) -> Participant {
+    pub(super) fn participant(&self, it: &Person) -> Participant {
         let (site, site_name) = (it.site.to_string(), self.site_name(&it.site));
         Participant { site, site_name, user: it.user.clone(), name: it.name.clone(), title: it.title.map(Into::into) }
     }
 
     fn case_assignment(&self, state: &CaseState, id: EntryId) -> Option<CaseAssignment> {
-        let (number, it) = (1..).zip(&state.assignments).find(|(_, it)| it.id == id && !it.is_pool())?;
+        let (number, it) =
+            (1..).zip(&state.assignments).find(|(_, it)| it.id == id && !it.is_pool() && !it.offer.is_invitation())?;
         let (offer, merits) = (&it.offer, &it.offer.merits);
         Some(CaseAssignment {
             number,
@@ -204,7 +205,7 @@ impl Operations {
     }
 
     fn case_event(&self, state: &CaseState, entry: &Entry) -> Option<CaseEvent> {
-        let (kind, text, assignment, detail) = event_parts(state, entry)?;
+        let (kind, text, assignment, detail) = event_parts(state, entry).filter(|_| !state.is_about_meeting(entry))?;
         let key_image = if let Event::Note { key_image, .. } = &entry.event { key_image.as_ref() } else { None };
         let is_automatic = matches!(entry.event, Event::Declined { obstacle: Some(_), .. });
         Some(CaseEvent {
@@ -270,6 +271,7 @@ impl Operations {
         Ok(Consultation {
             summary: self.case_summary(caller, case),
             outgoing: case.is_requested_by(caller),
+            has_meeting: state.meeting.plan.is_some(),
             identity: state.identity.into(),
             question: request.question.clone(),
             history: request.material.text.clone(),

@@ -1,0 +1,162 @@
+//! Who takes part in a meeting: the case's readers, and the doctors whom the requesting site invites.
+
+use std::sync::Arc;
+
+use tessera_clinical::consultation::routing::{Merits, Obstacle};
+use tessera_clinical::consultation::{Duty, HospitalLevel};
+use tessera_consensus::SiteId;
+use tessera_policy::Role;
+
+use crate::features::audit::Action;
+use crate::features::consultation::dispatch::{IN_DOUBT, assertion};
+use crate::features::consultation::wire::{Event, Offer, Person};
+use crate::features::consultation::{
+    Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, Identity, invalid,
+};
+use crate::store::Store;
+use crate::{Caller, Result};
+
+/// No panel has this seat. It is part of the wire format.
+const GUEST_SEAT: u8 = u8::MAX;
+/// Twenty, and the doctor who invites them.
+const INVITED_MAX: usize = 21;
+/// How often an invitation is decided anew because the case changed meanwhile.
+const ATTEMPTS_MAX: usize = 8;
+
+impl Offer {
+    pub const fn is_invitation(&self) -> bool {
+        self.seat == GUEST_SEAT
+    }
+}
+
+impl Assignment {
+    /// It is an invitation, and is in force.
+    pub const fn is_invited(&self) -> bool {
+        matches!(self.state, AssignmentState::Invited)
+    }
+}
+
+/// Of one user's assignments, the newest reading, unless only an invitation gives access.
+pub(crate) fn prevailing<'a>(own: impl Iterator<Item = &'a Assignment>) -> Option<&'a Assignment> {
+    let (mut reading, mut invitation) = (None, None);
+    for it in own {
+        let newest = if it.offer.is_invitation() { &mut invitation } else { &mut reading };
+        *newest = Some(it);
+    }
+    [reading, invitation].into_iter().flatten().find(|it| it.has_access).or(reading).or(invitation)
+}
+
+/// Whether an invitation is older than the owner's restore, which may have lost its withdrawal.
+pub(crate) fn was_restored(store: &Store, it: &Assignment) -> bool {
+    it.is_invited() && store.restored().is_some_and(|restored| it.at < restored.at)
+}
+
+pub(super) fn invitation(state: &CaseState, expert: Person) -> Event {
+    let merits = Merits {
+        is_named: true,
+        is_at_preferred_site: false,
+        is_reachable: true,
+        level: HospitalLevel::Township,
+        specialty_rank: None,
+        load: 0,
+        capacity: 0,
+        available: 0,
+    };
+    let (seat, duty, due, excluded) = (GUEST_SEAT, Duty::Advise, state.due, Vec::new());
+    Event::Assigned(Offer { seat, duty, signs: false, expert, answer_by: due, due, fee_fen: 0, merits, excluded }.into())
+}
+
+fn is_doctor(caller: &Caller) -> bool {
+    caller.is_confined && matches!(caller.role, Role::Physician | Role::Radiologist)
+}
+
+impl CaseState {
+    pub(super) fn participant(&self, site: &SiteId, user: &str) -> Option<&Assignment> {
+        self.assignment_of(site, user).filter(|it| it.has_access && !it.is_pool())
+    }
+
+    /// Each reader with access and each invited person, once.
+    pub fn meeting_members(&self) -> impl Iterator<Item = &Assignment> {
+        self.assignments.iter().filter(|it| {
+            let newest = self.assignment_of(&it.offer.expert.site, &it.offer.expert.user);
+            newest.is_some_and(|newest| newest.id == it.id) && !it.is_pool() && (it.has_access || it.offer.is_invitation())
+        })
+    }
+}
+
+impl Case {
+    /// Whether the caller may plan and end a meeting, and choose its participants.
+    pub fn is_hosted_by(&self, caller: &Caller) -> bool {
+        is_doctor(caller) && self.is_requested_by(caller)
+    }
+
+    pub(super) fn seat_of(&self, caller: &Caller) -> Option<&Assignment> {
+        self.state.participant(&caller.site, &caller.user).filter(|_| is_doctor(caller))
+    }
+
+    pub fn may_join(&self, caller: &Caller) -> bool {
+        self.state.meeting.is_open && self.seat_of(caller).is_some()
+    }
+
+    /// Hosts and readers can complete the record after the meeting.
+    pub fn may_minute(&self, caller: &Caller) -> bool {
+        self.state.meeting.plan.is_some() && (self.is_hosted_by(caller) || self.seat_of(caller).is_some())
+    }
+}
+
+impl Consultations {
+    /// Invites a doctor, who needs an account but no entry in a roster.
+    pub async fn invite(&self, caller: &Caller, id: &str, site: &SiteId, user: &str) -> Result<Arc<Case>> {
+        let guest = Person { site: site.clone(), user: user.trim().into(), name: user.trim().into(), title: None };
+        tessera_policy::UserId::parse(&guest.user)?;
+        for _ in 0..ATTEMPTS_MAX {
+            let case = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
+            if !case.is_hosted_by(caller) || !case.state.meeting.is_open || guest.is_pool() {
+                return Err(ConsultationError::NotAllowed("invite").into());
+            }
+            if case.state.participant(site, user).is_some() {
+                return Ok(case);
+            }
+            self.require_admissible(&case, &guest).await?;
+            if let Some(case) = self.append_if_unchanged(&case, vec![invitation(&case.state, guest.clone())])? {
+                let detail = format!("invite {}@{site} in {}", guest.user, case.id());
+                self.audit.record_change(caller, Action::Consultation, case.subject(), detail).await;
+                self.store.sync().await?;
+                return Ok(case);
+            }
+        }
+        Err(ConsultationError::NotAllowed("invite").into())
+    }
+
+    async fn require_admissible(&self, case: &Case, guest: &Person) -> Result<()> {
+        let (state, site) = (&case.state, &guest.site);
+        case.require_meeting_room(0)?;
+        if state.assignments.iter().filter(|it| it.is_invited()).count() >= INVITED_MAX {
+            return Err(invalid("user", "a meeting takes at most 20 invited people"));
+        }
+        if self.config.is_own(site) && self.guest_obstacle(guest)?.is_some() {
+            return Err(invalid("user", "that hospital has no doctor with this user name"));
+        }
+        if site == state.owner() {
+            return Ok(());
+        }
+        if state.request.is_in_house() {
+            return Err(invalid("site", "request a consultation before you invite another hospital"));
+        }
+        if !self.partners(state.owner())?.contains(site) {
+            return Err(ConsultationError::NoContract(site.clone()).into());
+        }
+        if state.identity == Identity::InDoubt {
+            return Err(invalid("site", IN_DOUBT));
+        }
+        self.messages.require_room(site)?;
+        let evidence = self.evidence(case, true).await?;
+        let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(guest, Role::Physician)?)?;
+        refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))
+    }
+
+    /// Why one of this node's users cannot be invited.
+    pub(crate) fn guest_obstacle(&self, guest: &Person) -> Result<Option<Obstacle>> {
+        Ok(self.reading_role(&guest.site, &guest.user)?.is_none().then_some(Obstacle::NoAccount))
+    }
+}
